@@ -30,8 +30,6 @@ export function argumentHint(
     !isFileOnDisk(second)
   )
     return `the directory comes first: "kafkats ${id} ${shellQuoted(second)} ${shellQuoted(first)}"`
-  if (isWriter && line.isOfCluster && isFileOnDisk(first) && isFileOnDisk(second))
-    return `${id} takes one file; run it once for each`
   const { code, file: missing } = errorToJson(error)
   const isMissing = error instanceof MissingPathError || code === 'ENOENT'
   if (!isMissing || missing === undefined || !args.includes(missing)) return undefined

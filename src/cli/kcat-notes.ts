@@ -25,12 +25,14 @@ export function notingKeys(create: PartitionerFactory, tools: OtherTools): Parti
   }
 }
 
-/** The records of lines. With `-Z` an empty line is left out as by kcat, because it would delete the key of `--key`. */
+/** The records of lines. With `-D` an empty line is left out as by kcat, and also with `-Z`, where it would delete the key of `--key`. */
 export async function* notingEmptyLines(groups: RecordGroups, tools: OtherTools): RecordGroups {
-  const skips = tools.has('empty-as-null')
-  const note = skips
-    ? `with -Z empty lines are left out; a tombstone is a line "KEY:" with -K :, or --key KEY --value ''`
-    : 'an empty line becomes a record; -Z leaves it out as kcat does, but also makes empty keys and values null'
+  const skips = tools.has('empty-as-null delimiter')
+  const note = tools.has('delimiter')
+    ? 'with -D empty records are left out, as in kcat; --input ndjson can hold empty values'
+    : skips
+      ? `with -Z empty lines are left out; a tombstone is a line "KEY:" with -K :, or --key KEY --value ''`
+      : 'an empty line becomes a record; -Z leaves it out as kcat does, but also makes empty keys and values null'
   const takes = (isEmpty: boolean): boolean => {
     if (isEmpty) tools.noteOnce(note)
     return !isEmpty || !skips

@@ -30,15 +30,16 @@ import { openCodecPool } from '../records/codec-threads.ts'
 
 export default class Append extends AppendCommand {
   static override enableJsonFlag = true
+  static override strict = false
   static override summary = 'Append records to a partition.'
-  static override description = `Appends the records of --value, FILE or stdin to a partition, with the same checks as a \
+  static override description = `Appends the records of --value, files or stdin to a partition, with the same checks as a \
 leader. DIR is created if it is missing. In a log directory it must be named topic-partition. Elsewhere it can have \
 any name, if it is new, is empty or holds segments.
 
 Each line is a value, or with -K a key and a value. Lines are taken as bytes. --input text instead converts them to \
 UTF-8 and removes a byte order mark and carriage returns. --input ndjson accepts the output of "read --format \
-ndjson". --input batches accepts encoded batches, as in a .log file. --input whole makes one value of all bytes. \
--Z also leaves out empty lines, as kcat does.
+ndjson". --input batches accepts encoded batches, as in a .log file. --input whole makes one value of each file. \
+-Z also leaves out empty lines, as kcat does. Several files are appended in order, after a check that all can be read.
 
 --value-subject or --value-schema encodes values as Avro, Protobuf or JSON Schema, in Confluent's wire format. The input \
 is what "read --value-decoder" prints, and the first record that does not comply ends the command.
@@ -50,8 +51,8 @@ in a log directory it always flushes at the end. Ctrl-C and SIGTERM close the lo
 leave a transaction open.
 
 With --topic, DIR is a log directory, and the records are spread over the topic's partitions as by Kafka's \
-producer. With --bootstrap-server and --topic, they are sent to a running cluster with acks=all, and FILE is the \
-only argument.`
+producer. With --bootstrap-server and --topic, they are sent to a running cluster with acks=all, and all \
+arguments are files.`
   static override examples = [
     {
       description: 'Append one record.',
@@ -97,7 +98,7 @@ only argument.`
       ignoreStdin: true,
     }),
     file: Args.string({
-      description: 'Input file; - or nothing reads stdin.',
+      description: 'Input files; - or nothing reads stdin.',
       // oclif would take piped input for the name.
       ignoreStdin: true,
     }),
@@ -112,16 +113,18 @@ only argument.`
   }
 
   override async run(): Promise<AppendResult> {
-    const { args, flags } = await this.parse(Append)
+    const { argv, flags } = await this.parse(Append)
     this.codecPool = openCodecPool(flags.threads)
     checkAppendFlags(flags)
-    const target = appendTargetOf(args, flags, { acceptsRoot: false })
+    const target = appendTargetOf(argv.map(String), flags, { acceptsRoot: false })
+    const { paths } = target
+    const inputs = flags.value !== undefined ? [] : paths.length === 0 ? ['-'] : paths
     if (target.kind === 'cluster') refuseFolderFlags(flags)
     if (target.kind === 'root' && flags.input === 'batches') {
       throw new InvalidArgumentError('--input batches needs one partition: add --partition N')
     }
-    if (target.kind !== 'cluster' && flags.value === undefined)
-      refuseOwnInput(target, new Inputs([target.file ?? '-']), 'append a copy of that file')
+    if (target.kind !== 'cluster')
+      refuseOwnInput(target, new Inputs(inputs), 'append a copy of that file')
     const partitioner = notingKeys(
       await partitionerOf(flags.partitioner ?? 'murmur2'),
       this.otherTools,
@@ -129,18 +132,21 @@ only argument.`
     const headers = headersOf(flags)
     const folderOptions = appendOptionsOf(flags)
     const encodings = encodingsOf(flags)
-    const key = flags.key === undefined ? undefined : decodeText(flags.key, encodings.key, '--key')
+    const key =
+      flags.key === undefined || flags.key === flags['null-marker']
+        ? undefined
+        : decodeText(flags.key, encodings.key, '--key')
     const onNote = (text: string): void => this.note(text)
     const hasLargeRows = allowsLargeRows(folderOptions.config)
     const bySchema = await schemaEncodingOf(flags, target, onNote)
-    const isTyped = flags.value === undefined && this.announceTerminalInput(target.file)
-    const { input, groups } = await openAppendInput(target.file, flags, this.otherTools, {
+    const isTyped = inputs.some((path) => this.announceTerminalInput(path))
+    const { files, groups } = await openAppendInput(paths, flags, this.otherTools, {
       encodings,
       hasLargeRows,
       schemas: bySchema?.schemas,
       onNote,
     })
-    const options = { text: 'Appending', totalBytes: input?.sizeInBytes, isHidden: isTyped }
+    const options = { text: 'Appending', totalBytes: files?.sizeInBytes, isHidden: isTyped }
     const outcome = await withProgress(options, async (onProgress) => {
       const lines = await recordFeed(groups, {
         headers,
@@ -149,8 +155,8 @@ only argument.`
         encoding: bySchema,
         signal: this.interruption.signal,
         now: () => flags.timestamp ?? nowOf(flags.now),
-        lingerMs: input?.sizeInBytes === undefined ? flags['linger-ms'] : undefined,
-        onProgress: () => onProgress(input?.doneBytes ?? 0),
+        lingerMs: files?.sizeInBytes === undefined ? flags['linger-ms'] : undefined,
+        onProgress: () => onProgress(files?.doneBytes ?? 0),
         onNote,
       })
       if (target.kind === 'cluster') {
@@ -158,20 +164,20 @@ only argument.`
         const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
         return appendToTopic(target.cluster, topicOptions, this.interruptible(lines))
       }
-      if (target.kind === 'root' || flags.input !== 'batches' || input === undefined) {
+      if (target.kind === 'root' || flags.input !== 'batches' || files === undefined) {
         return this.appendTo(target, flags, partitioner, folderOptions, lines)
       }
       this.noteRedpanda(dirname(target.dir))
       const as = flags.as ?? 'leader'
       const allowLowerEpoch = flags['allow-lower-epoch']
-      const batches = batchFeed(input, {
+      const batches = batchFeed(files, {
         as,
         allowLowerEpoch,
         onProgress,
         signal: this.interruption.hold(),
       })
       return this.appendToLog(target.dir, { ...folderOptions, onNote }, batches)
-    }).finally(() => input?.close())
+    }).finally(() => files?.close())
     return this.report(outcome)
   }
 }

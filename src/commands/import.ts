@@ -20,7 +20,7 @@ import { partitionerOf } from '../operations/append/partitioner.ts'
 import { openImport } from '../formats/input/import.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
 import { type PreviewRecord, withPreview } from '../formats/input/preview.ts'
-import { destinationOf, isPartitionName } from '../sources/locate/destination.ts'
+import { destinationOf } from '../sources/locate/destination.ts'
 import { plural } from '../render/format.ts'
 import { type ImportDryRun, previewText } from '../render/import-text.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
@@ -97,18 +97,11 @@ then sets configs of the topic, unless they could remove records that it has. If
   override async run(): Promise<ImportResult> {
     const { argv, flags, metadata } = await this.parse(Import)
     this.codecPool = openCodecPool(flags.threads)
-    const words = argv as string[]
-    const [dir, file] = words
-    // A partition directory before the files is a second target, and not a directory of files.
-    const target = appendTargetOf(
-      { dir, file: isPartitionName(dir ?? '') ? file : undefined },
-      flags,
-      { acceptsRoot: true },
-    )
+    const target = appendTargetOf(argv.map(String), flags, { acceptsRoot: true })
     const folderOptions = folderOptionsOf('import', flags)
     const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
     const onNote = (text: string): void => this.note(text)
-    const paths = words.slice(target.kind === 'cluster' ? 0 : 1)
+    const { paths } = target
     const bySchema = await schemaEncodingOf(flags, target, onNote)
     const isTyped = this.announceTerminalInput(paths[0])
     const input = await openImport(paths, {

@@ -79,16 +79,3 @@ test('flags that exclude each other are named without a value that nobody gave',
   const { stderr } = await runBin(['bench', 'write', '--size', '1MiB', '--records', '17'])
   expect(stderr).toContain('--size cannot also be provided when using --records')
 })
-
-test('two files for a cluster get a hint', async () => {
-  const { stderr } = await runBin([
-    'append',
-    '-b',
-    '127.0.0.1:1',
-    '-t',
-    't',
-    'README.md',
-    'LICENSE',
-  ])
-  expect(stderr).toContain('append takes one file')
-})

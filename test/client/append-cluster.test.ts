@@ -158,7 +158,7 @@ it.each([
   [['--producer-id', '5'], '--producer-id'],
   [['--config', 'segment.bytes=1000'], '--config'],
   [['--partition', '-1'], '--partition'],
-  [['a', 'b'], 'exclude each other'],
+  [['a-0', 'b'], 'exclude each other'],
 ])('%j is wrong usage with a cluster', async (argv, talk) => {
   const run = await append('127.0.0.1:1', argv)
   expect([run.exitStatus, run.stdout]).toEqual([2, ''])

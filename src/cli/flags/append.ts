@@ -9,6 +9,7 @@ import {
   isPartitionName,
   refuseTopicInLog,
 } from '../../sources/locate/destination.ts'
+import { isFileOnDisk } from '../../sources/mount/store-paths.ts'
 import { PARTITIONERS, type PartitionerFactory } from '../../operations/append/partitioner.ts'
 import { parseCharset } from '../../base/text/charset.ts'
 import { clusterTargetOf, needOneTarget, type ClusterTarget } from './cluster.ts'
@@ -116,6 +117,19 @@ export const appendFlags = {
     helpGroup: 'FORMAT',
     helpValue: 'TEXT',
   }),
+  delimiter: Flags.string({
+    char: 'D',
+    summary:
+      'End each record at TEXT, such as \\0 or \\n\\n, in place of a line feed, and leave out empty ones.',
+    helpGroup: 'FORMAT',
+    helpValue: 'TEXT',
+    exclusive: ['value'],
+  }),
+  'null-marker': Flags.string({
+    summary: 'Write a key or value that is exactly TEXT as null.',
+    helpGroup: 'FORMAT',
+    helpValue: 'TEXT',
+  }),
   header: Flags.string({
     summary: 'Add a header to every record, KEY alone for a null value; repeatable.',
     helpGroup: 'FORMAT',
@@ -218,6 +232,8 @@ export interface AppendFlags extends WriteFlags {
   readonly value?: readonly string[] | undefined
   readonly 'empty-as-null'?: boolean | undefined
   readonly 'key-separator'?: string | undefined
+  readonly delimiter?: string | undefined
+  readonly 'null-marker'?: string | undefined
   readonly header?: readonly string[] | undefined
   readonly timestamp?: bigint | undefined
   readonly 'leader-epoch'?: number | undefined
@@ -283,6 +299,7 @@ export function headersOf(flags: Pick<AppendFlags, 'header'>): ReturnType<typeof
 const OF_RECORDS = [
   'key',
   'empty-as-null',
+  'null-marker',
   'header',
   'timestamp',
   'batch-size',
@@ -300,9 +317,10 @@ export function checkAppendFlags(
   const only = (name: keyof AppendFlags, input: AppendFlags['input']): void => {
     throw new InvalidArgumentError(`--${name} goes with --input ${input} only`)
   }
-  if (flags['key-separator'] === '') throw new InvalidArgumentError('--key-separator is empty')
-  if (flags['key-separator'] !== undefined && flags.input !== 'lines' && flags.input !== 'text') {
-    only('key-separator', 'lines')
+  for (const name of ['key-separator', 'delimiter'] as const) {
+    if (flags[name] === '') throw new InvalidArgumentError(`--${name} is empty`)
+    if (flags[name] !== undefined && flags.input !== 'lines' && flags.input !== 'text')
+      only(name, 'lines')
   }
   if (flags.charset !== undefined && ['batches', 'whole'].includes(flags.input))
     only('charset', 'text')
@@ -327,36 +345,37 @@ export type Destination =
   /** Without a topic each record goes to the partition that it was exported from. */
   | { readonly kind: 'root'; readonly root: string; readonly topic: string | undefined }
 
-/** The destination, and the file that the records come from. */
-export type AppendTarget = Destination & { readonly file: string | undefined }
+/** The destination, and the files that the records come from. */
+export type AppendTarget = Destination & { readonly paths: readonly string[] }
 
 /**
- * What the arguments name. With a cluster there is no directory, and the first argument is FILE; with a topic alone the directory is a
+ * What the arguments name. With a cluster there is no directory, and all arguments are files; with a topic alone the directory is a
  * log directory. Throws InvalidArgumentError.
  *
  * @param options.acceptsRoot a directory that is not named like a partition and is no log already is a log directory
  */
 export function appendTargetOf(
-  args: { readonly dir?: string | undefined; readonly file?: string | undefined },
+  args: readonly string[],
   flags: Parameters<typeof clusterTargetOf>[0] & { readonly 'follow-links': boolean },
   options: { readonly acceptsRoot: boolean },
 ): AppendTarget {
   const cluster = clusterTargetOf(flags)
-  const folder = cluster === undefined ? args.dir : args.file
-  needOneTarget(folder === undefined ? 0 : 1, cluster)
-  if (cluster !== undefined) return { kind: 'cluster', cluster, file: args.dir }
-  const { file, dir = '' } = args
+  const [dir = '', ...paths] = args
+  // A partition directory before the files is a second target, and not a directory of files.
+  const isSecondTarget = paths.length > 0 && isPartitionName(dir) && !isFileOnDisk(dir)
+  needOneTarget(cluster === undefined || isSecondTarget ? args.length : 0, cluster)
+  if (cluster !== undefined) return { kind: 'cluster', cluster, paths: args }
   const { topic, partition, 'follow-links': followLinks } = flags
   if (topic !== undefined) refuseTopicInLog(dir, topic)
   const isRoot =
     topic === undefined
       ? options.acceptsRoot && !isPartitionName(dir) && freelyNamed(dir) !== 'log'
       : partition === undefined
-  if (isRoot) return { kind: 'root', root: dir, topic, file }
+  if (isRoot) return { kind: 'root', root: dir, topic, paths }
   const path = topic === undefined ? dir : join(dir, `${topic}-${partition}`)
   if (topic !== undefined && !isPartitionName(path))
     throw new InvalidArgumentError(`"${topic}-${partition}" is not the name of a partition`)
-  return { kind: 'folder', dir: destinationOf(path, { followLinks }), file }
+  return { kind: 'folder', dir: destinationOf(path, { followLinks }), paths }
 }
 
 /** How the appender of a topic makes batches. */

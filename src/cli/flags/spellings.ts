@@ -337,7 +337,11 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     'append',
     '--value TEXT appends one record, and --key TEXT gives it a key',
   ),
-  hint('--tombstone --null --delete', 'append', "--key KEY --value '' -Z appends a tombstone"),
+  hint(
+    '--tombstone --null --delete',
+    'append',
+    "--key KEY --value '' -Z appends a tombstone, and --null-marker TEXT names the text of a null",
+  ),
   hint('--file -f', 'append import', 'give the file as the last argument, after the directory'),
   hint('--input', 'import', '--format names the format of the file, such as csv'),
   hint(

@@ -5,11 +5,18 @@ import { CsvReader } from './csv/reader.ts'
 import { formatOfName, type ImportFormat } from './format-names.ts'
 import type { Input } from './input.ts'
 import { JsonReader } from './json/reader.ts'
-import { LineReader, parseSeparator } from './lines.ts'
+import { LineReader, parseDelimiter, parseSeparator } from './lines.ts'
 import { isEmptyLine, type RecordGroups, takenRows } from './record.ts'
 import type { TableOptions } from './table.ts'
 import { TableFiller } from './table-filler.ts'
-import { asUtf8, recordsIn, type TextReader } from './text-reader.ts'
+import {
+  asUtf8,
+  CARRIAGE_RETURN,
+  LINE_END,
+  recordsIn,
+  type TextReader,
+  withoutReturns,
+} from './text-reader.ts'
 
 export interface TextOptions extends TableOptions {
   /** From `parseCharset`; it is found out by default. */
@@ -91,30 +98,50 @@ function readerOf(format: Exclude<ImportFormat, 'parquet'>, options: TextOptions
 }
 
 /**
- * A record for each line of an input.
+ * A record for each line of an input. Its key and value are as they were written, in any encoding.
  *
  * @param options.isText the lines are text and not bytes; a charset says so too
- * @param options.separator as it is typed
+ * @param options.separator as it is typed, like the delimiter
  */
 export async function* lineRecords(
   input: Input,
   options: Omit<TextOptions, 'columns'> & {
     readonly isText: boolean
     readonly separator: string | undefined
+    readonly delimiter?: string | undefined
   },
 ): RecordGroups {
   const format = formatOfName(input.name)
   // Lines that a schema takes for objects are text, and an empty one cannot be a record.
   const hasObjects = options.schemas?.findField !== undefined
-  if (format !== undefined) {
+  if (format !== undefined && options.delimiter === undefined) {
     const reader = format === 'ndjson' ? '--input ndjson' : '"kafkats import"'
     options.onNote(`each line of ${input.name} becomes a value; ${reader} reads the records in it`)
   }
   const isText = options.isText || hasObjects || options.charset !== undefined
   const separator = options.separator === undefined ? undefined : parseSeparator(options.separator)
-  const filler = new TableFiller(options.onNote, { file: input.name, unit: 'line' })
-  const reader = new LineReader({ ...options, isText, separator, onNote: filler.onNote })
-  const groups = recordsIn(isText ? asUtf8(input, options) : input.chunks(), reader, filler)
+  const delimiter = otherDelimiter(options.delimiter)
+  const filler = new TableFiller(options.onNote, {
+    file: input.name,
+    unit: unitOf(options.delimiter),
+  })
+  const reader = new LineReader({ ...options, isText, delimiter, separator, onNote: filler.onNote })
+  // Short records between NULs would be taken for UTF-16.
+  const charset = options.charset ?? (delimiter?.includes(0) ? 'utf-8' : undefined)
+  let chunks = isText ? asUtf8(input, { ...options, charset }) : input.chunks()
+  if (isText && delimiter?.includes(CARRIAGE_RETURN) === false) chunks = withoutReturns(chunks)
+  const groups = recordsIn(chunks, reader, filler)
   if (!hasObjects) return yield* groups
   for await (const group of groups) yield takenRows(group, isEmptyLine, (isEmpty) => !isEmpty)
+}
+
+/** What messages count in an input with this delimiter, as it is typed. */
+export function unitOf(delimiter: string | undefined): 'line' | 'record' {
+  return otherDelimiter(delimiter) === undefined ? 'line' : 'record'
+}
+
+/** Undefined for a line feed. */
+function otherDelimiter(typed: string | undefined): Buffer | undefined {
+  const delimiter = typed === undefined ? LINE_END : parseDelimiter(typed)
+  return delimiter.equals(LINE_END) ? undefined : delimiter
 }

@@ -1,5 +1,6 @@
 import { closeSync, createReadStream, fstatSync, openSync, ReadStream, readSync } from 'node:fs'
 import { pipeline, Readable } from 'node:stream'
+import { finished } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
 import { yieldEvery } from '../../base/concurrency/yield-every.ts'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
@@ -7,6 +8,7 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { acquireIoBuffer, releaseIoBuffer } from '../../storage/index.ts'
 import { isGzip } from '../../base/text/text-file.ts'
+import { inMebibytes, MAX_LINE_BYTES } from './limits.ts'
 
 const CHUNK_BYTES = 256 * 1024
 const GZIP_FIRST_BYTE = 0x1f
@@ -18,6 +20,11 @@ interface Chunks extends AsyncIterable<Buffer> {
   destroy(): void
 }
 
+export interface InputOptions {
+  /** The input is one value, so gzip stays packed, and the size has a limit. */
+  readonly isWhole?: boolean
+}
+
 /** The bytes of a file or of stdin, chunk by chunk. Gzip is recognised by its content and unpacked. */
 export class Input {
   /** As given; `stdin` without a path. */
@@ -26,27 +33,31 @@ export class Input {
   readonly sizeInBytes: number | undefined
   readonly #stream: Chunks
   readonly #chunks: ReadAhead
+  readonly #stored: ReadAhead
+  readonly #isWhole: boolean
   #doneBytes = 0
 
-  constructor(name: string, stream: Chunks, sizeInBytes?: number) {
+  constructor(name: string, stream: Chunks, sizeInBytes?: number, options: InputOptions = {}) {
     this.name = name
     this.sizeInBytes = sizeInBytes
     this.#stream = stream
-    this.#chunks = new ReadAhead(unzipped(new ReadAhead(this.#counted()), name))
+    this.#isWhole = options.isWhole === true
+    this.#stored = new ReadAhead(this.#counted())
+    this.#chunks = this.#isWhole ? this.#stored : new ReadAhead(unzipped(this.#stored, name))
   }
 
   /**
    * Opens FILE, or stdin without a path and for `-`. Call it before the partition is opened, so that a wrong name changes
    * nothing. Throws InvalidArgumentError for a directory.
    */
-  static open(path: string | undefined): Input {
-    if (isStdin(path)) return new Input('stdin', stdinStream(), sizeOfFile(0))
+  static open(path: string | undefined, options?: InputOptions): Input {
+    if (isStdin(path)) return new Input('stdin', stdinStream(), sizeOfFile(0), options)
     const fd = openSync(path, 'r')
     if (fstatSync(fd).isDirectory()) {
       closeSync(fd)
       throw new InvalidArgumentError(`${path} is a directory`, { hint: 'name a file in it' })
     }
-    return new Input(path, chunksOf(fd, { autoClose: true }), sizeOfFile(fd))
+    return new Input(path, chunksOf(fd, { autoClose: true }), sizeOfFile(fd), options)
   }
 
   /** How much of {@link sizeInBytes} has been read. */
@@ -62,6 +73,30 @@ export class Input {
   /** A chunk is valid until the next one is asked for. */
   chunks(): AsyncIterable<Buffer> {
     return this.#chunks
+  }
+
+  /** All bytes. Throws InvalidInputError if they are too many for one value. */
+  async whole(): Promise<Buffer> {
+    const chunks: Buffer[] = []
+    for await (const chunk of copiesOf(this.#chunks)) {
+      this.#refuseLargeValue()
+      chunks.push(chunk)
+    }
+    return Buffer.concat(chunks)
+  }
+
+  /** Throws what reading would throw, as far as the beginning shows it. Gzip is read to its end, which uses the input up. */
+  async check(): Promise<void> {
+    const start = await this.#stored.start(GZIP_START_BYTES)
+    if (this.#isWhole) this.#refuseLargeValue(this.sizeInBytes)
+    else if (isGzip(start)) await finished(Readable.from(this.#chunks).resume())
+  }
+
+  #refuseLargeValue(bytes = this.#doneBytes): void {
+    if (bytes <= MAX_LINE_BYTES) return
+    throw new InvalidInputError(
+      `${this.name} is too large for one value, which may have ${inMebibytes(MAX_LINE_BYTES)}`,
+    )
   }
 
   /** Stops reading. A pipe that stays open would keep the process alive. */

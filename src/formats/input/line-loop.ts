@@ -10,6 +10,7 @@ interface Calls {
     most: number,
     separatorBytes: number,
     returns: number,
+    delimiter: number,
   ) => number
 }
 
@@ -23,10 +24,14 @@ const ROWS = 2
 /** What the loop does about a carriage return at the end of a line. */
 const RETURNS = ['stop', 'keep', 'drop'] as const
 
-/** Undefined where WebAssembly cannot run, and for a very long separator. */
-export function findLineLoop(separator: Buffer = Buffer.alloc(0)): LineLoop | undefined {
-  const loops = separator.length <= SEPARATOR_BYTES ? findLoops() : undefined
-  return loops && new LineLoop(loops, separator)
+/** Undefined where WebAssembly cannot run, for a delimiter of several bytes, and for a very long separator. */
+export function findLineLoop(
+  delimiter: Buffer,
+  separator: Buffer = Buffer.alloc(0),
+): LineLoop | undefined {
+  const loops =
+    delimiter.length === 1 && separator.length <= SEPARATOR_BYTES ? findLoops() : undefined
+  return loops && new LineLoop(loops, delimiter.readUInt8(), separator)
 }
 
 /** Splits many lines into keys and values with one call of WebAssembly. */
@@ -35,12 +40,14 @@ export class LineLoop {
   readonly #numbers: Int32Array
   /** The separator and the input in the module's memory. */
   readonly #bytes: Uint8Array
+  readonly #delimiter: number
   readonly #separator: Buffer
 
-  constructor({ calls, memory }: Loops, separator: Buffer) {
+  constructor({ calls, memory }: Loops, delimiter: number, separator: Buffer) {
     this.#calls = calls as Calls
     this.#numbers = new Int32Array(memory, this.#calls.linesMemory(), ROWS + ROW_NUMBERS * MAX_ROWS)
     this.#bytes = new Uint8Array(memory, this.#numbers.byteOffset + this.#numbers.byteLength)
+    this.#delimiter = delimiter
     this.#separator = separator
   }
 
@@ -56,6 +63,7 @@ export class LineLoop {
       most,
       this.#separator.length,
       RETURNS.indexOf(returns),
+      this.#delimiter,
     )
     const size = this.#numbers[USED_BYTES] ?? 0
     to.addRanges(

@@ -2,46 +2,56 @@ import type { Views } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { byteOrderMarkOf, utf16WithoutMark } from '../../base/text/charset.ts'
-import type { Encodings } from '../../sources/read/record-json.ts'
 import { isConsoleOutput } from './console-consumer.ts'
-import { decodeBytes } from './encoding.ts'
 import { MAX_LINE_BYTES } from './limits.ts'
 import { findLineLoop, type LineLoop } from './line-loop.ts'
 import { noteOrigin, type OriginOptions } from './origin.ts'
-import { atLine } from './record.ts'
-import { CARRIAGE_RETURN, LINE_FEED, LOOP_FROM_BYTES, type TextReader } from './text-reader.ts'
+import { quoted } from './record.ts'
+import {
+  CARRIAGE_RETURN,
+  LINE_END,
+  LINE_FEED,
+  LOOP_FROM_BYTES,
+  type TextReader,
+} from './text-reader.ts'
 
 export interface LineOptions extends OriginOptions {
+  /** Ends a line in place of a line feed. */
+  readonly delimiter?: Buffer | undefined
   /** Separates key and value; a line without it has a null key. */
   readonly separator: Buffer | undefined
-  readonly encodings: Encodings
   /** A carriage return before the line feed is not part of the line. Otherwise every byte is. */
   readonly isText: boolean
   readonly onNote: (text: string) => void
 }
 
-/** Makes a record of each line. The last line needs no line feed. */
+/** Makes a record of each line. The last line needs no delimiter. */
 export class LineReader implements TextReader {
   position = 0
   line = 1
   readonly maxRowBytes = MAX_LINE_BYTES
+  readonly longRowHint = String.raw`-D names what ends a record, such as -D '\r' or -D '\0'`
+  readonly delimiter: Buffer
   readonly #options: LineOptions
   #loop: LineLoop | undefined
   #hasKeys = false
-  #isCarriageReturnNoted = false
+  /** What happens to a carriage return at the end of a line. With `stop`, it gets a note and is kept. */
+  #returns: 'stop' | 'keep' | 'drop'
 
   constructor(options: LineOptions) {
     this.#options = options
+    this.delimiter = options.delimiter ?? LINE_END
+    this.#returns = options.delimiter !== undefined ? 'keep' : options.isText ? 'drop' : 'stop'
   }
 
   read(window: Views, isLast: boolean, to: InputTable): void {
     const { bytes } = window
     const { separator, onNote } = this.#options
     if (this.line === 1) {
-      const end = bytes.indexOf(LINE_FEED) + 1
+      const end = bytes.indexOf(this.delimiter) + 1
       if (end > 0 || isLast) this.#noteStart(bytes.subarray(0, end || bytes.length))
     }
-    this.#addLines(window, isLast ? bytes.length : bytes.lastIndexOf(LINE_FEED) + 1, to)
+    this.#addLines(window, isLast, to)
     if (isLast && !to.isFull && separator !== undefined && !this.#hasKeys && this.line > 1) {
       onNote(
         `no line has the key separator ${JSON.stringify(String(separator))}, so all keys are null`,
@@ -49,26 +59,31 @@ export class LineReader implements TextReader {
     }
   }
 
-  #addLines(window: Views, linesEnd: number, to: InputTable): void {
+  #addLines(window: Views, isLast: boolean, to: InputTable): void {
     const { bytes } = window
-    const { separator, encodings, schemas } = this.#options
-    const isEncoded = encodings.key !== 'utf8' || encodings.value !== 'utf8'
+    const { delimiter } = this
+    const { separator, schemas, file } = this.#options
     const separatorBytes = separator?.length ?? 0
-    if (!isEncoded && schemas === undefined && linesEnd >= LOOP_FROM_BYTES)
-      this.#loop ??= findLineLoop(separator)
-    for (let start = this.position; start < linesEnd && !to.isFull; start = this.position) {
+    // Node finds a number faster than a buffer of one byte.
+    const sought = delimiter.length === 1 ? delimiter.readUInt8() : delimiter
+    if (schemas === undefined && bytes.length >= LOOP_FROM_BYTES)
+      this.#loop ??= findLineLoop(delimiter, separator)
+    for (let start = this.position; start < bytes.length && !to.isFull; start = this.position) {
       if (this.#loop !== undefined && this.#addInLoop(this.#loop, window, to)) continue
-      const lineFeed = bytes.indexOf(LINE_FEED, start)
-      let end = lineFeed === -1 ? linesEnd : lineFeed
-      this.position = Math.min(end + 1, linesEnd)
+      let end = bytes.indexOf(sought, start)
+      if (end === -1) {
+        if (!isLast) return
+        end = bytes.length
+        this.#noteUnended(bytes.subarray(start))
+      }
+      this.position = Math.min(end + delimiter.length, bytes.length)
       if (end > start && bytes[end - 1] === CARRIAGE_RETURN && this.#dropsCarriageReturn()) end--
       const keyEnd = separator === undefined ? -1 : indexIn(bytes, start, end, separator)
       const valueStart = keyEnd === -1 ? start : keyEnd + separatorBytes
       if (keyEnd !== -1) this.#hasKeys = true
       to.setRange(to.count, KEY, window, start, keyEnd === -1 ? -1 : keyEnd - start)
       to.setRange(to.count, VALUE, window, valueStart, end - valueStart)
-      if (isEncoded) this.#decode(to)
-      if (schemas !== undefined) noteOrigin(to, { line: this.line })
+      if (schemas !== undefined) noteOrigin(to, { line: this.line, file, unit: to.input.unit })
       to.lines[to.count] = this.line++
       to.endRow(undefined, undefined)
     }
@@ -76,9 +91,8 @@ export class LineReader implements TextReader {
 
   /** Returns false if the loop leaves the next line to TypeScript, which also notes the first carriage return. */
   #addInLoop(loop: LineLoop, window: Views, to: InputTable): boolean {
-    const returns = this.#options.isText ? 'drop' : this.#isCarriageReturnNoted ? 'keep' : 'stop'
     const before = to.count
-    this.position = loop.split(window, this.position, returns, to)
+    this.position = loop.split(window, this.position, this.#returns, to)
     const { lines, count } = to
     for (let row = before, { line } = this; row < count; row++) lines[row] = line++
     this.line += count - before
@@ -86,27 +100,34 @@ export class LineReader implements TextReader {
     return to.count > before
   }
 
-  #decode(table: InputTable): void {
-    const { encodings } = this.#options
-    const row = table.count
-    const key = table.bytesOf(row, KEY)
-    const value = table.bytesOf(row, VALUE)
-    try {
-      table.setBytes(row, KEY, key && decodeBytes(key, encodings.key, 'the key'))
-      table.setBytes(row, VALUE, value && decodeBytes(value, encodings.value, 'the value'))
-    } catch (error) {
-      throw atLine(error, this.line)
+  #dropsCarriageReturn(): boolean {
+    if (this.#returns === 'stop') {
+      this.#returns = 'keep'
+      this.#options.onNote(
+        `line ${this.line} ends with a carriage return (CR LF), which stays in the value; --input text removes it`,
+      )
     }
+    return this.#returns === 'drop'
   }
 
-  #dropsCarriageReturn(): boolean {
-    const { isText, onNote } = this.#options
-    if (isText || this.#isCarriageReturnNoted) return isText
-    this.#isCarriageReturnNoted = true
-    onNote(
-      `line ${this.line} ends with a carriage return (CR LF), which stays in the value; --input text removes it`,
-    )
-    return false
+  /** A last line without a delimiter may show that the input has other delimiters than the user thinks. */
+  #noteUnended(line: Buffer): void {
+    const { delimiter, onNote } = this.#options
+    if (delimiter === undefined) {
+      if (this.line > 1 || !line.subarray(0, -1).includes(CARRIAGE_RETURN)) return
+      if (this.#returns === 'stop') this.#returns = 'keep'
+      onNote(
+        String.raw`the input has carriage returns (CR) but no line feed, so it is one record; -D '\r' ends a record at each`,
+      )
+    } else if (this.line === 1) {
+      const hasReturns = line.includes(String(delimiter).replaceAll('\n', '\r\n'))
+      const cause = hasReturns ? '; its lines end with CR LF, which --input text converts' : ''
+      onNote(`the input has no delimiter ${quoted(String(delimiter))}, so it is one record${cause}`)
+    } else if (line.at(-1) === LINE_FEED) {
+      onNote(
+        `the line feed at the end of the input ${line.length === 1 ? 'becomes a record' : 'stays in the last record'}`,
+      )
+    }
   }
 
   /** Lines are bytes, because scripts rely on that. These notes are for whoever has a text file instead. */
@@ -146,15 +167,20 @@ function indexIn(bytes: Buffer, start: number, end: number, part: Buffer): numbe
 const ESCAPES: Readonly<Record<string, string>> = { t: '\t', r: '\r', n: '\n', '\\': '\\' }
 
 /** The bytes of a separator as it is typed. As in kcat, `\t`, `\r`, `\n` and `\x1f` are escapes; `\\` is a backslash. */
-export function parseSeparator(text: string): Buffer {
+export function parseSeparator(text: string, escapes = ESCAPES): Buffer {
   const bytes = Buffer.from(text)
     .toString('latin1')
-    .replace(/\\(?:([trn\\])|x([0-9a-fA-F]{2}))/g, (_, letter: string | undefined, hex: string) =>
-      letter === undefined
-        ? String.fromCharCode(Number.parseInt(hex, 16))
-        : (ESCAPES[letter] ?? ''),
+    .replace(/\\(?:x([0-9a-fA-F]{2})|(.))/g, (typed, hex: string | undefined, letter: string) =>
+      hex === undefined
+        ? (escapes[letter] ?? typed)
+        : String.fromCharCode(Number.parseInt(hex, 16)),
     )
   return Buffer.from(bytes, 'latin1')
+}
+
+/** A delimiter also has the escape `\0`. In a separator, releases have taken that as two characters. */
+export function parseDelimiter(text: string): Buffer {
+  return parseSeparator(text, { ...ESCAPES, 0: '\0' })
 }
 
 /** Header of `--header`: `key=value`, or `key` for a null value. */

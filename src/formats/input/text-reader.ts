@@ -9,6 +9,7 @@ import type { TableFiller } from './table-filler.ts'
 
 export const LINE_FEED = 0x0a
 export const CARRIAGE_RETURN = 0x0d
+export const LINE_END = Buffer.of(LINE_FEED)
 
 /** An incomplete row of up to this size is parsed again with every chunk. */
 const SMALL_ROW_BYTES = 4096
@@ -28,10 +29,12 @@ export interface TextReader {
   position: number
   /** The line at {@link position}, from 1. */
   readonly line: number
+  /** What ends a line; {@link LINE_END} by default. */
+  readonly delimiter?: Buffer
   /** {@link MAX_ROW_BYTES} by default. */
   readonly maxRowBytes?: number | undefined
   /** What to say of a row that is too long. */
-  readonly longRowHint?: string
+  readonly longRowHint?: string | undefined
 }
 
 /** The chunks of an input as UTF-8. Throws CharsetError, which {@link recordsIn} completes with its line. */
@@ -50,6 +53,23 @@ export async function* asUtf8(
   yield* converter.end()
 }
 
+/** The same text with LF in place of each CR LF. */
+export async function* withoutReturns(
+  chunks: AsyncIterable<Buffer>,
+): AsyncGenerator<Buffer, void, void> {
+  let held = ''
+  for await (const chunk of chunks) {
+    if (held === '' && !chunk.includes(CARRIAGE_RETURN)) {
+      yield chunk
+      continue
+    }
+    const text = (held + chunk.toString('latin1')).replaceAll('\r\n', '\n')
+    held = text.endsWith('\r') ? '\r' : ''
+    yield Buffer.from(text.slice(0, text.length - held.length), 'latin1')
+  }
+  yield Buffer.from(held)
+}
+
 /** Gives a reader the chunks of a text, in one buffer that is used again. Throws InvalidLineError for a row above the limit. */
 export async function* recordsIn(
   chunks: AsyncIterable<Buffer>,
@@ -57,6 +77,7 @@ export async function* recordsIn(
   filler: TableFiller,
 ): RecordGroups {
   const maxRowBytes = (): number => reader.maxRowBytes ?? MAX_ROW_BYTES
+  const { delimiter = LINE_END } = reader
   let buffer: Buffer = Buffer.alloc(0)
   let length = 0
   /** The bytes at the start of the buffer that the reader has left. */
@@ -69,7 +90,7 @@ export async function* recordsIn(
     buffer.copyWithin(0, reader.position, length)
     length -= reader.position
     left = buffer.subarray(0, length)
-    leftHasLines = left.includes(LINE_FEED)
+    leftHasLines = left.includes(delimiter)
     if (length <= maxRowBytes()) return
     const message = `it has more than ${inMebibytes(maxRowBytes())}, the limit for a line or row`
     const error = new InvalidLineError(reader.line, message, undefined, reader.longRowHint)
@@ -79,9 +100,11 @@ export async function* recordsIn(
     for await (const chunk of chunks) {
       const needed = length + chunk.length
       if (needed > buffer.length) buffer = grownBuffer(buffer, length, needed)
+      // A delimiter may have begun in the chunk before.
+      const unsearched = Math.max(0, length - delimiter.length + 1)
       length += chunk.copy(buffer, length)
       // A long row is parsed again only when it may have ended or has grown fourfold, so that the time stays linear.
-      const mayHaveEnded = !leftHasLines && chunk.includes(LINE_FEED)
+      const mayHaveEnded = !leftHasLines && buffer.subarray(unsearched, length).includes(delimiter)
       const isWorthIt = left.length <= SMALL_ROW_BYTES || length >= 4 * left.length || mayHaveEnded
       if (isWorthIt || length > maxRowBytes()) yield* read(false)
     }
@@ -89,7 +112,8 @@ export async function* recordsIn(
     if (!(error instanceof CharsetError)) throw error
     yield* read(false)
     const hint = '--charset names the charset of the whole input, such as --charset windows-1252'
-    throw new InvalidLineError(reader.line + lineFeedsIn(left), error.message, error, hint)
+    const line = reader.line + (leftHasLines ? lineFeedsIn(left) : 0)
+    throw new InvalidLineError(line, error.message, error, hint)
   }
   yield* read(true)
 }

@@ -1,15 +1,16 @@
 import { InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import { HEADER_SIZE_UP_TO_MAGIC } from '../../records/layout.ts'
 import { batchAt } from '../../records/batches.ts'
-import type { Log } from '../../storage/index.ts'
+import type { BatchAppender, Log } from '../../storage/index.ts'
 import type { Input } from '../../formats/input/input.ts'
+import type { InputFiles } from '../../formats/input/input-files.ts'
 import { BatchSplitter } from './batches.ts'
 import type { FolderFeed } from './folder.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 
-/** Appends the batches of an input as they are, each as one append. */
+/** Appends the batches of files as they are, each as one append. */
 export function batchFeed(
-  input: Input,
+  files: InputFiles,
   options: {
     readonly as: 'leader' | 'coordinator' | 'follower'
     readonly allowLowerEpoch: boolean
@@ -19,7 +20,7 @@ export function batchFeed(
   },
 ): FolderFeed {
   const { as, allowLowerEpoch, onProgress } = options
-  return async (appender, log) => {
+  const append = async (input: Input, appender: BatchAppender, log: Log): Promise<void> => {
     const { segmentBytes, maxMessageBytes } = log.config
     const splitter = new BatchSplitter(input.name, Math.max(segmentBytes, maxMessageBytes))
     let nextPosition = 0
@@ -37,12 +38,15 @@ export function batchFeed(
           )
         }
         appender.appendReady()
-        onProgress?.(input.doneBytes)
+        onProgress?.(files.doneBytes)
       }
     } finally {
       appender.appendReady()
     }
     splitter.end()
+  }
+  return async (appender, log) => {
+    for (const input of files) await append(input, appender, log)
   }
 }
 

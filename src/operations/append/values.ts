@@ -1,31 +1,30 @@
-import { createReadStream, statSync } from 'node:fs'
-import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
-import { isStdin } from '../../formats/input/input.ts'
-import { inMebibytes, MAX_LINE_BYTES } from '../../formats/input/limits.ts'
+import { decodeBytes } from '../../formats/input/encoding.ts'
+import type { Input } from '../../formats/input/input.ts'
 import type { RecordGroups } from '../../formats/input/record.ts'
 import { TableFiller } from '../../formats/input/table-filler.ts'
+import type { FieldNotation } from '../../formats/input/written-fields.ts'
 
 /** A record without a key for each value. */
-export async function* valueRecords(values: readonly Uint8Array[]): RecordGroups {
-  yield await Promise.resolve(
-    new TableFiller().rowsOf(values.map((value) => ({ key: null, value }))),
-  )
+export async function* valueRecords(values: readonly (Uint8Array | null)[]): RecordGroups {
+  const records = values.map((value, i) => ({
+    key: null,
+    value,
+    place: { unit: 'value', line: i + 1 } as const,
+  }))
+  yield await Promise.resolve(new TableFiller().rowsOf(records))
 }
 
-/** All bytes of a file or of stdin. Unlike an `Input` it leaves gzip packed, because the file itself is the value. */
-export async function readWholeValue(path: string | undefined): Promise<Buffer> {
-  if (!isStdin(path) && statSync(path).isDirectory())
-    throw new InvalidArgumentError(`${path} is a directory`, { hint: 'name a file in it' })
-  const stream: AsyncIterable<Buffer> = isStdin(path) ? process.stdin : createReadStream(path)
-  const chunks: Buffer[] = []
-  let size = 0
-  for await (const chunk of stream) {
-    size += chunk.length
-    if (size > MAX_LINE_BYTES)
-      throw new InvalidInputError(
-        `the input is too large for one value, which may have ${inMebibytes(MAX_LINE_BYTES)}`,
-      )
-    chunks.push(chunk)
+/** A record without a key for each input. @param namesFiles the error of a schema names the file */
+export async function* wholeRecords(
+  inputs: Iterable<Input>,
+  { encodings, nullMarker }: FieldNotation,
+  namesFiles: boolean,
+): RecordGroups {
+  const filler = new TableFiller()
+  for (const input of inputs) {
+    const text = await input.whole()
+    const value = nullMarker?.equals(text) ? null : decodeBytes(text, encodings.value, input.name)
+    const place = { file: input.name, line: 1 }
+    yield filler.rowsOf([{ key: null, value, place, origin: namesFiles ? place : undefined }])
   }
-  return Buffer.concat(chunks)
 }

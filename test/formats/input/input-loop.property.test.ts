@@ -55,16 +55,18 @@ function outcome(
 
 test('the loop splits lines as TypeScript does', { timeout: 0 }, async () => {
   const piece = fc.constantFrom(...'\n\n\r\t::=\0ü'.split(''), '\r\n', 'longer than one vector')
-  const half = `${'x'.repeat(LOOP_FROM_BYTES / 2)}\n`
   await fuzz(
     fc.property(
       fc.array(piece, { maxLength: 80, size: 'max' }),
       fc.constantFrom(undefined, '\t', '::', '::=', '\r', ':\r', '\n', 'ü', ':'.repeat(65)),
       fc.boolean(),
-      (pieces, given, isText) => {
+      fc.constantFrom('\n', '\n', '\0', '\r', '='),
+      (pieces, given, isText, end) => {
+        const half = 'x'.repeat(LOOP_FROM_BYTES / 2) + end
+        const delimiter = end === '\n' ? undefined : Buffer.from(end)
         const separator = given === undefined ? undefined : Buffer.from(given)
         const reader: NewReader = (onNote) =>
-          new LineReader({ separator, encodings, isText, onNote })
+          new LineReader({ delimiter, separator, isText, onNote })
         const text = pieces.join('')
         expect(outcome(reader, [half + half + text])).toEqual(outcome(reader, [half, half, text]))
       },
@@ -79,7 +81,7 @@ test('lines pass the limits of the loop and of the table', () => {
     ...[65_532, 65_533, 65_534, 1, 300_000, 2].map((size) => 'v'.repeat(size)),
   ]
   const reader: NewReader = (onNote) =>
-    new LineReader({ separator: Buffer.from(':'), encodings, isText: false, onNote })
+    new LineReader({ separator: Buffer.from(':'), isText: false, onNote })
   expect(outcome(reader, [values.map((value) => `k:${value}`).join('\n')]).rows).toEqual(
     values.map((value) => ['k', value, [], undefined]),
   )

@@ -1,0 +1,63 @@
+import { accessSync, constants, statSync } from 'node:fs'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { Input, isStdin, type InputOptions } from './input.ts'
+
+/** Files that are read one after the other, of which one is open at a time. Close it. */
+export class InputFiles implements Iterable<Input> {
+  /** Of all files, undefined if one is a pipe. */
+  readonly sizeInBytes: number | undefined
+  readonly #laterPaths: readonly string[]
+  readonly #options: InputOptions
+  #input: Input
+  #earlierBytes = 0
+
+  private constructor(paths: readonly string[], options: InputOptions, totalBytes: number) {
+    this.#input = Input.open(paths[0], options)
+    this.#laterPaths = paths.slice(1)
+    this.#options = options
+    const size = paths.length > 1 ? totalBytes : this.#input.sizeInBytes
+    this.sizeInBytes = Number.isNaN(size) ? undefined : size
+  }
+
+  /**
+   * Throws if one of the files cannot be read, so that the caller has not written the others by then.
+   * @param paths `-`, or none, for stdin
+   */
+  static async open(paths: readonly string[], options: InputOptions = {}): Promise<InputFiles> {
+    if (paths.filter(isStdin).length > 1)
+      throw new InvalidArgumentError('stdin can be read only once, but - is given several times')
+    let totalBytes = 0
+    if (paths.length > 1) for (const path of paths) totalBytes += await checkedSize(path, options)
+    return new InputFiles(paths, options, totalBytes)
+  }
+
+  get doneBytes(): number {
+    return this.#earlierBytes + this.#input.doneBytes
+  }
+
+  *[Symbol.iterator](): Generator<Input, void, void> {
+    yield this.#input
+    for (const path of this.#laterPaths) {
+      this.close()
+      this.#earlierBytes = this.doneBytes
+      yield (this.#input = Input.open(path, this.#options))
+    }
+  }
+
+  close(): void {
+    this.#input.close()
+  }
+}
+
+/** NaN for a pipe, which is not opened, because closing it would end its writer. */
+async function checkedSize(path: string, options: InputOptions): Promise<number> {
+  if (isStdin(path)) return NaN
+  const stat = statSync(path)
+  if (stat.isFIFO() || stat.isCharacterDevice()) {
+    accessSync(path, constants.R_OK)
+    return NaN
+  }
+  const input = Input.open(path, options)
+  await input.check().finally(() => input.close())
+  return input.sizeInBytes ?? NaN
+}
