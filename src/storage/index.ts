@@ -68,7 +68,12 @@ export {
   readCheckpoint,
 } from './checkpoints/text-checkpoint.ts'
 export type { ClockSkew } from './config/clock-skew.ts'
-export { type ConfigProperties, type LogConfig, parseLogConfig } from './config/log-config.ts'
+export {
+  type ConfigProperties,
+  CONFIGS_WITHOUT_EFFECT,
+  type LogConfig,
+  parseLogConfig,
+} from './config/log-config.ts'
 export { diskFileSystem, unsyncedFileSystem } from './files/disk.ts'
 export { inStoredCase, refuseOtherCase } from './files/letter-case.ts'
 export {

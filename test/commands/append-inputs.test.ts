@@ -168,3 +168,13 @@ describe('--null-marker', () => {
     expect(run.values).toEqual(values)
   })
 })
+
+it.each([
+  ['max.decompressed.message.bytes', true],
+  ['min.insync.replicas', true],
+  ['retention.ms', true],
+  ['segment.ms', false],
+])('the config %s gets a note that it has no effect: %s', async (name, isNoted) => {
+  const { values, said } = await append([`--config=${name}=2`], 'abc')
+  expect([values, said.includes(`${name} has no effect`)]).toEqual([['abc'], isNoted])
+})

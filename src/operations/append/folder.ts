@@ -15,6 +15,7 @@ import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoc
 import { defaultNotes } from './default-notes.ts'
 import { openAsLeader } from './leader.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
+import { unenforcedNotes } from './unenforced-configs.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 
 /** A producer to write as. */
@@ -129,7 +130,9 @@ export class FolderAppender {
       nodes,
     )
     const { log } = writer
-    if (isFirst) for (const text of defaultNotes(settings)) options.onNote(text)
+    if (isFirst)
+      for (const text of [...defaultNotes(settings), ...unenforcedNotes(settings.configs)])
+        options.onNote(text)
     for (const { message, file } of log.loadFindings) {
       options.onNote(`${basename(file)}: ${message}`)
     }

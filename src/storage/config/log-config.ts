@@ -75,7 +75,7 @@ function parsePolicies(name: string, value: string): readonly string[] {
 }
 
 /** Names that a topic may have set but that decide nothing in a log. */
-const WITHOUT_EFFECT = new Set([
+export const CONFIGS_WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'unclean.leader.election.enable',
   'min.insync.replicas',
   'leader.replication.throttled.replicas',
@@ -177,7 +177,7 @@ function parse(properties: ConfigProperties): LogConfig {
     messageTimestampAfterMaxMs: long('message.timestamp.after.max.ms', HOUR_MS, 0n),
   }
   for (const name of left.keys()) {
-    if (!WITHOUT_EFFECT.has(name)) {
+    if (!CONFIGS_WITHOUT_EFFECT.has(name)) {
       throw new InvalidConfigError(`${name} is not a Kafka topic config`, {
         hint: "use the names of Kafka's topic configs, such as segment.bytes or retention.ms",
       })
