@@ -29,6 +29,7 @@ const MODES: Readonly<Record<string, { readonly flag: string; readonly type: Reg
   recover: { flag: '--only-voter', type: /^QuorumRevival$/ },
   restore: { flag: '--bootstrap-server', type: /^ClusterRestore$/ },
   retain: { flag: '--topic', type: /^RetentionList$|\[\]$/ },
+  stats: { flag: '--by', type: /^readonly TopicStats\[\]$/ },
   topics: { flag: '--bootstrap-server', type: /^readonly ListedTopic\[\]$/ },
 }
 

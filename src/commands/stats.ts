@@ -4,20 +4,35 @@ import { withOperationProgress } from '../cli/progress.ts'
 import { SegmentsCommand } from '../cli/base/segments-command.ts'
 import { statsOf } from '../operations/summary/stats-run.ts'
 import type { PartitionStats } from '../operations/summary/stats.ts'
+import { type TopicStats, topicStatsOf } from '../operations/summary/topic-stats.ts'
 import { statsText } from '../render/summary/stats.ts'
+import { topicStatsText } from '../render/summary/topic-stats.ts'
 
-export default class Stats extends SegmentsCommand<PartitionStats, PartitionStats> {
+/** The summaries of more partitions than this fill several screens. */
+const FEW_PARTITIONS = 3
+
+export default class Stats extends SegmentsCommand<
+  PartitionStats | readonly TopicStats[],
+  PartitionStats
+> {
   static override summary = 'Summarize sizes, codecs, keys, producers and times.'
   static override description = `Decodes every record and summarizes the sizes of batches, records, keys and values. \
 It also shows what each codec saves, the most frequent keys, the numbers of distinct keys and producers, and the \
 time span. Above 50,000 distinct keys, their number is an estimate with an error of about 1%. A damaged log is \
 summarized up to the damage, and the exit status is 3. The command is read-only.
 
---json prints one object for a single partition, and a list for a log directory or several paths.`
+--by topic prints one row for each topic, and counts one replica of each partition. Its bytes are those of the .log \
+files. The last two columns are the mean size of a batch, and the share of record headers in the uncompressed records.
+
+--json prints one object for a single partition, and a list for a log directory, several paths or --by topic.`
   static override examples = [
     {
       description: 'Summarize one partition.',
       command: '<%= config.bin %> stats data/orders-0',
+    },
+    {
+      description: 'Find the topics that fill a disk.',
+      command: '<%= config.bin %> stats data --by topic',
     },
     {
       description: 'Show all partitions of a log directory as JSON.',
@@ -25,6 +40,10 @@ summarized up to the damage, and the exit status is 3. The command is read-only.
     },
   ]
   static override flags = {
+    by: Flags.option({
+      summary: 'Print one row for each topic, the largest first.',
+      options: ['topic'] as const,
+    })(),
     threads: Flags.integer({
       summary: 'Use N threads [default: one per core for 64 MiB or more, otherwise 1].',
       helpValue: 'N',
@@ -34,13 +53,26 @@ summarized up to the damage, and the exit status is 3. The command is read-only.
     ...topicFlags,
   }
 
-  override async run(): Promise<PartitionStats | readonly PartitionStats[]> {
+  override async run(): Promise<
+    PartitionStats | readonly PartitionStats[] | readonly TopicStats[]
+  > {
     const { argv, flags } = await this.parse(Stats)
-    const source = await this.open(argv, flags)
+    const source = await this.open(argv, flags, { allReplicas: flags.by === undefined })
+    if (flags.by === 'topic') {
+      const { results, errors } = await withOperationProgress('Reading', (progress) =>
+        topicStatsOf(source, { ...progress, threads: flags.threads }),
+      )
+      this.print(topicStatsText(results, { width: this.tableWidth }))
+      for (const error of errors) this.reportError(error)
+      return results
+    }
     const found = await withOperationProgress('Reading', (progress) =>
       statsOf(source, { ...progress, threads: flags.threads }),
     )
     const text = (each: PartitionStats): string => statsText(each, { width: this.tableWidth })
-    return this.finish(found, { text, single: (result) => result })
+    const result = this.finish(found, { text, single: (only) => only })
+    if (found.results.length > FEW_PARTITIONS && !this.jsonEnabled())
+      this.note('--by topic prints one row for each topic')
+    return result
   }
 }

@@ -52,8 +52,8 @@ export interface SegmentsOfSource extends Pick<SegmentSummaries<never>, 'isList'
 }
 
 /** Index files whose log is gone are not segments. Notes what is left out. */
-export function segmentsOfSource(source: Source): SegmentsOfSource {
-  const { fs, paths, logTargets } = source
+export function segmentsOfSource(source: Source, logTargets = source.logTargets): SegmentsOfSource {
+  const { fs, paths } = source
   const errors: KafkatsError[] = []
   const byFolder = new Map<string, NamedSegments>()
   const add = (path: PartitionPath, file?: FilePath): boolean => {

@@ -21,8 +21,8 @@ const THREADS_FROM_BYTES = 64 * 1024 * 1024
 export async function statsOf(
   source: Source,
   options: OperationOptions & { readonly threads?: number | undefined },
+  all = segmentsOfSource(source),
 ): Promise<SegmentSummaries<PartitionStats>> {
-  const all = segmentsOfSource(source)
   const { totalBytes } = all
   const isLarge = totalBytes >= THREADS_FROM_BYTES
   const threads = isLarge || options.threads !== undefined ? usableThreads(options.threads) : 1

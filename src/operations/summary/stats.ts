@@ -65,6 +65,8 @@ export interface PartitionStats extends RowName {
   readonly recordBytes: SizeStats | null
   readonly keyBytes: SizeStats | null
   readonly valueBytes: SizeStats | null
+  /** What the records' headers take of `recordBytes`. */
+  readonly headerBytes: number
   readonly nullKeys: number
   readonly nullValues: number
   /** Different keys that are not null. */
@@ -90,6 +92,7 @@ export class StatsSums {
   batches = 0
   records = 0
   controlRecords = 0
+  headerBytes = 0
   nullKeys = 0
   nullValues = 0
   firstTimestamp: bigint | null = null
@@ -130,6 +133,7 @@ export class StatsSums {
     this.batches += counts.batches
     this.records += counts.records
     this.controlRecords += counts.controlRecords
+    this.headerBytes += other.headerBytes
     this.nullKeys += counts.nullKeys
     this.nullValues += counts.nullValues
     this.timestamps(other.firstTimestamp ?? -1n, other.lastTimestamp ?? -1n)
@@ -159,6 +163,7 @@ export class StatsSums {
       firstTimestamp: this.firstTimestamp,
       lastTimestamp: this.lastTimestamp,
       lastOffset: this.lastOffset,
+      headerBytes: this.headerBytes,
       rate: this.rate,
       sizes: { batchBytes, recordBytes, keyBytes, valueBytes },
       keys: this.keys.state(),
@@ -175,9 +180,7 @@ export class StatsSums {
     for (const type of COMPRESSION_TYPES) {
       const sums = this.codecs.get(type)
       if (sums === undefined) continue
-      const ratio =
-        sums.bytes === 0 ? 1 : Math.round((sums.uncompressedBytes / sums.bytes) * 100) / 100
-      compression[type] = { ...sums, ratio }
+      compression[type] = { ...sums, ratio: ratioOf(sums) }
     }
     return {
       partition,
@@ -193,6 +196,7 @@ export class StatsSums {
       recordBytes: sizeStats(sizes.recordBytes),
       keyBytes: sizeStats(sizes.keyBytes),
       valueBytes: sizeStats(sizes.valueBytes),
+      headerBytes: this.headerBytes,
       nullKeys,
       nullValues,
       keys: this.keys.result(),
@@ -201,6 +205,14 @@ export class StatsSums {
       compression,
     }
   }
+}
+
+/** Uncompressed by compressed size, to a hundredth. */
+export function ratioOf({
+  bytes,
+  uncompressedBytes,
+}: Pick<CodecShare, 'bytes' | 'uncompressedBytes'>): number {
+  return bytes === 0 ? 1 : Math.round((uncompressedBytes / bytes) * 100) / 100
 }
 
 export interface StatsState {
@@ -213,6 +225,7 @@ export interface StatsState {
   readonly lastOffset: bigint | null
   readonly firstTimestamp: bigint | null
   readonly lastTimestamp: bigint | null
+  readonly headerBytes: number
   readonly rate: RateSums
   readonly sizes: Readonly<
     Record<'batchBytes' | 'recordBytes' | 'keyBytes' | 'valueBytes', SizeSums>
@@ -272,12 +285,15 @@ function addRecords(sums: StatsSums, batch: RecordBatch, payload: Buffer): void 
   if (count === 0) return
   const cursor = new RecordCursor(payload, count, batch.place)
   let least = 0
+  let recordEnd = 0
   while (cursor.next()) {
     if (isControl) {
       sums.controlRecords++
       continue
     }
     addSize(sums.recordBytes, cursor.sizeInBytes)
+    recordEnd += cursor.sizeInBytes
+    sums.headerBytes += recordEnd - cursor.headersStart
     if (cursor.timestampDelta < least) least = cursor.timestampDelta
     const { keyStart, keyLength, valueLength } = cursor
     if (keyLength < 0) sums.nullKeys++

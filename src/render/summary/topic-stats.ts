@@ -1,0 +1,30 @@
+import { escapeLine } from '../../base/text/escape.ts'
+import type { TopicStats } from '../../operations/summary/topic-stats.ts'
+import { formatBytes, formatCount, renderTable } from '../table.ts'
+
+/** In a narrower terminal, short headings leave more room for the names of topics. */
+const WIDE_COLUMNS = 100
+
+/** A table with one row for each topic. */
+export function topicStatsText(
+  topics: readonly TopicStats[],
+  options: { readonly width: number },
+): string {
+  const [partitions, batch] =
+    options.width < WIDE_COLUMNS ? ['parts', 'batch'] : ['partitions', 'mean batch']
+  return renderTable({
+    ...options,
+    head: ['topic', partitions, 'records', 'bytes', 'codecs', 'ratio', batch, 'headers'],
+    align: ['left', 'right', 'right', 'right', 'left', 'right', 'right', 'right'],
+    rows: topics.map(({ ratio, meanBatchBytes, headerShare, ...each }) => [
+      escapeLine(each.topic),
+      formatCount(each.partitions),
+      formatCount(each.records),
+      formatBytes(each.bytes),
+      each.codecs.join(', ') || '-',
+      ratio === null ? '-' : `${ratio.toFixed(1)}x`,
+      meanBatchBytes === null ? '-' : formatBytes(meanBatchBytes),
+      headerShare === null ? '-' : `${(100 * headerShare).toFixed(1)} %`,
+    ]),
+  })
+}
