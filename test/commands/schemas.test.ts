@@ -73,11 +73,13 @@ const ARGV: Readonly<Record<string, (path: string) => readonly string[]>> = {
 
 /** Command lines whose results have more in them. */
 const MORE: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  'bench-write': [[ORDERS, ...bench]],
   diff: [[ORDERS, ORDERS]],
   epochs: [[ORDERS, LEDGER]],
   metadata: [[join(FIXTURES, 'quorum/changes'), '--internal']],
   producers: [[ORDERS, LEDGER]],
   retain: [[ROOT, '--topic', 'keyed', '--config', 'retention.bytes=0', '--dry-run']],
+  stats: [[ROOT, '--by', 'topic']],
   topics: [[ROOT, '--fast', '--internal']],
   transactions: [[LEDGER, join(ROOT, '__transaction_state-0')]],
   verify: [[DAMAGED]],

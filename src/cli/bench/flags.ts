@@ -14,7 +14,7 @@ export const benchFlags = {
     defaultHelp: () => Promise.resolve('256MiB'),
   }),
   'record-size': sizeFlag({
-    summary: 'Give each record a value of this size, and no key.',
+    summary: 'Give each record a value of this size.',
     helpGroup: 'SIZE',
     default: 1024,
     defaultHelp: () => Promise.resolve('1KiB'),

@@ -80,7 +80,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   renamed('-r', 'schema-registry'),
   renamed('-z --compression-codec', 'compression'),
   renamed('--override', 'broker-config'),
-  renamed('-H', 'header', 'append'),
+  renamed('-H', 'header', 'append bench:write'),
   { names: '-o', scope: 'read', hasValue: true, words: offsetWords },
   {
     names: '--files',

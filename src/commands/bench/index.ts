@@ -12,7 +12,7 @@ export default class Bench extends BaseCommand<readonly BenchComparison[]> {
   static override summary = 'Measure the engine on this machine, or compare two runs.'
   static override description = `The subcommands write, read, verify, stream and open run the benchmarks. --compare \
 shows two files that they printed with --json side by side. It pairs runs that have the same options or differ only \
-in their load: the sizes, the payload, the rate or the partitions. It names each such difference, and it reports \
+in their load: the sizes, the payload, the keys, the headers, the rate or the partitions. It names each such difference, and it reports \
 different machines and runs that have no partner.
 
 On a busy machine, a difference of 15% means nothing. A "~" marks a ratio whose rounds overlap.

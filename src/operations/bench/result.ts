@@ -1,7 +1,10 @@
 import { cpus } from 'node:os'
 import type { CompressionType } from '../../records/compression.ts'
+import type { Headers } from '../../records/input-table.ts'
 import { LatencyHistogram, type LatencyMs } from './latency.ts'
+import type { LogSample } from './log-sample.ts'
 import type { Payload } from './payload.ts'
+import { headerBytesOf } from './workload.ts'
 
 export const BENCHES = ['write', 'read', 'verify', 'open'] as const
 
@@ -25,10 +28,11 @@ export interface BenchMode {
   readonly bench: Bench
   /** Bytes of log that a round writes, reads or opens. */
   readonly size: number
-  /** Of `write` alone: a round ends after this many records, and `size` is only that of their values. */
+  /** Of `write` alone: a round ends after this many records, and `size` is only that of their data. */
   readonly records?: number
-  /** The bytes of each value, or their rounded mean for a payload file. */
+  /** The bytes of each value, or their rounded mean for a payload file or a log. */
   readonly recordSize: number
+  /** For a log it is the rounded mean. */
   readonly recordsPerBatch: number
   readonly compression: CompressionType
   /** Of `write` alone: the level of gzip or zstd, if one was given. */
@@ -39,6 +43,12 @@ export interface BenchMode {
   readonly fsync?: (typeof FSYNC_MODES)[number]
   /** Of `write` alone: the user's values. A round also ends when they amount to `size`. */
   readonly payload?: Payload
+  /** Of `write` alone: the log that is replayed. A round also ends when its records amount to `size`. */
+  readonly sample?: LogSample
+  /** Of `write` alone: the number of different keys, if the records have any. */
+  readonly keys?: number
+  /** Of `write` alone: every record has these. */
+  readonly headers?: Headers
   /** Of `write` alone: the fixed rate in records per second, if there is one. */
   readonly throughput?: number
   /** Of `write` alone: the number of partitions, if there are several. */
@@ -50,8 +60,12 @@ export interface BenchMode {
 }
 
 /** The mode, and what else was decided for the run. */
-export interface BenchConfig extends Omit<BenchMode, 'bench' | 'payload'> {
-  /** Identifies the values of a payload file. */
+export interface BenchConfig extends Omit<BenchMode, 'bench' | 'payload' | 'sample' | 'headers'> {
+  /** The number of headers that each record was given, if any. */
+  readonly headers?: number
+  /** The size of their keys and values together. */
+  readonly headerBytes?: number
+  /** Identifies the values of a payload file, or the records of a log. */
   readonly payloadDigest?: string
   /** Bytes that went first and are not counted. */
   readonly warmUpBytes: number
@@ -59,12 +73,25 @@ export interface BenchConfig extends Omit<BenchMode, 'bench' | 'payload'> {
   readonly passes?: number
 }
 
+/** The log that `write` has replayed. */
+export interface ReplayedLog {
+  readonly partition: string
+  /** Those of the replayed batches. */
+  readonly codecs: readonly CompressionType[]
+  /** What its batches take now. */
+  readonly bytes: number
+  /** How much of that was read. */
+  readonly sampledBytes: number
+  /** What they would take with the codec of the run, if the rest compresses as the part that was read does. */
+  readonly predictedBytes: number
+}
+
 /** What `bench … --json` prints. Amounts, time and rates are those of the median round, so they belong together. */
 export interface BenchResult {
   readonly bench: Bench
   /** Of batches, as they are in the log. */
   readonly bytes: number
-  /** The bytes of the values from a payload file. Without one, each record has `config.recordSize`. */
+  /** The bytes of the values from a payload file, or of a log's uncompressed records. Otherwise each record has `config.recordSize`. */
   readonly payloadBytes?: number
   readonly records: number
   readonly batches: number
@@ -78,6 +105,7 @@ export interface BenchResult {
   readonly latencyMs: LatencyMs
   /** MiB/s of each round, as they went; those of several modes took turns. */
   readonly rounds: readonly number[]
+  readonly log?: ReplayedLog
   readonly config: BenchConfig
   /** Node's version. */
   readonly node: string
@@ -97,6 +125,8 @@ export class Tally {
   payloadBytes = 0
   records = 0
   batches = 0
+  /** The time that the benchmark took for itself between the batches. */
+  unmeasuredMs = 0
   readonly latency: LatencyHistogram
 
   /** @param latency counts the durations; several rounds may share it */
@@ -126,6 +156,8 @@ export interface Round {
 /** One mode of a run, prepared once and measured round by round. */
 export interface BenchSubject {
   readonly mode: BenchMode
+  /** After {@link prepare}: what the mode's sample takes with its codec. */
+  readonly storedBytes?: number | undefined
   /** Makes what is to be read or opened, and warms up; nothing of it is counted. */
   prepare(): Promise<void>
   /** @param text for the progress line, such as `round 2 of 5` */
@@ -138,14 +170,16 @@ export function resultOf(
   mode: BenchMode,
   rounds: readonly Round[],
   latency: LatencyHistogram,
+  storedBytes = 0,
 ): BenchResult {
-  const { bench, payload, ...given } = mode
+  const { bench, payload, sample, headers, ...given } = mode
+  const payloadDigest = (payload ?? sample)?.digest
   const { bytes, payloadBytes = 0, records, batches, ms, warmUpBytes, passes } = medianRound(rounds)
   const seconds = ms / 1000
   return {
     bench,
     bytes,
-    ...(payload !== undefined && { payloadBytes }),
+    ...(payloadDigest !== undefined && { payloadBytes }),
     records,
     batches,
     seconds: Math.round(seconds * 1e6) / 1e6,
@@ -156,15 +190,26 @@ export function resultOf(
         : roundedRate(records / seconds),
     latencyMs: latency.summary(),
     rounds: rounds.map(rateOf),
+    ...(sample !== undefined && { log: replayedLog(sample, storedBytes) }),
     config: {
       ...given,
-      ...(payload !== undefined && { payloadDigest: payload.digest }),
+      ...(headers !== undefined && {
+        headers: headers.length,
+        headerBytes: headerBytesOf(headers),
+      }),
+      ...(payloadDigest !== undefined && { payloadDigest }),
       warmUpBytes,
       ...(passes !== undefined && { passes }),
     },
     node: process.version,
     cpus: cpus().length,
   }
+}
+
+function replayedLog(sample: LogSample, storedBytes: number): ReplayedLog {
+  const { partition, codecs, logBytes: bytes, storedBytes: sampledBytes } = sample
+  const predictedBytes = Math.round(storedBytes * (bytes / sampledBytes))
+  return { partition, codecs, bytes, sampledBytes, predictedBytes }
 }
 
 /** The median round by rate; of two in the middle the slower, because it should be a real round. */

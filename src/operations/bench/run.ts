@@ -68,7 +68,9 @@ export async function runBenches(
         each.rounds.push(await each.subject.round(`round ${n} of ${rounds}`, each.latency))
       }
     }
-    return measured.map((each) => resultOf(each.subject.mode, each.rounds, each.latency))
+    return measured.map(({ subject, ...each }) =>
+      resultOf(subject.mode, each.rounds, each.latency, subject.storedBytes),
+    )
   } finally {
     for (const subject of subjects) subject.close()
     folder.close()

@@ -1,7 +1,8 @@
 import { Log } from '../../storage/index.ts'
 import type { BenchFolder } from './folder.ts'
+import { Replay } from './replay.ts'
 import { Tally, type BenchMode, type BenchWatch } from './result.ts'
-import { BenchWorkload } from './workload.ts'
+import { BenchWorkload, type Workload } from './workload.ts'
 
 const MAX_WARM_UP_BYTES = 64 * 1024 * 1024
 /** A round at a low rate is too small to warm up the compiler with a quarter of it. */
@@ -19,13 +20,16 @@ export interface BenchRoom {
 
 /** Workloads by what is in them, so that modes which differ by something else share the memory. */
 export class BenchWorkloads {
-  readonly #made = new Map<string, BenchWorkload>()
+  readonly #made = new Map<string, Workload>()
 
-  of(mode: BenchMode): BenchWorkload {
+  of(mode: BenchMode): Workload {
     const key = keyOf(mode)
     let workload = this.#made.get(key)
     if (workload === undefined) {
-      workload = new BenchWorkload({ ...mode, now: BigInt(Date.now()) })
+      workload =
+        mode.sample !== undefined
+          ? new Replay(mode.sample, mode)
+          : new BenchWorkload({ ...mode, now: BigInt(Date.now()) })
       this.#made.set(key, workload)
     }
     return workload
@@ -38,8 +42,17 @@ export class BenchWorkloads {
 }
 
 function keyOf(mode: BenchMode): string {
-  const { recordSize, recordsPerBatch, compression, compressionLevel, payload } = mode
-  return [recordSize, recordsPerBatch, compression, compressionLevel, payload?.digest].join(' ')
+  const { recordSize, recordsPerBatch, compression, compressionLevel, keys, headers } = mode
+  const digest = (mode.payload ?? mode.sample)?.digest
+  return JSON.stringify([
+    recordSize,
+    recordsPerBatch,
+    compression,
+    compressionLevel,
+    digest,
+    keys,
+    headers,
+  ])
 }
 
 /** How much is processed first and not counted. */

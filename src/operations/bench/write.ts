@@ -2,8 +2,10 @@ import assert from 'node:assert/strict'
 import { Log } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
 import { Pace } from './pace.ts'
+import { Replay } from './replay.ts'
 import { Tally, type BenchMode, type BenchSubject, type Round } from './result.ts'
 import { logConfigOf, repeat, warmUpBytes, type BenchRoom } from './step.ts'
+import { dataBytesOf, type Workload } from './workload.ts'
 
 const MAX_WARM_UP_MS = 1000
 
@@ -13,21 +15,25 @@ const MAX_WARM_UP_MS = 1000
  */
 export class WriteSubject implements BenchSubject {
   readonly mode: BenchMode
+  storedBytes: number | undefined
   readonly #room: BenchRoom
+  readonly #workload: Workload
   #partitions: readonly string[] = []
 
   constructor(mode: BenchMode, room: BenchRoom) {
     this.mode = mode
     this.#room = room
-    room.workloads.of(mode) // refuses here what it cannot make
+    this.#workload = room.workloads.of(mode)
   }
 
-  prepare(): Promise<void> {
-    const { partitions: length = 1 } = this.mode
+  async prepare(): Promise<void> {
+    const { partitions: length = 1, from } = this.mode
     this.#partitions = Array.from({ length }, () =>
       this.#room.folder.nextPartition(this.#bytesOfRound),
     )
-    return Promise.resolve()
+    if (!(this.#workload instanceof Replay)) return
+    this.storedBytes = await this.#workload.storedBytes(this.#room.watch)
+    if (from === 'batches') await this.#workload.makeReadyBatches(this.#room.watch)
   }
 
   async round(text: string, latency: LatencyHistogram): Promise<Round> {
@@ -41,12 +47,19 @@ export class WriteSubject implements BenchSubject {
       // The first fsync that counts must not write what the warm-up left in the page cache.
       if (mode.fsync !== 'never') await this.#flush(logs)
       const measured = { text: `Writing, ${text}`, watch, bytes: mode.size, records: mode.records }
-      const step = paced(appendStep(mode, this.#room, logs, mode.records), mode)
+      const step = paced(appendStep(mode, this.#workload, logs, mode.records), mode, this.#workload)
       const { tally, ms } = await repeat(step, { ...measured, tally: new Tally(latency) })
       const flushMs = mode.fsync === 'end' ? await this.#flush(logs) : 0
       isDone = true
       const { bytes, payloadBytes, records, batches } = tally
-      return { bytes, payloadBytes, records, batches, ms: ms + flushMs, warmUpBytes }
+      return {
+        bytes,
+        payloadBytes,
+        records,
+        batches,
+        ms: ms - tally.unmeasuredMs + flushMs,
+        warmUpBytes,
+      }
     } finally {
       for (const log of logs) {
         // A temporary one is never read again, and closing it would flush it.
@@ -65,7 +78,7 @@ export class WriteSubject implements BenchSubject {
   async #openAndWarmUp(logs: Log[], text: string): Promise<number> {
     const { mode } = this
     const { watch } = this.#room
-    const step = appendStep(mode, this.#room, logs)
+    const step = appendStep(mode, this.#workload, logs)
     const tally = new Tally()
     for (const partition of this.#partitions) {
       logs.push(Log.open(partition, { config: logConfigOf(mode) }))
@@ -90,8 +103,10 @@ export class WriteSubject implements BenchSubject {
   }
 
   get #bytesOfRound(): number {
-    const { size, partitions = 1, recordSize, recordsPerBatch } = this.mode
-    return size + Math.max(warmUpBytes(this.mode), partitions * recordSize * recordsPerBatch)
+    const { size, partitions = 1, recordsPerBatch } = this.mode
+    return (
+      size + Math.max(warmUpBytes(this.mode), partitions * dataBytesOf(this.mode) * recordsPerBatch)
+    )
   }
 }
 
@@ -104,23 +119,21 @@ type AppendStep = (tally: Tally, dueAt?: number) => void
  */
 function appendStep(
   mode: BenchMode,
-  room: BenchRoom,
+  workload: Workload,
   logs: readonly Log[],
   records = Infinity,
 ): AppendStep {
-  const { recordsPerBatch, payload, from = 'records', fsync = 'never' } = mode
-  const workload = room.workloads.of(mode)
-  const rest = records % recordsPerBatch
-  let readyRest: Buffer | undefined
-  if (rest > 0) {
-    workload.seek(records - rest)
-    readyRest = workload.encodeBatch(BigInt(Date.now()), rest)
-  }
-  const restValueBytes = workload.lastValueBytes
-  workload.seek(0)
+  const { from = 'records', fsync = 'never' } = mode
+  const hasPayload = (mode.payload ?? mode.sample) !== undefined
+  const rest = records === Infinity ? 0 : workload.seekBatchOf(records)
+  const readyRest =
+    rest > 0 ? Buffer.from(workload.pooledBatch(BigInt(Date.now()), rest)) : undefined
+  const restPayloadBytes = workload.lastPayloadBytes
+  workload.seekBatchOf(0)
+  workload.decodeNext?.()
   return (tally, dueAt = performance.now()) => {
-    const count = Math.min(recordsPerBatch, records - tally.records)
-    const last = count < recordsPerBatch ? readyRest : undefined
+    const count = Math.min(workload.nextCount, records - tally.records)
+    const last = count < workload.nextCount ? readyRest : undefined
     const log = logs[tally.batches % logs.length]
     assert(log !== undefined)
     const batch =
@@ -129,19 +142,26 @@ function appendStep(
         : (last ?? workload.readyBatch())
     log.appendAsLeader(batch)
     if (fsync === 'batch') log.flush()
-    tally.add(batch.length, count, performance.now() - dueAt)
-    if (payload !== undefined)
-      tally.payloadBytes += last === undefined ? workload.lastValueBytes : restValueBytes
+    const doneAt = performance.now()
+    tally.add(batch.length, count, doneAt - dueAt)
+    if (hasPayload)
+      tally.payloadBytes += last === undefined ? workload.lastPayloadBytes : restPayloadBytes
+    if (from === 'records' && workload.decodeNext !== undefined) {
+      workload.decodeNext()
+      // At a fixed rate, this time only shortens the wait for the next batch.
+      if (mode.throughput === undefined) tally.unmeasuredMs += performance.now() - doneAt
+    }
   }
 }
 
 /** At a fixed rate, a batch waits until its last record is due. */
 function paced(
   step: AppendStep,
-  { throughput, recordsPerBatch, records = Infinity }: BenchMode,
+  { throughput, records = Infinity }: BenchMode,
+  workload: Workload,
 ): (tally: Tally) => Promise<void> | void {
   if (throughput === undefined) return step
   const pace = new Pace(throughput)
   return async (tally) =>
-    step(tally, await pace.waitFor(Math.min(records, tally.records + recordsPerBatch)))
+    step(tally, await pace.waitFor(Math.min(records, tally.records + workload.nextCount)))
 }

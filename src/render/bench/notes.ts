@@ -1,5 +1,5 @@
 import type { BenchMode, BenchResult } from '../../operations/bench/result.ts'
-import { valueCountOf } from '../../operations/bench/workload.ts'
+import { readyKeyCountOf, valueCountOf } from '../../operations/bench/workload.ts'
 import { formatDuration, plural } from '../format.ts'
 import { formatRecordRate, nameWith, TELLING } from './layout.ts'
 
@@ -11,11 +11,16 @@ const REACHED_SHARE = 0.95
 export function modeNotes(mode: BenchMode): readonly string[] {
   const { size, recordSize, recordsPerBatch, compression, payload, throughput = Infinity } = mode
   const notes: string[] = []
-  const valueCount = valueCountOf(mode)
+  const valueCount = mode.sample?.recordCount ?? valueCountOf(mode)
   if (compression !== 'none' && valueCount < Math.min(recordsPerBatch, mode.records ?? Infinity)) {
     const origin = payload === undefined ? 'the benchmark generates' : 'the payload file has'
     notes.push(
       `${origin} only ${plural(valueCount, 'value')} for batches of ${plural(recordsPerBatch, 'record')}, so values repeat within a batch and may compress far better than real data`,
+    )
+  }
+  if (mode.from === 'batches' && readyKeyCountOf(mode) < (mode.keys ?? 0)) {
+    notes.push(
+      `--from batches keeps its batches in memory, so they have only ${plural(readyKeyCountOf(mode), 'key')}`,
     )
   }
   const roundMs = (1000 * (mode.records ?? size / Math.max(1, recordSize))) / throughput
@@ -45,11 +50,16 @@ export function levelNotes({ compression, compressionLevel, from }: BenchMode): 
 
 /** Where a run has not had the load that was asked for. */
 export function resultNotes(run: BenchResult): readonly string[] {
-  const { throughput = 0, partitions = 1 } = run.config
+  const { throughput = 0, partitions = 1, keys = 0 } = run.config
   const notes: string[] = []
   if (run.recordsPerSecond < REACHED_SHARE * throughput) {
     notes.push(
       `the rate of ${formatRecordRate(throughput)} records/s was not reached (${nameWith(run, TELLING)}); the latency includes the wait behind earlier batches`,
+    )
+  }
+  if (run.records < keys) {
+    notes.push(
+      `a round has fewer records than the ${plural(keys, 'key')}; give a larger --size or --records to write all of them`,
     )
   }
   if (run.batches < partitions) {

@@ -1,4 +1,5 @@
 import type { BenchResult } from '../../operations/bench/result.ts'
+import { keyBytesOf } from '../../operations/bench/workload.ts'
 import { paint } from '../color.ts'
 import { plural } from '../format.ts'
 import { bar } from '../bars.ts'
@@ -13,16 +14,18 @@ import {
   TELLING,
   type TableOptions,
 } from './layout.ts'
+import { storedTables } from './stored-table.ts'
 
 const RIGHT = 'right' as const
 const LEFT = 'left' as const
-const VALUES_CAPTION = 'MiB/s and the bars count the values, before compression.'
 
 /** One run takes two lines. Several stand side by side, with bars of one scale. Openings always have a table of their times. */
 export function renderBenches(runs: readonly BenchResult[], options: TableOptions): string {
   const [first] = runs
   if (first === undefined) return ''
-  if (runs.length === 1 && first.bench !== 'open') return singleRunText(first)
+  const stored = storedTables(runs, options)
+  if (runs.length === 1 && first.bench !== 'open')
+    return `${[singleRunText(first), ...stored].join('\n\n')}\n`
   const differing = TELLING.filter((key) => new Set(runs.map((run) => fieldOf(run, key))).size > 1)
   const named = runs.map((run) => ({ ...run, name: nameWith(run, differing) }))
   const same = TELLING.filter((key) => !differing.includes(key))
@@ -32,12 +35,12 @@ export function renderBenches(runs: readonly BenchResult[], options: TableOption
     ? [openingTable(named, options)]
     : [
         countsValues
-          ? `${VALUES_CAPTION}\n${throughputTable(named.map(withValueRates), options)}`
+          ? `MiB/s and the bars count the ${countedIn(runs)}, before compression.\n${throughputTable(named.map(withValueRates), options)}`
           : throughputTable(named, options),
         latencyTable(named, options),
         ...ratioTables(named, options),
       ]
-  return `${[headline(runs, same, options), ...tables].join('\n\n')}\n`
+  return `${[headline(runs, same, options), ...tables, ...stored].join('\n\n')}\n`
 }
 
 type NamedRun = BenchResult & { readonly name: string }
@@ -48,6 +51,7 @@ function singleRunText(run: BenchResult): string {
   const rates = `${formatRecordRate(run.recordsPerSecond)} records/s, ${formatMibRate(run.mibPerSecond)} MiB/s`
   const load = [
     `${plural(run.records, 'record')} of ${formatBytes(recordSize)}`,
+    ...keysAndHeaders(run),
     ...(compression === 'none' ? [] : [`${compression} ${ratioOf(run).toFixed(1)}:1${level}`]),
     ...(partitions === undefined ? [] : [plural(partitions, 'partition')]),
     ...(fsync === undefined ? [] : [fsync === 'never' ? 'no fsync' : `fsync ${fsync}`]),
@@ -56,12 +60,27 @@ function singleRunText(run: BenchResult): string {
   const latencies = Object.entries({ p50, p95, p99, 'p99.9': p999, max }).map(
     ([name, ms]) => `${name} ${formatMs(ms)}`,
   )
-  return `${rates}: ${load.join(', ')}\nBatch latency (ms): ${latencies.join(', ')}\n`
+  return `${rates}: ${load.join(', ')}\nBatch latency (ms): ${latencies.join(', ')}`
 }
 
-/** The bytes of the values for each byte of the log. */
+function keysAndHeaders({ config: { keys, headers } }: BenchResult): string[] {
+  return [
+    ...(keys === undefined ? [] : [plural(keys, 'key')]),
+    ...(headers === undefined ? [] : [plural(headers, 'header')]),
+  ]
+}
+
+/** What {@link ratioOf} counts. */
+function countedIn(runs: readonly BenchResult[]): string {
+  return runs.some((run) => run.log !== undefined || keysAndHeaders(run).length > 0)
+    ? 'records'
+    : 'values'
+}
+
+/** The bytes of the keys, values and headers for each byte of the log. */
 function ratioOf({ payloadBytes, records, bytes, config }: BenchResult): number {
-  return (payloadBytes ?? records * config.recordSize) / bytes
+  const besideValue = keyBytesOf(config.keys) + (config.headerBytes ?? 0)
+  return ((payloadBytes ?? records * config.recordSize) + records * besideValue) / bytes
 }
 
 function withValueRates(run: NamedRun): NamedRun {
@@ -124,7 +143,7 @@ function ratioTables(runs: readonly NamedRun[], options: TableOptions): string[]
     ratioOf(run).toFixed(2),
     ...[withValueRates(run), run].map(({ mibPerSecond }) => formatMibRate(mibPerSecond)),
   ])
-  const head = ['compression', 'ratio', 'MiB/s of values', 'MiB/s of log']
+  const head = ['compression', 'ratio', `MiB/s of ${countedIn(runs)}`, 'MiB/s of log']
   return [renderTable({ ...options, head, align: [LEFT, RIGHT, RIGHT, RIGHT], rows })]
 }
 
@@ -169,7 +188,14 @@ function headline(
     `${String(fieldOf(run, 'recordsPerBatch'))} records of ${formatBytes(Number(fieldOf(run, 'recordSize')))} a batch`,
   ]
   const load = [
-    ...(payloadDigest === undefined ? [] : ['values of a payload file']),
+    ...(payloadDigest === undefined
+      ? []
+      : [
+          run.log === undefined
+            ? 'values of a payload file'
+            : 'batches of a log, with these mean sizes',
+        ]),
+    ...keysAndHeaders(run),
     ...(partitions === undefined ? [] : [plural(partitions, 'partition')]),
     ...(throughput === undefined ? [] : [`${formatRecordRate(throughput)} records/s offered`]),
   ]

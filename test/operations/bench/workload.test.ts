@@ -7,7 +7,7 @@ test('pooled batches share their memory, and the others stay as they are', () =>
   const workload = new BenchWorkload(options)
   const kept = [1, 2, 3].flatMap(() => [workload.encodeBatch(1n), workload.readyBatch()])
   const before = Buffer.concat(kept)
-  workload.seek(0)
+  workload.seekBatchOf(0)
   const pooled = workload.pooledBatch(1n)
   expect(pooled).toEqual(kept[0])
   expect(workload.pooledBatch(1n).buffer).toBe(pooled.buffer)

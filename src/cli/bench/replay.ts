@@ -1,0 +1,29 @@
+import { dirname, resolve } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { isPartitionName } from '../../sources/locate/destination.ts'
+import { inputError, Inputs } from '../../sources/locate/inputs.ts'
+import { partitionsAt, type Source } from '../../sources/locate/source.ts'
+
+const OF_GENERATED_RECORDS = ['record-size', 'records-per-batch', 'payload-file', 'keys', 'header']
+
+/** Throws InvalidArgumentError for a flag that sets what the replayed log decides. */
+export function refuseRecordFlags(isTyped: (name: string) => boolean): void {
+  const name = OF_GENERATED_RECORDS.find(isTyped)
+  if (name !== undefined)
+    throw new InvalidArgumentError(
+      `--${name} cannot be given with a log, whose records and batches are replayed as they are`,
+    )
+}
+
+/** Throws InvalidArgumentError if the benchmark would write inside the partition that it replays. */
+export function refuseDirInLog(dir: string, source: Source): void {
+  const logs = new Inputs(
+    source.named
+      .flatMap((found) =>
+        found.kind === 'file' && !isPartitionName(found.partition.dir) ? [] : partitionsAt(found),
+      )
+      .map((each) => each.dir),
+  )
+  for (let path = resolve(dir); path !== dirname(path); path = dirname(path))
+    if (logs.includes(path)) throw inputError(path, 'give a --dir outside the log')
+}
