@@ -38,21 +38,23 @@ function isTooLarge(error: unknown): error is KafkatsError {
 }
 
 /**
- * Makes the error of a batch that is too large name the input, because the batch has no position or offset in any log.
+ * Makes the error of a batch that is too large or has an invalid record name the input, because the batch has no position or offset in any log.
  * Any other error stays as it is.
  */
 export function namingInput(error: unknown, first: InputPlace, recordCount: number): unknown {
-  if (!isTooLarge(error)) return error
   const place = placeText(first)
+  const fields = { file: first.file, position: undefined, offset: undefined }
+  if (error instanceof KafkatsError && error.rejection !== undefined && place !== '')
+    return Object.assign(error, fields, {
+      message: `${error.message}; the batch begins at ${place}`,
+    })
+  if (!isTooLarge(error)) return error
   const isOne = recordCount === 1
   const fact = isOne
     ? 'the record is too large'
     : `the next ${recordCount} records are too large for one batch`
-  return Object.assign(error, {
+  return Object.assign(error, fields, {
     message: place === '' ? error.message : `${place}: ${fact}: ${error.message}`,
-    file: first.file,
-    position: undefined,
-    offset: undefined,
     hint: (isOne ? HINTS_FOR_ONE[error.code] : undefined) ?? error.hint,
   })
 }

@@ -251,7 +251,8 @@ export class BatchAppender {
       .entries()) {
       if ('error' in outcome) {
         this.#builder = undefined
-        throw ready[index]?.explain?.(outcome.error) ?? outcome.error
+        const explained: unknown = ready[index]?.explain?.(outcome.error) ?? outcome.error
+        throw explained
       }
       this.#appended(outcome.info, ready[index]?.count)
     }
