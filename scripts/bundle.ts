@@ -92,17 +92,21 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
     plugins: [ownModules(moduleGroups()), loadOnFirstUse],
   })
   // Workers need little of a group, so they have chunks of their own.
-  const workers = await build({
-    ...modules,
-    entryPoints: Object.fromEntries(
-      Object.entries(WORKERS).map(([name, module]) => [
-        basename(bundledWorker(name), '.js'),
-        join(SRC, `${module}.ts`),
-      ]),
-    ),
-    plugins: [ownModules()],
-  })
-  for (const { path, text } of [...main.outputFiles, ...workers.outputFiles]) {
+  const buildWorkers = (entries: Readonly<Record<string, string>>) =>
+    build({
+      ...modules,
+      entryPoints: Object.fromEntries(
+        Object.entries(entries).map(([name, module]) => [
+          basename(bundledWorker(name), '.js'),
+          join(SRC, `${module}.ts`),
+        ]),
+      ),
+      plugins: [ownModules()],
+    })
+  // The worker for pieces shares much with the others, and would split their chunks into many small ones.
+  const { piece, ...others } = WORKERS
+  const workers = [await buildWorkers(others), await buildWorkers({ piece })]
+  for (const { path, text } of [main, ...workers].flatMap(({ outputFiles }) => outputFiles)) {
     mkdirSync(dirname(path), { recursive: true })
     const first = /\b__require=/.test(text) ? REQUIRE : ''
     writeFileSync(
@@ -111,7 +115,7 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
     )
   }
   const all: Metafile = { inputs: {}, outputs: {} }
-  for (const { metafile } of [seldom, main, workers]) {
+  for (const { metafile } of [seldom, main, ...workers]) {
     Object.assign(all.inputs, metafile.inputs)
     Object.assign(all.outputs, metafile.outputs)
   }

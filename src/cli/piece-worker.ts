@@ -1,11 +1,8 @@
 /** The entry of a thread that makes pieces for `read` and `export`. */
 import { parentPort, threadId } from 'node:worker_threads'
-import { collectBuffersAbove } from '../base/platform/collect-buffers.ts'
 import { PIECE_MAKERS } from '../render/printed-pieces.ts'
 import { claim, type OrderMessage } from '../sources/read/pieces/job.ts'
 import { PieceMaker } from '../sources/read/pieces/maker.ts'
-
-const GARBAGE_BYTES = 24 * 1024 * 1024
 
 const maker = new PieceMaker(PIECE_MAKERS)
 let done = Promise.resolve()
@@ -15,6 +12,5 @@ parentPort?.on('message', (order: OrderMessage) => {
     if (!claim(order, threadId)) return
     parentPort?.postMessage([order.id, await maker.make(order)])
     Atomics.store(order.owner, 0, -threadId)
-    collectBuffersAbove(GARBAGE_BYTES)
   })
 })

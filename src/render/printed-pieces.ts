@@ -1,6 +1,7 @@
 import { escapeLines } from '../base/text/escape.ts'
 import { TextBuffer } from '../base/text/text-buffer.ts'
 import { copiedDecoding } from '../formats/decode/decoding.ts'
+import type { ExportJob } from '../formats/export/run.ts'
 import { consume } from '../sources/read/consume.ts'
 import type { MakeOutput, Makers } from '../sources/read/pieces/maker.ts'
 import { isFull, partitionFormat, type PrintJob, type WriteSome } from './record-format.ts'
@@ -11,7 +12,7 @@ export const PIECE_MAKERS: Makers = {
   outputOf: async (job) =>
     job.kind === 'print'
       ? printMaker(job as PrintJob)
-      : (await import('../formats/export/exported-pieces.ts')).EXPORT_MAKERS.outputOf(job),
+      : (await import('../formats/export/exported-pieces.ts')).exportMaker(job as ExportJob),
 }
 
 function printMaker(job: PrintJob): MakeOutput {

@@ -10,6 +10,9 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { seededTopic } from '../support/folders/seeded-topic.ts'
+import { SEED } from '../support/part.ts'
+import { withPieces } from '../support/pieces.ts'
 
 const START = 1767225600000n
 const SCHEMA = {
@@ -58,6 +61,10 @@ async function read(values: readonly Buffer[], ...argv: string[]): Promise<Found
   const file = join(temporaryFolder(), 'orders.parquet')
   const run = await runCommand(Export, [dir, '-o', file, '--key-as', 'utf8', ...argv])
   expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+  return foundIn(file)
+}
+
+function foundIn(file: string): Found {
   const script = join(folder, 'tables/read_parquet.py')
   return JSON.parse(execFileSync(python, [script, file], { encoding: 'utf8' })) as Found
 }
@@ -239,3 +246,20 @@ describe('pyarrow, pandas and DuckDB read typed columns', () => {
     })
   })
 })
+
+test.each(['snappy', 'zstd'])(
+  'they read the same from a file that workers have made with %s',
+  async (codec) => {
+    const valueAt = (n: number) => Buffer.from(JSON.stringify({ price: n, tags: [`t${n % 3}`] }))
+    const root = seededTopic(SEED, { valueAt })
+    const found = async (threads: string): Promise<Found> => {
+      const file = join(temporaryFolder(), 't.parquet')
+      const flags = ['--value-as', 'decoded', '--compression', codec, '--threads', threads]
+      expect((await runCommand(Export, [root, '-o', file, ...flags])).exitStatus).toBe(0)
+      return foundIn(file)
+    }
+    const { result, passedBytes } = await withPieces(16_000, 'workers', () => found('4'))
+    expect(passedBytes).toBeGreaterThan(0)
+    expect(result).toEqual(await found('1'))
+  },
+)

@@ -1,11 +1,14 @@
 import { vi } from 'vitest'
+import { PIECE_MAKERS } from '../../src/render/printed-pieces.ts'
 import { pieceSize } from '../../src/sources/read/pieces/cut.ts'
-import { PiecePool } from '../../src/sources/read/pieces/pool.ts'
+import { claim } from '../../src/sources/read/pieces/job.ts'
+import { PieceMaker } from '../../src/sources/read/pieces/maker.ts'
+import { type Order, PiecePool } from '../../src/sources/read/pieces/pool.ts'
 import { PartitionWalk } from '../../src/sources/scan/partition-walk.ts'
 
 /**
  * Who makes the pieces, which otherwise depends on timing. `workers`: the command waits for its threads. `ahead`: no thread starts,
- * and the command makes all that four threads would be asked for. `command`: it reads every piece in its own pass.
+ * and this one makes all that workers would be asked for. `command`: it reads every piece in its own pass.
  */
 export type PieceMode = 'workers' | 'ahead' | 'command'
 
@@ -17,19 +20,20 @@ export async function withPieces<T>(
 ): Promise<{ result: T; passedBytes: number }> {
   const pool = PiecePool.prototype
   const pass = vi.spyOn(PartitionWalk.prototype, 'pass')
-  const spies: { mockRestore(): void }[] = [pass, vi.spyOn(pool, 'withdraw').mockReturnValue(false)]
-  if (mode === 'workers') spies.push(vi.spyOn(pool, 'make').mockResolvedValue())
-  else spies.push(vi.spyOn(pool, 'growFor').mockReturnValue())
+  const maker = new PieceMaker(PIECE_MAKERS)
   let made = Promise.resolve()
-  if (mode === 'ahead') {
-    spies.push(
-      vi.spyOn(pool, 'capacity', 'get').mockReturnValue(8),
-      vi.spyOn(pool, 'resultOf').mockImplementation(function (this: PiecePool, order, later) {
-        for (const each of [order, ...later]) made = made.then(() => this.make(each))
-        return made.then(() => order.result)
-      }),
-    )
+  const make = ({ message, settle }: Order): void => {
+    if (claim(message, 1)) made = made.then(() => maker.make(message)).then(settle)
   }
+  const spies = [
+    pass,
+    vi.spyOn(pool, 'resultOf').mockImplementation((order, later) => {
+      if (mode === 'ahead') [order, ...later].forEach(make)
+      return made.then(() => order.result)
+    }),
+    ...(mode === 'workers' ? [] : [vi.spyOn(pool, 'growFor').mockReturnValue()]),
+    ...(mode === 'ahead' ? [vi.spyOn(pool, 'capacity', 'get').mockReturnValue(4)] : []),
+  ]
   const before = pieceSize.bytes
   pieceSize.bytes = bytes
   try {
@@ -38,6 +42,7 @@ export async function withPieces<T>(
     return { result, passedBytes: passed.reduce((sum, [range]) => sum + range.sizeInBytes, 0) }
   } finally {
     pieceSize.bytes = before
+    maker.close()
     for (const spy of spies) spy.mockRestore()
   }
 }

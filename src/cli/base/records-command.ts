@@ -1,7 +1,6 @@
 import type { Interfaces } from '@oclif/core'
 import { decodingOf, type DecodingOptions } from '../../formats/decode/decoding.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import type { Makers } from '../../sources/read/pieces/maker.ts'
 import type { Encodings } from '../../sources/read/record-json.ts'
 import { RecordSearch, type SearchOptions } from '../../sources/read/record-search.ts'
 import type { SourceSelection, OpenedRecords } from '../../sources/read/record-source.ts'
@@ -40,10 +39,6 @@ interface RecordRequest {
 interface Reading extends Pick<SearchOptions, 'printedWith' | 'watched'> {
   readonly decoders: DecodingOptions
   readonly progress: ProgressOptions
-}
-
-async function loadMakers(): Promise<Makers> {
-  return (await import('../../render/printed-pieces.ts')).PIECE_MAKERS
 }
 
 /** A command that selects records of files or of a running cluster. */
@@ -91,8 +86,7 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
       watched: (stored) => watched(line.counted(stored)),
     })
     let records: OpenedRecords
-    if (target === undefined)
-      records = await search.openFiles(source, { threads: flags.threads, loadMakers })
+    if (target === undefined) records = await search.openFiles(source, flags.threads)
     else {
       const { openTopic } = await import('../../operations/cluster/topic-sources.ts')
       records = await search.open(await openTopic(target))

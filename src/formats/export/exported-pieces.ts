@@ -1,6 +1,5 @@
 import { giveUp } from '../../sources/read/pieces/job.ts'
-import type { MakeOutput, Makers } from '../../sources/read/pieces/maker.ts'
-import { copiedDecoding } from '../decode/decoding.ts'
+import type { MakeOutput } from '../../sources/read/pieces/maker.ts'
 import { GzipBody } from '../output/gzip-output.ts'
 import { type ParquetJob, parquetWriter } from './parquet.ts'
 import { type TypesJob, typesWithRecord } from './parquet-passes.ts'
@@ -10,13 +9,8 @@ import { type TextJob, writerFor } from './text-writers.ts'
 
 const nothing = (): Uint8Array => new Uint8Array()
 
-/** The code for the jobs of an export. */
-export const EXPORT_MAKERS: Makers = {
-  decodingOf: copiedDecoding,
-  outputOf: (job) => exportMaker(job as ExportJob),
-}
-
-async function exportMaker(job: ExportJob): Promise<MakeOutput> {
+/** Exports each piece as if it continued a file. */
+export async function exportMaker(job: ExportJob): Promise<MakeOutput> {
   const writer = { ...(await writerOf(job)), end: nothing }
   // The command writes the beginning of the file.
   writer.begin()

@@ -13,7 +13,10 @@ import { writeSnappyBlock } from '../../records/snappy-framing.ts'
 const PAGE_BYTES = 256 * 1024
 /** Up to this many bytes a loop copies faster than a call into the runtime does. */
 const SHORT_BYTES = 64
-/** A buffer is given back if a row group has used less than this part of it, because each of many columns may be large in turn. */
+/**
+ * A buffer is given back if two row groups in a row have used less than this part of it, because each of many columns may be large
+ * in turn. One small group may only be the rest of a piece.
+ */
 const LEAST_USE = 1 / 4
 const NOTHING = Buffer.alloc(0)
 const NO_VIEW = asDataView(NOTHING)
@@ -71,6 +74,8 @@ export class LeafColumn {
   #pages = new ByteWriter(0)
   #page = { values: 0, rows: 0, nulls: 0 }
   #chunk = { values: 0, bytes: 0, plainBytes: 0 }
+  /** How many bytes of each buffer the last row group has needed. */
+  #used = { values: 0, pages: 0 }
   #statistics = new Statistics()
   #dictionary: Dictionary | undefined
 
@@ -260,11 +265,13 @@ export class LeafColumn {
 
   #beginChunk(): void {
     viewed = NOT_VIEWED
-    if (this.#chunk.plainBytes < LEAST_USE * this.#values.length) {
+    const before = this.#used
+    const used = (this.#used = { values: this.#chunk.plainBytes, pages: this.#pages.index })
+    if (Math.max(before.values, used.values) < LEAST_USE * this.#values.length) {
       this.#values = NOTHING
       this.#view = NO_VIEW
     }
-    if (this.#pages.index < LEAST_USE * this.#pages.buffer.byteLength)
+    if (Math.max(before.pages, used.pages) < LEAST_USE * this.#pages.buffer.byteLength)
       this.#pages = new ByteWriter(0)
     this.#pages.index = 0
     this.#chunk = { values: 0, bytes: 0, plainBytes: 0 }

@@ -53,10 +53,7 @@ export async function exportRecords(
     const inputs = new Inputs([...source.inputPaths, ...(await decoderFiles(options))])
     const file = new OutputPath(output, inputs)
     const { search, ...request } = await recordRequestOf(source, options)
-    const records = await search.openFiles(source, {
-      loadMakers: async () =>
-        (await import('../../formats/export/exported-pieces.ts')).EXPORT_MAKERS,
-    })
+    const records = await search.openFiles(source)
     try {
       const exported = await exportToFile(records.sources, {
         ...request,

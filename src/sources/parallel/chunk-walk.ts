@@ -2,37 +2,23 @@ import { KafkatsError } from '../../base/errors.ts'
 import { LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../../storage/index.ts'
 import type { BatchesAhead, ChunkBoard, ChunkedLog, ChunkOutcome } from './chunks.ts'
-import { checkChunk, type ChunkRange, headerBytesOf } from './prefix.ts'
+import { checkChunk, headerBytesOf } from './prefix.ts'
 
 /** The longest time that the walk blocks before it handles messages and signals. */
 const WAIT_MS = 2
 /** How often a thread checks whether it is still wanted. */
 const ROOM_MS = 100
 
-/**
- * Writes into `slot` what is to be known of the batches in a range of a log, and returns where the first of them begins and
- * how many bytes it wrote. What cannot be read is left out.
- */
-export type ChunkTask = (
-  file: OpenFile,
-  log: ChunkedLog,
-  range: ChunkRange,
-  slot: Buffer,
-) => { readonly start: number; readonly bytes: number }
-
 /** Does chunks of a board, as every thread does it, with one file open at a time. Close it. */
 export class ChunkWorker {
   readonly #fileSystem: FileSystem
   readonly #board: ChunkBoard
-  readonly #task: ChunkTask
   #log: ChunkedLog | undefined
   #file: OpenFile | undefined
 
-  /** @param task by default the headers of valid batches */
-  constructor(fileSystem: FileSystem, board: ChunkBoard, task = validHeaders(board.plan.deep)) {
+  constructor(fileSystem: FileSystem, board: ChunkBoard) {
     this.#fileSystem = fileSystem
     this.#board = board
-    this.#task = task
   }
 
   /** Does all chunks that no other thread does. */
@@ -46,19 +32,29 @@ export class ChunkWorker {
   /** Does a chunk that was taken. What cannot be read is left to the walk, which reports it. */
   run(chunk: number): void {
     const board = this.#board
-    const { logs, chunkBytes } = board.plan
+    const { logs, chunkBytes, deep } = board.plan
     const log = logs.findLast(({ firstChunk }) => firstChunk <= chunk)
-    let done = { start: 0, bytes: 0 }
+    let [start, bytes] = [0, 0]
     try {
       if (log !== undefined) {
         const from = (chunk - log.firstChunk) * chunkBytes
         const range = { from, to: Math.min(from + chunkBytes, log.size), end: log.size }
-        done = this.#task(this.#open(log), log, range, board.slotOf(chunk))
+        const slot = board.slotOf(chunk)
+        for (const { header, position } of checkChunk(
+          this.#open(log),
+          log.baseOffset,
+          range,
+          deep,
+        )) {
+          if (bytes + header.length > slot.length) break
+          if (bytes === 0) start = position
+          bytes += header.copy(slot, bytes)
+        }
       }
     } catch (error) {
       if (!(error instanceof KafkatsError)) throw error
     } finally {
-      board.finish(chunk, done.start, done.bytes)
+      board.finish(chunk, start, bytes)
     }
   }
 
@@ -77,25 +73,8 @@ export class ChunkWorker {
   }
 }
 
-function validHeaders(deep: boolean): ChunkTask {
-  return (file, { baseOffset }, range, slot) => {
-    let start = 0
-    let bytes = 0
-    try {
-      for (const { header, position } of checkChunk(file, baseOffset, range, deep)) {
-        if (bytes + header.length > slot.length) break
-        if (bytes === 0) start = position
-        bytes += header.copy(slot, bytes)
-      }
-    } catch (error) {
-      if (!(error instanceof KafkatsError)) throw error
-    }
-    return { start, bytes }
-  }
-}
-
 /** The outcome of a chunk that a thread has taken. Instead of waiting it does another one; undefined if it still is not done. */
-export function outcomeOf(
+function outcomeOf(
   board: ChunkBoard,
   helper: ChunkWorker,
   chunk: number,

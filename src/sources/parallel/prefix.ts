@@ -6,20 +6,19 @@ import {
   LOW_ATTRIBUTES_POSITION,
   MAGIC_POSITION,
   MAGIC_VALUE_V2,
-  MAX_OFFSET_DELTA,
   RECORD_BATCH_OVERHEAD,
   SIZE_POSITION,
 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import { BatchScanner, findNextBatch, type OpenFile, searchBudget } from '../../storage/index.ts'
+import { BatchScanner, type OpenFile } from '../../storage/index.ts'
 import { FindingReporter } from '../finding.ts'
 import { verifyRecords } from '../scan/record-check.ts'
+import { findStart } from '../scan/walk-start.ts'
 
 /** Larger batches are left to the walk, which checks what follows them before it computes a checksum. */
-export const MAX_CHUNK_BATCH_BYTES = 16 * 1024 * 1024
+const MAX_CHUNK_BATCH_BYTES = 16 * 1024 * 1024
 /** A control batch of at most this size is returned whole: the walk reads its contents. */
 const MAX_CONTROL_BYTES = 1024
-const MAX_OFFSET = 0x7fffffffffffffffn
 
 /** Which batches of a log to check: those that begin from `from` on and before `to`; the log ends at `end`. */
 export interface ChunkRange {
@@ -68,18 +67,6 @@ export function headerBytesOf(bytes: Buffer, at: number): number {
     return Math.min(size, LEGACY_HEADER_V1_BYTES)
   const isControl = (bytes.readInt8(at + LOW_ATTRIBUTES_POSITION) & CONTROL_MASK) !== 0
   return isControl && size <= MAX_CONTROL_BYTES ? size : RECORD_BATCH_OVERHEAD
-}
-
-/** Where the first batch of a range begins; undefined if there is none. */
-export function findStart(
-  file: OpenFile,
-  baseOffset: bigint | undefined,
-  { from, to, end }: ChunkRange,
-): number | undefined {
-  if (from === 0) return 0
-  const last = baseOffset === undefined ? MAX_OFFSET : baseOffset + BigInt(MAX_OFFSET_DELTA)
-  const bounds = { first: baseOffset ?? 0n, last }
-  return findNextBatch(file, { from, to, end, bounds, budget: searchBudget(to - from) }).found
 }
 
 /** Whether each batch of a scanner is intact by itself. */

@@ -26,11 +26,10 @@ const MAX_NAME_LENGTH = 40
 /**
  * Why conditions may not select what was meant: values that are not JSON, fields that no value has, mismatched kinds, and suspicions.
  *
- * Only the pass adds findings, because threads also see records outside the selection. A thread leaves each batch to the pass that
- * shows something new, so the notes do not depend on the number of threads.
+ * A worker has a copy of {@link known}, and gives up a piece that changes it. So the notes do not depend on the number of threads.
  */
 export class ConditionFindings {
-  /** A 1 for each thing that was seen, in memory that threads share. */
+  /** A 1 for each thing that was seen. */
   readonly known: Uint8Array
   readonly #fields: readonly JsonField[]
   readonly #paths: readonly string[]
@@ -58,8 +57,7 @@ export class ConditionFindings {
       .filter((it) => 'isRaised' in it)
       .map((it) => ({ ...it, raisedAt: size++, clearedAt: size++ }))
     this.#late = suspicions.filter((it) => 'isRaisedBy' in it)
-    this.known =
-      known ?? new Uint8Array(new SharedArrayBuffer(size + checks.length * KIND_CHECK_BYTES))
+    this.known = known ?? new Uint8Array(size + checks.length * KIND_CHECK_BYTES)
     this.#checks = checks
     for (const check of checks) check.seen = this.known.subarray(size, (size += KIND_CHECK_BYTES))
   }

@@ -1,7 +1,9 @@
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, UnsupportedCompressionError } from '../../base/errors.ts'
 import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
-import type { LogSegment } from '../../storage/index.ts'
+import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
+import { findNextBatch, type LogSegment, type OpenFile, searchBudget } from '../../storage/index.ts'
 import { claimOf } from './header-check.ts'
 import { openWalk } from './segment-walk.ts'
 
@@ -46,6 +48,18 @@ export function findWalkStart(segment: LogSegment, search: StartSearch): WalkSta
     }
     throw error
   }
+}
+
+/** Finds the first intact batch that begins from `from` on and before `to`, without an index. The log ends at `end`. */
+export function findStart(
+  file: OpenFile,
+  baseOffset: bigint | undefined,
+  { from, to, end }: Readonly<Record<'from' | 'to' | 'end', number>>,
+): number | undefined {
+  if (from === 0) return 0
+  const last = baseOffset === undefined ? MAX_INT64 : baseOffset + BigInt(MAX_OFFSET_DELTA)
+  const bounds = { first: baseOffset ?? 0n, last }
+  return findNextBatch(file, { from, to, end, bounds, budget: searchBudget(to - from) }).found
 }
 
 /** The start at the batch that was found; undefined if the one before may be false, and may have had the sought offset. */

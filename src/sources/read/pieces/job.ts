@@ -1,10 +1,13 @@
 /** What the command and its workers exchange. All of it is plain data. */
 import type { LogPosition } from '../../scan/walked-range.ts'
 import type { DecodingMessage } from '../decoding.ts'
-import type { FilterMessage } from '../filter.ts'
+import type { FilterMessage, RecordFilter } from '../filter.ts'
 import type { InternalForm } from '../filtered-source.ts'
 import type { PartitionName, Selection } from '../record-pass.ts'
 import type { OutputJob, ReadRange } from './cut.ts'
+
+/** A larger batch, stored or decompressed, is left to the command, so that only one thread needs memory for it. */
+export const MAX_BATCH_BYTES = 16 * 1024 * 1024
 
 /** What holds for many pieces. */
 export interface PieceJob {
@@ -62,4 +65,12 @@ export function claim({ owner }: OrderMessage, number: number): boolean {
 /** Ends the work on a piece, which the command then reads itself. */
 export function giveUp(): never {
   throw new RangeError('the piece is left to the command')
+}
+
+/** It changes whenever a record shows the filter or the decoders something new. */
+export function findingsVersion(
+  filter: RecordFilter | undefined,
+  decoding: DecodingMessage | undefined,
+): string {
+  return `${filter?.version} ${decoding?.findings.size}`
 }

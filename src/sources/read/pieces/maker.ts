@@ -4,8 +4,6 @@ import { nodeLookup } from '../../../internal-topics/placement/node-layout.ts'
 import { copyShared } from '../../../records/codec-tasks.ts'
 import { diskFileSystem } from '../../../storage/index.ts'
 import { partitionPath } from '../../locate/resolve-path.ts'
-import { yieldToEventLoop } from '../../operation.ts'
-import { MAX_CHUNK_BATCH_BYTES } from '../../parallel/prefix.ts'
 import { ChosenOffsets } from '../chosen-offsets.ts'
 import { consume, type ConsumeOptions } from '../consume.ts'
 import { countRecords } from '../count.ts'
@@ -18,7 +16,9 @@ import type { NextView } from '../record-view.ts'
 import { viewsOf } from '../selected-records.ts'
 import type { OutputJob } from './cut.ts'
 import {
+  findingsVersion,
   giveUp,
+  MAX_BATCH_BYTES,
   type OrderMessage,
   type Piece,
   type PieceJob,
@@ -60,22 +60,13 @@ interface Prepared {
   readonly make: MakeOutput
 }
 
-/** It changes whenever a record shows the filter or the decoders something new. */
-export function findingsVersion(
-  filter: RecordFilter | undefined,
-  decoding: DecodingMessage | undefined,
-): string {
-  return `${filter?.version} ${decoding?.findings.size}`
-}
-
-/** Does the orders of one thread, one at a time. It decides nothing: at any note, error or new finding it gives the piece up. Close it. */
+/** Does the orders of one thread, one at a time. It decides nothing: at any note, error or new finding it gives the piece up. */
 export class PieceMaker {
   readonly #makers: Makers
   readonly #nodes = nodeLookup(diskFileSystem)
   /** The last job of each kind. */
   readonly #prepared = new Map<SharedJob['kind'], Prepared>()
   #reader: PieceReader | undefined
-  #isClosed = false
 
   constructor(makers: Makers) {
     this.#makers = makers
@@ -88,15 +79,9 @@ export class PieceMaker {
     } catch {
       // If the cause matters, the command meets it too, and reports it in its turn.
       this.#prepared.delete(order.job.kind)
-      this.#closeReader()
+      this.close()
       return undefined
     }
-  }
-
-  /** It also ends the piece at hand. */
-  close(): void {
-    this.#isClosed = true
-    this.#closeReader()
   }
 
   async #prepare({ id, kind, bytes }: SharedJob): Promise<Prepared> {
@@ -106,7 +91,7 @@ export class PieceMaker {
     const { selection, filter, decoding, output } = deserialize(Buffer.from(bytes)) as PieceJob
     const maxDecompressedBytes = Math.min(
       selection.maxDecompressedBytes ?? Infinity,
-      MAX_CHUNK_BATCH_BYTES,
+      MAX_BATCH_BYTES,
     )
     const prepared = {
       id,
@@ -138,7 +123,7 @@ export class PieceMaker {
     const { records, facts } = await make(filteredSource(source, piece.partition.form), {
       selection: { ...selection, chosen: piece.chosen && new ChosenOffsets(piece.chosen) },
       ...{ maxRecords: Infinity, maxTotal: Infinity, skipDamaged: false, onNote: giveUp },
-      yieldToEventLoop: () => yieldToEventLoop()?.then(this.#requireOpen),
+      yieldToEventLoop: () => undefined,
       write: (bytes) => {
         outputBytes = copyShared(bytes, output ?? giveUp(), outputBytes)
         return true
@@ -150,20 +135,16 @@ export class PieceMaker {
     return { ranges, outputBytes, records }
   }
 
-  readonly #requireOpen = (): void => {
-    if (this.#isClosed) giveUp()
-  }
-
   #readerFor(piece: Piece): PieceReader {
-    this.#requireOpen()
     if (this.#reader?.canContinueWith(piece) === true) return this.#reader
-    this.#closeReader()
+    this.close()
     const { dir } = piece.partition
     const folder = partitionPath(diskFileSystem, dir, dir, this.#nodes(dirname(dir)))
     return (this.#reader = new PieceReader(folder, piece))
   }
 
-  #closeReader(): void {
+  /** Closes the files. The next order opens them again. */
+  close(): void {
     this.#reader?.close()
     this.#reader = undefined
   }

@@ -86,8 +86,9 @@ export class PiecedPass implements SourcePass {
     this.#askForCut(cut)
     if (piece === undefined || pool.capacity === 0) return NOTHING_PASSED
     const { current, later } = order(cut)
-    if (current === undefined || pool.withdraw(current)) return NOTHING_PASSED
-    return pool.resultOf(current, later).then((result) => {
+    const made = current && pool.resultOf(current, later)
+    if (current === undefined || made === undefined) return NOTHING_PASSED
+    return made.then((result) => {
       const event = result && !this.#isClosed ? this.#take(cut, piece, current, result) : undefined
       this.#options.queue.count(event !== undefined)
       return event ?? NOTHING_PASSED

@@ -3,20 +3,20 @@ import type { InternalForm } from '../filtered-source.ts'
 import type { SourcePass, SourceSelection } from '../record-pass.ts'
 import { derivedSource, type RecordSource, sizeOfSources } from '../record-source.ts'
 import { type Cut, type OutputJob, type PieceOutput, pieceSize } from './cut.ts'
-import type { Piece, SharedJob } from './job.ts'
-import { findingsVersion } from './maker.ts'
+import { findingsVersion, type Piece, type SharedJob } from './job.ts'
+import { JobSize } from './job-size.ts'
 import { PiecedPass } from './pieced-pass.ts'
 import { type PlannedPiece, planPieces } from './plan.ts'
-import { PiecePool, type PoolOptions } from './pool.ts'
+import { PiecePool } from './pool.ts'
 import { PieceQueue } from './queue.ts'
 import { WholePartitions } from './whole-partitions.ts'
 
 /** The share of a large piece that one of text has. */
 const TEXT_SHARE = 1 / 4
-/** A limit, a range or a closed pipe may end a job early, so it counts as at most so many times the part that is done. */
-const EXPECTED_FACTOR = 32
 
-export interface PiecesOptions extends PoolOptions {
+export interface PiecesOptions {
+  /** With the command's own. By default they follow the machine and the size of the job. */
+  readonly threads: number | undefined
   /** All stored partitions. */
   readonly sources: readonly RecordSource[]
   /** That of the command's selection. */
@@ -39,14 +39,14 @@ interface Reader {
 export class Pieces {
   readonly #options: PiecesOptions
   readonly #pool: PiecePool
-  readonly #done = { sizeInBytes: 0, recordBytes: 0 }
-  #totalBytes: number | undefined
+  readonly #size: JobSize
   #reader: Reader | undefined
   #whole: WholePartitions | undefined
 
   constructor(options: PiecesOptions) {
     this.#options = options
-    this.#pool = new PiecePool(options)
+    this.#pool = new PiecePool(options.threads)
+    this.#size = new JobSize(() => sizeOfSources(options.sources) ?? 0)
   }
 
   /** For decoded sources. The workers make the reader's output, or else find the ranges that its filter can pass. */
@@ -89,9 +89,8 @@ export class Pieces {
         open: async (selection) => {
           const [first] = planPieces(source, undefined, {
             recordBytes: Infinity,
-            beginsSmall: false,
           })
-          this.#grow(isFromStart(selection) ? first : undefined)
+          this.#pool.growFor(first && isFromStart(selection) ? this.#size.with(first) : 0)
           return (await whole.open(index, selection)) ?? source.open(selection)
         },
       }),
@@ -113,7 +112,7 @@ export class Pieces {
           const pass = await source.open({ ...selection, hasCuts: true })
           const reader = this.#readerOf(output)
           const { queue } = reader
-          this.#grow()
+          this.#pool.growFor(0)
           return new PiecedPass(pass, {
             ...{ pool: this.#pool, queue, output, endOffset: this.#options.endOffset },
             advance: (cut) =>
@@ -128,7 +127,7 @@ export class Pieces {
                   chosen: chosen?.shared(),
                 }),
               ),
-            onDone: (piece) => this.#grow(piece),
+            onDone: (piece) => this.#pool.growFor(this.#size.after(piece)),
           })
         },
       }),
@@ -170,17 +169,6 @@ export class Pieces {
     const { name, topic, partition, folder } = source
     return { name, topic, partition, dir: folder?.dir ?? '', form: this.#options.formOf(source) }
   }
-
-  #grow(piece?: PlannedPiece): void {
-    const done = this.#done
-    done.sizeInBytes += piece?.sizeInBytes ?? 0
-    done.recordBytes += piece?.recordBytes ?? 0
-    if (done.recordBytes < pieceSize.bytes) return this.#pool.growFor(0)
-    this.#totalBytes ??= sizeOfSources(this.#options.sources) ?? 0
-    this.#pool.growFor(
-      done.recordBytes * Math.min(EXPECTED_FACTOR, this.#totalBytes / done.sizeInBytes),
-    )
-  }
 }
 
 /** The pieces from a cut on, and those of the later partitions if it is known where their passes will begin. */
@@ -192,7 +180,8 @@ function* piecesFrom(
 ): Generator<PlannedPiece, void, void> {
   const { output, filter } = selection
   const recordBytes = pieceSize.bytes * (output?.isText === true ? TEXT_SHARE : 1)
-  const options = { recordBytes, beginsSmall: filter !== undefined }
+  const readsHeaders = filter === undefined && output?.job()?.kind === 'count'
+  const options = { recordBytes, beginsSmall: filter !== undefined, readsHeaders }
   const continues = output !== undefined && cut.chosen === undefined && isFromStart(selection)
   for (let at = index, source; (source = sources[at]) && (continues || at === index); at++)
     yield* planPieces(source, at === index ? cut.at : undefined, options)

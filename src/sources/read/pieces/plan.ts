@@ -10,18 +10,18 @@ import {
   offsetOfFileName,
   type OpenFile,
 } from '../../../storage/index.ts'
-import { findStart } from '../../parallel/prefix.ts'
+import { findStart } from '../../scan/walk-start.ts'
 import { unlisted } from '../../scan/partition-listing.ts'
 import type { LogPosition } from '../../scan/walked-range.ts'
 import type { RecordSource } from '../record-source.ts'
 import { pieceSize } from './cut.ts'
+import { MAX_BATCH_BYTES } from './job.ts'
 
 /** A record counts at least so many bytes, so that a large piece fits into one row group of Parquet. */
 const RECORD_BYTES = 180
 const SAMPLE_BYTES = 32 * 1024
 /** One sample stands for so many bytes of a segment. */
-const SAMPLED_BYTES = 64 * 1024 * 1024
-const MAX_SAMPLE_BYTES = 16 * 1024 * 1024
+const SAMPLED_BYTES = 128 * 1024 * 1024
 /** Less than this share of a large piece is read sooner than it is handed over. */
 const SMALL_SHARE = 1 / 128
 
@@ -40,7 +40,9 @@ export interface PlannedPiece {
 export interface PlanOptions {
   readonly recordBytes: number
   /** The first piece is a small one, because the notes of a search need the first records. */
-  readonly beginsSmall: boolean
+  readonly beginsSmall?: boolean
+  /** The job decompresses nothing, so the stored bytes count. */
+  readonly readsHeaders?: boolean
 }
 
 /** The pieces from a position on, or from the first segment. Small segments share one. */
@@ -58,11 +60,11 @@ export function* planPieces(
   let leftBytes = logs.reduce((sum, { size }) => sum + size, -position)
   const samplesOf = memoized((log: LogFile) => memoized((n: number) => sampleOf(fs, log, n)))
   const smallBytes = Math.ceil(pieceSize.bytes * SMALL_SHARE)
-  for (let isSmall = options.beginsSmall; leftBytes > 0; isSmall = false) {
+  for (let isSmall = options.beginsSmall === true; leftBytes > 0; isSmall = false) {
     isSmall ||= leftBytes <= smallBytes
     const log = logs.find(({ size }, at) => at >= index && size > 0)
     const { growth, batchBytes } =
-      isSmall || log === undefined
+      isSmall || options.readsHeaders === true || log === undefined
         ? NO_SAMPLE
         : samplesOf(log)(Math.floor(position / SAMPLED_BYTES))
     const most = Math.max(options.recordBytes / growth, batchBytes)
@@ -120,14 +122,14 @@ function sampleOf(fs: FileSystem, { segment, path, size }: LogFile, n: number): 
 }
 
 function sampleAt(file: OpenFile, start: number): Sample {
-  const end = Math.min(file.size(), start + MAX_SAMPLE_BYTES)
+  const end = Math.min(file.size(), start + MAX_BATCH_BYTES)
   const scanner = new BatchScanner(file, { read: 'whole', start, end })
   let [count, storedBytes, recordBytes] = [0, 0, 0]
   try {
-    for (; storedBytes < SAMPLE_BYTES && recordBytes < MAX_SAMPLE_BYTES; count++) {
+    for (; storedBytes < SAMPLE_BYTES && recordBytes < MAX_BATCH_BYTES; count++) {
       const batch = scanner.next()
       if (!(batch instanceof RecordBatch) || !batch.isValid()) break
-      const { length } = batch.payload({ maxDecompressedBytes: MAX_SAMPLE_BYTES })
+      const { length } = batch.payload({ maxDecompressedBytes: MAX_BATCH_BYTES })
       storedBytes += batch.sizeInBytes
       recordBytes += Math.max(length, batch.sizeInBytes, batch.count * RECORD_BYTES)
     }

@@ -1,6 +1,7 @@
-import { serialize } from 'node:v8'
+import type * as V8 from 'node:v8'
 import type { Worker } from 'node:worker_threads'
 import { startOptionalWorker, stopWorkers } from '../../../base/platform/optional-workers.ts'
+import { nodeRequire } from '../../../base/platform/packaged-files.ts'
 import { workerEntry } from '../../../base/platform/worker-entry.ts'
 import { type MadePiece, pieceSize } from './cut.ts'
 import {
@@ -11,14 +12,14 @@ import {
   type PieceResult,
   type SharedJob,
 } from './job.ts'
-import { type Makers, PieceMaker } from './maker.ts'
 import { allowedWorkers, usefulWorkers } from './worker-count.ts'
 
 /** A piece with more output is given up. Untouched pages cost nothing. */
 const MAX_OUTPUT_BYTES = 20 * 1024 * 1024
-/** The owner of the orders that the command has claimed, for which it never waits. A worker has its thread id. */
+/** The owner of the orders that the command has taken back. A worker has its thread id. */
 const COMMAND = -(2 ** 31)
-const WORKER_LIMITS = { maxYoungGenerationSizeMb: 12 }
+/** With a low limit V8 also collects its garbage sooner. */
+const WORKER_LIMITS = { maxYoungGenerationSizeMb: 24, maxOldGenerationSizeMb: 256 }
 
 /** The limits hold for the process, in which a program may run several exports. */
 let workersOfProcess = 0
@@ -31,37 +32,30 @@ export interface Order {
   readonly settle: (result: PieceResult | undefined) => void
 }
 
-export interface PoolOptions {
-  /** With the command's own. If they are given, they start whatever the size of the job. */
-  readonly threads?: number | undefined
-  readonly loadMakers: () => Promise<Makers>
-}
-
-/** The threads that make pieces. The command is one of them while it has to wait. Close it. */
+/** The workers that make pieces. Close it. */
 export class PiecePool {
-  readonly #options: PoolOptions
+  readonly #threads: number | undefined
   readonly #workers = new Set<Worker>()
   readonly #unsettled = new Map<number, Order>()
   readonly #spareMemory: SharedArrayBuffer[] = []
-  #maker: PieceMaker | undefined
-  #isMaking = false
   #allowed: number | undefined
   #startedCount = 0
   #lastId = 0
   #isClosed = false
 
-  constructor(options: PoolOptions) {
-    this.#options = options
+  /** @param threads with the command's own; if they are given, they start whatever the size of the job */
+  constructor(threads: number | undefined) {
+    this.#threads = threads
   }
 
   /** How many orders keep all threads busy; 0 without a worker. */
   get capacity(): number {
-    return this.#workers.size === 0 ? 0 : 2 * (this.#workers.size + 1)
+    return this.#workers.size === 0 ? 0 : 3 * (this.#workers.size + 1)
   }
 
   /** Starts the workers that a job with so many bytes of records lacks. */
   growFor(recordBytes: number): void {
-    const { threads } = this.#options
+    const threads = this.#threads
     const useful = threads ?? usefulWorkers(recordBytes)
     while (this.#startedCount < useful && !this.#isClosed) {
       if (workersOfProcess >= (this.#allowed ??= allowedWorkers(threads))) return
@@ -92,7 +86,8 @@ export class PiecePool {
   }
 
   share(job: PieceJob): SharedJob {
-    const serialized = serialize(job)
+    // A job without workers need not load the module.
+    const serialized = (nodeRequire('node:v8') as typeof V8).serialize(job)
     const bytes = new Uint8Array(new SharedArrayBuffer(serialized.length))
     bytes.set(serialized)
     return { id: ++this.#lastId, kind: job.output?.kind ?? 'search', bytes }
@@ -123,43 +118,43 @@ export class PiecePool {
     return order
   }
 
-  /** Takes an order back. Returns false if a thread has begun it. */
-  withdraw(order: Order): boolean {
-    const isClaimed = claim(order.message, COMMAND)
-    if (isClaimed) order.settle(undefined)
-    return isClaimed
-  }
-
-  /** Waits for an order that a thread has begun, and makes later ones meanwhile. */
-  async resultOf(order: Order, later: readonly Order[]): Promise<PieceResult | undefined> {
-    for (const other of later) {
-      if (ownerOf(order) < 0 || this.#isMaking) break
-      await this.make(other)
+  /**
+   * The result of an order, or undefined if no worker has begun it, so that the command has to read the piece.
+   *
+   * A command that is not behind the workers also keeps a later piece for itself. The pieces before that one are begun already, so
+   * they are done by the time that it has read its own. If it still has to wait, it keeps a second one.
+   */
+  resultOf(order: Order, later: readonly Order[]): Order['result'] | undefined {
+    this.#withdraw(order)
+    const owner = ownerOf(order)
+    const wanted = owner > 0 ? 2 : Number(owner === COMMAND)
+    if (later.filter((it) => ownerOf(it) === COMMAND).length < wanted) {
+      const [first, second] = later.filter((it) => ownerOf(it) === 0)
+      if (first && second) this.#withdraw(first)
     }
-    return order.result
-  }
-
-  /** Does an order on this thread, unless another has begun it. */
-  async make(order: Order): Promise<void> {
-    if (!claim(order.message, COMMAND)) return
-    this.#isMaking = true
-    this.#maker ??= new PieceMaker(await this.#options.loadMakers())
-    order.settle(this.#isClosed ? undefined : await this.#maker.make(order.message))
-    this.#isMaking = false
+    return owner === COMMAND ? undefined : order.result
   }
 
   /** Its memory is used again as soon as no thread writes to it. */
   release(order: Order): void {
-    const { id, memory } = order.message
-    if (claim(order.message, COMMAND)) order.settle(undefined)
-    if (memory === undefined) return
-    if (this.#unsettled.has(id)) void order.result.then(() => this.#spareMemory.push(memory))
-    else this.#spareMemory.push(memory)
+    this.#withdraw(order)
+    if (ownerOf(order) === COMMAND) return
+    if (this.#unsettled.has(order.message.id)) void order.result.then(() => this.#spare(order))
+    else this.#spare(order)
+  }
+
+  #withdraw(order: Order): void {
+    if (!claim(order.message, COMMAND)) return
+    order.settle(undefined)
+    this.#spare(order)
+  }
+
+  #spare({ message: { memory } }: Order): void {
+    if (memory !== undefined) this.#spareMemory.push(memory)
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#maker?.close()
     workersOfProcess -= this.#startedCount
     this.#startedCount = 0
     await stopWorkers([...this.#workers])

@@ -9,7 +9,7 @@ import {
   type SegmentContext,
 } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../locate/resolve-path.ts'
-import { findStart, MAX_CHUNK_BATCH_BYTES } from '../../parallel/prefix.ts'
+import { findStart } from '../../scan/walk-start.ts'
 import { claimOf } from '../../scan/header-check.ts'
 import { PartitionListing } from '../../scan/partition-listing.ts'
 import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
@@ -23,7 +23,7 @@ import { IndexedAborts } from '../indexed-aborts.ts'
 import { RecordPass, type Selection, type SourcePass, type Transactions } from '../record-pass.ts'
 import type { RecordSource } from '../record-source.ts'
 import { BatchMarks } from './batch-marks.ts'
-import { giveUp, type Piece } from './job.ts'
+import { giveUp, MAX_BATCH_BYTES, type Piece } from './job.ts'
 
 /**
  * Reads pieces of one partition in rising order, with the walk and the pass that the command uses. It keeps the walk, because a new
@@ -141,7 +141,7 @@ export class PieceReader {
   }
 
   #add(batch: Batch, at: LogPosition, nextOffset: number): void {
-    if (batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES || !Number.isSafeInteger(nextOffset)) giveUp()
+    if (batch.sizeInBytes > MAX_BATCH_BYTES || !Number.isSafeInteger(nextOffset)) giveUp()
     const { endOffset } = this.#piece
     if (endOffset !== undefined && nextOffset > endOffset) {
       // The command can pass only whole batches.

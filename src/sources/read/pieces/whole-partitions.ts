@@ -88,7 +88,6 @@ export class WholePartitions {
   }
 
   async #take(cut: Cut, order: Order): Promise<ReadEvent> {
-    if (this.#pool.withdraw(order)) return NOTHING_PASSED
     const later = [...this.#begun.values()].flatMap((it) => it.order ?? [])
     const result = await this.#pool.resultOf(order, later)
     if (this.#isClosed) return NOTHING_PASSED

@@ -9,7 +9,7 @@ import Read from '../../../../src/commands/read.ts'
 import { PartialFile } from '../../../../src/formats/output/partial-file.ts'
 import { exportRecords } from '../../../../src/operations/index.ts'
 import { pieceSize } from '../../../../src/sources/read/pieces/cut.ts'
-import { PiecePool } from '../../../../src/sources/read/pieces/pool.ts'
+import { type Order, PiecePool } from '../../../../src/sources/read/pieces/pool.ts'
 import { seededTopic } from '../../../support/folders/seeded-topic.ts'
 import { temporaryFolder } from '../../../support/folders/temporary.ts'
 import { withPieces } from '../../../support/pieces.ts'
@@ -50,6 +50,20 @@ test('a worker that never starts is not waited for', async () => {
   useWorker('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)')
   pieceSize.bytes = PIECE_BYTES
   expect(await runCommand(Read, [root, '--threads', '3'])).toEqual(expected)
+})
+
+test('the command and its workers share the pieces in any way', async () => {
+  const expected = await runCommand(Read, [root])
+  pieceSize.bytes = PIECE_BYTES
+  const order = vi.spyOn(PiecePool.prototype, 'order')
+  let made: unknown[] = []
+  // The command would be done before its worker has started.
+  vi.spyOn(Output.prototype, 'flush').mockImplementationOnce(async function (this: Output) {
+    await this.flush()
+    made = await Promise.all(order.mock.results.map(({ value }) => (value as Order).result))
+  })
+  expect(await runCommand(Read, [root, '--threads', '2'])).toEqual(expected)
+  expect(made.filter(Boolean).length).toBeGreaterThan(0)
 })
 
 test('a small job starts no worker', async () => {
