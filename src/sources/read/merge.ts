@@ -170,7 +170,10 @@ class MergedPass implements SourcePass {
     if (this.#selection.follow === true && this.#unfilled[0]?.head === undefined) {
       this.#unfilled.push(...this.#idle.splice(0))
     }
-    if (this.#unfilled.length > 1) {
+    // Files are read one after the other, so that the order of their notes does not depend on threads.
+    const isAtOnce =
+      this.#selection.follow === true || this.#unfilled[0]?.source.folder === undefined
+    if (this.#unfilled.length > 1 && isAtOnce) {
       const all = Promise.all(this.#unfilled.map(async (stream) => stream.fill()))
       return all.then((events) => this.#afterFill(events))
     }
@@ -186,15 +189,17 @@ class MergedPass implements SourcePass {
     return this.next()
   }
 
-  /** @param events what each unfilled stream has to report */
+  /** @param events what the first unfilled streams have to report */
   #afterFill(events: readonly (ReadEvent | undefined)[]): ReadEvent | undefined {
     this.#unfilled = this.#unfilled.filter((stream, index) => {
+      if (index >= events.length) return true
       const event = events[index]
       if (event === undefined) this.#place(stream)
       else this.#events.push(event)
       return event !== undefined
     })
     if (this.#events.length > 0) return this.#events.shift()
+    if (this.#unfilled.length > 0) return { kind: 'passed', bytes: 0 }
     const first = this.#ordered.pop()
     if (first === undefined) return this.#streams.find(({ tail }) => tail !== undefined)?.tail
     this.#unfilled.push(first)

@@ -23,6 +23,8 @@ const WORKER_LIMITS = { maxYoungGenerationSizeMb: 24, maxOldGenerationSizeMb: 25
 
 /** The limits hold for the process, in which a program may run several exports. */
 let workersOfProcess = 0
+/** The memory of closed pools. V8 does not count shared memory, and so may collect it only after many more exports. */
+const leftMemory: WeakRef<SharedArrayBuffer>[] = []
 
 /** A piece that the threads were asked for. */
 export interface Order {
@@ -37,6 +39,7 @@ export class PiecePool {
   readonly #threads: number | undefined
   readonly #workers = new Set<Worker>()
   readonly #unsettled = new Map<number, Order>()
+  readonly #allMemory: SharedArrayBuffer[] = []
   readonly #spareMemory: SharedArrayBuffer[] = []
   #allowed: number | undefined
   #startedCount = 0
@@ -100,9 +103,7 @@ export class PiecePool {
     const message: OrderMessage = {
       ...{ id, job, piece, pieceBytes: pieceSize.bytes },
       owner: new Int32Array(new SharedArrayBuffer(4)),
-      memory: hasOutput
-        ? (this.#spareMemory.pop() ?? new SharedArrayBuffer(MAX_OUTPUT_BYTES))
-        : undefined,
+      memory: hasOutput ? (this.#spareMemory.pop() ?? this.#addMemory()) : undefined,
     }
     let resolve: Order['settle']
     const order: Order = {
@@ -149,6 +150,12 @@ export class PiecePool {
     this.#spare(order)
   }
 
+  #addMemory(): SharedArrayBuffer {
+    const memory = leftMemory.pop()?.deref() ?? new SharedArrayBuffer(MAX_OUTPUT_BYTES)
+    this.#allMemory.push(memory)
+    return memory
+  }
+
   #spare({ message: { memory } }: Order): void {
     if (memory !== undefined) this.#spareMemory.push(memory)
   }
@@ -158,6 +165,7 @@ export class PiecePool {
     workersOfProcess -= this.#startedCount
     this.#startedCount = 0
     await stopWorkers([...this.#workers])
+    for (const memory of this.#allMemory.splice(0)) leftMemory.push(new WeakRef(memory))
   }
 }
 

@@ -24,7 +24,6 @@ export class WholePartitions {
   readonly #begun = new Map<number, Begun>()
   #begunCount = 0
   #isClosed = false
-  #opening: Promise<SourcePass | undefined> = Promise.resolve(undefined)
 
   constructor(
     sources: readonly RecordSource[],
@@ -37,12 +36,7 @@ export class WholePartitions {
   }
 
   /** Undefined if the source has to be opened as usual. All calls must have the same selection. */
-  open(index: number, selection: SourceSelection): Promise<SourcePass | undefined> {
-    // A merge opens all its partitions at once.
-    return (this.#opening = this.#opening.then(() => this.#open(index, selection)))
-  }
-
-  async #open(index: number, selection: SourceSelection): Promise<SourcePass | undefined> {
+  async open(index: number, selection: SourceSelection): Promise<SourcePass | undefined> {
     this.#begunCount = Math.max(this.#begunCount, index)
     while (this.#begunCount < Math.min(index + this.#pool.capacity, this.#sources.length))
       await this.#begin(this.#begunCount++, selection)

@@ -95,6 +95,18 @@ test('a signal ends the wait for a piece, and the export can be resumed', async 
   expect(readFileSync(output, 'utf8')).toBe((await runCommand(Export, [root])).stdout)
 })
 
+test('a second export of a program needs no further shared memory', async () => {
+  const order = vi.spyOn(PiecePool.prototype, 'order')
+  const countAfterExport = async (): Promise<number> => {
+    const output = join(temporaryFolder(), 't.csv')
+    await withPieces(PIECE_BYTES, 'ahead', () => exportRecords(root, { output }))
+    return new Set(order.mock.results.map(({ value }) => (value as Order).message.memory)).size
+  }
+  const count = await countAfterExport()
+  expect(count).toBeGreaterThan(1)
+  expect(await countAfterExport()).toBe(count)
+})
+
 test('a full disk ends the export and its workers', async () => {
   const dir = temporaryFolder()
   const terminate = vi.spyOn(Worker.prototype, 'terminate')

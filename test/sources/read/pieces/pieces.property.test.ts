@@ -157,6 +157,7 @@ test.each([
   'read --where id>1100',
   'read --key k7 --merge time',
   'read --key k7 --last 99',
+  'read --latest-per-key --merge time',
   'read --key k7 --latest-per-key',
   'read --key k7 --value-decoder MODULE',
   'export --key k7 -o OUT.parquet',
