@@ -29,6 +29,8 @@ import { PieceReader } from './reader.ts'
 
 /** A table of so many keys takes 30 MB. The command builds larger ones itself, one at a time. */
 const MAX_KEYS = 1_000_000
+/** A decoded record can take many times the memory of its bytes. */
+const MAX_DECODED_BATCH_BYTES = MAX_BATCH_BYTES / 4
 /** The command reads less than this share of a large piece sooner than it passes it. */
 const LEAST_RANGE_SHARE = 1 / 256
 
@@ -89,13 +91,9 @@ export class PieceMaker {
     if (known?.id === id) return known
     // The findings in a job are views of these bytes, and must not be shared.
     const { selection, filter, decoding, output } = deserialize(Buffer.from(bytes)) as PieceJob
-    const maxDecompressedBytes = Math.min(
-      selection.maxDecompressedBytes ?? Infinity,
-      MAX_BATCH_BYTES,
-    )
     const prepared = {
       id,
-      selection: { ...selection, maxDecompressedBytes, filter: filter && RecordFilter.of(filter) },
+      selection: { ...selection, filter: filter && RecordFilter.of(filter) },
       decoding: decoding && (await this.#makers.decodingOf(decoding)),
       make: await this.#outputOf(output),
     }
@@ -118,10 +116,18 @@ export class PieceMaker {
     const { source: stored, marks } = this.#readerFor(piece).read(piece, isSearch)
     const decoded = decoding?.decoded([stored]) ?? [stored]
     const [source = giveUp()] = (piece.chosen && decoding?.withoutDeleted?.(decoded)) ?? decoded
+    const maxDecompressedBytes = Math.min(
+      selection.maxDecompressedBytes ?? Infinity,
+      source === stored ? MAX_BATCH_BYTES : MAX_DECODED_BATCH_BYTES,
+    )
     const output = memory && Buffer.from(memory)
     let outputBytes = 0
     const { records, facts } = await make(filteredSource(source, piece.partition.form), {
-      selection: { ...selection, chosen: piece.chosen && new ChosenOffsets(piece.chosen) },
+      selection: {
+        ...selection,
+        maxDecompressedBytes,
+        chosen: piece.chosen && new ChosenOffsets(piece.chosen),
+      },
       ...{ maxRecords: Infinity, maxTotal: Infinity, skipDamaged: false, onNote: giveUp },
       yieldToEventLoop: () => undefined,
       write: (bytes) => {

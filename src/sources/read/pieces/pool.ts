@@ -18,8 +18,8 @@ import { allowedWorkers, usefulWorkers } from './worker-count.ts'
 const MAX_OUTPUT_BYTES = 20 * 1024 * 1024
 /** The owner of the orders that the command has taken back. A worker has its thread id. */
 const COMMAND = -(2 ** 31)
-/** With a low limit V8 also collects its garbage sooner. */
-const WORKER_LIMITS = { maxYoungGenerationSizeMb: 24, maxOldGenerationSizeMb: 256 }
+/** The old generation gets no limit of its own, because one allocation beyond that can abort the whole process. */
+const WORKER_LIMITS = { maxYoungGenerationSizeMb: 24 }
 
 /** The limits hold for the process, in which a program may run several exports. */
 let workersOfProcess = 0

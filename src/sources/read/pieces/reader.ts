@@ -39,6 +39,7 @@ export class PieceReader {
   #piece: Piece
   #marks: BatchMarks | undefined
   #needsOutcomes = false
+  #maxBatchBytes = 0
   /** The transaction indexes give a guess, which the command checks for each batch. */
   readonly #transactions: Transactions = {
     lastStableOffset: MAX_INT64,
@@ -117,6 +118,7 @@ export class PieceReader {
   #open(selection: Selection, marks: BatchMarks): SourcePass {
     const isCommittedOnly = selection.isolation === 'read_committed'
     this.#needsOutcomes = isCommittedOnly || selection.asksCommitted === true
+    this.#maxBatchBytes = selection.maxDecompressedBytes ?? MAX_BATCH_BYTES
     const pass = new RecordPass({
       walker: this.#walk,
       startOffset: this.#piece.startOffset ?? 0n,
@@ -141,7 +143,7 @@ export class PieceReader {
   }
 
   #add(batch: Batch, at: LogPosition, nextOffset: number): void {
-    if (batch.sizeInBytes > MAX_BATCH_BYTES || !Number.isSafeInteger(nextOffset)) giveUp()
+    if (batch.sizeInBytes > this.#maxBatchBytes || !Number.isSafeInteger(nextOffset)) giveUp()
     const { endOffset } = this.#piece
     if (endOffset !== undefined && nextOffset > endOffset) {
       // The command can pass only whole batches.

@@ -61,7 +61,6 @@ export class WholePartitions {
 
   close(): void {
     this.#isClosed = true
-    for (const { pass } of this.#begun.values()) pass.close()
   }
 
   async #begin(index: number, selection: SourceSelection): Promise<void> {
@@ -77,6 +76,8 @@ export class WholePartitions {
       this.#begun.set(index, { pass, events, order })
     } catch {
       // The error comes again when the source is opened in its turn.
+    } finally {
+      // A pass opens its files again when it continues.
       pass?.close()
     }
   }

@@ -196,6 +196,15 @@ test('types that change after the sample widen the columns', async () => {
   expect(passedBytes).toBeGreaterThan(10 * MUCH_BYTES)
 })
 
+test('a very large batch is decoded only by the command', async () => {
+  const valueAt = (n: number) => Buffer.from(JSON.stringify('x'.repeat(n === 9 ? 5_000_000 : 9)))
+  const line = `read --count ${shellQuoted(seededTopic(1, { valueAt, batchCount: 5 }))}`
+  expect((await expectSame(line, 16_000)).passedBytes).toBeGreaterThan(5_000_000)
+  expect((await expectSame(`${line} --value-decoder json`, 16_000)).passedBytes).toBeLessThan(
+    5_000_000,
+  )
+})
+
 test('a search that selects little has one row group for each partition', async () => {
   const { file } = await expectSame(`export -o OUT.parquet --key k7 ${healthy}`, 16_000)
   expect(parquetMetadata(arrayBufferOf(file)).row_groups).toHaveLength(3)
