@@ -1,6 +1,7 @@
 import { groupBy } from '../../base/collections/group-by.ts'
 import { parseDecimal } from '../../base/text/decimal-order.ts'
 import { type JsonField, WantedString } from '../../base/text/json-fields.ts'
+import { JsonTimestamp } from '../../base/text/json-timestamp.ts'
 import {
   DATE_OR_VERSION,
   isNumber,
@@ -16,7 +17,7 @@ import { parseNanos } from './time-type.ts'
 /** What a field is compared with. A date may have a time, and `time` is a time of day alone. */
 export type ValueKind = 'boolean' | 'number' | 'text' | 'date' | 'time' | 'pattern'
 
-/** What a field holds, by its place in {@link KindCheck.seen}. Only a schema makes it one of the first four. */
+/** What a field holds, by its place in {@link KindCheck.seen}. The first four come from a schema, or from strings that are ordered by a text. */
 const HELD = {
   date: 2,
   time: 3,
@@ -41,6 +42,7 @@ const BASE64 = /^[A-Za-z\d+/]+={0,2}$/
 const EQUALS_SIGN = 0x3d
 const VERSION = /^\d+\.\d+[.-]/
 const YEAR_FIRST = /^(?:[+-]\d{4,}-|\d{4}(?!\d)|\d{8}T|-?infinity$)/i
+const DATE = /^\d{4}-\d\d-\d\d$/
 const HOUR_FIRST = /^\d\d?:/
 const BOOLEAN_SPELLINGS = [
   ['true', 'false'],
@@ -171,6 +173,8 @@ export class KindCheck {
     const kind = this.#kind
     if (kind === 'date' || kind === 'time')
       return seen[FITS_SO_FAR] === 1 || this.#fitsString() ? FITS_SO_FAR : HELD.text
+    if (kind === 'text' && !this.#fitsString())
+      return DATE.test(this.#field.text()) ? HELD.date : HELD.timestamp
     if (kind !== 'number') return this.#fitsString() ? FITS : HELD.text
     const field = this.#field
     if (field.byteAt(-2) === EQUALS_SIGN)
@@ -216,7 +220,19 @@ function stringTest(
   // Any text can equal a time, but "01/02/2026" has no order among dates.
   if (isOrdered && kind === 'date') return () => YEAR_FIRST.test(field.text())
   if (isOrdered && kind === 'time') return () => HOUR_FIRST.test(field.text())
-  return () => true
+  if (!isOrdered || kind !== 'text') return () => true
+  // Dates are in order with a text such as "2026-01" that is written like their beginning, but not with "31.12.2025".
+  const timestamp = new JsonTimestamp()
+  const wanted = layoutOf(first)
+  return () => {
+    if (!field.readTimestamp(timestamp) && !DATE.test(field.text())) return true
+    const held = layoutOf(field.text())
+    return held.startsWith(wanted) || wanted.startsWith(held)
+  }
+}
+
+function layoutOf(text: string): string {
+  return text.replaceAll(/\d/g, '0').toLowerCase()
 }
 
 /** As a text, a date is in order with a number such as its year, but not with the milliseconds since 1970. */
