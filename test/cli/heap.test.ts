@@ -29,6 +29,25 @@ it('the space for new objects stays small, also after a thread has started', () 
   for (const size of sizes) expect(size).toBeLessThan(16 * 1024 * 1024)
 })
 
+it('a long read stops the growth of that space once it is large enough', () => {
+  const program = `
+    import { cachedDataVersionTag } from 'node:v8'
+    const { limitYoungHeap } = await import(${JSON.stringify(new URL('../young-heap.ts', pathToFileURL(MODULE)))})
+    // The tag is a hash of V8's flags.
+    const before = cachedDataVersionTag()
+    globalThis.setInterval = (look) => ({ unref: look })
+    const end = limitYoungHeap()
+    const isLimited = cachedDataVersionTag() !== before
+    end()
+    console.log(String([isLimited, cachedDataVersionTag() === before]))`
+  const outputWith = (size: number): string => {
+    const flags = [`--min-semi-space-size=${size}`, `--max-semi-space-size=${size}`]
+    const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
+    return execFileSync(process.execPath, argv, { encoding: 'utf8' }).trim()
+  }
+  expect([outputWith(2), outputWith(16)]).toEqual(['false,true', 'true,true'])
+})
+
 it('a thread that starts does not let it grow until it is online', () => {
   const program = `
     import { setTimeout as sleep } from 'node:timers/promises'

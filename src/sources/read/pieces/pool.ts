@@ -19,7 +19,7 @@ const MAX_OUTPUT_BYTES = 20 * 1024 * 1024
 /** The owner of the orders that the command has taken back. A worker has its thread id. */
 const COMMAND = -(2 ** 31)
 /** The old generation gets no limit of its own, because one allocation beyond that can abort the whole process. */
-const WORKER_LIMITS = { maxYoungGenerationSizeMb: 24 }
+const WORKER_LIMITS = { maxYoungGenerationSizeMb: 12 }
 
 /** The limits hold for the process, in which a program may run several exports. */
 let workersOfProcess = 0
