@@ -126,8 +126,8 @@ try {
   console.log(
     `${'row'.padEnd(16)} ${'before'.padStart(8)} ${'after'.padStart(8)}   ratio  median   (CPU seconds, lowest of ${values.runs}; median ratio)`,
   )
-  // The command of a row with its own measure does not end.
-  const ending = COMMAND_ROWS.filter(({ measure }) => measure === undefined)
+  // The command of a row with its own measure does not end. The rows for several cores spend CPU time to save waiting.
+  const ending = COMMAND_ROWS.filter(({ measure, scale }) => (measure ?? scale) === undefined)
   const commands = ending.map(({ id, args, stdin }) => ({
     name: id,
     stdin: () => stdin?.(inputs),

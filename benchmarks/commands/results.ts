@@ -1,13 +1,15 @@
 import { median, threeDigits, twoDigits } from '../peers/statistics.ts'
 import { fillPage, markdown, reached, type Cells } from '../peers/tables.ts'
 import { COMMAND_ROWS } from './rows.ts'
-import type { Run } from './row.ts'
+import type { CommandRow, Run } from './row.ts'
 
 /** The runs of a row, in the order of the rounds. */
 export interface RowResult {
   readonly rows: number
   readonly kafkats: readonly Run[]
   readonly peer: readonly Run[]
+  /** See `serial-share.js`. */
+  readonly serialShare?: number
 }
 
 /** What `results.json` holds. */
@@ -23,6 +25,9 @@ export function cellsOf(
   { results }: CommandResults,
   { withTargets = false, chosen = COMMAND_ROWS } = {},
 ): Cells {
+  const hasShares = chosen.some(({ id }) => results[id]?.serialShare !== undefined)
+  const percent = (share: number | undefined) =>
+    share === undefined ? '–' : `${Math.round(100 * share)}%`
   const rows = chosen.flatMap(({ id, work, peer, belowMegabytes = Infinity }) => {
     const result = results[id]
     if (result === undefined) return []
@@ -38,6 +43,7 @@ export function cellsOf(
         ...[threeDigits(own), threeDigits(other), twoDigits(other / own)],
         ...(withTargets ? [threeDigits(other / (allowed ?? NaN)), reached(isReached)] : []),
         threeDigits(megabytes),
+        ...(hasShares ? [percent(result.serialShare)] : []),
       ],
     ]
   })
@@ -47,12 +53,13 @@ export function cellsOf(
     'times as fast',
     ...(withTargets ? ['target', 'reached'] : []),
     'MB',
+    ...(hasShares ? ['serial'] : []),
   ]
   return { head: ['work', 'peer', 'time', ...figures], texts: 3, rows }
 }
 
-function originOf({ machine, results }: CommandResults): string {
-  const sizes = new Set(Object.values(results).map(({ rows }) => rows.toLocaleString('en-US')))
+function originOf({ machine, results }: CommandResults, chosen: readonly CommandRow[]): string {
+  const sizes = new Set(chosen.flatMap(({ id }) => results[id]?.rows.toLocaleString('en-US') ?? []))
   return `Command: \`npm run bench:commands -- --record\`; medians of interleaved runs on ${[...sizes].join(' or ')} records.\nMachine: ${machine}.`
 }
 
@@ -61,11 +68,18 @@ export const COMMAND_PAGES = ['docs/performance.md', 'benchmarks/README.md']
 
 /** A page with the tables between its marks. */
 export function renderCommandsPage(page: string, results: CommandResults): Promise<string> {
-  const tableOf = (isOwn: boolean): string => {
-    const chosen = COMMAND_ROWS.filter(
-      ({ peer }) => (peer === undefined || peer.isOwn === true) === isOwn,
-    )
-    return `${markdown(cellsOf(results, { chosen }))}\n\n${originOf(results)}`
+  const tableOf = (name: string): string => {
+    const chosen = COMMAND_ROWS.filter((row) => tableNameOf(row) === name)
+    return `${markdown(cellsOf(results, { chosen }))}\n\n${originOf(results, chosen)}`
   }
-  return fillPage(page, 'bench:commands', { table: tableOf(false), own: tableOf(true) })
+  return fillPage(page, 'bench:commands', {
+    table: tableOf('table'),
+    own: tableOf('own'),
+    cores: tableOf('cores'),
+  })
+}
+
+function tableNameOf({ peer, scale }: CommandRow): string {
+  if (scale !== undefined) return 'cores'
+  return peer === undefined || peer.isOwn === true ? 'own' : 'table'
 }

@@ -30,6 +30,8 @@ export interface CommandRow {
   readonly stdin?: (inputs: Inputs) => string
   /** Both programs print into a pipe that is read. Otherwise their output goes nowhere. */
   readonly isPiped?: boolean
+  /** The input has so many times the rows, so that workers start. Such a row also measures its serial share. */
+  readonly scale?: number
   /** A short command runs so many times in each round. */
   readonly times?: number
   /** So many rounds come first and are not recorded, for a load that Kafka's JVM has not compiled yet. */

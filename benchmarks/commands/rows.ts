@@ -13,6 +13,7 @@ import type { Depth, SchemaFormat } from './typed-orders.ts'
 const LIBRARY_PEER = fileURLToPath(new URL('library-peer.js', import.meta.url))
 const CONDITION = 'amount > 999'
 const TEMPLATE = '%o %k %s\\n'
+const NDJSON = { own: ['--format', 'ndjson'], kcat: ['-J'] }
 /** By default kcat stops fetching for a second whenever its queue is full, and that wait would count against it. */
 export const LARGE_QUEUE = [
   '-X',
@@ -46,21 +47,30 @@ function exportTo(name: string): CommandRow['args'] {
 
 /** `read` takes the broker's own directory of the topic that kcat consumes. */
 function readingBesideKcat(
-  row: { readonly id: string; readonly work: string; readonly atMost: number },
+  row: {
+    readonly id: string
+    readonly work: string
+    readonly atMost: number
+    readonly copies?: number
+  },
   batching: Batching,
   format = { own: ['--template', TEMPLATE], kcat: ['-f', TEMPLATE] },
 ): CommandRow {
   return {
     id: row.id,
     work: row.work,
-    args: async ({ kafka }) => ['read', (await kafka.filled(batching)).partition, ...format.own],
+    args: async ({ kafka }) => [
+      'read',
+      (await kafka.filled(batching, 1, row.copies)).partition,
+      ...format.own,
+    ],
     isPiped: true,
     peer: {
       name: `\`kcat -C ${format.kcat[0]}\` from Kafka`,
       by: 'wall',
       atMost: row.atMost,
       command: async ({ inputs, kafka }) => [
-        ...['kcat', '-C', '-q', ...(await kafka.filled(batching)).args],
+        ...['kcat', '-C', '-q', ...(await kafka.filled(batching, 1, row.copies)).args],
         ...['-o', 'beginning', '-c', String(inputs.rows), ...LARGE_QUEUE, ...format.kcat],
       ],
     },
@@ -196,7 +206,7 @@ function decodingRows(
 
 /** A command beside DuckDB, both on all cores. */
 function besideDuckdb(
-  row: Pick<CommandRow, 'id' | 'work' | 'args'>,
+  row: Pick<CommandRow, 'id' | 'work' | 'args' | 'scale'>,
   peer: { readonly name: string; readonly options: string; readonly atMost: number },
   query: (inputs: Inputs) => string,
 ): CommandRow {
@@ -230,6 +240,50 @@ function appendCompressed(codec: string): CommandRow {
       command: async ({ kafka }) => [...producing(await kafka.empty()), '-z', codec],
     },
   }
+}
+
+/** Six million records are about 1 GB. */
+const LARGE = 6
+
+const ROWS_ON_ALL_CORES: readonly CommandRow[] = [
+  besideDuckdb(
+    {
+      id: 'cores-decoded',
+      scale: LARGE,
+      work: 'decoded `export` to Parquet',
+      args: ({ inputs, output }) => exportDecoded(inputs.partition, output),
+    },
+    { name: 'JSON lines to Parquet', options: 'FORMAT parquet', atMost: 2.5 },
+    (inputs) => `FROM '${inputs.values}'`,
+  ),
+  besideDuckdb(
+    { id: 'cores-csv', scale: LARGE, work: '`export` to CSV', args: exportTo('orders.csv') },
+    { name: 'to CSV', options: 'FORMAT csv', atMost: 2 },
+    (inputs) => `FROM '${inputs.exported()}'`,
+  ),
+  {
+    ...readingBesideKcat(
+      { id: 'cores-ndjson', work: '`read --format ndjson`', atMost: 1, copies: LARGE },
+      'full',
+      NDJSON,
+    ),
+    scale: LARGE,
+    belowMegabytes: 250,
+  },
+  besideDuckdb(
+    {
+      id: 'cores-latest',
+      scale: LARGE,
+      work: '`read --latest-per-key`, 12 partitions',
+      args: ({ inputs }) => [...readNdjson(inputs.topic), '--latest-per-key'],
+    },
+    { name: '`arg_max` on Parquet', options: 'FORMAT json', atMost: 1.5 },
+    latestQuery,
+  ),
+]
+
+function latestQuery(inputs: Inputs): string {
+  return `SELECT key, arg_max(value, "offset") FROM '${inputs.exported()}' GROUP BY key`
 }
 
 const importTypedCsv = importing((inputs) => inputs.typedCsv)
@@ -308,10 +362,11 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     { id: 'read-zstd', work: '`read --template`, batches of 7, zstd', atMost: 0.8 },
     'zstd',
   ),
-  readingBesideKcat({ id: 'read-ndjson', work: '`read --format ndjson`', atMost: 1 }, 'full', {
-    own: ['--format', 'ndjson'],
-    kcat: ['-J'],
-  }),
+  readingBesideKcat(
+    { id: 'read-ndjson', work: '`read --format ndjson`', atMost: 1 },
+    'full',
+    NDJSON,
+  ),
   {
     id: 'read-text',
     work: '`read` as text',
@@ -353,7 +408,7 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
       args: ({ inputs }) => [...readNdjson(inputs.partition), '--latest-per-key'],
     },
     { name: '`arg_max` on Parquet', options: 'FORMAT json', atMost: 1.5 },
-    (inputs) => `SELECT key, arg_max(value, "offset") FROM '${inputs.exported()}' GROUP BY key`,
+    latestQuery,
   ),
   {
     id: 'read-one',
@@ -392,15 +447,15 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
       (inputs) => inputs.values,
     ),
   },
-  besideDuckdb(
-    {
-      id: 'export-decoded-wall',
-      work: '`export --value-as decoded`',
-      args: ({ inputs, output }) => exportDecoded(inputs.partition, output),
-    },
-    { name: 'JSON lines to Parquet', options: 'FORMAT parquet', atMost: 3 },
-    (inputs) => `FROM '${inputs.values}'`,
-  ),
+  {
+    id: 'export-singles',
+    work: 'decoded `export`, batches of 1 record',
+    args: ({ inputs, output }) => exportDecoded(inputs.singlesPartition, output),
+    peer: ownCommand('batches of 16 KB', 1.5, ({ inputs, output }) =>
+      exportDecoded(inputs.partition, output),
+    ),
+  },
+  ...ROWS_ON_ALL_CORES,
   besideDuckdb(
     { id: 'export-gzip', work: '`export` to `.csv.gz`', args: exportTo('orders.csv.gz') },
     { name: 'to CSV with gzip', options: 'FORMAT csv, COMPRESSION gzip', atMost: 1 },

@@ -45,6 +45,7 @@ const HELP = `npm run build && npm run bench:commands -- [OPTIONS]
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const RECORDED = join(ROOT, 'benchmarks/commands/results.json')
+const SERIAL_SHARE = new URL('serial-share.js', import.meta.url).href
 const INTO_PIPE = ['bash', '-o', 'pipefail', '-c', '"$@" | cat', 'bash']
 
 const { values } = parseArgs({
@@ -61,24 +62,27 @@ const { values } = parseArgs({
   },
 })
 
-/** Runs one of the two commands of a row. Throws if it fails. */
-function timed(command: readonly string[], row: CommandRow, inputs: Inputs): Run {
-  const [program = '', ...args] = [
-    ...(row.isPiped === true ? INTO_PIPE : []),
-    ...['time', '-f', '\n%U %S %M', ...command],
-  ]
+/** Runs one of the two commands of a row, and returns the last line of its stderr. Throws if it fails. */
+function lastLineOf(command: readonly string[], row: CommandRow, inputs: Inputs): string {
+  const [program = '', ...args] = [...(row.isPiped === true ? INTO_PIPE : []), ...command]
   const stdin = openSync(row.stdin?.(inputs) ?? devNull, 'r')
-  const from = performance.now()
   const { status, stderr, error } = spawnSync(program, args, {
     stdio: [stdin, 'ignore', 'pipe'],
     encoding: 'utf8',
     // Node reads these certificates at every start, which would hide the start of kafkats.
     env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
   })
-  const wall = Math.round(performance.now() - from) / 1000
   closeSync(stdin)
   if (status !== 0) throw new Error(`${command.join(' ')} failed:\n${error?.message ?? stderr}`)
-  const lastLine = stderr.trimEnd().split('\n').at(-1) ?? ''
+  return stderr.trimEnd().split('\n').at(-1) ?? ''
+}
+
+function timed(command: readonly string[], row: CommandRow, inputs: Inputs): Run {
+  // The first use of an input makes it.
+  row.stdin?.(inputs)
+  const from = performance.now()
+  const lastLine = lastLineOf(['time', '-f', '\n%U %S %M', ...command], row, inputs)
+  const wall = Math.round(performance.now() - from) / 1000
   const [user = NaN, system = NaN, kibibytes = NaN] = lastLine.split(' ').map(Number)
   const CPU = Math.round((user + system) * 100) / 100
   return { wall, CPU, megabytes: Math.round((kibibytes * 1024) / 1e6) }
@@ -90,25 +94,35 @@ async function measure(chosen: readonly CommandRow[]): Promise<CommandResults> {
   const inputs = new Inputs({ dir, rows: Number(values.rows), kafkats: resolve(values.kafkats) })
   const work = mkdtempSync(join(dir, 'run-'))
   const kafka = new Kafka(join(work, 'kafka'), inputs)
-  const place = { inputs, kafka, output: join(work, 'output') }
-  const run = (command: readonly string[], row: CommandRow): Run | Promise<Run> => {
-    rmSync(place.output, { recursive: true, force: true })
-    mkdirSync(place.output)
-    return row.measure?.(command, place) ?? timed(command, row, inputs)
+  const output = join(work, 'output')
+  const emptyOutput = (): void => {
+    rmSync(output, { recursive: true, force: true })
+    mkdirSync(output)
   }
   const results: Record<string, RowResult> = {}
   try {
     for (const row of chosen) {
-      const { id, args, peer, times = 1, warmUps = 0 } = row
-      const result = { rows: inputs.rows, kafkats: [] as Run[], peer: [] as Run[] }
+      const { id, args, peer, times = 1, warmUps = 0, scale } = row
+      const place = { inputs: inputs.times(scale ?? 1), kafka, output }
+      const run = (command: readonly string[]): Run | Promise<Run> => {
+        emptyOutput()
+        return row.measure?.(command, place) ?? timed(command, row, inputs)
+      }
+      const result = { rows: place.inputs.rows, kafkats: [] as Run[], peer: [] as Run[] }
       for (let round = -warmUps; round < Number(values.runs) * times; round++) {
         const other = values['no-peers'] ? undefined : await peer?.command(place)
-        result.kafkats.push(await run(inputs.kafkats(await args(place)), row))
-        if (other !== undefined) result.peer.push(await run(other, row))
+        result.kafkats.push(await run(inputs.kafkats(await args(place))))
+        if (other !== undefined) result.peer.push(await run(other))
       }
       for (const runs of [result.kafkats, result.peer]) runs.splice(0, warmUps)
       console.error(id, JSON.stringify(result))
       results[id] = result
+      if (scale === undefined || values['no-peers']) continue
+      emptyOutput()
+      const command = inputs
+        .kafkats([...(await args(place)), '--threads', '2'])
+        .toSpliced(1, 0, '--import', SERIAL_SHARE)
+      results[id] = { ...result, serialShare: Number(lastLineOf(command, row, inputs)) }
     }
   } finally {
     await kafka.stop()
