@@ -34,7 +34,7 @@ test('an unknown command is wrong usage', async () => {
 
 test.each([
   ['assign orders', 'Unexpected argument: orders\nHint: see "kafkats assign --help"'],
-  ['bench write orders', 'Unexpected argument: orders\nHint: see "kafkats bench write --help"'],
+  ['bench open orders', 'Unexpected argument: orders\nHint: see "kafkats bench open --help"'],
   ['completion bash now', 'Unexpected argument: now\nHint: see "kafkats completion bash --help"'],
   ['serve', 'there is no directory to serve\nHint: name a directory'],
   ['diff', 'A is missing (A partition directory, a log directory, or the parent of several)'],
@@ -64,7 +64,7 @@ test('packages outside the bundle are found', async () => {
 })
 
 test('with --json, an error that no command has seen is JSON too', async () => {
-  const { stdout, exitStatus } = await runBin(['bench', 'write', 'orders', '--json'])
+  const { stdout, exitStatus } = await runBin(['bench', 'open', 'orders', '--json'])
   expect(JSON.parse(stdout)).toMatchObject({ error: { message: 'Unexpected argument: orders' } })
   expect(exitStatus).toBe(2)
 })
