@@ -1,5 +1,10 @@
 import { operandsOf } from '../../sources/read/comparison.ts'
-import { isOrder, kindOfOperand, type Mismatch } from '../../sources/read/condition-kinds.ts'
+import {
+  isOrder,
+  isTotal,
+  kindOfOperand,
+  type Mismatch,
+} from '../../sources/read/condition-kinds.ts'
 import { counterpartsOf } from '../../sources/read/condition-mismatch.ts'
 import { isEquality, sparing, termsOf } from '../../sources/read/condition-slips.ts'
 import type { Comparison, Condition, Expression } from '../../sources/read/condition-syntax.ts'
@@ -31,7 +36,7 @@ export async function mismatchCorrections(
 }
 
 function correctionsOf(filter: RecordFilter): Corrections {
-  const mismatches = filter.mismatches().filter(({ isPartial }) => !isPartial)
+  const mismatches = filter.mismatches().filter(isTotal)
   const terms = filter.options.conditions
     .flatMap(({ expression }) => termsOf(expression))
     .filter((term) => !isEquality(term))

@@ -17,7 +17,7 @@ import { parseNanos } from './time-type.ts'
 /** What a field is compared with. A date may have a time, and `time` is a time of day alone. */
 export type ValueKind = 'boolean' | 'number' | 'text' | 'date' | 'time' | 'pattern'
 
-/** What a field holds, by its place in {@link KindCheck.seen}. The first four come from a schema, or from strings that are ordered by a text. */
+/** What a field holds, by its place in {@link KindCheck.seen}. The first four come from a schema. The last two are strings that a text of another layout orders. */
 const HELD = {
   date: 2,
   time: 3,
@@ -28,6 +28,8 @@ const HELD = {
   text: 8,
   base64: 9,
   nested: 10,
+  dateText: 11,
+  timestampText: 12,
 } as const
 export type HeldKind = keyof typeof HELD
 
@@ -74,6 +76,11 @@ export function kindOfOperand(operand: Operand): ValueKind | undefined {
 
 export function isOrder({ kind }: Comparison): boolean {
   return /[<>]/.test(kind)
+}
+
+/** Whether no record had the kind of the value. A date in a string is a text, and `shipped < 'ordered'` says that a text is meant. */
+export function isTotal({ isPartial, held }: Mismatch): boolean {
+  return !isPartial && !held.includes('dateText') && !held.includes('timestampText')
 }
 
 export function isBase64(text: string): boolean {
@@ -174,7 +181,7 @@ export class KindCheck {
     if (kind === 'date' || kind === 'time')
       return seen[FITS_SO_FAR] === 1 || this.#fitsString() ? FITS_SO_FAR : HELD.text
     if (kind === 'text' && !this.#fitsString())
-      return DATE.test(this.#field.text()) ? HELD.date : HELD.timestamp
+      return DATE.test(this.#field.text()) ? HELD.dateText : HELD.timestampText
     if (kind !== 'number') return this.#fitsString() ? FITS : HELD.text
     const field = this.#field
     if (field.byteAt(-2) === EQUALS_SIGN)

@@ -20,11 +20,15 @@ const NAMES: Readonly<Record<HeldKind | ValueKind, string>> = {
   time: 'a time of day',
   timestamp: 'a timestamp',
   decimal: 'a decimal of Debezium',
+  dateText: 'a date',
+  timestampText: 'a timestamp',
 }
 const TIME_EXAMPLES: Readonly<Partial<Record<HeldKind, string>>> = {
   date: '2026-01-31',
   time: '13:05:00',
   timestamp: '2026-01-31 13:05:00',
+  dateText: '2026-01-31',
+  timestampText: '2026-01-31 13:05:00',
 }
 /** "paid" is base64 too. The capital A is a byte near zero, with which many decimals begin. */
 const WORD = /^[B-Za-z][a-z]+$/

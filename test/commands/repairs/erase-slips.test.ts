@@ -94,6 +94,13 @@ it.each([
   }
 })
 
+it('notes a text of another layout than the dates, and still erases by it', async () => {
+  const dirs = await topic()
+  const noted = await runCommand(Erase, [...dirs, '--where', "shipped < '31.12.2025'"])
+  expect(noted).toMatchObject({ exitStatus: 0, stderr: expect.stringContaining('is a date') })
+  expect(await keysOf(dirs)).toBe('a')
+})
+
 it('lets a record that the other filters leave out prove a kind', async () => {
   const dir = join(temporaryFolder(), 't-0')
   await runCommand(Append, [dir, '-K|'], { stdin: 'a|{"n":"none"}\nb|{"n":5}' })
