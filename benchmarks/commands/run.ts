@@ -115,14 +115,15 @@ async function measure(chosen: readonly CommandRow[]): Promise<CommandResults> {
         if (other !== undefined) result.peer.push(await run(other))
       }
       for (const runs of [result.kafkats, result.peer]) runs.splice(0, warmUps)
-      console.error(id, JSON.stringify(result))
       results[id] = result
-      if (scale === undefined || values['no-peers']) continue
-      emptyOutput()
-      const command = inputs
-        .kafkats([...(await args(place)), '--threads', '2'])
-        .toSpliced(1, 0, '--import', SERIAL_SHARE)
-      results[id] = { ...result, serialShare: Number(lastLineOf(command, row, inputs)) }
+      if (scale !== undefined && !values['no-peers']) {
+        emptyOutput()
+        const command = inputs
+          .kafkats([...(await args(place)), '--threads', '2'])
+          .toSpliced(1, 0, '--import', SERIAL_SHARE)
+        results[id] = { ...result, serialShare: Number(lastLineOf(command, row, inputs)) }
+      }
+      console.error(id, JSON.stringify(results[id]))
     }
   } finally {
     await kafka.stop()
