@@ -97,7 +97,8 @@ it.each([
 it('notes a text of another layout than the dates, and still erases by it', async () => {
   const dirs = await topic()
   const noted = await runCommand(Erase, [...dirs, '--where', "shipped < '31.12.2025'"])
-  expect(noted).toMatchObject({ exitStatus: 0, stderr: expect.stringContaining('is a date') })
+  expect(noted.exitStatus).toBe(0)
+  expect(noted.stderr).toContain('is a date')
   expect(await keysOf(dirs)).toBe('a')
 })
 
