@@ -27,7 +27,7 @@ import { openedLines } from '../render/opened-logs.ts'
 import type { ServedSource } from '../server/start/single-node.ts'
 import { diskFileSystem, freeLogsIn, hasLiveWriter } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
-import { noteUnserved } from '../sources/locate/root-losses.ts'
+import { noteUnserved } from '../sources/locate/losses/root-losses.ts'
 
 const READABLE_BY_OTHERS = 0o077
 

@@ -2,8 +2,8 @@ import { rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
-import { noteLosses } from '../../src/sources/locate/loss-report.ts'
-import { noteUnserved } from '../../src/sources/locate/root-losses.ts'
+import { noteLosses } from '../../src/sources/locate/losses/loss-report.ts'
+import { noteUnserved } from '../../src/sources/locate/losses/root-losses.ts'
 import {
   diskFileSystem as fs,
   logFileName,

@@ -1,6 +1,6 @@
 import { Args, type Interfaces } from '@oclif/core'
-import type { Absence } from '../../sources/locate/absence.ts'
-import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
+import type { Absence } from '../../sources/locate/losses/absence.ts'
+import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import type { Inspected } from '../../operations/summary/inspect.ts'

@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { decodeText } from '../../formats/input/encoding.ts'
-import { parseCondition } from '../../sources/read/condition-syntax.ts'
+import { parseCondition } from '../../sources/read/where/condition-syntax.ts'
 import { isWanted, RecordFilter, type Wanted, wantedText } from '../../sources/read/filter.ts'
 import { parsePattern } from '../../sources/read/pattern.ts'
 import { parseOffset } from './parse.ts'

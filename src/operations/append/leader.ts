@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
-import { noteLosses } from '../../sources/locate/loss-report.ts'
+import { noteLosses } from '../../sources/locate/losses/loss-report.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import { type TopicSettings, topicSettings } from '../../sources/locate/topic-settings.ts'
 import {

@@ -14,7 +14,7 @@ import {
 } from './plan.ts'
 import { homeOf, readAllGroups, readNamedGroups, RUNNING_CLUSTER } from './stored-groups.ts'
 import { storedLogLookup } from './stored-logs.ts'
-import { noteLosses } from '../../sources/locate/loss-report.ts'
+import { noteLosses } from '../../sources/locate/losses/loss-report.ts'
 
 export type ResetRequest = ResetChoice &
   CommitOptions & {

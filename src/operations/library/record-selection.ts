@@ -1,7 +1,7 @@
 import { CorruptBatchError, InvalidArgumentError } from '../../base/errors.ts'
 import { decodingOf, type DecodingOptions } from '../../formats/decode/decoding.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import { parseCondition } from '../../sources/read/condition-syntax.ts'
+import { parseCondition } from '../../sources/read/where/condition-syntax.ts'
 import { NO_FILTER, RecordFilter, wantedText } from '../../sources/read/filter.ts'
 import type { Encodings } from '../../sources/read/record-json.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'

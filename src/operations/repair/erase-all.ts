@@ -7,8 +7,12 @@ import {
   sparing,
   termsOf,
   withComparisons,
-} from '../../sources/read/condition-slips.ts'
-import type { Comparison, Condition, Expression } from '../../sources/read/condition-syntax.ts'
+} from '../../sources/read/where/condition-slips.ts'
+import type {
+  Comparison,
+  Condition,
+  Expression,
+} from '../../sources/read/where/condition-syntax.ts'
 import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { type EraseSelection, hasMatch, needsSearch } from './erase-search.ts'

@@ -1,13 +1,17 @@
-import { operandsOf } from '../../sources/read/comparison.ts'
+import { operandsOf } from '../../sources/read/where/comparison.ts'
 import {
   isOrder,
   isTotal,
   kindOfOperand,
   type Mismatch,
-} from '../../sources/read/condition-kinds.ts'
-import { counterpartsOf } from '../../sources/read/condition-mismatch.ts'
-import { isEquality, sparing, termsOf } from '../../sources/read/condition-slips.ts'
-import type { Comparison, Condition, Expression } from '../../sources/read/condition-syntax.ts'
+} from '../../sources/read/where/condition-kinds.ts'
+import { counterpartsOf } from '../../sources/read/where/condition-mismatch.ts'
+import { isEquality, sparing, termsOf } from '../../sources/read/where/condition-slips.ts'
+import type {
+  Comparison,
+  Condition,
+  Expression,
+} from '../../sources/read/where/condition-syntax.ts'
 import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { hasMatch } from './erase-search.ts'

@@ -10,8 +10,8 @@ import {
   type Term,
   termsOf,
   withComparisons,
-} from '../../sources/read/condition-slips.ts'
-import type { Condition, Expression } from '../../sources/read/condition-syntax.ts'
+} from '../../sources/read/where/condition-slips.ts'
+import type { Condition, Expression } from '../../sources/read/where/condition-syntax.ts'
 import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { type Corrections, mismatchCorrections } from './erase-mismatches.ts'

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
-import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
+import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import {
   type Log,

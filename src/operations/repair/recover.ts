@@ -6,8 +6,8 @@ import {
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
-import { type Absence, absenceText } from '../../sources/locate/absence.ts'
-import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
+import { type Absence, absenceText } from '../../sources/locate/losses/absence.ts'
+import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../../sources/start-checks/not-loaded.ts'

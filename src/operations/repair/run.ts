@@ -36,7 +36,7 @@ import {
   truncatedPaths,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
-import { noteLosses } from '../../sources/locate/loss-report.ts'
+import { noteLosses } from '../../sources/locate/losses/loss-report.ts'
 import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {

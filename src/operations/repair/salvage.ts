@@ -21,8 +21,8 @@ import {
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import { soundSnapshots } from '../../sources/start-checks/metadata-files.ts'
 import { highest } from '../../base/collections/highest.ts'
-import type { Absence } from '../../sources/locate/absence.ts'
-import { MissingOffsets as Absences } from '../../sources/locate/missing-offsets.ts'
+import type { Absence } from '../../sources/locate/losses/absence.ts'
+import { MissingOffsets as Absences } from '../../sources/locate/losses/missing-offsets.ts'
 import {
   appendMarker,
   type LostMarker,

@@ -11,9 +11,9 @@ import {
   unlessDeleted,
   walkOnListing,
 } from '../../sources/locate/live-partition.ts'
-import type { Absence } from '../../sources/locate/absence.ts'
+import type { Absence } from '../../sources/locate/losses/absence.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { MissingOffsets, type SegmentEnds } from '../../sources/locate/missing-offsets.ts'
+import { MissingOffsets, type SegmentEnds } from '../../sources/locate/losses/missing-offsets.ts'
 import {
   type FilePath,
   type PartitionPath,

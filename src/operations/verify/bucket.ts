@@ -7,7 +7,7 @@ import type { RemoteSegment } from '../../sources/tiered/remote-segment.ts'
 import { segmentFiles, withDirectory } from '../../sources/tiered/segment-files.ts'
 import { REQUESTS_AT_ONCE } from '../../sources/objects/store.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../../sources/finding.ts'
-import type { JoinedPartitions } from '../../sources/mount/joined-partitions.ts'
+import type { TieredPartitions } from '../../sources/mount/tiered-partitions.ts'
 import type { MountedPaths } from '../../sources/mount/mounted-paths.ts'
 import { verifyPartition } from './partition.ts'
 
@@ -139,7 +139,7 @@ function* verifyAlone(
 /** Only the metadata log knows all topics of a cluster. */
 function reportOtherTopics(
   { remote }: MountedPaths,
-  { node }: JoinedPartitions,
+  { node }: TieredPartitions,
   reporter: FindingReporter,
 ): void {
   const known = new Set(node?.topicNames.map((name) => node.topic(name)?.topicId))

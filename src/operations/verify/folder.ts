@@ -21,7 +21,7 @@ import {
 } from '../../storage/index.ts'
 import { type FindingReporter, NEXT_START } from '../../sources/finding.ts'
 import { holdsLog } from '../../sources/locate/below.ts'
-import { MissingOffsets } from '../../sources/locate/missing-offsets.ts'
+import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
 

@@ -16,7 +16,7 @@ import {
   reportDenied,
   reportUnreadable,
 } from '../../sources/finding.ts'
-import type { OffsetSpan } from '../../sources/locate/missing-offsets.ts'
+import type { OffsetSpan } from '../../sources/locate/losses/missing-offsets.ts'
 import type { BatchesAhead } from '../../sources/parallel/chunks.ts'
 import { EpochCheck } from './epochs.ts'
 import { listPartition, snapshotPath, type PartitionFiles } from './folder.ts'

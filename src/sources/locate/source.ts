@@ -7,7 +7,7 @@ import {
   parseFileName,
   type TopicPartition,
 } from '../../storage/index.ts'
-import { findGonePartition, lostPartitions } from './lost-partitions.ts'
+import { findGonePartition, lostPartitions } from './losses/lost-partitions.ts'
 import { needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
@@ -21,7 +21,7 @@ import {
   segmentOf,
   shownOn,
 } from './resolve-path.ts'
-import { LossReport, lostLogErrors } from './loss-report.ts'
+import { LossReport, lostLogErrors } from './losses/loss-report.ts'
 import { ClusterPaths } from './cluster-paths.ts'
 import { groupByCluster, resolvePaths } from './clusters.ts'
 import {
@@ -34,7 +34,7 @@ import {
 import { type PartitionReplicas, takenPath } from './replicas.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { untilNoneMoves } from './live-partition.ts'
-import { lacksOf, type SourceUse } from './lacks.ts'
+import { lacksOf, type SourceUse } from './losses/lacks.ts'
 import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
 import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './joined-log.ts'
 import { archiveGuessNotes, folderGuessNotes } from './join-guesses.ts'

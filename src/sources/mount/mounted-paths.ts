@@ -26,7 +26,7 @@ import { TieredMount, type TieredParent } from '../tiered/tiered-mount.ts'
 import { resolvePaths } from '../locate/clusters.ts'
 import type { ResolvedPath } from '../locate/resolve-path.ts'
 import { BucketsAlone } from './buckets-alone.ts'
-import { JoinedPartitions } from './joined-partitions.ts'
+import { TieredPartitions } from './tiered-partitions.ts'
 import { StoreMounts } from './store-mounts.ts'
 import { type ErrorContext, finishHint, type HintContext } from '../hints.ts'
 import { LooseFiles } from './loose-files.ts'
@@ -62,7 +62,7 @@ export class MountedPaths implements Mounts {
   /** The damage that reading has met, by its message. */
   readonly damage = new Map<string, CorruptObjectError>()
   /** The log directories that were named as a whole and joined to {@link remote}. */
-  readonly joinedRoots: JoinedPartitions[] = []
+  readonly joinedRoots: TieredPartitions[] = []
   /** Without `onDamage`, the streams and gzipped files that end early. Report them after their records. */
   readonly earlyEnds: CorruptObjectError[] = []
   remote: Bucket | undefined
@@ -369,7 +369,7 @@ export class MountedPaths implements Mounts {
       wanted.set(root, found.isRoot || names === 'all' ? 'all' : names.add(basename(found.dir)))
     }
     for (const [root, names] of wanted) {
-      const joined = new JoinedPartitions(fs, root, { bucket, context: this.#context, mayGuess })
+      const joined = new TieredPartitions(fs, root, { bucket, context: this.#context, mayGuess })
       const isWanted = (name: string): boolean =>
         (names === 'all' || names.has(name)) &&
         (topic === undefined || parsePartitionFolder(name)?.topic === topic)

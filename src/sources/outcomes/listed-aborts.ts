@@ -13,7 +13,7 @@ import {
   txnIndexFileName,
 } from '../../storage/index.ts'
 import { type FormerLog, offsetsOf } from '../locate/former-log.ts'
-import type { OffsetSpan } from '../locate/missing-offsets.ts'
+import type { OffsetSpan } from '../locate/losses/missing-offsets.ts'
 import { type OngoingTransaction, OpenTransactions } from '../scan/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 

@@ -2,7 +2,7 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem, ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
-import type { OffsetSpan } from '../locate/missing-offsets.ts'
+import type { OffsetSpan } from '../locate/losses/missing-offsets.ts'
 import {
   type BatchOffsets,
   type CompletedTransaction,

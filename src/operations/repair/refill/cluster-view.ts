@@ -3,7 +3,7 @@ import { ifReadable } from '../../../base/machine-failure.ts'
 import { MIRROR_NAME } from '../../../internal-topics/placement/mirror-directory.ts'
 import type { ClusterPaths } from '../../../sources/locate/cluster-paths.ts'
 import { type IsrMembership, isrMembership } from '../../../sources/locate/isr.ts'
-import { checkpointedEnd, lostPartitions } from '../../../sources/locate/lost-partitions.ts'
+import { checkpointedEnd, lostPartitions } from '../../../sources/locate/losses/lost-partitions.ts'
 import { extentOf } from '../../../sources/locate/replica-extent.ts'
 import {
   type PartitionPath,

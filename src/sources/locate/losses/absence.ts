@@ -1,7 +1,7 @@
-import { highest, lowest } from '../../base/collections/highest.ts'
-import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
-import { offsetsAre } from '../finding.ts'
-import { refillHint } from '../hints.ts'
+import { highest, lowest } from '../../../base/collections/highest.ts'
+import { CorruptBatchError, type KafkatsError } from '../../../base/errors.ts'
+import { offsetsAre } from '../../finding.ts'
+import { refillHint } from '../../hints.ts'
 
 /** The offsets from `from` on and below `to`. */
 export interface OffsetSpan {

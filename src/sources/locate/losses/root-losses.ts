@@ -1,22 +1,22 @@
 import { join, resolve } from 'node:path'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { countUpTo } from '../../base/collections/count-while.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
+import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
+import { countUpTo } from '../../../base/collections/count-while.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
 import {
   type FileSystem,
   freeLogsIn,
   isLivePartitionFolder,
   parsePartitionFolder,
   type TopicPartition,
-} from '../../storage/index.ts'
+} from '../../../storage/index.ts'
 import type { Absence } from './absence.ts'
 import { lostLogs, noteLosses } from './loss-report.ts'
 import { MissingOffsets } from './missing-offsets.ts'
-import { PassedOverSearch } from './passed-over.ts'
-import { passedOverNotes } from './passed-over-note.ts'
-import { partitionPath } from './resolve-path.ts'
-import { partitionsAt, Source } from './source.ts'
+import { PassedOverSearch } from '../passed-over.ts'
+import { passedOverNotes } from '../passed-over-note.ts'
+import { partitionPath } from '../resolve-path.ts'
+import { partitionsAt, Source } from '../source.ts'
 
 /** The proven losses of the topics in a log directory, for a writer that is about to load it and so remove their evidence. */
 export function lossesInRoot(

@@ -1,10 +1,10 @@
-import { groupBy } from '../../base/collections/group-by.ts'
-import { compareDecimals, type Decimal, parseDecimal } from '../../base/text/decimal-order.ts'
-import { type JsonField, WantedString } from '../../base/text/json-fields.ts'
-import { JsonTimestamp } from '../../base/text/json-timestamp.ts'
+import { groupBy } from '../../../base/collections/group-by.ts'
+import { compareDecimals, type Decimal, parseDecimal } from '../../../base/text/decimal-order.ts'
+import { type JsonField, WantedString } from '../../../base/text/json-fields.ts'
+import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
 import type { Comparison, Operand } from './condition-syntax.ts'
-import type { CurrentType } from './field-type.ts'
-import { nanosOfCount, parseNanos, type TimeType } from './time-type.ts'
+import type { CurrentType } from '../field-type.ts'
+import { nanosOfCount, parseNanos, type TimeType } from '../time-type.ts'
 
 export const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
 /** JSON writes no number like this, so the zeros of `0042` and the plus of `+4930` are part of an id. */

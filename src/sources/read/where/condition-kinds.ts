@@ -1,7 +1,7 @@
-import { groupBy } from '../../base/collections/group-by.ts'
-import { parseDecimal } from '../../base/text/decimal-order.ts'
-import { type JsonField, WantedString } from '../../base/text/json-fields.ts'
-import { JsonTimestamp } from '../../base/text/json-timestamp.ts'
+import { groupBy } from '../../../base/collections/group-by.ts'
+import { parseDecimal } from '../../../base/text/decimal-order.ts'
+import { type JsonField, WantedString } from '../../../base/text/json-fields.ts'
+import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
 import {
   DATE_OR_VERSION,
   isNumber,
@@ -11,8 +11,8 @@ import {
   operandsOf,
 } from './comparison.ts'
 import type { Comparison, Operand } from './condition-syntax.ts'
-import type { CurrentType } from './field-type.ts'
-import { parseNanos } from './time-type.ts'
+import type { CurrentType } from '../field-type.ts'
+import { parseNanos } from '../time-type.ts'
 
 /** What a field is compared with. A date may have a time, and `time` is a time of day alone. */
 export type ValueKind = 'boolean' | 'number' | 'text' | 'date' | 'time' | 'pattern'

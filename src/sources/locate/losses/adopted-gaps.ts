@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
-import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { GAP_MARK_MODIFIED_MS } from '../../../internal-topics/placement/compaction.ts'
+import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
 import {
   diskFileSystem as fs,
   logFileName,
@@ -9,9 +9,9 @@ import {
   restoreModified,
   snapshotFileName,
   timeIndexFileName,
-} from '../../storage/index.ts'
+} from '../../../storage/index.ts'
 import { MissingOffsets } from './missing-offsets.ts'
-import { type PartitionPath, partitionPath } from './resolve-path.ts'
+import { type PartitionPath, partitionPath } from '../resolve-path.ts'
 
 /**
  * Gives an adopted copy an empty segment, as the cleaner leaves it, for each gap that would count as lost only in the copy. The new

@@ -1,13 +1,13 @@
 import { resolve } from 'node:path'
-import { highest } from '../../base/collections/highest.ts'
-import { type ConfigProperties, hasLiveWriter } from '../../storage/index.ts'
-import { segmentEndOf, wholeEndOf } from '../scan/segment-probes.ts'
+import { highest } from '../../../base/collections/highest.ts'
+import { type ConfigProperties, hasLiveWriter } from '../../../storage/index.ts'
+import { segmentEndOf, wholeEndOf } from '../../scan/segment-probes.ts'
 import { type Absence, type OffsetSpan, reportedPart } from './absence.ts'
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
-import { FormerLog, type LogPlace } from './former-log.ts'
+import { FormerLog, type LogPlace } from '../former-log.ts'
 import { GapEvidence } from './gap-facts.ts'
 import { type GapFacts, judgeEnd, judgeGap, judgeStart } from './loss-rules.ts'
-import { isRepairBackup } from './repair-backup.ts'
+import { isRepairBackup } from '../repair-backup.ts'
 import {
   isCompactionOff,
   isOnlyReplica,
@@ -15,7 +15,7 @@ import {
   policyOf,
   wasLeaderAt,
 } from './replica-facts.ts'
-import { nodeAround } from './resolve-path.ts'
+import { nodeAround } from '../resolve-path.ts'
 
 export type { OffsetSpan }
 

@@ -1,4 +1,4 @@
-import type { JsonField } from '../../base/text/json-fields.ts'
+import type { JsonField } from '../../../base/text/json-fields.ts'
 import { KIND_CHECK_BYTES, type KindCheck, type Mismatch } from './condition-kinds.ts'
 import { mismatchText } from './condition-mismatch.ts'
 import type { LateSuspicion, Suspicion } from './condition-suspicions.ts'

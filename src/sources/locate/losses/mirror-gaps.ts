@@ -1,16 +1,16 @@
 /** What a mirror has recorded of the records that it lacks. */
 import { join } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
-import { isPlaceholder } from '../../internal-topics/placement/mirror-directory.ts'
+import { groupBy } from '../../../base/collections/group-by.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
+import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import {
   type LostOffsets,
   missingRecordNotes,
   readMirrorState,
-} from '../../internal-topics/placement/mirror-state.ts'
-import { type FileSystem, logFileName, partitionFolderName } from '../../storage/index.ts'
-import { believedHeaders } from '../scan/believed-headers.ts'
-import type { PartitionPath } from './resolve-path.ts'
+} from '../../../internal-topics/placement/mirror-state.ts'
+import { type FileSystem, logFileName, partitionFolderName } from '../../../storage/index.ts'
+import { believedHeaders } from '../../scan/believed-headers.ts'
+import type { PartitionPath } from '../resolve-path.ts'
 
 /** The sentences on the gaps and losses of those partitions that are in a mirror. */
 export function mirrorGapNotes(fs: FileSystem, partitions: readonly PartitionPath[]): string[] {

@@ -1,23 +1,23 @@
 import { basename, join, resolve } from 'node:path'
-import { highest } from '../../base/collections/highest.ts'
-import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
-import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { highest } from '../../../base/collections/highest.ts'
+import { NodeInCluster } from '../../../internal-topics/placement/cluster-layout.ts'
+import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
 import {
   type FileSystem,
   hasLiveWriter,
   isLivePartitionFolder,
   topicIdIn,
   type TopicPartition,
-} from '../../storage/index.ts'
-import type { ClusterPaths } from './cluster-paths.ts'
-import { groupByNode, type NodePaths } from './nodes.ts'
+} from '../../../storage/index.ts'
+import type { ClusterPaths } from '../cluster-paths.ts'
+import { groupByNode, type NodePaths } from '../nodes.ts'
 import {
   currentPartitions,
   type PartitionPath,
   partitionPath,
   type ResolvedPath,
   rootStateOf,
-} from './resolve-path.ts'
+} from '../resolve-path.ts'
 
 /** A replica that had records, and whose directory is gone or has no segment. */
 export interface LostPartition {

@@ -1,13 +1,13 @@
-import { JsonField } from '../../base/text/json-fields.ts'
-import type { ByteWindow } from '../../base/text/json-loop.ts'
-import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../base/text/json-scan.ts'
+import { JsonField } from '../../../base/text/json-fields.ts'
+import type { ByteWindow } from '../../../base/text/json-loop.ts'
+import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
 import { comparisonTest, isOnlyText, isTime } from './comparison.ts'
 import { ConditionFindings, type RecordPlace } from './condition-findings.ts'
 import { type KindCheck, kindChecksOf } from './condition-kinds.ts'
 import { termsOf } from './condition-slips.ts'
 import { suspicionsOf } from './condition-suspicions.ts'
 import type { Condition, Expression } from './condition-syntax.ts'
-import { type CurrentType, type FieldType, typeAt } from './field-type.ts'
+import { type CurrentType, type FieldType, typeAt } from '../field-type.ts'
 
 /** From this size on, a search for a text costs less than reading the JSON. */
 const TEXT_SEARCH_FROM_BYTES = 256

@@ -1,10 +1,10 @@
-import { groupBy } from '../../base/collections/group-by.ts'
-import { highest } from '../../base/collections/highest.ts'
-import type { KafkatsError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { groupBy } from '../../../base/collections/group-by.ts'
+import { highest } from '../../../base/collections/highest.ts'
+import type { KafkatsError } from '../../../base/errors.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
 import { type Absence, absenceText, lossError, reportedPart } from './absence.ts'
-import type { ClusterPaths } from './cluster-paths.ts'
-import type { LogPlace } from './former-log.ts'
+import type { ClusterPaths } from '../cluster-paths.ts'
+import type { LogPlace } from '../former-log.ts'
 import { lostPartitions, type PartitionFilter } from './lost-partitions.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import {
@@ -12,8 +12,8 @@ import {
   type DataRootPath,
   type PartitionPath,
   type ResolvedPath,
-} from './resolve-path.ts'
-import { onListing } from './live-partition.ts'
+} from '../resolve-path.ts'
+import { onListing } from '../live-partition.ts'
 
 type Named = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
 

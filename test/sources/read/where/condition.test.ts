@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ConditionTest } from '../../../src/sources/read/condition.ts'
-import { parseCondition } from '../../../src/sources/read/condition-syntax.ts'
+import { ConditionTest } from '../../../../src/sources/read/where/condition.ts'
+import { parseCondition } from '../../../../src/sources/read/where/condition-syntax.ts'
 
 const VALUES = [
   String.raw`{"n":5,"status":"paid","ok":true,"who":"O'Brien","a b":{"c":[1,2]},"title":"War and Peace"}`,

@@ -1,4 +1,4 @@
-import { parseDecimal } from '../../base/text/decimal-order.ts'
+import { parseDecimal } from '../../../base/text/decimal-order.ts'
 import {
   type HeldKind,
   isBase64,

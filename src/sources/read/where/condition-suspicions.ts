@@ -1,9 +1,9 @@
-import { JsonField } from '../../base/text/json-fields.ts'
+import { JsonField } from '../../../base/text/json-fields.ts'
 import { comparisonTest } from './comparison.ts'
 import { bareWordsOf, bareWordText, equalityOf, isEquality, type Term } from './condition-slips.ts'
 import type { Comparison } from './condition-syntax.ts'
-import { type CurrentType, typeAt } from './field-type.ts'
-import { slashesText } from './pattern.ts'
+import { type CurrentType, typeAt } from '../field-type.ts'
+import { slashesText } from '../pattern.ts'
 
 /** A sign that a term was meant differently. It gets a note if a value raises it and none clears it. */
 export interface Suspicion {

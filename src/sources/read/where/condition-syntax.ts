@@ -1,5 +1,5 @@
-import { InvalidArgumentError } from '../../base/errors.ts'
-import { type MatchOptions, parsePattern, slashesOf } from './pattern.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
+import { type MatchOptions, parsePattern, slashesOf } from '../pattern.ts'
 
 /**
  * The grammar of `--where`. docs/reference/conditions.md explains it to users.

@@ -1,19 +1,19 @@
 /** What a source lacks, by what a command takes of it. */
 import { resolve } from 'node:path'
-import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
+import { metadataFileNotes } from '../../../internal-topics/metadata/read-metadata-image.ts'
 import {
   mirrorNotes,
   replacedTopicNotes,
-} from '../../internal-topics/placement/mirror-directory.ts'
-import { absenceNotes, gapNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
-import { damageNotes } from './damage-notes.ts'
+} from '../../../internal-topics/placement/mirror-directory.ts'
+import { absenceNotes, gapNotes, remoteNotes } from '../../../internal-topics/placement/notes.ts'
+import { damageNotes } from '../damage-notes.ts'
 import { mirrorGapNotes } from './mirror-gaps.ts'
-import type { TakingCommand } from './passed-over-note.ts'
-import { groupByNode } from './nodes.ts'
-import { currentPartitions, type PartitionPath, type ResolvedPath } from './resolve-path.ts'
-import type { FileSystem, TopicPartition } from '../../storage/index.ts'
-import type { ClusterPaths } from './cluster-paths.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { TakingCommand } from '../passed-over-note.ts'
+import { groupByNode } from '../nodes.ts'
+import { currentPartitions, type PartitionPath, type ResolvedPath } from '../resolve-path.ts'
+import type { FileSystem, TopicPartition } from '../../../storage/index.ts'
+import type { ClusterPaths } from '../cluster-paths.ts'
+import type { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
 
 /** What the notes need of a `Source`. */
 interface Named {

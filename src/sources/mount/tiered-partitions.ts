@@ -32,7 +32,7 @@ export interface JoinOptions {
 }
 
 /** Joins a bucket to the partitions in one directory, which is usually a log directory. */
-export class JoinedPartitions {
+export class TieredPartitions {
   readonly root: string
   /** Undefined for a directory that is no broker's. */
   readonly node: NodeLayout | undefined
