@@ -2,7 +2,6 @@ import { join } from 'node:path'
 import { groupBy } from '../base/collections/group-by.ts'
 import {
   type LostOffsets,
-  MIRROR_STATE_NAME,
   type MirroredTopicState,
   type MirrorState,
   readMirrorState,
@@ -10,7 +9,7 @@ import {
   UNKNOWN_STATE,
 } from '../internal-topics/placement/mirror-state.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
-import { diskFileSystem, replaceFile } from '../storage/index.ts'
+import { diskFileSystem, MIRROR_STATE_NAME, replaceFile } from '../storage/index.ts'
 import type { MirroredTopic, MirrorFolder } from './folder.ts'
 import type { MirrorCopy } from './partition.ts'
 

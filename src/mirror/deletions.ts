@@ -1,8 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { diskFileSystem, replaceFile } from '../storage/index.ts'
-
-const DELETIONS_NAME = 'kafkats-mirror-deletions.json'
+import { diskFileSystem, MIRROR_DELETIONS_NAME, replaceFile } from '../storage/index.ts'
 
 /** The time to keep has so many periods. The deletions of one period share an entry, which bounds the file. */
 const PERIODS = 32
@@ -27,7 +25,7 @@ export class Deletions {
 
   /** @param keepMs 0 follows deletions at once, and Infinity never */
   constructor(root: string, keepMs: number, now: () => number) {
-    this.#path = join(root, DELETIONS_NAME)
+    this.#path = join(root, MIRROR_DELETIONS_NAME)
     this.#keepMs = keepMs
     this.#now = now
     this.#seen = readDeletions(this.#path)

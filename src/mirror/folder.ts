@@ -11,7 +11,6 @@ import type {
 } from '../internal-topics/metadata/image.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
 import { CorruptBatchError, InvalidArgumentError, LossNotAcceptedError } from '../base/errors.ts'
-import { MIRROR_NAME } from '../internal-topics/placement/mirror-directory.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { TOPIC_CONFIGS } from '../internal-topics/configs/topic-config-table.ts'
 import { KraftMetadataStore } from '../server/metadata/kraft-metadata-store.ts'
@@ -25,6 +24,7 @@ import {
   isLivePartitionFolder,
   type Log,
   LogManager,
+  MIRROR_NAME,
   type OfflineLog,
   replaceFile,
 } from '../storage/index.ts'

@@ -121,6 +121,7 @@ export { DisplacedSegments } from './log/displaced-segments.ts'
 export { descriptorShares } from './files/open-file-limit.ts'
 export {
   asideName,
+  BACKUP_FOLDER_PREFIX,
   CLEANED_SUFFIX,
   DELETE_FOLDER_SUFFIX,
   DELETED_SUFFIX,
@@ -129,10 +130,16 @@ export {
   isCheckpointedFolder,
   isInEmptyFolder,
   isLivePartitionFolder,
+  isMirrorHoldName,
+  isOwnFileName,
   isValidTopicName,
   MAX_FOLDER_NAME_LENGTH,
   MAX_TOPIC_NAME_LENGTH,
   KRAFT_SNAPSHOT_SUFFIX,
+  MIRROR_DELETIONS_NAME,
+  MIRROR_NAME,
+  MIRROR_STATE_NAME,
+  mirrorHoldName,
   PART_SUFFIX,
   kraftSnapshotFileName,
   LEADER_EPOCH_CHECKPOINT_NAME,
@@ -146,10 +153,12 @@ export {
   parseFileName,
   parsePartitionFolder,
   OWN_CHECKPOINT_NAME,
+  PARTITION_LOCK_NAME,
   PARTITION_METADATA_NAME,
   type PartitionFileKind,
   partitionFolderName,
   REPLACED_TOPICS_FOLDER,
+  SALT_SECRET_NAME,
   SNAPSHOT_SUFFIX,
   snapshotFileName,
   STRAY_FOLDER_SUFFIX,
@@ -159,6 +168,7 @@ export {
   timeIndexFileName,
   TXN_INDEX_SUFFIX,
   txnIndexFileName,
+  UNFINISHED_NAME,
   UNSHARED_DRAFT_END,
 } from './files/names.ts'
 export { pathIn } from './files/path-in.ts'
@@ -186,7 +196,7 @@ export {
   type RootState,
 } from './locks/data-root.ts'
 export { isOwnerAlive, type LockOwner, thisProcess } from './locks/lock-owner.ts'
-export { lockLeftoversIn, PARTITION_LOCK_NAME, PartitionLock } from './locks/partition-lock.ts'
+export { lockLeftoversIn, PartitionLock } from './locks/partition-lock.ts'
 export { lockDataRoot } from './locks/root-lock.ts'
 export { ChangeRefused, UntouchedFileSystem } from './locks/untouched-file-system.ts'
 export { compressionLevel } from './append/plan.ts'
@@ -291,7 +301,6 @@ export {
   type TransferResult,
 } from './transfer/transfer.ts'
 export {
-  BACKUP_FOLDER_PREFIX,
   BACKUP_MANIFEST_NAME,
   BACKUP_UNFINISHED_NAME,
   markUnfinished,

@@ -5,7 +5,6 @@ import { expect, it } from 'vitest'
 import Compact from '../../src/commands/compact.ts'
 import Info from '../../src/commands/info.ts'
 import {
-  MIRROR_STATE_NAME,
   type MirrorState,
   UNKNOWN_STATE,
 } from '../../src/internal-topics/placement/mirror-state.ts'
@@ -15,6 +14,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, commit, committed, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
+import { MIRROR_STATE_NAME } from '../../src/storage/index.ts'
 
 const at = (ms: number) => ({ now: () => ms })
 

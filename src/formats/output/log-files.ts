@@ -25,17 +25,15 @@ import {
   diskFileSystem,
   hasLoadedSuffix,
   isDataRoot,
+  isOwnFileName,
   LEADER_EPOCH_CHECKPOINT_NAME,
-  OWN_CHECKPOINT_NAME,
   parseFileName,
   parsePartitionFolder,
   PARTITION_LOCK_NAME,
 } from '../../storage/index.ts'
 import { beginsLikeOutput, hasLogContents } from './log-contents.ts'
 
-const RESERVED_NAMES = [...FIXED_NAMES, OWN_CHECKPOINT_NAME, WATERMARK_NAME]
-/** The other files that kafkats adds to a partition or a log directory. */
-const OWN_NAME = /^kafkats-(?:salts\.secret|mirror(?:-state|-deletions|-hold-.+)?\.json)$/
+const RESERVED_NAMES = [...FIXED_NAMES, WATERMARK_NAME]
 /** These follow the name of a file that is being rewritten, or that a repair has kept. */
 const COPY_SUFFIX = /\.(?:tmp|from-\d+|kafkats-cut-[^.]+)$/
 const BACKUP_NAMES = [BACKUP_MANIFEST_NAME, BACKUP_UNFINISHED_NAME, RESTORED_NAME]
@@ -66,7 +64,7 @@ export function isJoinedByName(path: string): boolean {
 
 /** Whether a name means the same in every directory. */
 function isReserved(name: string): boolean {
-  if (RESERVED_NAMES.includes(name) || OWN_NAME.test(name)) return true
+  if (RESERVED_NAMES.includes(name) || isOwnFileName(name)) return true
   const { segmentId, suffix = '' } = parseObjectName(name) ?? {}
   return segmentId !== undefined && (TIERED_SUFFIXES.includes(suffix) || hasLoadedSuffix(suffix))
 }

@@ -5,15 +5,13 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from './notes.ts'
 import {
   type FileSystem,
+  MIRROR_NAME,
   REPLACED_TOPICS_FOLDER,
   STRAY_FOLDER_SUFFIX,
   topicIdIn,
   type TopicPartition,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-
-/** This file makes a log directory a mirror. Brokers ignore it. */
-export const MIRROR_NAME = 'kafkats-mirror.json'
 
 /** The name of a replaced topic's log directory until it is complete. */
 export const UNFINISHED_TOPIC = 'unfinished'

@@ -1,13 +1,14 @@
 import { join } from 'node:path'
 import {
   diskFileSystem as fs,
+  isMirrorHoldName,
   isOwnerAlive,
   type LockOwner,
+  mirrorHoldName,
   replaceFile,
 } from '../../storage/index.ts'
 import { readMirrorFile } from './mirror-directory.ts'
 
-const HOLD_NAME = /^kafkats-mirror-hold-.+\.json$/
 export const HOLD_DAYS = 7
 const HOLD_MS = HOLD_DAYS * 86_400_000
 
@@ -42,14 +43,14 @@ export interface MirrorHold {
 }
 
 export function holdPath(root: string, id: string): string {
-  return join(root, `kafkats-mirror-hold-${id}.json`)
+  return join(root, mirrorHoldName(id))
 }
 
 /** The holds on a mirror, and the paths of those that cannot be read. */
 export function readHolds(root: string): { holds: MirrorHold[]; unreadable: string[] } {
   const holds: MirrorHold[] = []
   const unreadable: string[] = []
-  for (const name of fs.list(root).filter((each) => HOLD_NAME.test(each))) {
+  for (const name of fs.list(root).filter(isMirrorHoldName)) {
     const path = join(root, name)
     const found = { ...readMirrorFile(fs, path), path }
     if (isHold(found)) holds.push(found)

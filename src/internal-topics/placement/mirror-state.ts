@@ -1,11 +1,14 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
-import { type FileSystem, REPLACED_TOPICS_FOLDER } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  MIRROR_NAME,
+  MIRROR_STATE_NAME,
+  REPLACED_TOPICS_FOLDER,
+} from '../../storage/index.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { MIRROR_NAME, readMirrorFile } from './mirror-directory.ts'
+import { readMirrorFile } from './mirror-directory.ts'
 import { namesText } from './notes.ts'
-
-export const MIRROR_STATE_NAME = 'kafkats-mirror-state.json'
 
 /** What a mirror lacks of one topic. Times are milliseconds since 1970. */
 export interface MirroredTopicState {

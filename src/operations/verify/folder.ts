@@ -2,6 +2,7 @@ import { basename, join, resolve } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import {
+  BACKUP_FOLDER_PREFIX,
   type FileSuffix,
   type FileSystem,
   foreignNameReason,
@@ -13,6 +14,7 @@ import {
   OWN_CHECKPOINT_NAME,
   parseFileName,
   parsePartitionFolder,
+  PARTITION_LOCK_NAME,
   type PartitionFileKind,
   snapshotFileName,
   SwapView,
@@ -28,11 +30,10 @@ import { hasWindowsShell } from '../../base/platform/user.ts'
 /** Not part of a log: a KRaft quorum's own file, and what kafkats puts into a partition directory. */
 const KNOWN_NAMES = new Set([
   'quorum-state',
-  '.lock',
+  PARTITION_LOCK_NAME,
   OWN_CHECKPOINT_NAME,
   `${OWN_CHECKPOINT_NAME}.tmp`,
 ])
-const KEPT_FOLDERS = /^kafkats-cut-/
 
 /** A segment's files; an index is undefined if its file is absent. */
 export interface SegmentFiles {
@@ -100,7 +101,7 @@ export function listPartition(
     }
     if (stat.isDirectory || parsed === undefined) {
       const isKnown = KNOWN_NAMES.has(name) || offsetOfPassMark(name) !== undefined
-      if (!isKnown && !(stat.isDirectory && KEPT_FOLDERS.test(name))) {
+      if (!isKnown && !(stat.isDirectory && name.startsWith(BACKUP_FOLDER_PREFIX))) {
         reportUnknown(name, path, stat.isFile, reporter)
         if (stat.isDirectory) reportUnchecked(fileSystem, path, reporter)
       }

@@ -1,11 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { diskFileSystem, leaveToFolderOwner } from '../../storage/index.ts'
+import { diskFileSystem, leaveToFolderOwner, SALT_SECRET_NAME } from '../../storage/index.ts'
 import { isSystemError } from '../../base/platform/system-errors.ts'
 
-/** In the log directory, where Kafka ignores files that it does not know. */
-export const SALT_SECRET_NAME = 'kafkats-salts.secret'
 const SECRET_BYTES = 32
 
 /**

@@ -3,9 +3,9 @@ import { GroupReplay } from '../../internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { MIRROR_NAME } from '../../internal-topics/placement/mirror-directory.ts'
 import { readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
 import type { BrokerLogs, ConfigProperties, FileSystem } from '../../storage/index.ts'
+import { MIRROR_NAME } from '../../storage/index.ts'
 
 /** With this config no committed offset expires. */
 export const KEEPING_CONFIG: ConfigProperties = { 'offsets.retention.minutes': String(MAX_INT32) }

@@ -9,11 +9,9 @@ import {
   isDataRoot,
   isLogFolder,
   parseFileName,
+  UNFINISHED_NAME,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-
-/** The directory in which partitions are written until they are complete. A process that is killed leaves it. */
-export const UNFINISHED_NAME = 'kafkats-unfinished'
 
 /** Enough for a volume, a backup of volumes, or a copy of `/var/lib/kafka/data`. */
 export const MAX_DEPTH = 4

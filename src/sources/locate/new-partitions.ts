@@ -10,10 +10,10 @@ import {
   removeTree,
   tryRemoveTree,
   refuseOtherCase,
+  UNFINISHED_NAME,
 } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
 import { inputError, type Inputs } from './inputs.ts'
-import { UNFINISHED_NAME } from './below.ts'
 
 /** Throws InvalidArgumentError unless the directory is absent or empty. What a killed command has left does not count. */
 export function requireEmpty(fs: FileSystem, dir: string): void {

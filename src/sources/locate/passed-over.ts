@@ -13,10 +13,11 @@ import {
   parseFileName,
   PARTITION_LOCK_NAME,
   REPLACED_TOPICS_FOLDER,
+  UNFINISHED_NAME,
   UNSHARED_DRAFT_END,
 } from '../../storage/index.ts'
 import { parseObjectName } from '../tiered/object-names.ts'
-import { MAX_DEPTH, UNFINISHED_NAME } from './below.ts'
+import { MAX_DEPTH } from './below.ts'
 import { FIXED_NAMES } from './file-target.ts'
 import { findLikeness, isNamedLikeSegment, type Likeness } from './log-likeness.ts'
 import { isRepairBackup } from './repair-backup.ts'

@@ -12,8 +12,9 @@ import {
   isLivePartitionFolder,
   offsetOfFileName,
   parseFileName,
+  UNFINISHED_NAME,
 } from '../../storage/index.ts'
-import { holdsLogsBelow, UNFINISHED_NAME } from '../locate/below.ts'
+import { holdsLogsBelow } from '../locate/below.ts'
 import {
   arrange,
   guessNotes,

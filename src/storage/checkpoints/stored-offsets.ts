@@ -19,7 +19,7 @@ import {
 import { encodeOwnCheckpoint, type OwnOffsets, type RecoveryPoint } from './own-checkpoint.ts'
 import { rereadOffsetCheckpoint, setCheckpointedOffsets } from './parsed-checkpoints.ts'
 import { identifyBatch } from './recovery-point.ts'
-import { END_CHECKPOINT_NAMES } from './end-checkpoints.ts'
+import { lowerEndCheckpoints } from './end-checkpoints.ts'
 
 /**
  * The log start of a partition and, outside a log directory, the other offsets of its own file.
@@ -117,8 +117,8 @@ export class RootOffsets implements StoredOffsets {
   }
 
   lowerEnd(logEndOffset: bigint): void {
-    for (const file of END_CHECKPOINT_NAMES)
-      this.#update(file, (before) => atMost(before, logEndOffset))
+    const place = { root: this.#root, folder: basename(this.#log.dir) }
+    lowerEndCheckpoints(this.#fs, place, logEndOffset)
   }
 
   lowerCleanerOffset(): void {

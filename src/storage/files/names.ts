@@ -34,8 +34,53 @@ export const PART_SUFFIX = '.part'
 
 export const LEADER_EPOCH_CHECKPOINT_NAME = 'leader-epoch-checkpoint'
 export const PARTITION_METADATA_NAME = 'partition.metadata'
-/** Holds the offsets of a partition outside a log directory. Kafka writes no such file. */
+
+// Kafka writes none of the following files. It ignores them in a partition and in a log directory.
+
+/** Names the writer of a partition. */
+export const PARTITION_LOCK_NAME = '.lock'
+/** Holds the offsets of a partition outside a log directory. */
 export const OWN_CHECKPOINT_NAME = 'kafkats-checkpoint'
+/** Begins the name of a directory in a partition that has the backup of a repair. */
+export const BACKUP_FOLDER_PREFIX = 'kafkats-cut-'
+/** The directory in which partitions are written until they are complete. A process that is killed leaves it. */
+export const UNFINISHED_NAME = 'kafkats-unfinished'
+/** This file makes a log directory a mirror. */
+export const MIRROR_NAME = 'kafkats-mirror.json'
+export const MIRROR_STATE_NAME = 'kafkats-mirror-state.json'
+export const MIRROR_DELETIONS_NAME = 'kafkats-mirror-deletions.json'
+export const SALT_SECRET_NAME = 'kafkats-salts.secret'
+
+/** The file with which a restore holds topics of a mirror. */
+export function mirrorHoldName(id: string): string {
+  return `kafkats-mirror-hold-${id}.json`
+}
+
+export function isMirrorHoldName(name: string): boolean {
+  return /^kafkats-mirror-hold-.+\.json$/.test(name)
+}
+
+const OWN_FILE_NAMES = [
+  OWN_CHECKPOINT_NAME,
+  MIRROR_NAME,
+  MIRROR_STATE_NAME,
+  MIRROR_DELETIONS_NAME,
+  SALT_SECRET_NAME,
+]
+
+/** Whether kafkats stores data under this name in a partition or a log directory, so that no output may replace it. */
+export function isOwnFileName(name: string): boolean {
+  return OWN_FILE_NAMES.includes(name) || isMirrorHoldName(name)
+}
+
+/** Whether a writer leaves this entry in a partition: its lock, its checkpoint, a draft of either, or a backup. */
+export function isLeftByWriter(name: string): boolean {
+  return (
+    [PARTITION_LOCK_NAME, OWN_CHECKPOINT_NAME].some(
+      (own) => name === own || name.startsWith(`${own}.`),
+    ) || name.startsWith(BACKUP_FOLDER_PREFIX)
+  )
+}
 
 /**
  * The broker's mark of a pass of its cleaner below an offset. Kafka writes no such file, but its

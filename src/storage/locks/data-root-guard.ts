@@ -7,9 +7,10 @@ import { CLEAN_SHUTDOWN_NAME, ROOT_LOCK_NAME } from './data-root.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isInUse, openLocked } from './exclusive-open.ts'
 import { isOwnerAlive, isProcessRunning, isSameProcess } from './lock-owner.ts'
-import { type HeldFile, PARTITION_LOCK_NAME, readLockOwner } from './partition-lock.ts'
+import { type HeldFile, readLockOwner } from './partition-lock.ts'
 import { isPosixLocked, tryPosixLock } from './posix-lock.ts'
 import { againIfRemoved } from './racing.ts'
+import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
 /** How the guard learns of OS locks; tests put their own in its place. */
 export interface LockProbe {

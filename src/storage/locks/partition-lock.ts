@@ -17,9 +17,8 @@ import {
 } from './lock-owner.ts'
 import { isOnLocalDisk, openLockFile, openWithPosixLock, tryPosixLock } from './posix-lock.ts'
 import { againIfRemoved } from './racing.ts'
+import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
-/** The file in a partition directory that names its writer. A broker does not read it. */
-export const PARTITION_LOCK_NAME = '.lock'
 const MAX_LOCK_BYTES = 4096
 /** A dead lock that was put aside; if it remains, it shows, as the lock itself does, that the log was not closed. */
 const ASIDE_NAME = /^\.lock\.\d+\.tmp$/

@@ -8,7 +8,7 @@ import type {
 } from '../files/file-system.ts'
 import { entriesOf } from '../files/file-operations.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
-import { PARTITION_LOCK_NAME } from './partition-lock.ts'
+import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
 /** Something would have been changed that may not be changed yet. No KafkatsError: it says nothing about the directory. */
 export class ChangeRefused extends Error {

@@ -5,16 +5,13 @@ import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
   isInEmptyFolder,
+  isLeftByWriter,
   LEADER_EPOCH_CHECKPOINT_NAME,
-  OWN_CHECKPOINT_NAME,
   parseFileName,
   parsePartitionFolder,
 } from '../files/names.ts'
 import { segmentBases } from '../files/segment-bases.ts'
 import { belongsToRoot, isDataRoot } from '../locks/data-root.ts'
-
-/** What kafkats adds to a partition: its lock, its checkpoint and its backups. */
-const OWN_NAME = new RegExp(`^(([.]lock|${OWN_CHECKPOINT_NAME})([.]|$)|kafkats-cut-)`)
 
 /** Why a directory cannot be a log. The reason follows its path in a message. */
 export interface NameRefusal {
@@ -51,7 +48,8 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
   const others = fs
     .list(dir)
     .filter(
-      (name) => parseFileName(name) === undefined && !OWN_NAME.test(name) && !isInEmptyFolder(name),
+      (name) =>
+        parseFileName(name) === undefined && !isLeftByWriter(name) && !isInEmptyFolder(name),
     )
   if (others.length === 0) return undefined
   const partition = others.find(

@@ -9,6 +9,7 @@ import { DEFAULT_KAFKA_VERSION, engineRulesOf } from '../config/kafka-version.ts
 import {
   LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
+  PARTITION_LOCK_NAME,
   PARTITION_METADATA_NAME,
   offsetOfFileName,
   parsePartitionFolder,
@@ -28,7 +29,7 @@ import { freeNameRefusal } from './free-names.ts'
 import { LogLoader, type LoadedOffsets, type LoadFinding } from './loader.ts'
 import { LossReport } from './loss-report.ts'
 import { DEFAULT_PRODUCER_ID_EXPIRATION_MS, type LogOptions } from './options.ts'
-import { PARTITION_LOCK_NAME, PartitionLock } from '../locks/partition-lock.ts'
+import { PartitionLock } from '../locks/partition-lock.ts'
 import { readPartitionMetadata, writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import { ProducerState } from '../producers/state.ts'
 import { LogSegment, type SegmentContext } from '../segments/segment.ts'

@@ -2,8 +2,10 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { LOG_START_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import {
+  BACKUP_FOLDER_PREFIX,
   LOG_SUFFIX,
   OFFSET_INDEX_SUFFIX,
+  PARTITION_LOCK_NAME,
   TIME_INDEX_SUFFIX,
   TMP_SUFFIX,
   UNSHARED_DRAFT_END,
@@ -16,7 +18,6 @@ import { ensureRoomToUnshare, truncatedPaths } from '../files/hard-links.ts'
 import { limitPermissions } from '../files/permissions.ts'
 import { isZero, usedSlots } from '../files/zeros.ts'
 import type { FileChange } from '../files/overlay-file-system.ts'
-import { PARTITION_LOCK_NAME } from '../locks/partition-lock.ts'
 
 /**
  * `manifest.json` in a backup directory: what was taken away, for putting it back by hand or by program.
@@ -72,7 +73,6 @@ export interface BackupEntry {
 }
 
 export const BACKUP_MANIFEST_NAME = 'manifest.json'
-export const BACKUP_FOLDER_PREFIX = 'kafkats-cut-'
 /** This empty file is in a backup while the command or its undoing changes the partition, and stays if that is interrupted. */
 export const BACKUP_UNFINISHED_NAME = 'unfinished'
 

@@ -2,11 +2,11 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Mirror from '../../../src/commands/mirror.ts'
-import { MIRROR_STATE_NAME } from '../../../src/internal-topics/placement/mirror-state.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { newTarget } from '../../support/restore.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { MIRROR_STATE_NAME } from '../../../src/storage/index.ts'
 
 async function mirrorWithoutConfigs() {
   const compacted = { config: { 'cleanup.policy': 'compact' } }

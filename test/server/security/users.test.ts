@@ -2,13 +2,14 @@ import { readFileSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { AuthenticationAttempts } from '../../../src/server/security/attempts.ts'
-import { SALT_SECRET_NAME, saltSecret } from '../../../src/server/security/salt-secret.ts'
+import { saltSecret } from '../../../src/server/security/salt-secret.ts'
 import { scramVerifier } from '../../../src/server/security/scram.ts'
 import { Users, type SaslMechanism, type SaslUser } from '../../../src/server/security/users.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
 import { needLinux } from '../../support/linux.ts'
+import { SALT_SECRET_NAME } from '../../../src/storage/index.ts'
 
 const ITERATIONS = 5000
 const SALT_SECRET = Buffer.alloc(32, 7)

@@ -5,7 +5,6 @@ import { StorageIoError } from '../../../base/errors.ts'
 import { throwIfMachineFailure } from '../../../base/machine-failure.ts'
 import {
   earlierTopics,
-  MIRROR_NAME,
   readMirrorFile,
 } from '../../../internal-topics/placement/mirror-directory.ts'
 import {
@@ -19,7 +18,13 @@ import {
   writeHold,
 } from '../../../internal-topics/placement/mirror-holds.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
-import { diskFileSystem, hasLiveWriter, isOwnerAlive, thisProcess } from '../../../storage/index.ts'
+import {
+  diskFileSystem,
+  hasLiveWriter,
+  isOwnerAlive,
+  MIRROR_NAME,
+  thisProcess,
+} from '../../../storage/index.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import type { Source } from '../../../sources/locate/source.ts'
 import type { RestoredOffset } from './result.ts'

@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import { ifReadable } from '../../../base/machine-failure.ts'
-import { MIRROR_NAME } from '../../../internal-topics/placement/mirror-directory.ts'
 import type { ClusterPaths } from '../../../sources/locate/cluster-paths.ts'
 import { type IsrMembership, isrMembership } from '../../../sources/locate/isr.ts'
 import { checkpointedEnd, lostPartitions } from '../../../sources/locate/losses/lost-partitions.ts'
@@ -11,7 +10,7 @@ import {
   type ResolvedPath,
 } from '../../../sources/locate/resolve-path.ts'
 import { isChosen, partitionsAt, Source } from '../../../sources/locate/source.ts'
-import { topicIdIn } from '../../../storage/index.ts'
+import { MIRROR_NAME, topicIdIn } from '../../../storage/index.ts'
 import { type LostDirectory, needsRebuilding } from './rebuild.ts'
 
 /** What the newest metadata says of the logs to repair and of their sources, however their log directories were named. */

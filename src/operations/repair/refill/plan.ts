@@ -1,11 +1,11 @@
 import { basename, dirname, join } from 'node:path'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
-import { MIRROR_NAME } from '../../../internal-topics/placement/mirror-directory.ts'
 import {
   checkpointedName,
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type FileSystem,
+  MIRROR_NAME,
   parsePartitionFolder,
   updateCheckpoint,
 } from '../../../storage/index.ts'

@@ -3,7 +3,6 @@ import { basename, dirname, join } from 'node:path'
 import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
 import type { PartitionState } from '../../../internal-topics/metadata/partition-state.ts'
 import { logDirectoryAt } from '../../../internal-topics/placement/directories.ts'
-import { MIRROR_NAME } from '../../../internal-topics/placement/mirror-directory.ts'
 import {
   type MirroredTopicState,
   readMirrorState,
@@ -13,6 +12,7 @@ import { isTiered, remoteOffsetsOf } from '../../../internal-topics/placement/ti
 import {
   type ConfigProperties,
   type EpochEntry,
+  MIRROR_NAME,
   parsePartitionFolder,
 } from '../../../storage/index.ts'
 import type { LogPlace } from '../former-log.ts'
