@@ -13,7 +13,7 @@ import {
 } from '../../storage/index.ts'
 import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
 import { defaultNotes } from './default-notes.ts'
-import { openAsLeader } from './leader.ts'
+import { type LeaderOptions, openAsLeader } from './leader.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
 import { unenforcedNotes } from './unenforced-configs.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
@@ -111,7 +111,8 @@ export class FolderAppender {
     isFirst = true,
     nodes?: NodeLookup,
   ): FolderAppender {
-    const opening = {
+    const opening: LeaderOptions = {
+      writer: 'command',
       config: options.config,
       onNote: options.onNote,
       fs: options.fs,

@@ -2,7 +2,10 @@ import { join } from 'node:path'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
+import { proofToKeep } from '../../sources/locate/losses/kept-proof.ts'
 import { noteLosses } from '../../sources/locate/losses/loss-report.ts'
+import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
+import { hasRemoteOffsets } from '../../sources/locate/losses/replica-facts.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import { type TopicSettings, topicSettings } from '../../sources/locate/topic-settings.ts'
 import {
@@ -17,8 +20,6 @@ import {
   type PartitionWriterOptions,
   VerifiedLogs,
 } from '../../storage/index.ts'
-import { proofToKeep } from '../repair/loss-proof.ts'
-import { hasRemoteOffsets } from '../repair/tiered.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
@@ -30,10 +31,12 @@ export interface LeaderOptions extends PartitionWriterOptions, Pick<LogPlace, 'i
   readonly config: ConfigProperties
   /** Takes the lost offsets, and damage in the last batch. */
   readonly onNote: (text: string) => void
-  /** The indexes and snapshots of a lost segment stay until the loss is accepted; see {@link proofToKeep}. */
-  readonly keepsLostIndexes?: boolean
-  /** See {@link lostStartNote}. */
-  readonly expectsOwnCheckpoint?: boolean
+  /**
+   * Who opens the log. A program's log is expected to have its own checkpoint, and keeps the proof
+   * of a lost segment. A command keeps that only outside a log directory, because a broker deletes
+   * it at its start.
+   */
+  readonly writer: 'program' | 'command'
 }
 
 /** A partition directory that is open for appends. The caller closes its writer. */
@@ -58,26 +61,27 @@ export function openAsLeader(
   options: LeaderOptions,
   nodes: NodeLookup = nodeLookup(options.fs ?? diskFileSystem),
 ): Leader {
-  const { config, onNote, fs = diskFileSystem } = options
+  const { config, onNote, fs = diskFileSystem, acceptLoss = false } = options
+  const isProgram = options.writer === 'program'
   refuseNewStranger(fs, dir, undefined, nodes)
   // The epochs are read first, because opening drops one that has no records yet.
   const epochs = LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   const node = nodeAround(fs, dir, nodes)
   const settings = topicSettings(fs, nodes)(dir, config)
   const place = { fs, dir, node, isCleaned: options.isCleaned }
-  noteLosses(place, onNote)
-  const lostStart = lostStartNote(place, options.expectsOwnCheckpoint)
+  const missing = ifReadable(() => new MissingOffsets(place))
+  if (missing !== undefined) noteLosses(place, onNote, missing)
+  const lostStart = lostStartNote(place, isProgram)
   if (lostStart !== undefined) onNote(lostStart)
   const damage = ifReadable(() => damageAtEnd(fs, dir))
-  const { keepsLostIndexes, acceptLoss = false } = options
-  const keptProof = acceptLoss ? [] : proofToKeep(place, keepsLostIndexes)
+  const keepsProof = !acceptLoss && missing !== undefined && (isProgram || node === undefined)
   const writer = PartitionWriter.open(dir, {
     ...options,
     config: parseLogConfig(settings.applied),
-    isTiered: hasRemoteOffsets({ dir, node }, { fs, config }),
+    isTiered: hasRemoteOffsets(place, config),
     alwaysRebuilds: true,
     cutsTornFirstBatch: true,
-    keptProof,
+    keptProof: keepsProof ? proofToKeep(place, missing) : undefined,
     usesOwnRecoveryPoint: !acceptLoss,
     // The log is opened in memory first, and its batches are to be checked only once.
     verifiedLogs: new VerifiedLogs(),

@@ -55,8 +55,7 @@ export function openDurably(
     acceptLoss,
     onNote,
     isCleaned: asksForCompaction(config),
-    keepsLostIndexes: true,
-    expectsOwnCheckpoint: true,
+    writer: 'program',
     config: { ...NO_RETENTION, ...config },
     keepCutsFor: 'openLog',
   })

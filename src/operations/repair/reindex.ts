@@ -58,7 +58,7 @@ import {
   type TopicIds,
 } from './side-files.ts'
 import { RepairThreads } from './threads.ts'
-import { hasRemoteOffsets } from './tiered.ts'
+import { opensAsTiered } from './tiered.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withLocks } from './writer-pass.ts'
 import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
@@ -182,7 +182,7 @@ function rebuild(
   if (damage !== undefined) throw withoutTopicId(target, damage)
   const left = [...withoutMetadata(target, overlay, options)]
   const storedStart = readStoredStart(overlay, dir)
-  const isTiered = hasRemoteOffsets(target, options)
+  const isTiered = opensAsTiered(target, options)
   // Only this snapshot knows the producers and the open transactions of the remote segments.
   const seed = isTiered ? snapshotFileName(segmentBases(overlay, dir)[0] ?? 0n) : undefined
   for (const name of overlay.list(dir)) {

@@ -50,7 +50,7 @@ import {
   type RepairTarget,
 } from './result.ts'
 import { isRoutine, type RoutineContext } from './routine.ts'
-import { hasRemoteOffsets } from './tiered.ts'
+import { opensAsTiered } from './tiered.ts'
 import { removedRecords } from './removed-records.ts'
 import { transactionsLeftOpen } from './left-open.ts'
 import { logStartOf } from './log-start.ts'
@@ -202,7 +202,7 @@ export function runRepair(
     state ??
     folderState(overlay, target.dir, {
       logStartOffset,
-      isTiered: hasRemoteOffsets(target, options),
+      isTiered: opensAsTiered(target, options),
     })
   const logEndOffsetBefore = before ?? after.logStartOffset
   const removed =

@@ -1,11 +1,11 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   isTiered,
-  remoteOffsetsOf,
   type Tiering,
   tieringAt,
   tieringOf,
 } from '../../internal-topics/placement/tiering.ts'
+import { hasRemoteOffsets } from '../../sources/locate/losses/replica-facts.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'
 import {
@@ -32,13 +32,8 @@ export function targetTiering(target: RepairTarget, options: Options): Tiering |
 }
 
 /** Whether the log may start below its first segment, so that it has to be opened as a tiered one. */
-export function hasRemoteOffsets(
-  target: Pick<RepairTarget, 'dir' | 'node'>,
-  options: Options,
-): boolean {
-  if (isDeclaredTiered(options)) return true
-  const node = target.node ?? nodeAround(options.fs, target.dir)
-  return unlessDenied(remoteOffsetsOf(node, target.dir), options) !== undefined
+export function opensAsTiered({ dir, node }: RepairTarget, { fs, config }: Options): boolean {
+  return hasRemoteOffsets({ fs, dir, node: node ?? nodeAround(fs, dir) }, config)
 }
 
 /**

@@ -1,20 +1,24 @@
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { proofToKeep } from '../../sources/locate/losses/kept-proof.ts'
+import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import {
   dataRootOf,
   type FileSystem,
   hiddenRecords,
   lockDataRoot,
   type Log,
+  offsetIndexFileName,
   PartitionLock,
   PartitionWriter,
   type PartitionWriterOptions,
   readRootState,
+  timeIndexFileName,
+  txnIndexFileName,
 } from '../../storage/index.ts'
-import { proofToKeep, removePassedProof } from './loss-proof.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
-import { hasRemoteOffsets } from './tiered.ts'
+import { opensAsTiered } from './tiered.ts'
 
 /**
  * Opens a partition for one piece of work, and closes it so that a broker continues from there. If the work fails, the
@@ -36,7 +40,7 @@ export function withWriter<T>(
     kafkaVersion: options.kafkaVersion,
     create: false,
     alwaysRebuilds: true,
-    isTiered: hasRemoteOffsets(target, options),
+    isTiered: opensAsTiered(target, options),
     highWatermark: 'manual',
     brokerIsStopped: options.brokerIsStopped,
     lockProbe: options.lockProbe,
@@ -65,7 +69,9 @@ export function withWriterKeepingProof<T>(
   own: PartitionWriterOptions = {},
 ): T {
   const { keepsProof = options.acceptLoss !== true } = options
-  const keptProof = keepsProof ? proofToKeep({ ...target, fs }) : []
+  const { dir, node = nodeAround(fs, dir) } = target
+  // In a log directory a broker deletes the proof at its start.
+  const keptProof = keepsProof && node === undefined ? proofToKeep({ fs, dir }) : undefined
   const workAndTidy = (writer: PartitionWriter): T => {
     const { logStartOffset } = writer.log
     const result = work(writer)
@@ -73,6 +79,18 @@ export function withWriterKeepingProof<T>(
     return result
   }
   return withWriter(fs, target, options, workAndTidy, { ...own, keptProof })
+}
+
+/** Removes the kept files that now lie before the first segment. */
+function removePassedProof(log: Log, kept: readonly bigint[] = []): void {
+  const firstBase = log.segments[0]?.baseOffset ?? 0n
+  for (const offset of kept.filter((each) => each < firstBase)) {
+    log.producerState.removeSnapshotOf(offset)
+    for (const nameOf of [txnIndexFileName, timeIndexFileName, offsetIndexFileName]) {
+      const path = join(log.dir, nameOf(offset))
+      if (log.fs.exists(path)) log.fs.remove(path)
+    }
+  }
 }
 
 /** Keeps brokers and other writers out while whole files are replaced one by one, which leaves nothing half done for the next opening. */

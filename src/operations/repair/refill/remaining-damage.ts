@@ -6,7 +6,7 @@ import { reportLosses } from '../../verify/losses.ts'
 import { verifyPartition } from '../../verify/partition.ts'
 import { hasWork, type RepairResult, type RepairTarget } from '../result.ts'
 import type { RepairOptions } from '../run.ts'
-import { hasRemoteOffsets } from '../tiered.ts'
+import { opensAsTiered } from '../tiered.ts'
 
 /** Adds the first error that `verify` finds after a repair. Batches of other logs do not mend the files beside an intact segment. */
 export function withRemainingDamage(
@@ -36,7 +36,7 @@ function firstError(target: RepairTarget, options: RepairOptions): Finding | und
   const state = readRootState(fs, dir)
   const root = state && {
     ...state,
-    isTiered: hasRemoteOffsets(target, options),
+    isTiered: opensAsTiered(target, options),
     wasClosed: false,
     mayLackTimeIndexes: true,
   }

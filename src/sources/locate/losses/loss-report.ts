@@ -59,13 +59,16 @@ export class LossReport {
  * Names the lost and the possibly lost offsets of a partition. A writer calls it before it opens
  * the log, because opening removes the indexes and snapshots that prove a loss. It changes nothing,
  * and is silent about a directory that is missing or cannot be read.
+ *
+ * @param known from a caller that has judged the same log
  */
 export function noteLosses(
   log: LogPlace & { readonly shown?: string },
   onNote: (text: string) => void,
+  known?: MissingOffsets,
 ): void {
   const absences = ifReadable(() => {
-    const missing = new MissingOffsets(log)
+    const missing = known ?? new MissingOffsets(log)
     return missing.former.bases.length === 0 ? reportedPart(missing.atEnd(0n)) : missing.within()
   })
   for (const absence of absences ?? []) onNote(absenceText(absence, log.shown ?? log.dir))

@@ -65,7 +65,7 @@ export function noteUnserved(fs: FileSystem, root: string, onNote: (text: string
       return found
     })
     if (missing !== undefined && ifReadable(() => losesProof(missing)) === true)
-      noteLosses(log, onNote)
+      noteLosses(log, onNote, missing)
   }
   for (const text of passedOverNotes(fs, search.found)) onNote(text)
 }

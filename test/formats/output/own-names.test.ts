@@ -2,10 +2,10 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
-import { isLogFile } from '../../src/formats/output/log-files.ts'
-import { temporaryFolder } from '../support/folders/temporary.ts'
+import { isLogFile } from '../../../src/formats/output/log-files.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
 
-const SRC = fileURLToPath(new URL('../../src', import.meta.url))
+const SRC = fileURLToPath(new URL('../../../src', import.meta.url))
 const NAMES = join('storage', 'files', 'names.ts')
 
 /** The strings in a source file that are the name of a file of kafkats, with a value for each variable part. */
