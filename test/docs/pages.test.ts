@@ -32,7 +32,10 @@ const PAGES = [
   'docs/tutorial.md',
   'docs/troubleshooting.md',
   'docs/compatibility.md',
+  'docs/sources.md',
   'docs/reference/conditions.md',
+  'docs/reference/log-directories.md',
+  'docs/reference/losses.md',
   'docs/reference/quorum.md',
   'docs/reference/repairs.md',
 ]
@@ -242,12 +245,12 @@ const CITED_FACTS: Readonly<Record<string, readonly string[]>> = {
   'other-tools.md': ['## Where results differ'],
   'reference/conditions.md': ['PATH OPERATOR VALUE'],
   'reference/files.md': ['`partitionLeaderEpoch`', '### Limits'],
+  'reference/losses.md': ['### Between two segments', 'the loss goes unnoticed'],
   'reference/repairs.md': ['### Restoring by hand', 'what can be lost'],
   'reference/test-broker.md': ['POST /brokers/1/faults'],
   'schema-registry.md': ['--schema-registry-port'],
   'serve-settings.md': ['## Configs', '`name:verifier`'],
   'serve.md': ['$ kafkats serve'],
-  'sources.md': ['### Between two segments'],
   'verify.md': ['`L4-crc-mismatch`'],
 }
 

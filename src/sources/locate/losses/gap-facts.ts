@@ -147,6 +147,8 @@ export class GapEvidence {
       sizeOf(logFileName(base, DELETED_SUFFIX)) > sizeOf(logFileName(base))
     const isReplaced = (old: bigint): boolean =>
       old >= cleanedTo && (old === base ? wasLarger() : old > base && old < to)
+    // The cleaner takes the segments in their order. It writes a `.cleaned` file, renames that to `.swap`, and renames the segments
+    // that it replaces to `.deleted`. Those below the checkpoint may be left from an earlier pass.
     if (cleanerLogs.cleaned.some((each) => each >= to)) return true
     if (cleanerLogs.swapped.some((each) => each >= base)) return true
     if (cleanerLogs.deleted.some(isReplaced)) return true
@@ -168,7 +170,11 @@ export class GapEvidence {
     return (this.#emptied ??= bases.findLast(isEmptied) ?? -1n)
   }
 
-  /** @param gap the offsets of an empty segment */
+  /**
+   * Whether an empty segment is as the cleaner leaves it: its indexes are empty too, and its snapshot is untouched. An empty
+   * snapshot shows that something else has emptied the files.
+   * @param gap the offsets of an empty segment
+   */
   #mayBeEmptied({ from, to }: OffsetSpan): boolean {
     const { fs, dir, bases, snapshots } = this.#former
     if (this.#emptySegmentAt(from) === 'mark') return false
@@ -185,6 +191,7 @@ export class GapEvidence {
     return this.#mayHaveReached(from)
   }
 
+  /** False if a key that the cleaner would have removed on its way to the offset is still there. */
   #mayHaveReached(offset: bigint): boolean {
     // A running cleaner may have gone on since the last search.
     if (this.#cleanerLimit < offset)

@@ -1,4 +1,4 @@
-/** Decides the fate of offsets that no segment has. docs/sources.md has the same rules as a table. */
+/** Decides the fate of offsets that no segment has. docs/reference/losses.md has the outline for users. */
 import type { Absence } from './absence.ts'
 
 export type Verdict = Pick<Absence, 'fate' | 'evidence'>
@@ -65,15 +65,22 @@ export interface GapFacts {
 /** One other gap may be a second lost segment. */
 export const GAPS_OF_CLEANER = 2
 
-/** The first row that applies decides. Proof of a loss goes before the signs of a cleaner. */
+/**
+ * The first rule that applies decides. Proof of a loss goes before the signs of a cleaner.
+ *
+ * A segment below the cleaner's checkpoint that is lost together with its indexes leaves the same files as compaction does, so no
+ * rule finds it.
+ */
 export function judgeGap(facts: GapFacts): Verdict {
   const { policy, checkpoint, snapshot, emptySegment, isNearRewritten, otherGapCount } = facts
   const { isNamedLater, isOnlyReplica, wasLeader } = facts
   const isInReplica = facts.isInReplica && policy !== 'compacted'
+  // The snapshot of an empty segment counts only above a checkpoint, because the cleaner keeps it too.
   const hasSnapshot = snapshot !== 'none' || (emptySegment === 'rolled' && checkpoint === 'before')
   // An adopted log may have had a cleaner of which its new log directory knows nothing.
   const mayBeAdopted = isOnlyReplica && !wasLeader
   const mayBeErased = otherGapCount === 0 && (policy === 'delete' || isInReplica)
+  // Beside a rewritten segment, a gap is the cleaner's, unless a snapshot lies in it or `erase` may have done the rewriting.
   const unproven =
     isNearRewritten && snapshot === 'none' && !mayBeErased
       ? removed('compaction')
@@ -89,12 +96,14 @@ export function judgeGap(facts: GapFacts): Verdict {
   if (emptySegment === 'mark' || (emptySegment === 'bare' && mayBeAdopted)) return unproven
   if (snapshot === 'naming' || (hasSnapshot && isOnlyReplica)) return lost('snapshot')
   if (policy !== 'delete') return unproven
+  // The topic is not compacted as far as anything shows. That rules out a cleaner only if its checkpoint would have been kept.
   if (isNearRewritten)
     return isNamedLater && !mayBeAdopted && !facts.lacksCheckpointFile ? lost('policy') : unproven
   if (isNamedLater || wasLeader) return lost('policy')
   // A follower copies the gaps of its leader, but it makes no empty segments of them. The mark of an
   // adoption loses its time in a copy, and gets a snapshot in a recovery.
   if (emptySegment !== 'none') return mayBeAdopted ? unproven : lost('policy')
+  // Several gaps close together are what a follower has copied of a topic that was once compacted.
   return otherGapCount < GAPS_OF_CLEANER ? lost('policy') : unproven
 }
 
