@@ -75,7 +75,7 @@ export function judgeGap(facts: GapFacts): Verdict {
   const { policy, checkpoint, snapshot, emptySegment, isNearRewritten, otherGapCount } = facts
   const { isNamedLater, isOnlyReplica, wasLeader } = facts
   const isInReplica = facts.isInReplica && policy !== 'compacted'
-  // The snapshot of an empty segment counts only above a checkpoint, because the cleaner keeps it too.
+  // The snapshot of an empty segment counts only above a checkpoint, because a segment that the cleaner empties keeps its snapshot.
   const hasSnapshot = snapshot !== 'none' || (emptySegment === 'rolled' && checkpoint === 'before')
   // An adopted log may have had a cleaner of which its new log directory knows nothing.
   const mayBeAdopted = isOnlyReplica && !wasLeader
