@@ -66,7 +66,7 @@ export interface SyncRequest {
   readonly generation: number
   readonly protocolType: string | null
   readonly protocolName: string | null
-  /** By member; only the leader's count, and are copied. */
+  /** The assignments by member id. Only the leader's are used, and they are copied. */
   readonly assignments: ReadonlyMap<string, Buffer>
 }
 

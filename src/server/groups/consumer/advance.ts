@@ -14,7 +14,7 @@ import { computeTargets } from './target.ts'
 export interface Advance {
   readonly group: ConsumerGroup
   readonly admitted: Admitted
-  /** The member with what it says now. */
+  /** The member after this heartbeat. */
   readonly updated: ConsumerMember
   /** Its subscription asks for new targets. */
   readonly isChanged: boolean
