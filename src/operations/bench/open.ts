@@ -12,7 +12,7 @@ import {
 } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
 import type { BenchMode, BenchSubject, FolderState, Round, Tally } from './result.ts'
-import { logConfigOf, writePartition, type BenchRoom } from './step.ts'
+import { logConfigOf, writePartition, type BenchResources } from './step.ts'
 
 /** Openings of a round: as many as take this long, because opening a closed log is very fast. */
 const MIN_ROUND_MS = 200
@@ -22,19 +22,19 @@ const INDEX_SUFFIXES = [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX
 /** Opening a partition for writing, with the recovery that the state of its directory asks for. */
 export class OpenSubject implements BenchSubject {
   readonly mode: BenchMode
-  readonly #room: BenchRoom
+  readonly #resources: BenchResources
   #made: { readonly partition: string; readonly content: Tally } | undefined
 
-  constructor(mode: BenchMode, room: BenchRoom) {
+  constructor(mode: BenchMode, resources: BenchResources) {
     this.mode = mode
-    this.#room = room
-    room.workloads.of(mode) // refuses here what it cannot make
+    this.#resources = resources
+    resources.workloads.of(mode) // refuses here what it cannot make
   }
 
   async prepare(): Promise<void> {
-    const { folder, watch } = this.#room
+    const { folder, watch } = this.#resources
     const partition = folder.nextPartition(this.mode.size)
-    const content = await writePartition(partition, this.mode, this.#room)
+    const content = await writePartition(partition, this.mode, this.#resources)
     this.#made = { partition, content }
     const progress = await watch.start('Warming up', content.bytes)
     try {
@@ -45,7 +45,7 @@ export class OpenSubject implements BenchSubject {
   }
 
   async round(text: string, latency: LatencyHistogram): Promise<Round> {
-    const { watch } = this.#room
+    const { watch } = this.#resources
     if (this.#made === undefined) throw new TypeError('a round before there is a partition')
     const { partition, content } = this.#made
     const progress = await watch.start(`Opening, ${text}`, content.bytes)

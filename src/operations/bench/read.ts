@@ -2,7 +2,7 @@ import { crcMismatch } from '../../records/batch-view.ts'
 import { Log } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
 import { Tally, type BenchMode, type BenchSubject, type Round } from './result.ts'
-import { walk, warmUpBytes, writePartition, type BenchRoom, type Step } from './step.ts'
+import { walk, warmUpBytes, writePartition, type BenchResources, type Step } from './step.ts'
 
 /** A round passes over the log until this time is used: one pass over a small log shows little. */
 const MIN_ROUND_MS = 200
@@ -10,21 +10,21 @@ const MIN_ROUND_MS = 200
 /** Walking a log that was just written and closed: `read` decodes its records, `verify` computes its checksums. */
 export class ReadSubject implements BenchSubject {
   readonly mode: BenchMode
-  readonly #room: BenchRoom
+  readonly #resources: BenchResources
   #log: Log | undefined
   #bytes = 0
   #warmUpBytes = 0
 
-  constructor(mode: BenchMode, room: BenchRoom) {
+  constructor(mode: BenchMode, resources: BenchResources) {
     this.mode = mode
-    this.#room = room
-    room.workloads.of(mode) // refuses here what it cannot make
+    this.#resources = resources
+    resources.workloads.of(mode) // refuses here what it cannot make
   }
 
   async prepare(): Promise<void> {
-    const { folder, watch } = this.#room
+    const { folder, watch } = this.#resources
     const partition = folder.nextPartition(this.mode.size)
-    this.#bytes = (await writePartition(partition, this.mode, this.#room)).bytes
+    this.#bytes = (await writePartition(partition, this.mode, this.#resources)).bytes
     this.#log = Log.open(partition, { readOnly: true })
     const warmUp = new Tally()
     const bytes = warmUpBytes(this.mode)
@@ -42,7 +42,7 @@ export class ReadSubject implements BenchSubject {
     while (ms < MIN_ROUND_MS) {
       ms += await walk(this.#pass(log), tally, {
         text: `${mode.bench === 'read' ? 'Reading' : 'Verifying'}, ${text}`,
-        watch: this.#room.watch,
+        watch: this.#resources.watch,
         bytes: this.#bytes,
       })
       passes++

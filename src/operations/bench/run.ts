@@ -90,7 +90,7 @@ function ensureMeasurable(mode: BenchMode): void {
 
 function subjectOf(
   mode: BenchMode,
-  room: {
+  resources: {
     readonly folder: BenchFolder
     readonly workloads: BenchWorkloads
     readonly watch: BenchWatch
@@ -98,11 +98,11 @@ function subjectOf(
 ): BenchSubject {
   switch (mode.bench) {
     case 'write':
-      return new WriteSubject(mode, room)
+      return new WriteSubject(mode, resources)
     case 'read':
     case 'verify':
-      return new ReadSubject(mode, room)
+      return new ReadSubject(mode, resources)
     case 'open':
-      return new OpenSubject(mode, room)
+      return new OpenSubject(mode, resources)
   }
 }

@@ -12,7 +12,7 @@ const LOOK_UP_APPENDING_BYTES = 64 * 1024
 const LOOK_UP_WALKING_BYTES = 1024 * 1024
 
 /** What a mode is measured with. */
-export interface BenchRoom {
+export interface BenchResources {
   readonly folder: BenchFolder
   readonly workloads: BenchWorkloads
   readonly watch: BenchWatch
@@ -147,7 +147,7 @@ export async function walk(
 export async function writePartition(
   partition: string,
   mode: BenchMode,
-  { workloads, watch }: BenchRoom,
+  { workloads, watch }: BenchResources,
 ): Promise<Tally> {
   const workload = workloads.of(mode)
   const log = Log.open(partition, { config: logConfigOf(mode) })

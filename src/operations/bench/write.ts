@@ -4,7 +4,7 @@ import type { LatencyHistogram } from './latency.ts'
 import { Pace } from './pace.ts'
 import { Replay } from './replay.ts'
 import { Tally, type BenchMode, type BenchSubject, type Round } from './result.ts'
-import { logConfigOf, repeat, warmUpBytes, type BenchRoom } from './step.ts'
+import { logConfigOf, repeat, warmUpBytes, type BenchResources } from './step.ts'
 import { dataBytesOf, type Workload } from './workload.ts'
 
 const MAX_WARM_UP_MS = 1000
@@ -16,29 +16,29 @@ const MAX_WARM_UP_MS = 1000
 export class WriteSubject implements BenchSubject {
   readonly mode: BenchMode
   storedBytes: number | undefined
-  readonly #room: BenchRoom
+  readonly #resources: BenchResources
   readonly #workload: Workload
   #partitions: readonly string[] = []
 
-  constructor(mode: BenchMode, room: BenchRoom) {
+  constructor(mode: BenchMode, resources: BenchResources) {
     this.mode = mode
-    this.#room = room
-    this.#workload = room.workloads.of(mode)
+    this.#resources = resources
+    this.#workload = resources.workloads.of(mode)
   }
 
   async prepare(): Promise<void> {
     const { partitions: length = 1, from } = this.mode
     this.#partitions = Array.from({ length }, () =>
-      this.#room.folder.nextPartition(this.#bytesOfRound),
+      this.#resources.folder.nextPartition(this.#bytesOfRound),
     )
     if (!(this.#workload instanceof Replay)) return
-    this.storedBytes = await this.#workload.storedBytes(this.#room.watch)
-    if (from === 'batches') await this.#workload.makeReadyBatches(this.#room.watch)
+    this.storedBytes = await this.#workload.storedBytes(this.#resources.watch)
+    if (from === 'batches') await this.#workload.makeReadyBatches(this.#resources.watch)
   }
 
   async round(text: string, latency: LatencyHistogram): Promise<Round> {
     const { mode } = this
-    const { folder, watch } = this.#room
+    const { folder, watch } = this.#resources
     const logs: Log[] = []
     let isDone = false
     try {
@@ -77,7 +77,7 @@ export class WriteSubject implements BenchSubject {
   /** Adds each log to `logs`, which the caller closes even after a failure. Returns the bytes that were written. */
   async #openAndWarmUp(logs: Log[], text: string): Promise<number> {
     const { mode } = this
-    const { watch } = this.#room
+    const { watch } = this.#resources
     const step = appendStep(mode, this.#workload, logs)
     const tally = new Tally()
     for (const partition of this.#partitions) {
@@ -96,7 +96,7 @@ export class WriteSubject implements BenchSubject {
   async #flush(logs: readonly Log[]): Promise<number> {
     const startedAt = performance.now()
     for (const log of logs) {
-      await this.#room.watch.yieldToEventLoop()
+      await this.#resources.watch.yieldToEventLoop()
       log.flush()
     }
     return performance.now() - startedAt

@@ -20,7 +20,7 @@ interface Counted {
 }
 
 /** What a counter holds, for another thread's to take in. */
-export interface FrequentState {
+export interface FrequentKeyCounts {
   readonly counted: ReadonlyMap<number, Counted>
   readonly missed: number
 }
@@ -46,7 +46,7 @@ export class FrequentKeys {
     if (this.#counted.size > 2 * MAX_COUNTED) this.#lower()
   }
 
-  merge({ counted, missed }: FrequentState): void {
+  merge({ counted, missed }: FrequentKeyCounts): void {
     for (const [hash, { count, key }] of counted) {
       const known = this.#counted.get(hash)
       if (known === undefined) this.#counted.set(hash, { count, key })
@@ -66,7 +66,7 @@ export class FrequentKeys {
     }
   }
 
-  state(): FrequentState {
+  state(): FrequentKeyCounts {
     return { counted: this.#counted, missed: this.#missed }
   }
 

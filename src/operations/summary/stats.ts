@@ -13,7 +13,7 @@ import type { Batch } from '../../records/batch.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { walkSegmentAt } from '../../sources/scan/segment-walk.ts'
 import { DistinctCounter, type DistinctCount, type DistinctState } from './stats-distinct.ts'
-import { FrequentKeys, type FrequentKey, type FrequentState } from './stats-frequent.ts'
+import { FrequentKeys, type FrequentKey, type FrequentKeyCounts } from './stats-frequent.ts'
 import {
   addRate,
   mergeRate,
@@ -231,7 +231,7 @@ export interface StatsState {
     Record<'batchBytes' | 'recordBytes' | 'keyBytes' | 'valueBytes', SizeSums>
   >
   readonly keys: DistinctState
-  readonly frequentKeys: FrequentState
+  readonly frequentKeys: FrequentKeyCounts
   readonly producers: DistinctState
   readonly codecs: readonly (readonly [CompressionType, CodecSums])[]
 }

@@ -13,7 +13,7 @@ export interface TopicPosition {
 }
 
 /** The committed records after a position, or from the start if the history is another. */
-export interface TopicPiece {
+export interface CommittedBatches {
   readonly position: TopicPosition
   /** They are not checked or decompressed yet. */
   readonly batches: readonly Uint8Array[]
@@ -24,7 +24,7 @@ export interface TopicPiece {
 
 export interface BrokerCalls {
   /** Resolves to a sentence while the topic cannot be read. */
-  read(from: TopicPosition): Promise<TopicPiece | string>
+  read(from: TopicPosition): Promise<CommittedBatches | string>
   /** Resolves when the topic exists, and all records in it are committed. */
   prepareWrite(): Promise<void>
   /** Resolves when the records are committed, or to a sentence if one is too large. */

@@ -5,7 +5,7 @@ import { messageOf } from '../../base/platform/system-errors.ts'
 import { SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { type SchemasChange, writeChange } from '../../internal-topics/schemas/records.ts'
 import { SchemaState } from '../../internal-topics/schemas/state.ts'
-import type { BrokerCalls, RegistrySetup, TopicPiece, TopicPosition } from './calls.ts'
+import type { BrokerCalls, RegistrySetup, CommittedBatches, TopicPosition } from './calls.ts'
 import { RegistryError } from './errors.ts'
 
 /** A request's response, and what must be written before it is sent. */
@@ -99,7 +99,7 @@ export class Store {
     }))
   }
 
-  async #apply({ batches, damage }: TopicPiece, state: SchemaState): Promise<void> {
+  async #apply({ batches, damage }: CommittedBatches, state: SchemaState): Promise<void> {
     this.#noteDamage(damage)
     if (batches.length === 0) return
     // The start need not wait for the codecs.

@@ -10,7 +10,7 @@ import { notedEnds } from '../start/plan.ts'
 import { seed } from '../testing/seed.ts'
 import { findLeader, type TestTarget, waitFor } from '../testing/test-target.ts'
 import { newTopic } from '../topics/topic-manager.ts'
-import type { TopicPiece, TopicPosition } from './calls.ts'
+import type { CommittedBatches, TopicPosition } from './calls.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 const PIECE_BYTES = 128 * 1024
@@ -71,7 +71,7 @@ export class SchemasTopic {
     })
   }
 
-  read(from: TopicPosition): Promise<TopicPiece | string> {
+  read(from: TopicPosition): Promise<CommittedBatches | string> {
     return inLaterTurn(LANES.registry, () => {
       if (!this.#target.image().topics.has(SCHEMAS_TOPIC))
         return { position: { history: '', offset: 0n }, batches: [], isLast: true }
@@ -110,9 +110,9 @@ function readPiece(
   log: Log,
   { history, offset: startOffset }: TopicPosition,
   end: bigint,
-): TopicPiece {
+): CommittedBatches {
   const batches: Uint8Array[] = []
-  const upTo = (offset: bigint): TopicPiece => ({
+  const upTo = (offset: bigint): CommittedBatches => ({
     position: { history, offset },
     batches,
     isLast: offset >= end,
