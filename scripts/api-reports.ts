@@ -1,6 +1,7 @@
 /**
  * The reports in `api/` of what a release promises: one for each entry of `exports` in package.json, written by API Extractor,
- * and one of the commands and their flags. `npm run api` writes them, and `test/compatibility/reports.test.ts` compares them.
+ * and one of the commands and their flags. `npm run generate` and `npm run api` write them, and
+ * `test/compatibility/reports.test.ts` compares them.
  */
 import { CompilerState, Extractor, ExtractorConfig } from '@microsoft/api-extractor'
 import type { Interfaces } from '@oclif/core'
@@ -164,7 +165,7 @@ export function reportChange(name: string, checkedIn: string, current: string): 
   return [
     `api/${name} is out of date.`,
     ...lines,
-    'If this is meant, run "npm run api" and commit api/.',
+    'If this is meant, run "npm run generate" and commit api/.',
   ].join('\n')
 }
 

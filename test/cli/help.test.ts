@@ -132,15 +132,17 @@ test('the pages that help names come with the package', async () => {
   expect(stdout).toMatch(/^docs: .*[/\\]docs$/m)
 })
 
-test('docs/commands has the help of every command; WRITE_DOCS=1 writes it', async () => {
+// `scripts/generate.ts` selects this test by its title, and sets WRITE_DOCS.
+test('docs/commands has the help of every command', async () => {
   const pages = await docsPages()
   if (process.env['WRITE_DOCS'] === '1') {
     rmSync(DOCS, { recursive: true, force: true })
     mkdirSync(DOCS)
     for (const [name, text] of pages) writeFileSync(join(DOCS, name), text)
   }
-  expect(readdirSync(DOCS).sort()).toEqual([...pages.keys()].sort())
-  for (const [name, text] of pages) expect(readFileSync(join(DOCS, name), 'utf8')).toBe(text)
+  const stale = 'docs/commands is out of date; run "npm run generate"'
+  expect(readdirSync(DOCS).sort(), stale).toEqual([...pages.keys()].sort())
+  for (const [name, text] of pages) expect(readFileSync(join(DOCS, name), 'utf8'), stale).toBe(text)
 })
 
 describe('the page of every command', () => {

@@ -11,7 +11,7 @@ import { part } from '../support/part.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
-/** The schemas of `schemas/` against what commands print. If a result has changed, `npx tsx scripts/schemas.ts` writes them again. */
+/** The schemas of `schemas/` against what commands print. If a result has changed, `npm run generate` writes them again. */
 
 const SCHEMAS = fileURLToPath(new URL('../../schemas', import.meta.url))
 const ROOT = join(FIXTURES, 'broker-4.1.0')
@@ -114,7 +114,8 @@ async function isResult(id: string, argv: readonly string[]): Promise<boolean> {
   const mode = words.map((word) => id + word).find((name) => validators.has(name))
   const validate = validators.get(isError ? 'error' : (mode ?? id))
   validate?.(result)
-  expect(validate?.errors, `${argv.join(' ')}\n${stdout.slice(0, 1000)}`).toBeNull()
+  const advice = 'If the type of the result has changed, run "npm run generate".'
+  expect(validate?.errors, `${argv.join(' ')}\n${stdout.slice(0, 1000)}\n${advice}`).toBeNull()
   if (hasFailed) expect(exitStatus).not.toBe(0)
   return !hasFailed
 }

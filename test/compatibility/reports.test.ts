@@ -21,6 +21,6 @@ test('a change tells what was removed from what was added', () => {
   const now = 'class A {\n}\nclass B {\n    open(): void;\n}\n'
   expect(reportChange('a.md', before, before)).toBeUndefined()
   expect(reportChange('a.md', before, now)).toMatch(
-    /\nREMOVED.*\n {2}A: open\(\): void;\nADDED.*\n {2}B: open\(\): void;\n.*npm run api/,
+    /\nREMOVED.*\n {2}A: open\(\): void;\nADDED.*\n {2}B: open\(\): void;\n.*npm run generate/,
   )
 })
