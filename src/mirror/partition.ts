@@ -51,7 +51,9 @@ export class MirrorCopy extends PartitionCopy {
     const name = `${options.topic}-${options.partition}`
     super({
       ...options,
-      // A gap between segments would look like a lost file once the topic is no longer compacted.
+      // A mirror begins a new segment at its log end offset, whereas a follower begins it at the next
+      // batch. The gaps that compaction leaves then lie inside segments. A gap between segments would
+      // look like a lost file once the topic is no longer compacted.
       rollsAtLogEnd: true,
       beforeTruncation: (offset) => {
         const { logEndOffset, segments } = log

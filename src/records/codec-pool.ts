@@ -15,7 +15,10 @@ export type PoolThreads = Omit<CodecPool, 'open'>
 
 /**
  * Runs codecs on several cores, for callers that stay synchronous. It turns bytes into bytes and decides nothing: the caller repeats
- * whatever a worker fails at, so results and errors do not depend on the number of threads.
+ * a job that fails, is too large or is not answered, so results, errors and limits do not depend on the number of threads.
+ *
+ * The jobs lie in shared memory, so the caller can run one itself instead of waiting. Whoever gives jobs calls {@link finish}
+ * before using their results.
  */
 class CodecPool {
   #threads: PoolThreads | undefined

@@ -1,3 +1,8 @@
+/**
+ * A batch that our builder has compressed is not decompressed to append it. This file keeps what
+ * the append needs under the batch's buffer and checksum, so a copy or a changed batch is checked
+ * in full.
+ */
 import type { ReadRecordsOptions } from './batch.ts'
 import { DEFAULT_MAX_DECOMPRESSED_BYTES } from './compression.ts'
 import { CRC_POSITION, RECORD_BATCH_OVERHEAD } from './layout.ts'

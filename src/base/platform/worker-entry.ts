@@ -1,3 +1,7 @@
+/**
+ * Workers are started by name, because their files lie elsewhere in the bundle than in the sources.
+ * This file lists them, and finds their files in either place.
+ */
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { HERE, IS_BUNDLED, nodeRequire, warnIfMoved } from './packaged-files.ts'
 

@@ -1,3 +1,8 @@
+/**
+ * Avro and Protobuf are decoded to JSON for many batches at once, so the loops that print, filter
+ * and fill columns need to know only JSON. The decoders read the first record of each schema and
+ * all that the loop declines, so only they find schemas and name errors.
+ */
 import type { LogRecord } from '../../records/record.ts'
 import type { RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'

@@ -42,7 +42,11 @@ export interface TableOptions extends OriginOptions {
 const MAX_WORD_BYTES = 1024
 const APOSTROPHE = 0x27
 
-/** Makes records of the rows of one table. All methods throw InvalidArgumentError. */
+/**
+ * Makes records of the rows of one table. It decides which columns become the key, the value and
+ * the headers, so that CSV, JSON and Parquet have the same rules. All methods throw
+ * InvalidArgumentError.
+ */
 export class Table {
   readonly dates: YearLastDates
   #layout: Layout

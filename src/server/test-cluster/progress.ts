@@ -1,3 +1,8 @@
+/**
+ * A test cluster does not wait for its next heartbeat or fetch, because those are seconds apart.
+ * This file tells what is left to do, and which brokers the cluster has to hurry because something
+ * has changed.
+ */
 import type { Controller } from '../controller/controller.ts'
 import type { Located } from '../controller/replication-control.ts'
 import type { Broker } from '../broker.ts'

@@ -1,3 +1,7 @@
+/**
+ * Replicas are ranked by where their logs end. If a last segment was not closed, it is read
+ * completely, so that a damaged replica is ranked lower.
+ */
 import { join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { isDataError } from '../../base/machine-failure.ts'

@@ -1,3 +1,8 @@
+/**
+ * To suggest a decoder, a search samples the records that it reads anyway. It shows each
+ * partition's first records to `formats/decode/decoder-hint.ts`, so the command reads the
+ * partition's first piece itself, and does not take it from a worker.
+ */
 import { DecompressedTooLargeError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { LogRecord } from '../../records/record.ts'

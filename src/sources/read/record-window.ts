@@ -33,6 +33,9 @@ export type IsCommitted = (view: RecordView) => boolean
  * The selected records of some batches that follow each other. A pass has one window, which it fills again and again. A row is
  * tested only when it is asked for, so that a filter notes nothing about the records behind the last one that is wanted.
  *
+ * A window holds only ordinary batches, because a reader gets all their records at once. `PartitionWalk.passBuffered` ends it
+ * before anything that needs a decision, such as a wrong checksum or a gap in the offsets.
+ *
  * A window takes only bytes that are in memory already, so it never waits. In a merge or a followed directory, each batch comes alone.
  */
 export class RecordWindow {

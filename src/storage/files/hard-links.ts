@@ -1,7 +1,8 @@
 /**
  * A truncation or an append reaches every hard link of a file, such as the source of `adopt --link` or a backup.
  * A file with another link is therefore first replaced by a copy. The copy has all the bytes, so a
- * crash before the truncation leaves the log as it was.
+ * crash before the truncation leaves the log as it was. A truncation or a segment's first append
+ * can therefore replace `LogSegment.file`.
  */
 import { dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'

@@ -1,4 +1,7 @@
-/** Whom a `.lock` names, and whether that writer still has it. */
+/**
+ * A partition's `.lock` names its writer, which keeps the file open and locked. This file reads
+ * whom a lock names, and tells a dead writer from a live one.
+ */
 import { type BigIntStats, fstatSync, readlinkSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { readProc } from '../../base/platform/system.ts'
