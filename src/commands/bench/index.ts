@@ -15,10 +15,7 @@ shows two files that they printed with --json side by side. It pairs runs that h
 in their load: the sizes, the payload, the keys, the headers, the rate or the partitions. It names each such difference, and it reports \
 different machines and runs that have no partner.
 
-On a busy machine, a difference of 15% means nothing. A "~" marks a ratio whose rounds overlap.
-
-Up to 0.4.0, "bench write --from records" allocated each batch. It now reuses the memory as a producer does, so its \
-rates are higher although the engine is the same. --from batches is not affected.`
+On a busy machine, a difference of 15% means nothing. A "~" marks a ratio whose rounds overlap.`
   static override examples = [
     {
       description: 'Compare two runs of one benchmark.',
