@@ -25,8 +25,9 @@ export default class Offsets extends PartitionsCommand<PartitionOffsets, NamedOf
   static override summary = 'Show the log start, the high watermark and the log end.'
   static override description = `Shows the offsets of each partition, and leaves partitions that were never written \
 to out of the text. The log start offset and the high watermark come from the log directory's checkpoints. A \
-partition outside a log directory has none, so its log starts with its first segment and its high watermark is its \
-log end. A read_committed consumer stops at the last stable offset, which is the first offset of the oldest open \
+partition outside a log directory has none, so its high watermark is its log end. Its log starts at the offset that \
+the library's deleteRecords has stored in the file kafkats-checkpoint, or else with its first segment. A \
+read_committed consumer stops at the last stable offset, which is the first offset of the oldest open \
 transaction. The command is read-only.
 
 --timestamp finds the first record at or after a time, as Kafka's ListOffsets does. For a topic with tiered \
