@@ -29,7 +29,12 @@ import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 
-/** What keeps a broker from starting on a log directory, apart from its partitions. */
+/**
+ * What keeps a broker from starting on a log directory, apart from its partitions. `verify` also reports a directory that is not
+ * named like a partition, and a malformed line, count or version in a checkpoint of offsets.
+ *
+ * Kafka: LocalLog.parseTopicPartitionName, CheckpointFile.read
+ */
 
 /**
  * Why a broker does not start with a `meta.properties` that can be read; undefined if it does.
@@ -111,7 +116,12 @@ export function idsHint(
   return advice`${command} rebuilds it${sources === '' ? ', with the ids that the file still has' : `; ${sources}`}`
 }
 
-/** Checks the files that a broker reads before it loads a log: of the metadata log, and of a new cluster. */
+/**
+ * Checks the files that a broker reads before it loads a log: of the metadata log, and of a new cluster. It refuses a `quorum-state`
+ * that is empty, cut short, or of another version.
+ *
+ * Kafka: FileQuorumStateStore.readStateFromFile
+ */
 export function checkClusterFiles(
   fs: FileSystem,
   root: Pick<PlacedRoot, 'dir' | 'meta' | 'metadata'>,

@@ -97,7 +97,11 @@ export function lacksStart(fs: FileSystem, dir: string): boolean {
   return (segmentBases(fs, dir)[0] ?? 0n) > (newestSnapshot(fs, dir)?.offset ?? 0n)
 }
 
-/** Reads a snapshot as a broker does: it believes the offsets, and takes one that was cut off for a whole one. */
+/**
+ * Reads a snapshot as a broker does: it believes the offsets, and takes one that was cut off for a whole one.
+ *
+ * Kafka: SnapshotFileReader, MetadataLoader
+ */
 function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter): void {
   const records = readRecords(fs, path, { checksums: true })
   const { hasFooter, failure } = records

@@ -209,6 +209,7 @@ export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
  * Reports what keeps a broker from using the metadata log of a log directory, and what is missing in it.
  *
  * @param nodeId of the log directory: a node that is no controller fetches again what it lacks
+ * Kafka: MetadataLoader, QuorumController
  */
 export function checkMetadataLog(
   fs: FileSystem,

@@ -56,6 +56,19 @@ export type LoadTrial =
 /**
  * Loads a partition in memory, as a broker does when it starts. Nothing on the disk changes. Undefined if that cannot
  * be tried, because somebody is changing it.
+ *
+ * Kafka does not load a partition with one of these:
+ *
+ * - a name such as `copy.index`, `segment.log` or `abc.swap`: LogLoader.removeTempFilesAndCollectSwapFiles, .loadSegmentFiles;
+ *   ProducerStateManager.listSnapshotFiles
+ * - a `leader-epoch-checkpoint` that cannot be read: LeaderEpochCheckpointFile.read
+ * - a negative epoch or start offset in it: LeaderEpochFileCache.assign
+ * - a `partition.metadata` that cannot be read, with a NullPointerException if it is empty: PartitionMetadataReadBuffer.read
+ * - a batch size that is zero or otherwise impossible, in a `.swap` file or at the end of a cleanly closed log:
+ *   LogSegment.readNextOffset
+ * - an entry of a transaction index with a version from 256 on: TransactionIndex.sanityCheck
+ * - a segment of 2 GiB or more: FileRecords
+ * - a batch outside of the transaction that its producer has open: ProducerAppendInfo.append
  */
 export function tryLoading(fs: FileSystem, dir: string, state: LoadState): LoadTrial | undefined {
   const path = resolve(dir)

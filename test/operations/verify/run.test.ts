@@ -705,12 +705,26 @@ it('counts what it does not list', () => {
   expect(findings.at(-1)?.message).toMatch(/^\d+ more of this kind in the file$/)
 })
 
-it('is described, code by code, in docs/verify.md', () => {
+/** The rows of the tables of findings in docs/verify.md. */
+function describedFindings(): { code: string; severity: string; remedy: string }[] {
   const docs = readFileSync(join(FIXTURES, '../docs/verify.md'), 'utf8')
-  const rows = [
-    ...docs.matchAll(/^\| `([A-Z]\d+-[a-z0-9-]+)` +\| (fatal|error|warning|info) +\|/gm),
-  ]
-  expect(rows.map(([, code, severity]) => [code, severity])).toEqual(
+  const row = /^\| `([A-Z]\d+-[a-z0-9-]+)` +\| (fatal|error|warning|info) +\|[^|]+\|([^|]*)\|$/gm
+  return [...docs.matchAll(row)].map(([, code = '', severity = '', remedy = '']) => ({
+    code,
+    severity,
+    remedy: remedy.trim(),
+  }))
+}
+
+it('is described, code by code, in docs/verify.md', () => {
+  expect(describedFindings().map(({ code, severity }) => [code, severity])).toEqual(
     Object.entries(FINDING_KINDS).map(([code, { severity }]) => [code, severity]),
   )
+})
+
+it('has a remedy for every error in docs/verify.md, and none that refers to another row', () => {
+  const rows = describedFindings()
+  const errors = rows.filter(({ severity }) => severity === 'error' || severity === 'fatal')
+  expect(errors.filter(({ remedy }) => remedy === '')).toEqual([])
+  expect(rows.filter(({ remedy }) => /\b(the same|as for)\b/i.test(remedy))).toEqual([])
 })
