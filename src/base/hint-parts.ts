@@ -1,6 +1,6 @@
 /** A command that a hint proposes. */
 export interface HintCommand {
-  readonly name: 'verify' | 'recover' | 'reindex' | 'truncate' | 'restore'
+  readonly name: 'verify' | 'copy' | 'recover' | 'reindex' | 'truncate' | 'restore'
   /** By default the directory of the file that the hint is for. */
   readonly dirs?: readonly string[] | undefined
   /** The command gets a `--from` for each other replica. */

@@ -85,6 +85,9 @@ const SALVAGE: Cure = {
   ...advice`copy all that can be read with ${kafkats('recover', { flags: ['--salvage', 'DIR'] })}`,
   by: 'replica',
 }
+/** Salvage keeps each batch with the right checksum as it is, so only new batches can replace one that was written wrongly. */
+const NEW_BATCHES = advice`${kafkats('copy', { flags: ['DIR', '--topic', 'NAME', '--partitions', '1', '--skip-damaged'] })} writes the committed records that can be read into new batches, with new offsets`
+const REWRITE: Cure = { ...NEW_BATCHES, by: 'replica' }
 const DUPLICATE_HINT =
   'compare the two with "kafkats diff", and move the one that is behind out of the log directory'
 const PERMISSION_HINT =
@@ -105,10 +108,10 @@ export const FINDING_KINDS = {
   'L5-offset-below-base': error(FROM_REPLICA),
   'L6-offset-too-far': warning(RECOVER),
   'L7-offsets-not-rising': error(FROM_REPLICA),
-  'L8-record-count': error(SALVAGE),
-  'L9-record-offset': error(SALVAGE),
-  'L10-malformed-record': error(SALVAGE),
-  'L11-decompression': error(SALVAGE),
+  'L8-record-count': error(REWRITE),
+  'L9-record-offset': error(REWRITE),
+  'L10-malformed-record': error(REWRITE),
+  'L11-decompression': error(REWRITE),
   'L11-not-decoded': info(),
   'L12-timestamp': warning(),
   'L13-attributes': warning(),
@@ -117,16 +120,16 @@ export const FINDING_KINDS = {
     advice`${refillHint()}; without one, ${kafkats('recover', { flags: ['--salvage', 'DIR'] })} writes a copy with the right epoch`,
   ),
   'L14-no-epoch': info(),
-  'L15-producer-fields': error(),
+  'L15-producer-fields': error(NEW_BATCHES),
   'L16-sequence-gap': warning(),
-  'L16-producer-epoch': error(),
+  'L16-producer-epoch': error(NEW_BATCHES),
   'L17-not-transactional': error(
     advice`a broker cannot load this log; ${kafkats('recover', { flags: ['--salvage', 'DIR'] })} keeps what can be read`,
   ),
   'L18-control-batch': error(SALVAGE),
   'L19-coordinator-epoch': info(),
   'L20-empty-batch': warning(),
-  'L21-inner-message': error(SALVAGE),
+  'L21-inner-message': error(REWRITE),
   'L22-file-too-large': error('a broker cannot load a segment of 2 GiB or more'),
   'L23-far-timestamp': info(),
   'I1-index-missing': warning(REINDEX),

@@ -57,7 +57,7 @@ export function hintText(parts: readonly HintPart[], place: HintPlace = {}): str
   const text = parts
     .map((part) => (typeof part === 'string' ? part : commandText(part, place)))
     .join('')
-  const hasRepair = parts.some((part) => typeof part !== 'string' && part.name !== 'verify')
+  const hasRepair = parts.some((part) => typeof part !== 'string' && isRepair(part.name))
   if (hasRepair && place.kafkaName !== undefined)
     return `${text}; first save the file, uncompressed, as ${NEW_DIRECTORY}/${place.kafkaName}`
   if (hasRepair && place.isJoined === true)
@@ -65,12 +65,16 @@ export function hintText(parts: readonly HintPart[], place: HintPlace = {}): str
   return hasRepair && place.isInStore?.() === true ? `${text}; ${DISK_STEP}` : text
 }
 
+/** The other commands only read, so they also take archives, buckets and renamed files. */
+function isRepair(name: HintCommand['name']): boolean {
+  return name !== 'verify' && name !== 'copy'
+}
+
 function commandText(
   { name, dirs, needsReplica, flags = [] }: HintCommand,
   place: HintPlace,
 ): string {
-  const isElsewhere =
-    name !== 'verify' && (place.kafkaName !== undefined || place.isJoined === true)
+  const isElsewhere = isRepair(name) && (place.kafkaName !== undefined || place.isJoined === true)
   const words = [name, isElsewhere ? NEW_DIRECTORY : (dirs ?? place.dir?.() ?? [])].flat()
   if (needsReplica === true) {
     const replicas = place.replicas?.() ?? []

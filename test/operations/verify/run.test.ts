@@ -12,6 +12,8 @@ import {
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
+import Copy from '../../../src/commands/copy.ts'
+import Recover from '../../../src/commands/recover.ts'
 import { NotAPartitionError } from '../../../src/base/errors.ts'
 import { FINDING_KINDS, type Finding, type FindingCode } from '../../../src/sources/finding.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -19,6 +21,7 @@ import { compress } from '../../../src/records/compression.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { runCommand, shellWords } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
 import { needLinux } from '../../support/linux.ts'
 
@@ -203,6 +206,24 @@ const LOG_CASES: readonly Case[] = [
     (dir) => editBatch(dir, LOG_0, -1, (b) => void b.writeBigInt64BE(170n, 0)),
   ],
 ]
+
+const LOG_ERRORS = LOG_CASES.filter(([code]) => FINDING_KINDS[code].severity === 'error')
+
+it.each(LOG_ERRORS)('the hint of %s gives a copy without errors', async (code, _file, harm) => {
+  const [dir, copy] = [ledger(), join(temporaryFolder(), 'copy')]
+  harm(dir)
+  const { hint = '' } =
+    verified([dir], { deep: true }).findings.find((it) => it.code === code) ?? {}
+  const [name, ...words] = shellWords(/"kafkats ([^"]+ DIR\b[^"]*)"/.exec(hint)?.[1] ?? '')
+  const argv = words.map((word) => (word === 'DIR' ? copy : word))
+  // A command that leaves records out exits with 3.
+  const { exitStatus } = await runCommand(name === 'copy' ? Copy : Recover, argv)
+  expect([0, 3], hint).toContain(exitStatus)
+  const { findings, totals } = verified([copy], { deep: true })
+  expect(findings.filter(({ severity }) => severity === 'error')).toEqual([])
+  // The ledger has 230 committed records, and the harm takes a few batches at most.
+  expect(totals.records).toBeGreaterThan(200)
+})
 
 const INDEX_0 = named(0, 'index')
 const TIME_0 = named(0, 'timeindex')
