@@ -33,6 +33,7 @@ const PAGES = [
   'docs/troubleshooting.md',
   'docs/compatibility.md',
   'docs/sources.md',
+  'docs/verify.md',
   'docs/reference/conditions.md',
   'docs/reference/log-directories.md',
   'docs/reference/losses.md',
