@@ -129,6 +129,7 @@ writeFileSync(join(root, 'secret'), 'nobody may look at this')
 const guarded: FileSystem = new Proxy(diskFileSystem, {
   get(target, name: keyof FileSystem) {
     const call: unknown = Reflect.get(target, name)
+    if (typeof call !== 'function') return call
     return (...args: unknown[]) => {
       for (const arg of args) {
         if (typeof arg !== 'string' || !arg.includes(sep)) continue
@@ -138,7 +139,7 @@ const guarded: FileSystem = new Proxy(diskFileSystem, {
           throw new Error(`${name} touched ${path}`)
         }
       }
-      return Reflect.apply(call as () => unknown, target, args) as unknown
+      return Reflect.apply(call, target, args) as unknown
     }
   },
 })
