@@ -300,6 +300,7 @@ it('test has the directories of src, and those of the tests that span them', () 
     new Set(paths.filter((path) => path.includes('/')).map(layerOf))
   const others = [
     'benchmarks',
+    'campaigns',
     'compatibility',
     'docs',
     'interop',

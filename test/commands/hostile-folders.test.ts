@@ -14,7 +14,7 @@ async function commandOf(id: string): Promise<CommandClass> {
   return found.default
 }
 
-/** `scripts/campaigns/fuzz-commands.ts` gives many more such directories to the program, and measures it. */
+/** `test/campaigns/fuzz-commands.ts` gives many more such directories to the program, and measures it. */
 describe.each(Object.entries(HOSTILE))('%s', (_, make) => {
   it('ends every command with an answer or an error that was raised on purpose', async () => {
     const dir = join(temporaryFolder(), 'orders-0')

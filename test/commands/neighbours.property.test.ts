@@ -7,7 +7,7 @@ import { makeNeighbour } from '../support/folders/neighbours.ts'
 import { runs, SEED } from '../support/part.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
-/** `scripts/campaigns/neighbour-campaign.ts` does the same with many more. */
+/** `test/campaigns/neighbour-campaign.ts` does the same with many more. */
 it('directories like those that people reported get true answers, and stay as they are', async () => {
   const sources = reportedRoots(join(temporaryFolder(), 'cases'))
   expect(sources.length).toBeGreaterThan(20)

@@ -4,7 +4,7 @@ import { FIXTURES } from '../support/fixtures.ts'
 import { refusalsOf } from '../support/refusals.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
-/** `scripts/campaigns/refusal-campaign.ts` does the same with every log directory of the fixtures. */
+/** `test/campaigns/refusal-campaign.ts` does the same with every log directory of the fixtures. */
 it('a command that refuses a directory leaves every byte, name and time', async () => {
   const root = join(FIXTURES, 'cases/zeroed-first-segment')
   const { touched, refused, worked } = await refusalsOf(root, join(temporaryFolder(), 'root'))

@@ -5,7 +5,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { findCopiers } from '../clients/copiers.ts'
 import { ExactlyOnceCampaign } from './exactly-once/campaign.ts'
 
-/** Two rounds of scripts/campaigns/exactly-once-campaign.ts. SEED=n repeats the moments of a run. */
+/** Two rounds of test/campaigns/exactly-once-campaign.ts. SEED=n repeats the moments of a run. */
 it('copies made in transactions have each record once after clients and broker were killed', async () => {
   const seed = Number(process.env['SEED'] ?? Date.now() % 1_000_000)
   const lines = [`SEED=${seed}`]

@@ -13,7 +13,7 @@ import {
 import { Log } from '../../../src/storage/log/log.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 
-/** What Kafka 4.1.0 does with directories that are marked as closed cleanly and are not; scripts/campaigns/opening-campaign.ts compares. */
+/** What Kafka 4.1.0 does with directories that are marked as closed cleanly and are not; test/campaigns/opening-campaign.ts compares. */
 
 const DIR = '/data/t-0'
 const NOW = 1_767_225_600_000n

@@ -47,7 +47,7 @@ function changedNames(
 
 /**
  * Lets some commands look at a log directory, and recovers one of its partitions. Returns what may not be: see
- * `scripts/campaigns/neighbour-campaign.ts`.
+ * `test/campaigns/neighbour-campaign.ts`.
  */
 export async function faultsOver(root: string, random: () => number): Promise<string[]> {
   const faults: string[] = []

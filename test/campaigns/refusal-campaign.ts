@@ -1,0 +1,50 @@
+/**
+ * Makes every log directory of the fixtures unfit for work in each way of `test/support/folders/unservable.ts`, lets every command that
+ * writes, and a broker, work on a copy, and compares: one that refuses must leave every byte, name and time.
+ *
+ *   npx tsx test/campaigns/refusal-campaign.ts [root ...]      names below fixtures; all unless given
+ *
+ * It exits with 1 if something was touched.
+ */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { refusalsOf } from '../support/refusals.ts'
+import { HARMS } from '../support/folders/unservable.ts'
+
+const FIXTURES = fileURLToPath(new URL('../../fixtures', import.meta.url))
+const given = process.argv.slice(2)
+const roots =
+  given.length > 0
+    ? given
+    : [
+        'broker-4.1.0',
+        'cases/zeroed-first-segment',
+        'cases/first-batch-below-its-segment',
+        ...readdirSync(join(FIXTURES, 'releases')).map((name) => `releases/${name}`),
+      ]
+
+const folder = mkdtempSync(join(tmpdir(), 'kafkats-refusals-'))
+let refusals = 0
+let failures = 0
+try {
+  for (const root of roots) {
+    const { touched, refused, worked } = await refusalsOf(
+      join(FIXTURES, root),
+      join(folder, 'root'),
+    )
+    refusals += refused
+    failures += touched.length
+    console.log(`${root}: ${refused} refused, ${worked} worked, ${touched.length} touched`)
+    for (const { harm, command, why, changed } of touched) {
+      console.log(`  ${command} on ${harm} changed ${changed.join(', ')}\n    ${why.trim()}`)
+    }
+  }
+} finally {
+  rmSync(folder, { recursive: true, force: true })
+}
+console.log(
+  `${HARMS.length} ways, ${roots.length} roots, ${refusals} refusals, ${failures} touched`,
+)
+if (failures > 0) process.exitCode = 1
