@@ -184,6 +184,7 @@ try {
   }
   isWriting = false
   await writing
+  if (counts['sent'] === undefined) problems.push('the cluster has accepted no record')
   const unsettled = await settled(
     cluster.bootstrap,
     TOPICS.map(([name]) => name),

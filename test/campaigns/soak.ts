@@ -9,16 +9,16 @@
 import { Kafka, logLevel, type Producer, type ISocketFactory } from 'kafkajs'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { median } from '../../benchmarks/peers/statistics.ts'
 import { memoryOf } from '../../benchmarks/serve/brokers.ts'
 import { KafkaTools } from '../../benchmarks/serve/tools.ts'
+import { devBundle } from '../../scripts/dev-bundle.js'
 import { randomNumbers } from '../../src/operations/bench/workload.ts'
 import { committedIn } from '../support/committed.ts'
 import { freePort } from '../support/kafka/free-port.ts'
@@ -66,11 +66,8 @@ const random = randomNumbers(seed)
 const below = (count: number): number => Math.floor(random() * count)
 const folder = mkdtempSync(join(tmpdir(), 'kafkats-soak-'))
 const dir = join(folder, 'data')
-const root = fileURLToPath(new URL('../..', import.meta.url))
-const program = join(root, existsSync(join(root, 'dist/bundle')) ? 'bin/run.js' : 'bin/dev.js')
+const program = join(devBundle(), 'bin/run.js')
 const address = `127.0.0.1:${await freePort()}`
-const end = Date.now() + minutes * 60_000
-const isOver = (): boolean => Date.now() > end
 const counts = new Map<string, number>()
 const count = (what: string, by = 1): void => void counts.set(what, (counts.get(what) ?? 0) + by)
 console.log(`soak of ${minutes} minutes, SEED=${seed}, ${folder}`)
@@ -120,7 +117,11 @@ const latest = new Map<string, number>()
 const committed = new Set<string>()
 const problems: string[] = []
 
-/** Does one thing again and again, and counts what fails. */
+const tools = new KafkaTools(await classPath())
+const end = Date.now() + minutes * 60_000
+const isOver = (): boolean => Date.now() > end
+
+/** Does one thing again and again, and counts what fails. It must succeed at least once. */
 async function repeat(what: string, work: (n: number) => Promise<void>): Promise<void> {
   for (let n = 0; !isOver(); n++) {
     try {
@@ -132,9 +133,9 @@ async function repeat(what: string, work: (n: number) => Promise<void>): Promise
       await sleep(100)
     }
   }
+  if (!counts.has(what)) problems.push(`no ${what} succeeded`)
 }
 
-const tools = new KafkaTools(await classPath())
 const flood = (): Promise<void> =>
   repeat('floods of 200,000 records', async () => {
     await tools.produce(address, { topic: 'flood', records: 200_000, recordBytes: 1000, acks: '1' })
@@ -270,7 +271,9 @@ if (lostKeys.length > 0) problems.push(`${lostKeys.length} keys have lost their 
 const lostValues = [...committed].filter((value) => !found.ledger.has(value))
 if (lostValues.length > 0) problems.push(`${lostValues.length} committed records are gone`)
 
-for (const what of ['anonymousMb', 'descriptors'] as const) {
+const hasSettled = minutes * 60_000 >= 2 * SETTLED_MS
+if (!hasSettled) console.log('growth is judged only in a run of ten minutes or more')
+for (const what of hasSettled ? (['anonymousMb', 'descriptors'] as const) : []) {
   const of = (from: number, to: number): number =>
     median(samples.filter(({ ms }) => ms >= from && ms < to).map((sample) => sample[what]))
   const last = Date.now() - began

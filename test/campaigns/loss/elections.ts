@@ -335,6 +335,7 @@ function churn(what: string, work: Work, kills: boolean): Scenario {
             await pair.start(node)
           }),
       ])
+      assert(steps > 0, 'no step was checked')
       return `${steps} checked steps, ${changes} changes`
     },
   )

@@ -170,7 +170,7 @@ function restarts(what: string, work: Work): Scenario {
           broker = await start()
         }
         const outcome = `${steps} checked steps, ${starts} starts`
-        assert(failures.length === 0, `${outcome}; ${failures.join('; ')}`)
+        assert(steps > 0 && failures.length === 0, `${outcome}; ${failures.join('; ')}`)
         return outcome
       } finally {
         await broker.kill()
@@ -395,10 +395,10 @@ export const KILLS: readonly Scenario[] = [
           randomBytes(8),
         ),
       })
-      const produce = async (): Promise<void> => {
+      const produce = async (resets: boolean): Promise<void> => {
         while (!isOver) {
           const client = await AttackClient.connect(port)
-          setTimeout(() => client.socket.resetAndDestroy(), randomInt(500))
+          if (resets) setTimeout(() => client.socket.resetAndDestroy(), randomInt(500))
           while (!client.isClosed) {
             const parts = range(randomInt(1, 6)).map(part)
             const answer = await client.call(PRODUCE, 9, produceTo(parts))
@@ -414,8 +414,10 @@ export const KILLS: readonly Scenario[] = [
           }
         }
       }
-      for (let i = 0; i < 30; i++) produce().catch(() => undefined)
+      // On a slow machine each reset comes before the answer, so a few clients stay.
+      for (let i = 0; i < 30; i++) produce(i % 10 > 0).catch(() => undefined)
       await sleep(8000)
+      assert(await within(60, () => acknowledged.length > 0), 'no batch was acknowledged')
       isOver = true
       writeFileSync(`${root}.json`, JSON.stringify(acknowledged))
     },
