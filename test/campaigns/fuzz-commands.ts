@@ -3,10 +3,10 @@
  * process, and reports what ends in a signal or an unexpected error, takes more than 256 MB, or needs more than 20 times the
  * CPU time of the same command on an intact directory:
  *
- *   npm run build && npx tsx test/campaigns/fuzz-commands.ts [directories] [seed]      100 directories unless given
+ *   npx tsx test/campaigns/fuzz-commands.ts [directories] [seed]      100 directories unless given
  *
- * The directories are those of `test/support/folders/hostile.ts`, then those that people reported (fixtures/cases) and others of the
- * fixtures, changed at random.
+ * Every second directory is one of `test/support/folders/hostile.ts`, until each has had its turn. The others are those that people
+ * reported (fixtures/cases) and others of the fixtures, changed at random.
  * It exits with 1 if something was reported.
  */
 import { spawnSync } from 'node:child_process'
@@ -14,6 +14,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { devBundle } from '../../scripts/dev-bundle.js'
 import { lookingLines } from '../support/command-lines.ts'
 import { seededRandom } from '../support/fault-file-system.ts'
 import { reportedRoots } from '../support/folders/faults-over.ts'
@@ -26,8 +27,8 @@ const MAX_KIB = 256 * 1024
 const MAX_TIMES = 20
 const TIMEOUT_MS = 120_000
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const FIXTURES = join(ROOT, 'fixtures')
+const PROGRAM = join(devBundle(), 'bin/run.js')
+const FIXTURES = fileURLToPath(new URL('../../fixtures', import.meta.url))
 const SOURCES = [
   'crash/ledger-0',
   'broker-4.1.0/keyed-0',
@@ -55,7 +56,7 @@ function run(line: readonly string[]): Run {
   rmSync(usage, { force: true })
   const { status, signal, stderr } = spawnSync(
     process.execPath,
-    ['--require', hook, join(ROOT, 'bin/run.js'), ...line],
+    ['--require', hook, PROGRAM, ...line],
     { timeout: TIMEOUT_MS, maxBuffer: 1024 * 1024 * 1024, encoding: 'utf8' },
   )
   if (signal !== null) return { cpuMs: 0, maxKib: 0, fault: `ended by ${signal}` }
@@ -88,7 +89,8 @@ try {
   const sources = [...reportedRoots(join(folder, 'cases')), ...otherRoots()]
   for (let i = 0; i < FOLDERS; i++) {
     rmSync(root, { recursive: true, force: true })
-    const [name, make] = hostile[i] ?? []
+    const isHostile = i % 2 === 0 && i / 2 < hostile.length
+    const [name, make] = (isHostile ? hostile[(SEED + i / 2) % hostile.length] : undefined) ?? []
     let what = name ?? ''
     if (make !== undefined) makeHostile(join(root, 'orders-0'), make())
     else {
