@@ -21,8 +21,9 @@ const { values, positionals } = parseArgs({
 const chosen = SCENARIOS.filter(
   ({ name }) => positionals.length === 0 || positionals.some((text) => name.includes(text)),
 )
-if (chosen.length === 0) {
-  console.error('no scenario has such a name; --list prints them')
+const unknown = positionals.find((text) => !chosen.some(({ name }) => name.includes(text)))
+if (unknown !== undefined) {
+  console.error(`no scenario has "${unknown}" in its name; --list prints them`)
   process.exit(2)
 }
 for (const scenario of chosen) {

@@ -32,6 +32,7 @@ const HELP = `npm run attack -- [OPTIONS]
   --build DIR    Load the kafkats that was built in DIR, not the sources.
   --before DIR   Run each scenario against the build in DIR first, to compare.
   --kafka        Compare with Kafka 4.1 instead, where a scenario suits it.
+  --ignore-times Let no turn or wait decide the exit status, for a noisy machine.
   --verbose      Print the outcome of each scenario.
   --profile      Print what the longest turns did, which makes them longer.
   --record       Write the table to test/campaigns/overload/results.txt.
@@ -49,6 +50,7 @@ const OPTIONS = {
   build: { type: 'string' },
   before: { type: 'string' },
   kafka: { type: 'boolean', default: false },
+  'ignore-times': { type: 'boolean', default: false },
   verbose: { type: 'boolean', default: false },
   profile: { type: 'boolean', default: false },
   record: { type: 'boolean', default: false },
@@ -63,10 +65,11 @@ const { values } = (() => {
   }
 })()
 const chosen = SCENARIOS.filter(({ name }) => values.only.some((text) => name.includes(text)))
+const unknown = values.only.find((text) => !chosen.some(({ name }) => name.includes(text)))
 if (values.help) {
   process.stdout.write(HELP)
-} else if (chosen.length === 0) {
-  refuse('no scenario has such a name; --list prints them')
+} else if (unknown !== undefined) {
+  refuse(`no scenario has "${unknown}" in its name; --list prints them`)
 } else if (values.list) {
   for (const { name, load, guard } of chosen) console.log(`${name}\n  ${load}\n  guard: ${guard}`)
 } else if (values.record && chosen.length < SCENARIOS.length) {
@@ -126,8 +129,7 @@ async function measureAll(
       else if (values.verbose) console.log(`  ${result.outcome}`)
       for (const line of result.loop?.profile ?? []) console.error(line)
     }
-    if (cells.at(-1)?.includes('*') === true || results.slice(-1).some(failureOf))
-      process.exitCode = 1
+    if (results.slice(-1).some(isFinding)) process.exitCode = 1
   }
   print(`\n${LEGEND}`)
   if (values.record) writeFileSync(new URL('results.txt', import.meta.url), `${lines.join('\n')}\n`)
@@ -138,15 +140,23 @@ function failureOf({ outcome, hasFailed, light }: Measurement): string | undefin
   return (light?.failures ?? 0) > 0 ? `${light?.failures} light requests failed` : undefined
 }
 
-function cellsOf({ loop, light, residentBytes }: Measurement): string {
-  const cell = (value: number | undefined, limit: number): string =>
-    value === undefined
-      ? '      -'
-      : `${Math.round(value) > limit ? '*' : ''}${value.toFixed(0)}`.padStart(7)
-  const megabytes = residentBytes === undefined ? undefined : residentBytes / 1e6
+function isFinding(result: Measurement): boolean {
+  const judged = values['ignore-times'] ? memoryCellOf(result) : cellsOf(result)
+  return judged.includes('*') || failureOf(result) !== undefined
+}
+
+function cellsOf(result: Measurement): string {
+  const { loop, light } = result
   return (
-    cell(loop?.turnMs, MAX_TURN_MS) +
-    cell(light?.longestMs, MAX_WAIT_MS) +
-    cell(megabytes, MAX_RESIDENT_MB)
+    cell(loop?.turnMs, MAX_TURN_MS) + cell(light?.longestMs, MAX_WAIT_MS) + memoryCellOf(result)
   )
+}
+
+function memoryCellOf({ residentBytes }: Measurement): string {
+  return cell(residentBytes === undefined ? undefined : residentBytes / 1e6, MAX_RESIDENT_MB)
+}
+
+function cell(value: number | undefined, limit: number): string {
+  if (value === undefined) return '      -'
+  return `${Math.round(value) > limit ? '*' : ''}${value.toFixed(0)}`.padStart(7)
 }
