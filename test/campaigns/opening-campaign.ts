@@ -6,7 +6,7 @@
  *   npx tsx test/campaigns/opening-campaign.ts [directories]      20,000 unless given; SEED=n repeats a campaign
  *
  * It needs Java and Maven (test/interop/oracle). ONLY=n runs the directory of that number alone and keeps both copies;
- * FOLDER names where the copies are made; MINUTES=n ends the campaign after that time.
+ * DIR names where the copies are made; MINUTES=n ends the campaign after that time.
  */
 import {
   cpSync,
