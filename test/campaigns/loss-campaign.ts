@@ -29,11 +29,9 @@ if (unknown !== undefined) {
 for (const scenario of chosen) {
   console.log(scenario.name)
   if (values.list === true) continue
-  const { outcome, hasFailed } = await measure(
-    scenario,
-    CATALOGUE,
-    kafkats(devBundle(), { profile: false }),
-  )
+  const start = kafkats(devBundle(), { profile: false })
+  const setup = { catalogue: CATALOGUE, start, judgesTimes: false }
+  const { outcome, hasFailed } = await measure(scenario, setup)
   console.log(`  ${hasFailed ? 'FAILED: ' : ''}${outcome}`)
   if (hasFailed) process.exitCode = 1
 }

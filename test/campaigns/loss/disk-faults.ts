@@ -118,7 +118,6 @@ function atRandom(what: string, fault: Fault): Scenario {
   const scenario: Scenario = {
     name: `at random, ${what}, and a kill`,
     retentionCheckMs: 300,
-    startsBrokers: true,
     run: async (_, root) => {
       const { start } = ownBrokers(scenario, root)
       let broker = await start()

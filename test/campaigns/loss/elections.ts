@@ -193,7 +193,6 @@ function ofPair(name: string, run: (pair: Pair) => Promise<string>): Scenario {
     name: `${name}`,
     // Keeps it from `--kafka`.
     cluster: () => undefined,
-    startsBrokers: true,
     run: async (_, root) => {
       const pair = new Pair(await MiniController.start(() => undefined), root)
       const end = async (): Promise<void> => {

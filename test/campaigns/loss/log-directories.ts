@@ -193,7 +193,7 @@ function withOwnBrokers(name: string, work: (site: Site) => Promise<string>): Sc
       fs.rmSync(folder, { recursive: true })
     }
   }
-  return { name, startsBrokers: true, run }
+  return { name, run }
 }
 
 /** A creation just after the move makes the directory again. */

@@ -24,6 +24,14 @@ export interface Measurement extends ScenarioEnd {
   readonly residentBytes?: number | undefined
 }
 
+export interface Setup {
+  /** The module whose `SCENARIOS` have the scenario. */
+  readonly catalogue: URL
+  readonly start: Start
+  /** The scenario then has a low priority, because real clients do not take the broker's cores. On a busy machine it starves. */
+  readonly judgesTimes: boolean
+}
+
 export async function inTemporaryDirectory<T>(work: (dir: string) => Promise<T>): Promise<T> {
   const dir = mkdtempSync(join(tmpdir(), 'kafkats-attack-'))
   try {
@@ -35,10 +43,9 @@ export async function inTemporaryDirectory<T>(work: (dir: string) => Promise<T>)
 
 /**
  * Starts a broker, and runs a scenario and a light client against it, each in its own process.
- * @param catalogue the module whose `SCENARIOS` have the scenario
  */
-export function measure(scenario: Scenario, catalogue: URL, start: Start): Promise<Measurement> {
-  return inTemporaryDirectory((work) => measureIn(work, scenario, catalogue, start)).catch(
+export function measure(scenario: Scenario, setup: Setup): Promise<Measurement> {
+  return inTemporaryDirectory((work) => measureIn(work, scenario, setup)).catch(
     (error: unknown) => ({ outcome: messageOf(error), hasFailed: true }),
   )
 }
@@ -46,8 +53,7 @@ export function measure(scenario: Scenario, catalogue: URL, start: Start): Promi
 async function measureIn(
   work: string,
   scenario: Scenario,
-  catalogue: URL,
-  start: Start,
+  { catalogue, start, judgesTimes }: Setup,
 ): Promise<Measurement> {
   if (scenario.beforeKill !== undefined) {
     const earlier = await start({ ...scenario, readOnly: false }, work)
@@ -60,7 +66,8 @@ async function measureIn(
   const options = { execArgv: ['--import', 'tsx'] }
   const client = fork(LIGHT, [String(port), ...flags], options)
   const root = join(`/proc/${pid}/root`, work, 'root')
-  const attacker = fork(ATTACKER, [catalogue.href, scenario.name, root], options)
+  const priority = judgesTimes ? ['--low-priority'] : []
+  const attacker = fork(ATTACKER, [catalogue.href, scenario.name, root, ...priority], options)
   try {
     const signal = AbortSignal.timeout(MAX_SCENARIO_MS)
     await Promise.all([client, attacker].map((child) => once(child, 'message', { signal })))

@@ -72,8 +72,8 @@ if (values.help) {
   refuse(`no scenario has "${unknown}" in its name; --list prints them`)
 } else if (values.list) {
   for (const { name, load, guard } of chosen) console.log(`${name}\n  ${load}\n  guard: ${guard}`)
-} else if (values.record && chosen.length < SCENARIOS.length) {
-  refuse('--record needs a run of all scenarios')
+} else if (values.record && (chosen.length < SCENARIOS.length || values['ignore-times'])) {
+  refuse('--record needs a run of all scenarios, without --ignore-times')
 } else if (values.kafka) {
   await inTemporaryDirectory(async (work) => {
     const settings = { 'log.cleaner.backoff.ms': '500' }
@@ -107,6 +107,7 @@ async function measureAll(
   peer: { readonly title: string; readonly start: Start } | undefined,
 ): Promise<void> {
   const starts = [...(peer === undefined ? [] : [peer.start]), built(values.build ?? devBundle())]
+  const judgesTimes = !values['ignore-times']
   const lines: string[] = []
   const print = (line: string): void => {
     lines.push(line.trimEnd())
@@ -119,7 +120,8 @@ async function measureAll(
   print('scenario'.padEnd(NAME_COLUMNS) + '    turn   wait     MB'.repeat(starts.length))
   for (const attack of attacks) {
     const results: Measurement[] = []
-    for (const start of starts) results.push(await measure(attack, CATALOGUE, start))
+    for (const start of starts)
+      results.push(await measure(attack, { catalogue: CATALOGUE, start, judgesTimes }))
     const cells = results.map(cellsOf)
     print(attack.name.padEnd(NAME_COLUMNS) + cells.map((each) => ` ${each}`).join(''))
     for (const result of results) {

@@ -6,8 +6,6 @@ export type Outcome = string
 /** A load on a broker that is started for it on 127.0.0.1. It fails by throwing. */
 export interface Scenario {
   readonly name: string
-  /** The scenario starts brokers itself. It keeps its priority, because they inherit it. */
-  readonly startsBrokers?: true
   /** The broker requires SASL. */
   readonly sasl?: boolean
   /** The broker requires TLS. */

@@ -1,7 +1,4 @@
-/**
- * Runs one scenario in a process of its own, against the port that its parent sends. It has a low priority, because real clients do not
- * take the broker's cores.
- */
+/** Runs one scenario in a process of its own, against the port that its parent sends. */
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
@@ -23,7 +20,9 @@ const [[port, httpPort]] = (await once(process, 'message')) as [[number, number]
 const { PRIORITY_LOW } = constants.priority
 const priority = Math.min(PRIORITY_LOW, getPriority() + PRIORITY_LOW)
 // On Linux each thread has its own.
-for (const thread of scenario.startsBrokers ? [] : readdirSync('/proc/self/task')) {
+for (const thread of process.argv.includes('--low-priority')
+  ? readdirSync('/proc/self/task')
+  : []) {
   setPriority(Number(thread), priority)
 }
 const end = await scenario.run(port, root, httpPort).then(
