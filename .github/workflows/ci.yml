@@ -40,6 +40,26 @@ jobs:
         if: matrix.part == 'tests'
       - run: .ci/run ${{ matrix.part }} ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'full' || '' }}
 
+  campaigns:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+          cache: npm
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 17
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/kafkats-oracle
+          key: kafka-oracle-${{ hashFiles('test/interop/oracle/**') }}
+      - run: .ci/run full campaigns
+
   # Most tests need the tools of Linux. These need only Node, and run the commands that write on the real file system.
   other-systems:
     strategy:
