@@ -144,6 +144,11 @@ export class TxnIndexCheck {
       this.#say('X4-first-offset', at, message, marker.offset)
       return
     }
+    // Missing batches excuse a low last stable offset, but not one that no log has.
+    if (entry.lastStableOffset < 0n) {
+      const message = `entry ${entry.n} has the negative last stable offset ${entry.lastStableOffset}`
+      this.#say('X6-last-stable-offset', at, message, marker.offset)
+    }
     if (!marker.isExact) return
     const { gapEnd, firstBatch = marker.offset, firstOffset = marker.offset } = marker
     // Where the first batches of a transaction are gone, an entry is right if it covers those that are left.
@@ -155,7 +160,7 @@ export class TxnIndexCheck {
     } else if (entry.firstOffset !== marker.firstOffset && !coversRest) {
       say('X4-first-offset', 'first offset', entry.firstOffset, marker.firstOffset)
     }
-    if (entry.lastStableOffset === marker.lastStableOffset) return
+    if (entry.lastStableOffset < 0n || entry.lastStableOffset === marker.lastStableOffset) return
     if (entry.lastStableOffset < gapEnd || marker.lastStableOffset < gapEnd) return
     const isAlone = marker.lastStableOffset === marker.offset + 1n
     if (isAlone && entry.lastStableOffset > marker.lastStableOffset) {

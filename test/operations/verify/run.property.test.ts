@@ -29,6 +29,12 @@ it('finds a last stable offset that is the start of a transaction, but not of th
   expect(folder.findings(flip).map(({ code }) => code)).toEqual(['X6-last-stable-offset'])
 })
 
+it('finds a last stable offset whose sign was turned over', () => {
+  const folder = new FlippedFolder(join(FIXTURES, 'broker-4.1.0/payments-0'))
+  const flip = { name: '00000000000000000328.txnindex', position: 128, bit: 7 }
+  expect(folder.findings(flip).map(({ code }) => code)).toEqual(['X6-last-stable-offset'])
+})
+
 const NAMES = ['0', '160', '318'].flatMap((base) =>
   ['log', 'index', 'timeindex', 'txnindex', 'snapshot', 'log.swap'].map(
     (suffix) => `${base.padStart(20, '0')}.${suffix}`,
