@@ -8,6 +8,7 @@ import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   diskFileSystem,
   logFileName,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
   snapshotFileName,
 } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -65,6 +66,10 @@ test('verify and read accuse no restarted Kafka while it compacts', async () => 
   // The cleaner removes all that the first segment gets after the restart.
   await broker.start()
   await write(Array.from({ length: 800 }, () => 'hot'))
+  // --latest-per-key ends at the checkpointed high watermark, which Kafka writes every 5 s.
+  await expect
+    .poll(() => readFileSync(join(broker.root, REPLICATION_OFFSET_CHECKPOINT_NAME), 'utf8'))
+    .toContain(`\nt 0 ${UNIQUE_KEYS + 800}\n`)
   await look()
   const resources = [{ type: ConfigResourceTypes.TOPIC, name: 't', configEntries: configsWith(0) }]
   await admin.alterConfigs({ validateOnly: false, resources })
