@@ -124,6 +124,7 @@ export class FolderReader {
       const text = `reading stops at offset ${undecidedOffset}, the last stable offset of the segments in ${shown}`
       notes.push({ kind: 'note', text })
     }
+    if (segment === undefined) notes.push(...checkpointNotes(listed, reader, pass, selection))
     return listedPass(listed, pass, {
       notes,
       next: losses?.watch(pass, selection),
@@ -236,6 +237,24 @@ function isFirstAfter(
   if (joined === undefined) return true
   const asked = typeof startAt === 'bigint' ? startAt : undefined
   return joined.file.segment <= highest(offset, asked, joined.reader.log.placed[0].from)
+}
+
+/** A broker's own high watermark can be far beyond its checkpoint, so its consumers get records that this pass leaves out. */
+function checkpointNotes(
+  { name }: PartitionPath,
+  { highWatermark, logEndOffset }: RecordReader,
+  { lastStableOffset }: RecordPass,
+  selection: SourceSelection,
+): ReadEvent[] {
+  if (lastStableOffset === undefined || highWatermark >= logEndOffset) return []
+  // A pass that follows waits for the next checkpoint, and a writer in this process needs none.
+  if (selection.follow === true || selection.highWatermark !== undefined) return []
+  // The start does not count, because a search for the last records that finds none begins at the log end.
+  if (lastStableOffset >= lowest(logEndOffset, selection.endOffset)) return []
+  const text =
+    `reading of ${name} stops at offset ${lastStableOffset}: the log ends at ${logEndOffset}, but its high watermark in the ` +
+    `checkpoint is ${highWatermark}. The checkpoint lags while a writer runs and after a crash, so committed records may be missing`
+  return [{ kind: 'note', text }]
 }
 
 function remoteNote({ name }: PartitionPath, remote: Tiering): ReadEvent {

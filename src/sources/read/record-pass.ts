@@ -328,6 +328,11 @@ export class RecordPass {
     return this.#viewed.isCommitted(batch)
   }
 
+  /** Undefined unless only committed records are read. */
+  get lastStableOffset(): bigint | undefined {
+    return this.#transactions?.lastStableOffset
+  }
+
   /** Where reading stops because a transaction is not decided; undefined if it reaches the end of the selection. */
   get undecidedOffset(): bigint | undefined {
     const stable = this.#transactions?.lastStableOffset
