@@ -202,7 +202,8 @@ describe('a read that begins during a pass, and ends before it', () => {
     const first = new Promise((resolve) => {
       onWrite = () => {
         onWrite = undefined
-        resolve(read.next())
+        // A program cannot run inside a call of the file system, but at the next pause of the pass.
+        queueMicrotask(() => resolve(read.next()))
       }
     })
     await holder.return?.()
