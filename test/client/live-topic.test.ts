@@ -4,14 +4,10 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
-import {
-  type Broker,
-  type Intervention,
-  startBroker,
-  startCluster,
-} from '../../src/server/index.ts'
+import { type Broker, type Intervention, startBroker } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf, follow, numbered, put } from '../support/follower.ts'
+import { clusterOf } from '../support/kafka/test-cluster.ts'
 import { runCommand } from '../support/run-command.ts'
 import { needLinux } from '../support/linux.ts'
 
@@ -208,8 +204,7 @@ describe('--follow', () => {
     needLinux()
     const config = { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' }
     const topics = { t: { replicationFactor: 2, config } }
-    const cluster = await startCluster({ brokers: 2, brokerConfig, topics })
-    onTestFinished(() => cluster.close())
+    const cluster = await clusterOf({ brokers: 2, brokerConfig, topics })
     const at = cluster.bootstrapServers.join()
     const first = cluster.leaderOf('t', 0) ?? 0
     await put(at, ['shared'])
@@ -228,8 +223,7 @@ describe('--follow', () => {
 
   it('goes on with the other partitions while one has no leader', async () => {
     const topics = { t: { partitions: 2, replicationFactor: 1 } }
-    const cluster = await startCluster({ brokers: 2, brokerConfig, topics })
-    onTestFinished(() => cluster.close())
+    const cluster = await clusterOf({ brokers: 2, brokerConfig, topics })
     const at = cluster.bootstrapServers.join()
     await put(at, ['a', 'b'])
     const reader = follow(at, '--retry-timeout', '3600')

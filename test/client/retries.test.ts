@@ -8,12 +8,13 @@ import Mirror from '../../src/commands/mirror.ts'
 import Read from '../../src/commands/read.ts'
 import { type Broker, failNext, startBroker } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { freePort } from '../support/kafka/free-port.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const LINES = 'a\nb\nc\n'
 
-async function start(dir = temporaryFolder(), port = 0): Promise<[Broker, string[]]> {
-  const broker = await startBroker({ dir, port })
+async function start(dir = temporaryFolder(), port?: number): Promise<[Broker, string[]]> {
+  const broker = await startBroker({ dir, port: port ?? (await freePort()) })
   onTestFinished(() => broker.close())
   return [broker, ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--topic', 't']]
 }

@@ -1,12 +1,12 @@
 import { setTimeout } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { startCluster } from '../../../src/server/index.ts'
+import { clusterOf } from '../../support/kafka/test-cluster.ts'
 import { avro, registryAt } from '../../support/server/registry.ts'
 
 it('a schema does not get the id of a write that has timed out and is committed later', async () => {
   const config = { 'cleanup.policy': 'compact', 'min.insync.replicas': '3' }
-  await using cluster = await startCluster({
+  const cluster = await clusterOf({
     schemaRegistry: true,
     topics: { _schemas: { config } },
   })

@@ -6,17 +6,22 @@ import { createServer } from 'node:net'
  * Systems give connections a local port from 32,768 (Linux) or 49,152 on. None of them takes one of these between the search
  * and the moment when a server listens on it.
  */
-const FIRST_PORT = 15_000
-const LAST_PORT = 32_767
+const LOWEST_PORT = 15_000
+/** Each worker of Vitest has its own range, so that it cannot take the port of a broker that another one has stopped. */
+const RANGES = 4
+const RANGE_SIZE = 4400
+const FIRST_PORT = LOWEST_PORT + (Number(process.env['VITEST_POOL_ID'] ?? 0) % RANGES) * RANGE_SIZE
+const LAST_PORT = FIRST_PORT + RANGE_SIZE - 1
 
 let next = randomInt(FIRST_PORT, LAST_PORT + 1)
 
-/** A port of this machine that nothing listens on, and another one each time. */
-export async function freePort(): Promise<number> {
-  for (let tries = FIRST_PORT; tries <= LAST_PORT; tries++) {
-    const port = next
-    next = port === LAST_PORT ? FIRST_PORT : port + 1
-    if (await isFree(port)) return port
+/** The first of `count` ports in a row that nothing on this machine listens on, and others each time. */
+export async function freePort(count = 1): Promise<number> {
+  for (let tries = 0; tries < RANGE_SIZE; tries++) {
+    const first = next + count - 1 > LAST_PORT ? FIRST_PORT : next
+    next = first + count
+    const ports = Array.from({ length: count }, (_, n) => first + n)
+    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return first
   }
   throw new Error(`no port from ${FIRST_PORT} to ${LAST_PORT} is free`)
 }
