@@ -233,8 +233,11 @@ describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
   const alone = EXHAUSTIVE ? Object.entries(LOGS) : []
   test.each([['all kinds', () => merged(LOGS)] as const, ...alone])(
     'every command prints one note on %s, and keeps its status',
-    async (_, files) => {
-      const [without, named] = [scene(merged(quiet)), scene(files())]
+    async (kind, files) => {
+      // Both have the other files, because no broker starts on a log directory with their directories.
+      const [without, named] = [scene(merged(quiet)), scene({ ...merged(quiet), ...files() })]
+      // With --topic the partitions of other topics are not searched.
+      const isOtherTopic = part === '.' && kind.includes('named like a partition')
       const before = linesOver(without, isPartition)
       for (const [n, line] of linesOver(named, isPartition).entries()) {
         const expected = await kafkats(before[n] ?? [])
@@ -243,6 +246,7 @@ describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
         expect(notesIn(expected.stderr), `${line[0]} ${expected.stderr}`).toEqual([])
         expect(exitStatus, title).toBe(expected.exitStatus)
         if (make === partitionsIn && line[0] === 'metadata') continue
+        if (isOtherTopic && line.includes('--topic=keyed')) continue
         expect(notesIn(stderr), title).toHaveLength(1)
       }
     },
