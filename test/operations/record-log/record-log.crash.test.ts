@@ -22,7 +22,8 @@ class History {
       const append = async (name: string) => {
         const values = [`${opening}${name}1`, `${opening}${name}2`]
         const end = this.values.push(...values)
-        await log.append(values.map((value) => ({ value })))
+        // The times decide the writes of the time index, which must be the same in every run.
+        await log.append(values.map((value) => ({ value, timestamp: end })))
         this.certain = end
       }
       for (const names of ['a', 'bcdefghijkl', 'm']) await Promise.all([...names].map(append))
