@@ -348,6 +348,35 @@ describe('every file of src', () => {
     expect(found.map(([file]) => file)).toEqual(['server/scheduling/lanes.ts'])
   })
 
+  it.each([
+    [
+      'asks the system for cores and memory',
+      /\b(availableParallelism|cpus|freemem|totalmem|availableMemory|constrainedMemory)\(|hardwareConcurrency|\/cgroup/,
+      ['base/platform/machine-limits.ts'],
+    ],
+    [
+      'decides by the cores and the memory',
+      /\b(usableCores|freeMemoryBytes)\b/,
+      ['base/platform/machine-limits.ts', 'base/platform/thread-budget.ts'],
+    ],
+    [
+      "describes the host's cores",
+      /\bhostCores\b/,
+      ['base/platform/machine-limits.ts', 'operations/bench/result.ts'],
+    ],
+  ])('leaves it to one owner that %s', (_, pattern, owners) => {
+    expect(files.filter((file) => pattern.test(texts.get(file) ?? '')).sort()).toEqual(owners)
+  })
+
+  it('starts the workers of commands within their budget', () => {
+    const starting = files.filter((file) => /\bnew (\w+\.)?Worker\(/.test(texts.get(file) ?? ''))
+    // The broker has a fixed number of threads, and a bucket cannot be read without its one.
+    expect(starting.filter((file) => !/^(server|storage)\//.test(file)).sort()).toEqual([
+      'base/platform/optional-workers.ts',
+      'sources/objects/s3-store.ts',
+    ])
+  })
+
   it('prints through the functions that escape control characters', () => {
     // The stream reader is a program of its own, which prints a port for its parent.
     const allowed = ['operations/bench/stream-reader.ts']

@@ -45,7 +45,8 @@ files. The last two columns are the mean size of a batch, and the share of recor
       options: ['topic'] as const,
     })(),
     threads: Flags.integer({
-      summary: 'Use N threads [default: one per core for 64 MiB or more, otherwise 1].',
+      summary:
+        'Use N threads [default: what the cores and the free memory allow for 64 MiB or more, otherwise 1].',
       helpValue: 'N',
       min: 1,
       max: 256,

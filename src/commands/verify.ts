@@ -79,7 +79,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
     })(),
     threads: Flags.integer({
       summary:
-        'Use N threads [default: one per core for 2 GiB or more, or 64 MiB with --deep; otherwise 1].',
+        'Use N threads [default: what the cores and the free memory allow for 2 GiB or more, or 64 MiB with --deep; otherwise 1].',
       helpValue: 'N',
       min: 1,
       max: 256,

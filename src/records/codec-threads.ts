@@ -1,6 +1,5 @@
-import { usableThreads } from '../base/platform/cores.ts'
-import { startOptionalWorker } from '../base/platform/optional-workers.ts'
-import { workerEntry } from '../base/platform/worker-entry.ts'
+import { OptionalWorkers } from '../base/platform/optional-workers.ts'
+import { allowedThreads, THREAD_JOBS } from '../base/platform/thread-budget.ts'
 import { BatchLookahead } from './batch-lookahead.ts'
 import { CodecSlots, SLOT_BYTES } from './codec-slots.ts'
 import { type CodecTask, compressFor } from './codec-tasks.ts'
@@ -8,12 +7,8 @@ import type { CompressionType } from './compression.ts'
 import type { RecordBatch } from './record-batch.ts'
 import { codecPool, type PoolThreads } from './codec-pool.ts'
 
-/** More threads would only wait for the one that reads and writes. */
-const MAX_THREADS = 4
 /** By default the workers start only when the codecs have had so many bytes, so that a small job pays nothing. */
 const THREADS_FROM_BYTES = 2 * 1024 * 1024
-/** A worker's objects are small, but hold large buffers until they are collected. */
-const WORKER_LIMITS = { maxYoungGenerationSizeMb: 1 }
 
 interface Compression {
   readonly slot: number
@@ -27,34 +22,40 @@ interface Compression {
  */
 export function openCodecPool(threads?: number): Pick<typeof codecPool, 'close'> {
   codecPool.open(threads === undefined ? THREADS_FROM_BYTES : 0, () =>
-    startThreads(usableThreads(threads)),
+    startThreads(allowedThreads('codec', threads)),
   )
   return codecPool
 }
 
 function startThreads(threads: number): CodecThreads | undefined {
-  let slots: CodecSlots | undefined
+  const count = Math.min(threads - 1, THREAD_JOBS.codec.maxWorkers)
+  if (count === 0) return undefined
+  let slots: CodecSlots
   try {
-    for (let count = 1; count < Math.min(threads, MAX_THREADS); count++) {
-      slots ??= new CodecSlots()
-      startOptionalWorker(workerEntry('codec'), 'codec', undefined, WORKER_LIMITS).postMessage(
-        slots.shared,
-      )
-    }
+    slots = new CodecSlots()
   } catch {
-    // The system may refuse the memory or a thread. The caller runs the jobs that no worker takes.
+    // The system may refuse the memory. The caller then runs all jobs.
+    return undefined
   }
-  return slots && new CodecThreads(slots)
+  const workers = new OptionalWorkers('codec')
+  for (const worker of workers.start(count)) {
+    // It ends by itself when the slots are closed.
+    worker.unref()
+    worker.postMessage(slots.shared)
+  }
+  return workers.running.length === 0 ? undefined : new CodecThreads(slots, workers)
 }
 
 /** The part of the codec pool that exists once its workers are started. */
 export class CodecThreads implements PoolThreads {
   readonly #slots: CodecSlots
+  readonly #workers: OptionalWorkers | undefined
   readonly #lookahead: BatchLookahead
   readonly #waiting: Compression[] = []
 
-  constructor(slots: CodecSlots) {
+  constructor(slots: CodecSlots, workers?: OptionalWorkers) {
     this.#slots = slots
+    this.#workers = workers
     this.#lookahead = new BatchLookahead(slots)
   }
 
@@ -81,6 +82,7 @@ export class CodecThreads implements PoolThreads {
 
   close(): void {
     this.#slots.close()
+    this.#workers?.release()
   }
 
   /** A job whose repetition throws stays the oldest, so no later result is taken in its place. */

@@ -34,14 +34,16 @@ export function passErrors(errors: readonly KafkatsError[], { onError }: Summary
   }
 }
 
+export interface WalkOptions extends OperationOptions {
+  readonly totalBytes?: number | undefined
+  /** What the next step waits for. */
+  readonly ready?: (() => Promise<void> | undefined) | undefined
+}
+
 /** Runs a walk that yields the bytes it has passed, and returns its result. A walk that is ended early closes its files and threads. */
 export async function walkToEnd<T>(
   walk: Generator<number, T, void> | AsyncGenerator<number, T, void>,
-  options: OperationOptions & {
-    readonly totalBytes?: number | undefined
-    /** What the next step waits for. */
-    readonly ready?: (() => Promise<void> | undefined) | undefined
-  } = {},
+  options: WalkOptions = {},
 ): Promise<T> {
   const { signal, onProgress, totalBytes, ready } = options
   try {

@@ -1,41 +1,82 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ResourceLimits, Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import { nodeRequire } from './packaged-files.ts'
+import { countWorker, THREAD_JOBS, type ThreadJob } from './thread-budget.ts'
+import { workerEntry } from './worker-entry.ts'
 
 const GRACE_MS = 5000
 
 /**
- * Starts a thread that works ahead of a command which gets the same result without it. So the thread does not keep the process
- * alive, and its failure is no error.
+ * Threads that work ahead of a command which gets the same result without them. So it is no error
+ * if one cannot start or fails: the command does what no worker has done. `allowedThreads` says how
+ * many to start.
  */
-export function startOptionalWorker(
-  entry: URL,
-  name: string,
-  onFailure?: () => void,
-  resourceLimits?: ResourceLimits,
-): Worker {
-  // Most commands start no thread, and need not load the module.
-  const threads = nodeRequire('node:worker_threads') as { readonly Worker: typeof Worker }
-  const worker = new threads.Worker(entry, { name, resourceLimits })
-  worker.unref()
-  worker.on('error', () => onFailure?.())
-  return worker
-}
+export class OptionalWorkers {
+  readonly #job: ThreadJob
+  readonly #entry: URL | undefined
+  /** Each worker that has not ended, with what takes it out of the budget. */
+  readonly #running = new Map<Worker, () => void>()
+  /** Resolves some time after the first failure. */
+  #grace: Promise<void> | undefined
 
-/** @param hasFailed one of the threads has reported an error */
-export async function stopWorkers(workers: readonly Worker[], hasFailed = false): Promise<void> {
-  if (hasFailed) await letOthersFail(workers)
-  await Promise.all(workers.map((worker) => worker.terminate()))
-}
+  /** @param entry what the workers run instead of their job's code; for tests */
+  constructor(job: ThreadJob, entry?: URL) {
+    this.#job = job
+    this.#entry = entry
+  }
 
-/**
- * After one thread has failed, gives the others time to fail in the same way. Node aborts the process if a thread is
- * terminated while it reports an error.
- */
-async function letOthersFail(workers: readonly Worker[]): Promise<void> {
-  const exits = workers
-    .filter(({ threadId }) => threadId !== -1)
-    .map((worker) => new Promise((resolve) => worker.once('exit', resolve)))
-  // The threads keep the process alive.
-  await Promise.race([Promise.all(exits), sleep(GRACE_MS, undefined, { ref: false })])
+  /** Those that have not ended. */
+  get running(): Worker[] {
+    return [...this.#running.keys()]
+  }
+
+  /** Starts up to so many workers, and returns them. They keep the process alive. */
+  start(count: number): Worker[] {
+    const started: Worker[] = []
+    try {
+      while (started.length < count) started.push(this.#startOne())
+    } catch {
+      // The system may refuse a thread, and so does Node's permission model.
+    }
+    return started
+  }
+
+  #startOne(): Worker {
+    const { entry, youngHeapMb } = THREAD_JOBS[this.#job]
+    // Most commands start no thread, and need not load the module.
+    const threads = nodeRequire('node:worker_threads') as { readonly Worker: typeof Worker }
+    const worker = new threads.Worker(this.#entry ?? workerEntry(entry), {
+      name: this.#job,
+      resourceLimits: { maxYoungGenerationSizeMb: youngHeapMb },
+    })
+    const uncount = countWorker(this.#job)
+    this.#running.set(worker, uncount)
+    worker.on('error', () => (this.#grace ??= sleep(GRACE_MS, undefined, { ref: false })))
+    worker.on('exit', () => {
+      this.#running.delete(worker)
+      uncount()
+    })
+    return worker
+  }
+
+  /**
+   * Takes workers that are about to end out of the budget. A synchronous caller may begin its next
+   * job before it hears that they have ended.
+   */
+  release(): void {
+    for (const uncount of this.#running.values()) uncount()
+  }
+
+  /**
+   * Ends the workers. After one has failed, the others get time to fail in the same way, because
+   * Node aborts the process if a thread is terminated while it reports an error.
+   */
+  async stop(): Promise<void> {
+    if (this.#grace !== undefined) {
+      const exits = this.running.map((it) => new Promise((resolve) => it.once('exit', resolve)))
+      await Promise.race([Promise.all(exits), this.#grace])
+    }
+    this.release()
+    await Promise.all(this.running.map((worker) => worker.terminate()))
+  }
 }

@@ -30,7 +30,6 @@ import { parseConfig } from '../flags/parse.ts'
 import { partitionArgs } from './partitions-command.ts'
 import type { RepairFlags } from '../flags/repair.ts'
 import { agrees, isLossAccepted, withConsent } from '../question.ts'
-import { usableCores } from '../../base/platform/cores.ts'
 
 /** A command that repairs, cuts or removes. */
 export abstract class RepairCommand<R> extends BaseCommand<R> {
@@ -59,7 +58,6 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
       // While a repair is planned, a signal may end the process at once. After that the partition is finished first.
       beforeChange: () => this.interruption.hold(),
       onLoss: this.noteOnce,
-      threads: usableCores(),
     })
   }
 

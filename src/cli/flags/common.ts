@@ -105,7 +105,7 @@ export function encodingsOf(flags: {
 
 export const threadsFlag = Flags.integer({
   summary:
-    'Use N threads, of which the codecs take up to 4 [default: one per core for a large job; otherwise 1].',
+    'Use N threads, of which the codecs take up to 4 [default: what the cores and the free memory allow for a large job; otherwise 1].',
   helpValue: 'N',
   min: 1,
   max: 256,

@@ -1,4 +1,4 @@
-import { cpus } from 'node:os'
+import { hostCores } from '../../base/platform/machine-limits.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import type { Headers } from '../../records/input-table.ts'
 import { LatencyHistogram, type LatencyMs } from './latency.ts'
@@ -202,7 +202,7 @@ export function resultOf(
       ...(passes !== undefined && { passes }),
     },
     node: process.version,
-    cpus: cpus().length,
+    cpus: hostCores(),
   }
 }
 

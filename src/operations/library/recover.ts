@@ -15,7 +15,6 @@ import { logBytesIn } from '../summary/log-bytes.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { checkedPaths } from './options.ts'
 import { type ReadingOptions, withSource } from './source.ts'
-import { usableCores } from '../../base/platform/cores.ts'
 
 export interface RecoverOptions
   extends
@@ -73,7 +72,7 @@ export async function recover(
     takesLost: from !== undefined,
   })
   const given = { dryRun, backup, backupDir, brokerIsStopped, acceptLoss }
-  const defaults = { config: {}, now: BigInt(Date.now()), threads: usableCores() }
+  const defaults = { config: {}, now: BigInt(Date.now()) }
   const all = { ...onDisk({ ...given, ...defaults }), recoveryPoint, ...command?.options }
   const observers = {
     signal,

@@ -92,7 +92,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
   let isLogWhole = true
   const sideFiles: RebuiltSideFiles = new Map()
   const threads = RepairThreads.start(target.dir, {
-    threads: options.threads ?? 1,
+    threads: options.threads,
     recoveryPoint: 0n,
     withoutIndexes: true,
   })

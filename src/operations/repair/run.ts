@@ -90,7 +90,7 @@ export interface RepairOptions {
    * @internal
    */
   readonly onLoss?: ((text: string) => void) | undefined
-  /** Threads that may compute checksums; 1 by default. */
+  /** Threads that may compute checksums; by default as many as the cores and the memory allow. */
   readonly threads?: number | undefined
 }
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import type { Worker } from 'node:worker_threads'
-import { startOptionalWorker, stopWorkers } from '../../base/platform/optional-workers.ts'
+import { OptionalWorkers } from '../../base/platform/optional-workers.ts'
+import { allowedThreads } from '../../base/platform/thread-budget.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
   CLEANED_SUFFIX,
@@ -21,13 +21,13 @@ import {
   planChunks,
   THREADS_FROM_BYTES,
 } from '../../sources/parallel/chunks.ts'
-import { workerEntry } from '../../base/platform/worker-entry.ts'
 
 /** After this long the walk no longer waits for a thread to finish a chunk. */
 const PATIENCE_MS = 10_000
 
 export interface RepairThreadsOptions {
-  readonly threads: number
+  /** By default as many as the cores and the memory allow. */
+  readonly threads: number | undefined
   /** Offsets below it are skipped in a segment that has its index; 0 checks all. */
   readonly recoveryPoint: bigint
   /** No log is taken to have its index. */
@@ -36,8 +36,6 @@ export interface RepairThreadsOptions {
   readonly threadsFromBytes?: number | undefined
   /** Size of the chunks; for tests. */
   readonly chunkBytes?: number | undefined
-  /** For tests. */
-  readonly workerEntry?: URL | undefined
 }
 
 interface PlannedLog {
@@ -54,31 +52,32 @@ interface PlannedLog {
 export class RepairThreads {
   readonly verifiedLogs: VerifiedLogs
   readonly #boards: readonly ChunkBoard[]
-  readonly #workers: readonly Worker[]
+  readonly #workers = new OptionalWorkers('repair')
   readonly #helpers: ChunkWorker[] = []
   /** Paths of the logs whose chunks were asked for: there is only one walk over them. */
   readonly #walked = new Set<string>()
 
-  private constructor(boards: readonly ChunkBoard[], workers: readonly Worker[]) {
+  private constructor(boards: readonly ChunkBoard[], workerCount: number) {
     this.#boards = boards
-    this.#workers = workers
+    for (const worker of this.#workers.start(workerCount)) {
+      for (const { plan } of boards)
+        worker.postMessage({ kind: 'chunks', plan } satisfies VerifyUnit)
+    }
     this.verifiedLogs = new VerifiedLogs((path, size) => this.#ahead(path, size))
   }
 
   /** Without threads if they would not pay. */
   static start(dir: string, options: RepairThreadsOptions): RepairThreads {
-    const { threads, chunkBytes = CHUNK_BYTES } = options
-    const logs = threads < 2 ? [] : logsToWalk(dir, options)
+    const { chunkBytes = CHUNK_BYTES, threadsFromBytes = THREADS_FROM_BYTES.plain } = options
+    const logs = logsToWalk(dir, options)
     const bytes = logs.reduce((sum, { size }) => sum + size, 0)
-    if (bytes < (options.threadsFromBytes ?? THREADS_FROM_BYTES.plain))
-      return new RepairThreads([], [])
+    const threads = bytes < threadsFromBytes ? 1 : allowedThreads('repair', options.threads)
+    if (threads === 1) return new RepairThreads([], 0)
     // Segments without an index are recovered while they are loaded, the others after that.
     const boards = [logs.filter((log) => !log.hasIndex), logs.filter((log) => log.hasIndex)]
       .filter((each) => each.length > 0)
       .map((each) => new ChunkBoard(planChunks(each, { deep: false, chunkBytes })))
-    const entry = options.workerEntry ?? workerEntry('verify')
-    const workers = Array.from({ length: threads - 1 }, () => startWorker(entry, boards))
-    return new RepairThreads(boards, workers)
+    return new RepairThreads(boards, threads - 1)
   }
 
   #ahead(path: string, size: number): VerifiedHeaders | undefined {
@@ -96,10 +95,10 @@ export class RepairThreads {
 
   /** Resolves when no thread finds a chunk that it could do; for tests. */
   async idle(): Promise<void> {
-    let left = this.#workers.length * this.#boards.length
+    let left = this.#workers.running.length * this.#boards.length
     if (left === 0) return
     await new Promise<void>((resolve) => {
-      for (const worker of this.#workers) {
+      for (const worker of this.#workers.running) {
         worker.on('message', () => {
           left--
           if (left === 0) resolve()
@@ -111,7 +110,7 @@ export class RepairThreads {
   close(): void {
     for (const helper of this.#helpers) helper.close()
     for (const board of this.#boards) board.consume(board.plan.chunks)
-    void stopWorkers(this.#workers)
+    void this.#workers.stop()
   }
 }
 
@@ -133,15 +132,6 @@ function logsToWalk(dir: string, options: RepairThreadsOptions): readonly Planne
       return { path, baseOffset, size: diskFileSystem.stat(path)?.size ?? 0, hasIndex }
     })
     .filter(({ baseOffset, hasIndex }) => !hasIndex || baseOffset >= first)
-}
-
-function startWorker(entry: URL, boards: readonly ChunkBoard[]): Worker {
-  const worker = startOptionalWorker(entry, 'recover')
-  for (const { plan } of boards) {
-    const unit: VerifyUnit = { kind: 'chunks', plan }
-    worker.postMessage(unit)
-  }
-  return worker
 }
 
 /** Waits for chunks that are being worked on. */

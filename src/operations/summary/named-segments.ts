@@ -2,7 +2,7 @@ import { dirname, resolve } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { findSegments, type SegmentFiles, segmentsIn } from '../../sources/locate/segment-files.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
-import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
+import { countedAfter, type WalkOptions, walkToEnd } from '../../sources/operation.ts'
 import { type RowName, rowNamer } from './row-names.ts'
 import {
   type ListedPartition,
@@ -125,7 +125,7 @@ export interface SegmentsSum<R> {
 export async function sumEach<R>(
   source: Source,
   { named, isList, errors, totalBytes }: SegmentsOfSource,
-  options: OperationOptions,
+  options: WalkOptions,
   sum: (
     fs: FileSystem,
     segments: readonly SizedSegment[],

@@ -16,7 +16,8 @@ export interface FrequentKey {
 
 interface Counted {
   count: number
-  readonly key: Uint8Array
+  /** Its bytes in Latin-1. A buffer takes several times the memory, and is slow to pass between threads. */
+  readonly key: string
 }
 
 /** What a counter holds, for another thread's to take in. */
@@ -35,13 +36,13 @@ export class FrequentKeys {
   #missed = 0
 
   /** @param hash of the bytes from `start` up to `end` */
-  add(hash: number, bytes: Uint8Array, start = 0, end = bytes.length): void {
+  add(hash: number, bytes: Buffer, start = 0, end = bytes.length): void {
     const known = this.#counted.get(hash)
     if (known !== undefined) {
       known.count++
       return
     }
-    const key = new Uint8Array(bytes.subarray(start, Math.min(end, start + MAX_KEY_BYTES)))
+    const key = bytes.toString('latin1', start, Math.min(end, start + MAX_KEY_BYTES))
     this.#counted.set(hash, { count: 1, key })
     if (this.#counted.size > 2 * MAX_COUNTED) this.#lower()
   }
@@ -74,10 +75,10 @@ export class FrequentKeys {
   result(): readonly FrequentKey[] {
     return [...this.#counted.values()]
       .filter(({ count }) => count > Math.max(1, this.#missed))
-      .sort((a, b) => b.count - a.count || Buffer.compare(a.key, b.key))
+      .sort((a, b) => b.count - a.count || Number(a.key > b.key) - Number(a.key < b.key))
       .slice(0, SHOWN)
       .map(({ count, key }) => ({
-        key: encodeBytes(Buffer.from(key), 'utf8') ?? '',
+        key: encodeBytes(Buffer.from(key, 'latin1'), 'utf8') ?? '',
         records: count,
       }))
   }

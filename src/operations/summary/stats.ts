@@ -78,6 +78,8 @@ export interface PartitionStats extends RowName {
   readonly compression: Readonly<Partial<Record<CompressionType, CodecShare>>>
 }
 
+export type SummedStats = Omit<PartitionStats, keyof RowName>
+
 interface CodecSums {
   batches: number
   records: number
@@ -108,6 +110,16 @@ export class StatsSums {
   readonly frequentKeys = new FrequentKeys()
   readonly producers = new DistinctCounter()
   readonly codecs = new Map<CompressionType, CodecSums>()
+  readonly #countsKeys: boolean
+
+  constructor(countsKeys: boolean) {
+    this.#countsKeys = countsKeys
+  }
+
+  addKey(bytes: Buffer, start: number, end: number): void {
+    addSize(this.keyBytes, end - start)
+    if (this.#countsKeys) this.frequentKeys.add(this.keys.add(bytes, start, end), bytes, start, end)
+  }
 
   codec(type: CompressionType): CodecSums {
     let sums = this.codecs.get(type)
@@ -173,7 +185,7 @@ export class StatsSums {
     }
   }
 
-  result(partition: string): PartitionStats {
+  result(): SummedStats {
     const { counts, sizes } = this.state()
     const { segments, bytes, batches, records, controlRecords, nullKeys, nullValues } = counts
     const compression: Partial<Record<CompressionType, CodecShare>> = {}
@@ -183,7 +195,6 @@ export class StatsSums {
       compression[type] = { ...sums, ratio: ratioOf(sums) }
     }
     return {
-      partition,
       segments,
       bytes,
       batches,
@@ -297,11 +308,7 @@ function addRecords(sums: StatsSums, batch: RecordBatch, payload: Buffer): void 
     if (cursor.timestampDelta < least) least = cursor.timestampDelta
     const { keyStart, keyLength, valueLength } = cursor
     if (keyLength < 0) sums.nullKeys++
-    else {
-      addSize(sums.keyBytes, keyLength)
-      const keyEnd = keyStart + keyLength
-      sums.frequentKeys.add(sums.keys.add(payload, keyStart, keyEnd), payload, keyStart, keyEnd)
-    }
+    else sums.addKey(payload, keyStart, keyStart + keyLength)
     if (valueLength < 0) sums.nullValues++
     else addSize(sums.valueBytes, valueLength)
   }
@@ -323,10 +330,7 @@ function addLegacyRecords(sums: StatsSums, batch: LegacyBatch): number {
     sums.records++
     addSize(sums.recordBytes, size)
     if (key === null) sums.nullKeys++
-    else {
-      addSize(sums.keyBytes, key.length)
-      sums.frequentKeys.add(sums.keys.add(key), key)
-    }
+    else sums.addKey(key, 0, key.length)
     if (value === null) sums.nullValues++
     else addSize(sums.valueBytes, value.length)
     sums.timestamps(timestamp, timestamp)

@@ -4,7 +4,7 @@ import { logBytesOf, type ResolvedPath } from '../../sources/locate/resolve-path
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
 import { segmentsOfSource, type SegmentSummaries } from './named-segments.ts'
-import { statsOf } from './stats-run.ts'
+import { statsOf, type StatsOptions } from './stats-run.ts'
 import { type CodecShare, type PartitionStats, ratioOf } from './stats.ts'
 
 /** A topic, as `stats --by topic --json` prints it. */
@@ -29,10 +29,10 @@ export interface TopicStats {
 /** Sums up one replica of each partition by topic, the largest first. */
 export async function topicStatsOf(
   source: Source,
-  options: Parameters<typeof statsOf>[1],
+  options: StatsOptions,
 ): Promise<SegmentSummaries<TopicStats>> {
   const all = segmentsOfSource(source, oneReplicaEach(source))
-  const { results, errors } = await statsOf(source, options, all)
+  const { results, errors } = await statsOf(source, { ...options, countsKeys: false }, all)
   const byTopic = groupBy(
     results,
     ({ partition }) => parsePartitionFolder(partition)?.topic ?? partition,

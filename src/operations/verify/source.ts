@@ -29,7 +29,7 @@ import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { advice } from '../../base/text/advice.ts'
 import { interruptionHint } from '../../sources/locate/repair-backup.ts'
-import { usableThreads } from '../../base/platform/cores.ts'
+import { allowedThreads } from '../../base/platform/thread-budget.ts'
 import { logPathOf } from '../../sources/locate/joined-log.ts'
 
 const CHECKED_APART =
@@ -40,7 +40,7 @@ export interface VerifySourceOptions extends OperationOptions {
   readonly deep?: boolean | undefined
   /** The lowest severity that makes `ok` false; `error` by default. */
   readonly failOn?: 'error' | 'warning' | undefined
-  /** By default one for each core from 2 GiB, or from 64 MiB with `deep`, and else 1. */
+  /** By default as many as the cores and the free memory allow from 2 GiB on, or from 64 MiB with `deep`, and else 1. */
   readonly threads?: number | undefined
 }
 
@@ -84,7 +84,6 @@ export async function verifySource(
   const startedAt = performance.now()
   const totalBytes = bytesToVerify(fs, paths)
   const isLarge = totalBytes >= THREADS_FROM_BYTES[deep ? 'deep' : 'plain']
-  const threads = isLarge || options.threads !== undefined ? usableThreads(options.threads) : 1
   for (const text of pathNotes(fs, source.paths)) source.note(text)
   const nodes = verifiedNodes(source)
   if (nodes !== undefined && source.clusters.length === 0) source.note(CHECKED_APART)
@@ -96,8 +95,10 @@ export async function verifySource(
       ),
   )
   const common = { deep, onFinding, nodes, nextBases, layouts: source.layouts, watch, onDamagedEnd }
+  const wantsThreads = source.allowsThreads && (isLarge || options.threads !== undefined)
+  const threads = wantsThreads ? allowedThreads('verify', options.threads) : 1
   const walk =
-    threads > 1 && source.allowsThreads
+    threads > 1
       ? verifyInThreads(paths, { ...common, threads })
       : verify(paths, { ...common, fileSystem: fs })
   const totals = await walkToEnd(walk, { ...options, totalBytes, ready })

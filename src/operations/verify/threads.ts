@@ -1,7 +1,6 @@
-import { Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
-import { messageOf } from '../../base/platform/system-errors.ts'
-import { stopWorkers } from '../../base/platform/optional-workers.ts'
+import { OptionalWorkers } from '../../base/platform/optional-workers.ts'
 import type {
   PartitionOutcome,
   PartitionUnit,
@@ -12,7 +11,6 @@ import type {
 import { ChunkWorker, LogChunks } from '../../sources/parallel/chunk-walk.ts'
 import { type BatchesAhead, ChunkBoard } from '../../sources/parallel/chunks.ts'
 import { planUnits, type VerifyPlan } from './plan.ts'
-import { workerEntry } from '../../base/platform/worker-entry.ts'
 import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'
 import { yieldEvery } from '../../base/concurrency/yield-every.ts'
 
@@ -40,7 +38,7 @@ export interface ThreadedVerifyOptions extends Pick<
 /**
  * {@link verify} on the disk with several threads: the same findings in the same order. Yields the bytes of logs that
  * are done. Ending the iteration early stops the threads.
- * @throws what `verify` throws, and Error if a thread ends before its work does
+ * @throws what `verify` throws
  */
 export async function* verifyInThreads(
   paths: Parameters<typeof verify>[0],
@@ -50,7 +48,7 @@ export async function* verifyInThreads(
   const plan = planUnits(diskFileSystem, paths, { deep, threads, chunkBytes })
   // A watcher sees only the walk of this thread.
   const units = watch === undefined ? plan : { ...plan, partitions: [] }
-  const pool = new VerifyPool(units, threads, options.workerEntry ?? workerEntry('verify'))
+  const pool = new VerifyPool(units, threads, options.workerEntry)
   const walk = verify(paths, {
     nextBases: options.nextBases,
     fileSystem: diskFileSystem,
@@ -88,8 +86,8 @@ interface Taken {
  * Who finds no partition left joins in the chunks of the first large one.
  */
 class VerifyPool implements VerifyAhead {
-  readonly #workers: Worker[] = []
-  readonly #idle: Worker[] = []
+  readonly #workers: OptionalWorkers
+  readonly #idle = new Set<Worker>()
   /** By path: what no thread has taken, in order. */
   readonly #waiting: Map<string, PartitionUnit>
   /** Large partitions that the walk has not passed, in order. */
@@ -101,12 +99,13 @@ class VerifyPool implements VerifyAhead {
   readonly #yieldIfDue = yieldEvery(LET_IN_EVERY_MS)
   readonly #taken = new Map<string, Taken>()
   #waitingFindings = 0
-  #error: Error | undefined
-  #isClosing = false
+  /** A worker has ended, so a chunk that it had taken may never be done. */
+  #hasLostWorker = false
   #isBehind = false
   #wake: (() => void) | undefined
 
-  constructor(plan: VerifyPlan, threads: number, entry: URL) {
+  constructor(plan: VerifyPlan, threads: number, entry: URL | undefined) {
+    this.#workers = new OptionalWorkers('verify', entry)
     this.#waiting = new Map(plan.partitions.map((unit) => [unit.path, unit]))
     this.#boards = plan.chunks.map((chunks) => new ChunkBoard(chunks))
     const chunks = plan.chunks.reduce((sum, each) => sum + each.chunks, 0)
@@ -114,14 +113,13 @@ class VerifyPool implements VerifyAhead {
       this.#waiting.size === 0 ? threads - 1 : threads,
       this.#waiting.size + chunks,
     )
-    try {
-      while (this.#workers.length < count) this.#workers.push(this.#start(entry))
-    } catch (error) {
-      // The threads that have started would keep the process alive.
-      void this.close()
-      throw error
+    for (const worker of this.#workers.start(count)) {
+      worker.on('exit', () => {
+        this.#hasLostWorker = true
+        this.#idle.delete(worker)
+      })
+      this.#give(worker)
     }
-    for (const worker of this.#workers) this.#give(worker)
   }
 
   /** Of units that were not asked for yet. */
@@ -137,7 +135,7 @@ class VerifyPool implements VerifyAhead {
       return answer === 'pending' ? answer : undefined
     }
     this.#waitingFindings -= answer.outcome.findings.length
-    for (const worker of this.#idle.splice(0)) this.#give(worker)
+    for (const worker of [...this.#idle]) this.#give(worker)
     return answer.outcome
   }
 
@@ -151,7 +149,8 @@ class VerifyPool implements VerifyAhead {
     }
     const { board, helper } = this.#current
     const planned = board.plan.logs.find(({ path }) => path === log)
-    return planned && new LogChunks(board, helper, planned)
+    const chunks = planned && new LogChunks(board, helper, planned)
+    return chunks && { headerAt: (at) => (this.#hasLostWorker ? undefined : chunks.headerAt(at)) }
   }
 
   done(): void {
@@ -165,21 +164,18 @@ class VerifyPool implements VerifyAhead {
 
   /** Resolves at once, or if the last question had no answer yet, when there is something new. */
   async caughtUp(): Promise<void> {
-    if (this.#error !== undefined) throw this.#error
     if (!this.#isBehind) return this.#yieldIfDue()
     this.#isBehind = false
     await new Promise<void>((resolve) => (this.#wake = resolve))
   }
 
   async close(): Promise<void> {
-    this.#isClosing = true
     this.done()
-    await stopWorkers(this.#workers, this.#error !== undefined)
+    await this.#workers.stop()
   }
 
   /** The answer, which is forgotten. What no thread has taken is left to the walk. */
   #ask(path: string): Taken['answer'] | 'pending' {
-    if (this.#error !== undefined) throw this.#error
     const taken = this.#taken.get(path)
     if (taken === undefined) {
       this.#waiting.delete(path)
@@ -193,39 +189,30 @@ class VerifyPool implements VerifyAhead {
     return taken.answer
   }
 
-  #start(entry: URL): Worker {
-    const worker = new Worker(entry, { name: 'verify' })
-    worker.on('error', (cause) => {
-      this.#fail('failed', cause)
-    })
-    worker.on('messageerror', (cause) => {
-      this.#fail('sent what cannot be read', cause)
-    })
-    worker.on('exit', (status) => {
-      if (!this.#isClosing) this.#fail(`ended with status ${status}`, undefined)
-    })
-    return worker
-  }
-
   /** Hands the next partition to a thread that has nothing to do. */
   #give(worker: Worker): void {
+    this.#idle.delete(worker)
     const [unit] = this.#waiting.values()
     if (unit === undefined) {
       this.#join(worker)
       return
     }
     if (this.#waitingFindings > MAX_WAITING_FINDINGS) {
-      this.#idle.push(worker)
+      this.#idle.add(worker)
       return
     }
     this.#waiting.delete(unit.path)
     const taken: Taken = { doneBytes: 0, answer: undefined }
     this.#taken.set(unit.path, taken)
+    const onExit = (): void => {
+      taken.answer = { kind: 'failed' }
+      this.#wake?.()
+    }
     const onAnswer = (answer: VerifyAnswer): void => {
       if (answer.kind === 'progress') {
         taken.doneBytes = answer.doneBytes
       } else {
-        worker.off('message', onAnswer)
+        worker.off('message', onAnswer).off('exit', onExit)
         taken.answer = answer
         if (answer.kind === 'partition') {
           taken.doneBytes = answer.outcome.report.logBytes
@@ -235,7 +222,7 @@ class VerifyPool implements VerifyAhead {
       }
       this.#wake?.()
     }
-    worker.on('message', onAnswer)
+    worker.on('message', onAnswer).on('exit', onExit)
     worker.postMessage(unit)
   }
 
@@ -250,11 +237,5 @@ class VerifyPool implements VerifyAhead {
     })
     const unit: VerifyUnit = { kind: 'chunks', plan: board.plan }
     worker.postMessage(unit)
-  }
-
-  #fail(what: string, cause: unknown): void {
-    const reason = cause === undefined ? '' : `: ${messageOf(cause)}`
-    this.#error ??= new Error(`a thread of verify ${what}${reason}`, { cause })
-    this.#wake?.()
   }
 }

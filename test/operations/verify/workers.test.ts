@@ -1,11 +1,14 @@
+import { once } from 'node:events'
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
+import { OptionalWorkers } from '../../../src/base/platform/optional-workers.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
+import { ChunkBoard, type ChunkPlan } from '../../../src/sources/parallel/chunks.ts'
 import { checkChunk } from '../../../src/sources/parallel/prefix.ts'
 import { verifyInThreads } from '../../../src/operations/verify/threads.ts'
 import type { VerifyTotals } from '../../../src/operations/verify/run.ts'
@@ -213,24 +216,33 @@ describe('a thread that ends early', () => {
     "import { parentPort } from 'node:worker_threads'\nparentPort.on('message', () => "
 
   it.each([
-    ['throws', `${ON_MESSAGE}{ throw new Error('out of luck') })`, /verify failed: out of luck/],
-    ['exits', `${ON_MESSAGE}process.exit(7))`, /verify ended with status 7/],
-    ['does not start', 'import "./absent.mjs"', /verify failed: Cannot find module/],
-    ['has nothing to do', '', /verify ended with status 0/],
-  ])('is an error when it %s', async (_, code, message) => {
-    await expect(verifiedInThreads([BROKER], { workerEntry: entry(code) })).rejects.toThrow(message)
+    ['throws', `${ON_MESSAGE}{ throw new Error('out of luck') })`],
+    ['exits', `${ON_MESSAGE}process.exit(7))`],
+    ['does not start', 'import "./absent.mjs"'],
+    ['has nothing to do', ''],
+  ])('leaves its partition to the walk when it %s', async (_, code) => {
+    const { findings, totals } = await verifiedInThreads([BROKER], { workerEntry: entry(code) })
+    expect({ findings, totals }).toEqual(verified([BROKER]))
+  })
+
+  it('leaves its chunk to the walk', async () => {
+    const dir = join(BROKER, 'orders-none-0')
+    const post = vi.spyOn(Worker.prototype, 'postMessage')
+    onTestFinished(() => post.mockRestore())
+    post.mockImplementation(({ plan }: { plan: ChunkPlan }) => void new ChunkBoard(plan).claim())
+    const { findings, totals } = await verifiedInThreads([dir], { workerEntry: entry('') })
+    expect(post).toHaveBeenCalled()
+    expect({ findings, totals }).toEqual(verified([dir]))
   })
 
   it('leaves the others time to fail: Node aborts if one is terminated while it does', async () => {
-    const ids: number[] = []
     const terminate = vi.spyOn(Worker.prototype, 'terminate')
     onTestFinished(() => terminate.mockRestore())
-    terminate.mockImplementation(function (this: Worker) {
-      return Promise.resolve(ids.push(this.threadId))
-    })
-    const workerEntry = entry('throw new Error("out of luck")')
-    await expect(verifiedInThreads([BROKER], { workerEntry })).rejects.toThrow('out of luck')
-    expect(ids).toEqual([-1, -1])
+    const workers = new OptionalWorkers('verify', entry('throw new Error("out of luck")'))
+    await Promise.race(workers.start(3).map((worker) => once(worker, 'error')))
+    await workers.stop()
+    expect(terminate).not.toHaveBeenCalled()
+    expect(workers.running).toEqual([])
   })
 
   it('does not matter if it reports that it failed: the walk does the work itself', async () => {

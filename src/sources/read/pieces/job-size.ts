@@ -7,6 +7,13 @@ const EXPECTED_FACTOR = 32
 /** A worker takes half a second of CPU time to start and compile. A count or a search for a key reads a GB in that time. */
 const LONG_JOB_MS = 1000
 const INTERVAL_MS = 40
+/** A worker has to start and compile the code again, which pays only for so many bytes of records. */
+const RECORD_BYTES_PER_WORKER = 256 * 1024 * 1024
+
+/** How many workers a job can use. */
+export function usefulWorkers(recordBytes: number): number {
+  return Math.floor(recordBytes / RECORD_BYTES_PER_WORKER)
+}
 
 /** Estimates from the first pieces how many bytes of records a job has. */
 export class JobSize {

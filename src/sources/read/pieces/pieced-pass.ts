@@ -1,11 +1,10 @@
-import { codecPool } from '../../../records/codec-pool.ts'
 import { comparePositions } from '../../scan/walked-range.ts'
 import type { ReadEvent, SourcePass } from '../record-pass.ts'
 import type { RecordWindow } from '../record-window.ts'
 import type { Cut, PieceOutput, ReadRange } from './cut.ts'
 import type { PieceResult } from './job.ts'
 import type { PlannedPiece } from './plan.ts'
-import { madePiece, type Order, type PiecePool } from './pool.ts'
+import { endCodecThreads, madePiece, type Order, type PiecePool } from './pool.ts'
 import type { PieceQueue } from './queue.ts'
 
 export const NOTHING_PASSED: ReadEvent = { kind: 'passed', bytes: 0 }
@@ -108,9 +107,7 @@ export class PiecedPass implements SourcePass {
     const made = madePiece(order, result)
     if (!ranges[0] || output?.accepts(made, piece.isLast) !== true || !cut.pass(ranges[0]))
       return undefined
-    // The workers run the codecs too, so further threads would only take memory.
-    codecPool.finish()
-    codecPool.close()
+    endCodecThreads()
     return made
   }
 

@@ -1,8 +1,9 @@
 import type * as V8 from 'node:v8'
 import type { Worker } from 'node:worker_threads'
-import { startOptionalWorker, stopWorkers } from '../../../base/platform/optional-workers.ts'
+import { OptionalWorkers } from '../../../base/platform/optional-workers.ts'
 import { nodeRequire } from '../../../base/platform/packaged-files.ts'
-import { workerEntry } from '../../../base/platform/worker-entry.ts'
+import { allowedThreads } from '../../../base/platform/thread-budget.ts'
+import { codecPool } from '../../../records/codec-pool.ts'
 import { type MadePiece, pieceSize } from './cut.ts'
 import {
   claim,
@@ -12,17 +13,13 @@ import {
   type PieceResult,
   type SharedJob,
 } from './job.ts'
-import { allowedWorkers, usefulWorkers } from './worker-count.ts'
+import { usefulWorkers } from './job-size.ts'
 
 /** A piece with more output is given up. Untouched pages cost nothing. */
 const MAX_OUTPUT_BYTES = 20 * 1024 * 1024
 /** The owner of the orders that the command has taken back. A worker has its thread id. */
 const COMMAND = -(2 ** 31)
-/** The old generation gets no limit of its own, because one allocation beyond that can abort the whole process. */
-const WORKER_LIMITS = { maxYoungGenerationSizeMb: 12 }
 
-/** The limits hold for the process, in which a program may run several exports. */
-let workersOfProcess = 0
 /** The memory of closed pools. V8 does not count shared memory, and so may collect it only after many more exports. */
 const leftMemory: WeakRef<SharedArrayBuffer>[] = []
 
@@ -37,12 +34,12 @@ export interface Order {
 /** The workers that make pieces. Close it. */
 export class PiecePool {
   readonly #threads: number | undefined
-  readonly #workers = new Set<Worker>()
+  readonly #workers = new OptionalWorkers('piece')
   readonly #unsettled = new Map<number, Order>()
   readonly #allMemory: SharedArrayBuffer[] = []
   readonly #spareMemory: SharedArrayBuffer[] = []
-  #allowed: number | undefined
-  #startedCount = 0
+  /** How many workers the job could use when it was last asked, whether or not they started. */
+  #wantedCount = 0
   #lastId = 0
   #isClosed = false
 
@@ -53,39 +50,32 @@ export class PiecePool {
 
   /** How many orders keep all threads busy; 0 without a worker. */
   get capacity(): number {
-    return this.#workers.size === 0 ? 0 : 3 * (this.#workers.size + 1)
+    const { length } = this.#workers.running
+    return length === 0 ? 0 : 3 * (length + 1)
   }
 
   /** Starts the workers that a job with so many bytes of records lacks. */
   growFor(recordBytes: number): void {
     const threads = this.#threads
-    const useful = threads ?? usefulWorkers(recordBytes)
-    while (this.#startedCount < useful && !this.#isClosed) {
-      if (workersOfProcess >= (this.#allowed ??= allowedWorkers(threads))) return
-      this.#startedCount++
-      workersOfProcess++
-      try {
-        this.#start()
-      } catch {
-        // The system may refuse a thread. The command reads what no worker takes.
-      }
-    }
+    const wanted = threads ?? usefulWorkers(recordBytes)
+    if (wanted <= this.#wantedCount || this.#isClosed) return
+    const room = (): number => allowedThreads('piece', threads) - 1
+    // The threads of the codecs start sooner, and may have taken the whole budget.
+    if (this.#wantedCount === 0 && room() === 0) endCodecThreads()
+    const count = Math.min(wanted - this.#wantedCount, room())
+    this.#wantedCount = wanted
+    for (const worker of this.#workers.start(count)) this.#listenTo(worker)
   }
 
-  #start(): void {
-    const worker = startOptionalWorker(workerEntry('piece'), 'piece', undefined, WORKER_LIMITS)
+  #listenTo(worker: Worker): void {
     const { threadId } = worker
-    this.#workers.add(worker)
     worker.on('message', ([id, result]: [number, PieceResult | undefined]) => {
       this.#unsettled.get(id)?.settle(result)
     })
     worker.on('exit', () => {
-      this.#workers.delete(worker)
       for (const order of this.#unsettled.values())
         if (Math.abs(ownerOf(order)) === threadId) order.settle(undefined)
     })
-    // The command may have nothing else to wait for.
-    worker.ref()
   }
 
   share(job: PieceJob): SharedJob {
@@ -115,7 +105,7 @@ export class PiecePool {
       },
     }
     this.#unsettled.set(id, order)
-    for (const worker of this.#workers) worker.postMessage(message)
+    for (const worker of this.#workers.running) worker.postMessage(message)
     return order
   }
 
@@ -162,11 +152,15 @@ export class PiecePool {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    workersOfProcess -= this.#startedCount
-    this.#startedCount = 0
-    await stopWorkers([...this.#workers])
+    await this.#workers.stop()
     for (const memory of this.#allMemory.splice(0)) leftMemory.push(new WeakRef(memory))
   }
+}
+
+/** The workers run the codecs too, so further threads would only take memory. */
+export function endCodecThreads(): void {
+  codecPool.finish()
+  codecPool.close()
 }
 
 function ownerOf({ message }: Order): number {

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
-import { JobSize } from '../../../../src/sources/read/pieces/job-size.ts'
-import { usefulWorkers } from '../../../../src/sources/read/pieces/worker-count.ts'
+import { JobSize, usefulWorkers } from '../../../../src/sources/read/pieces/job-size.ts'
 
 const MIB = 1024 * 1024
 
