@@ -7,6 +7,7 @@ import { stringify } from '../render/json.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { EXIT } from './base/base-command.ts'
 import { errorToJson, renderError } from './errors.ts'
+import { limitHeap } from './heap-limits.ts'
 import { nearestCommand } from './nearest-command.ts'
 import { guardStandardStreams, wantsColor } from './output.ts'
 import { printText } from './terminal.ts'
@@ -15,6 +16,9 @@ import { endBySignal } from './signals.ts'
 type LoadOptions = NonNullable<Parameters<typeof run>[1]>
 
 const ROOT = packagedFile('./')
+
+/** The broker has settings of its own, and a benchmark measures the engine as a program has it. */
+const KEEP_OWN_HEAP = ['serve', 'bench']
 
 interface LoadInput {
   /** Directory of commands, which are looked for there, instead of those of a build. */
@@ -58,6 +62,7 @@ export async function runCli(
   guardStandardStreams()
   if (argv.length === 2 && /^(--version|-v) --verbose$/.test(argv.join(' ')))
     return runCli(['version', '--verbose'], options)
+  const endLimit = KEEP_OWN_HEAP.includes(argv[0] ?? '') ? undefined : limitHeap()
   try {
     await run(withRecordTexts(argv), loadOptions({ ...options, argv }))
     // The status of serve may be that of the program which it ran.
@@ -74,6 +79,8 @@ export async function runCli(
     if (argv.includes('--json')) printText('stdout', stringify({ error: errorToJson(refusal) }, 2))
     const color = wantsColor(process.stderr, process.env, ['', ...argv])
     printText('stderr', renderError(refusal, { color }), color)
+  } finally {
+    endLimit?.()
   }
 }
 

@@ -29,23 +29,29 @@ it('the space for new objects stays small, also after a thread has started', () 
   for (const size of sizes) expect(size).toBeLessThan(16 * 1024 * 1024)
 })
 
-it('a long read stops the growth of that space once it is large enough', () => {
+it('a long command slows the growth of the old space, and stops that of a large young one', () => {
   const program = `
-    import { cachedDataVersionTag } from 'node:v8'
-    const { limitYoungHeap } = await import(${JSON.stringify(new URL('../young-heap.ts', pathToFileURL(MODULE)))})
+    import v8 from 'node:v8'
+    const { limitHeap } = await import(${JSON.stringify(new URL('../heap-limits.ts', pathToFileURL(MODULE)))})
     // The tag is a hash of V8's flags.
-    const before = cachedDataVersionTag()
+    const before = v8.cachedDataVersionTag()
+    const { setFlagsFromString } = v8
+    const flags = []
+    v8.setFlagsFromString = (flag) => flags.push(flag) && setFlagsFromString(flag)
     globalThis.setInterval = (look) => ({ unref: look })
-    const end = limitYoungHeap()
-    const isLimited = cachedDataVersionTag() !== before
+    const end = limitHeap()
+    console.log(flags.join(' '), v8.cachedDataVersionTag() === before)
     end()
-    console.log(String([isLimited, cachedDataVersionTag() === before]))`
+    console.log(v8.cachedDataVersionTag() === before)`
   const outputWith = (size: number): string => {
     const flags = [`--min-semi-space-size=${size}`, `--max-semi-space-size=${size}`]
     const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
     return execFileSync(process.execPath, argv, { encoding: 'utf8' }).trim()
   }
-  expect([outputWith(2), outputWith(16)]).toEqual(['false,true', 'true,true'])
+  expect([outputWith(2), outputWith(16)]).toEqual([
+    '--heap-growing-percent=50 false\ntrue',
+    '--heap-growing-percent=50 --semi-space-growth-factor=1 false\ntrue',
+  ])
 })
 
 it('a thread that starts does not let it grow until it is online', () => {

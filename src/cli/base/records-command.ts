@@ -10,7 +10,6 @@ import { filterOf } from '../flags/filter.ts'
 import { emptyRangeNote, type rangeFlags, selectionOf } from '../flags/range.ts'
 import type { ProgressOptions } from '../progress.ts'
 import { startReadProgress } from '../read-progress.ts'
-import { limitYoungHeap } from '../young-heap.ts'
 import { ReadingCommand } from './reading-command.ts'
 import { isDamage } from '../../sources/read/damage.ts'
 
@@ -92,15 +91,10 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
       const { openTopic } = await import('../../operations/cluster/topic-sources.ts')
       records = await search.open(await openTopic(target))
     }
-    const endLimit = limitYoungHeap()
     return {
       ...records,
       noteFindings: () => search.noteFindings(),
-      close: () =>
-        records
-          .close()
-          .finally(endLimit)
-          .finally(() => line.stop()),
+      close: () => records.close().finally(() => line.stop()),
     }
   }
 }

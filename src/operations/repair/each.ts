@@ -7,6 +7,7 @@ import type { RepairResult, RepairTarget } from './result.ts'
 import { carryingDryRun, type RepairOptions } from './run.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
 import { inStoredCase } from '../../storage/index.ts'
+import { yieldToEventLoop } from '../../sources/operation.ts'
 
 /** The result itself for one partition directory, and a list for a log directory or several paths. */
 export type OneOrList<R> = R | readonly (R | PartitionError)[]
@@ -67,6 +68,7 @@ export async function eachPartition<T extends RepairTarget, R>(
   const results: (R | PartitionError)[] = []
   let only: R | undefined
   for (const target of targets) {
+    await yieldToEventLoop()
     await between?.(targets, results.length)
     signal?.throwIfAborted()
     try {

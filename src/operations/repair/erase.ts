@@ -33,6 +33,7 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { Batch } from '../../records/batch.ts'
+import { yieldToEventLoop } from '../../sources/operation.ts'
 
 export interface EraseResult extends RepairResult {
   readonly recordsErased: number
@@ -107,6 +108,7 @@ export async function prepareErasures(
   let isAllUnparsed = true
   const selected = new Map<RecordSource, OffsetSet>()
   for (const target of targets) {
+    await yieldToEventLoop()
     const options = { ...given, config: settingsOf(target.dir, given.config).applied }
     refuseErasure(target, options)
     const searched = sources[logs.indexOf(target)]
