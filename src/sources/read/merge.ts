@@ -8,6 +8,8 @@ import { viewsOf } from './selected-records.ts'
 
 /** Each partition keeps its table, so larger batches are decoded record by record. */
 const MAX_TABLE_ROWS = 1024
+/** The partitions share so many bytes for reading ahead. */
+const READ_AHEAD_BYTES = 16 * 1024 * 1024
 
 /** What the records of several partitions are ordered by; equal ones by partition. */
 export type MergeOrder = 'time' | 'offset'
@@ -24,12 +26,15 @@ export function mergedSource(
   added: () => readonly RecordSource[] = () => [],
 ): RecordSource {
   const [first] = sources
+  const readAheadBytes = Math.floor(READ_AHEAD_BYTES / sources.length)
   return {
     name: first?.topic ?? '',
     topic: first?.topic ?? '',
     partition: -1,
     open: (selection) =>
-      new MergedPass({ ...selection, output: undefined }, order, added).open(sources),
+      new MergedPass({ ...selection, output: undefined, readAheadBytes }, order, added).open(
+        sources,
+      ),
     isBeingWritten: () => sources.every((source) => source.isBeingWritten()),
     sizeInBytes: undefined,
     selectsLast: true,

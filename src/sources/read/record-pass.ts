@@ -53,6 +53,11 @@ export interface Selection extends TimeRange {
    * @internal
    */
   readonly hasCuts?: boolean | undefined
+  /**
+   * A pass over files reads at most so many bytes at once, unless a batch has more.
+   * @internal
+   */
+  readonly readAheadBytes?: number | undefined
 }
 
 /** What is to be read of a partition; `startAt` in place of an offset that may not be known yet. */

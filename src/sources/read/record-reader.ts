@@ -213,6 +213,7 @@ export class RecordReader {
           read: 'whole',
           follow,
           corrects: selection.corrects === true && !follow,
+          readAheadBytes: selection.readAheadBytes,
           reportsGaps: true,
           doubtsBelow: selection.endOffset ?? MAX_INT64,
         }),

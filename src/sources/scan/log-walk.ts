@@ -86,6 +86,8 @@ export interface LogWalkOptions {
   readonly name?: string
   /** `checked`: every checksum is computed. `headers`: only headers are read, and believed. */
   readonly read: 'checked' | 'headers'
+  /** At most so many bytes are read at once, unless a batch has more; 1 MiB by default. */
+  readonly readAheadBytes?: number | undefined
   /** Which offsets the next batch may begin with; asked after damage. */
   readonly bounds: () => OffsetBounds
   /** Whether another segment follows, so that an incomplete end means lost records; asked after damage. */
@@ -126,6 +128,7 @@ export class LogWalk {
       end: this.end,
       name: this.#name,
       read: options.read === 'checked' ? 'buffered' : 'headers',
+      readAheadBytes: options.readAheadBytes,
     })
   }
 

@@ -88,6 +88,8 @@ export interface PartitionWalkOptions {
    * read, and believed.
    */
   readonly read: 'whole' | 'headers'
+  /** See {@link LogWalkOptions}. */
+  readonly readAheadBytes?: number | undefined
   /** Batches that end below it are passed over unseen. */
   readonly startOffset: bigint
   /** Asked for each segment: an offset from which on it is walked, if that is above `startOffset`. `MAX_INT64` leaves it out. */
@@ -239,6 +241,7 @@ export class PartitionWalk {
       end,
       name: segment.logPath,
       read: this.#options.read === 'whole' ? 'checked' : 'headers',
+      readAheadBytes: this.#options.readAheadBytes,
       bounds: () => this.#bounds(),
       isFollowed: () => !this.#isLast,
     }))

@@ -53,6 +53,11 @@ export interface BatchScannerOptions {
    * rest only if it is cheap.
    */
   readonly read: 'whole' | 'buffered' | 'headers'
+  /**
+   * At most so many bytes are read at once, unless a batch has more. The rest of the buffer then takes no memory.
+   * @internal
+   */
+  readonly readAheadBytes?: number | undefined
   /** Name for errors; the file's path by default. */
   readonly name?: string
   /**
@@ -82,6 +87,7 @@ export class BatchScanner {
   readonly #wholeBytes: number
   readonly end: number
   readonly #readTo: number
+  readonly #maxReadBytes: number
   #window: Buffer | undefined
   #words = NO_WORDS
   #windowStart = 0
@@ -105,6 +111,8 @@ export class BatchScanner {
     this.#position = options.start ?? 0
     this.end = options.end ?? file.size()
     this.#readTo = Math.min(options.readTo ?? this.end, this.end)
+    const { readAheadBytes = IO_BUFFER_BYTES } = options
+    this.#maxReadBytes = Math.min(Math.max(readAheadBytes, FIRST_READ_BYTES), IO_BUFFER_BYTES)
   }
 
   /** Byte position of the next batch; after the walk: after the last complete one. */
@@ -353,7 +361,7 @@ export class BatchScanner {
   /** At least `needed`, which fits into the window. */
   #nextReadBytes(needed: number): number {
     const bytes = this.#readBytes
-    this.#readBytes = Math.min(bytes * READ_GROWTH, IO_BUFFER_BYTES)
+    this.#readBytes = Math.min(bytes * READ_GROWTH, this.#maxReadBytes)
     return Math.max(bytes, needed)
   }
 
