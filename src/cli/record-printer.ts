@@ -60,6 +60,15 @@ export class RecordPrinter {
   }
 
   async print(sources: readonly RecordSource[]): Promise<void> {
+    try {
+      await this.#printEach(sources)
+    } finally {
+      // An error comes after all that was read before it.
+      await this.#flush()
+    }
+  }
+
+  async #printEach(sources: readonly RecordSource[]): Promise<void> {
     const { selection, headings, maxRecords, maxTotal, onError, job } = this.#options
     const output: PieceOutput = {
       isText: true,
@@ -77,9 +86,8 @@ export class RecordPrinter {
         else await this.#toEnd(pass, source)
         await this.#passOn()
       } catch (error) {
-        // After what was printed so far.
-        await this.#flush()
         if (!isDamage(error)) throw error
+        await this.#flush()
         onError(error)
       } finally {
         pass.close()
@@ -88,7 +96,6 @@ export class RecordPrinter {
       }
       if (this.#output.closed || this.#printed >= maxTotal) break
     }
-    await this.#output.end()
   }
 
   /** True if more may come. */

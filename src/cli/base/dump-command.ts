@@ -8,20 +8,19 @@ export abstract class DumpCommand extends ReadingCommand {
   /** Prints the pieces until the reader has gone. A problem is reported after what was printed before it. */
   protected async printPieces(pieces: Iterable<Dumped>, format: string): Promise<void> {
     const output = new Output(format === 'text' ? 'text' : 'data')
-    for (const piece of pieces) {
-      if (piece.kind === 'text') await output.write(piece.text)
-      else if (piece.kind === 'pause') {
-        await piece.until.catch(async (error: unknown) => {
+    try {
+      for (const piece of pieces) {
+        if (piece.kind === 'text') await output.write(piece.text)
+        else if (piece.kind === 'pause') await piece.until
+        else {
           await output.flush()
-          throw error
-        })
-      } else {
-        await output.flush()
-        this.reportError(piece.error)
+          this.reportError(piece.error)
+        }
+        await yieldToEventLoop()
+        if (output.closed) return
       }
-      await yieldToEventLoop()
-      if (output.closed) return
+    } finally {
+      await output.end()
     }
-    await output.end()
   }
 }
