@@ -39,8 +39,6 @@ export async function readLatestKeys(
   let keylessCount = 0
   let made: LatestKeys | undefined
   const take = (next: NextView): boolean => {
-    // A worker has read the whole selection, so these records have become stable only since.
-    if (made !== undefined) return false
     for (let view = next(); view !== undefined; view = next()) {
       const { key, value, offset } = view
       if (key.length < 0) keylessCount++

@@ -1,28 +1,21 @@
 import type { ReadEvent, SourcePass, SourceSelection } from '../record-pass.ts'
-import type { RecordSource } from '../record-source.ts'
+import { folderSource, type RecordSource } from '../record-source.ts'
 import type { Cut } from './cut.ts'
-import { NOTHING_PASSED } from './pieced-pass.ts'
+import type { PieceResult } from './job.ts'
 import { madePiece, type Order, type PiecePool } from './pool.ts'
 
-/** A pass that has come to its first cut. */
-interface Begun {
-  readonly pass: SourcePass
-  /** Its events so far, which wait for its turn. */
-  readonly events: (ReadEvent | undefined)[]
-  readonly order: Order | undefined
-}
-
 /**
- * Makes each partition one piece. The passes are opened ahead of their turn, because only a pass knows the offsets at which it begins
- * and ends. Close it.
+ * Makes each partition one piece. A worker reads it as it is ahead of its turn, but the answer has
+ * to be that of its turn. So the result counts only if a pass that is opened then has no other
+ * records. Close it.
  */
 export class WholePartitions {
   readonly #sources: readonly RecordSource[]
   readonly #pool: PiecePool
   readonly #order: (source: RecordSource, selection: SourceSelection, cut: Cut) => Order
   /** By the index of the source. */
-  readonly #begun = new Map<number, Begun>()
-  #begunCount = 0
+  readonly #orders = new Map<number, Order>()
+  #orderedCount = 0
   #isClosed = false
 
   constructor(
@@ -37,25 +30,19 @@ export class WholePartitions {
 
   /** Undefined if the source has to be opened as usual. All calls must have the same selection. */
   async open(index: number, selection: SourceSelection): Promise<SourcePass | undefined> {
-    this.#begunCount = Math.max(this.#begunCount, index)
-    while (this.#begunCount < Math.min(index + this.#pool.capacity, this.#sources.length))
-      await this.#begin(this.#begunCount++, selection)
-    const begun = this.#begun.get(index)
-    this.#begun.delete(index)
-    if (begun === undefined) return undefined
-    const { pass, events, order } = begun
-    return {
-      get isDone() {
-        return pass.isDone
-      },
-      next: () => {
-        if (events.length === 0) return pass.next()
-        const event = events.shift()
-        return event?.kind === 'cut' && order ? this.#take(event, order) : event
-      },
-      nextWindow: () => pass.nextWindow(),
-      refresh: () => pass.refresh(),
-      close: () => pass.close(),
+    this.#orderedCount = Math.max(this.#orderedCount, index)
+    while (this.#orderedCount < Math.min(index + this.#pool.capacity, this.#sources.length))
+      await this.#orderAhead(this.#orderedCount++, selection)
+    const [source, order] = [this.#sources[index], this.#orders.get(index)]
+    this.#orders.delete(index)
+    const result = order && (await this.#pool.resultOf(order, [...this.#orders.values()]))
+    if (!source || !order || !result || this.#isClosed) return undefined
+    const pass = await source.open({ ...selection, hasCuts: true })
+    try {
+      const events = await eventsWith(pass, order, result)
+      return events && replayed(events, pass.isDone)
+    } finally {
+      pass.close()
     }
   }
 
@@ -63,31 +50,59 @@ export class WholePartitions {
     this.#isClosed = true
   }
 
-  async #begin(index: number, selection: SourceSelection): Promise<void> {
+  /**
+   * Only a pass knows the offsets at which it begins and ends. This one has a source of its own,
+   * because the passes of a source keep its first listing.
+   */
+  async #orderAhead(index: number, selection: SourceSelection): Promise<void> {
     const source = this.#sources[index]
-    if (source === undefined || this.#isClosed) return
+    if (source?.folder === undefined || this.#isClosed) return
     let pass: SourcePass | undefined
     try {
-      pass = await source.open({ ...selection, hasCuts: true })
-      const events = [await pass.next()]
-      while (['note', 'lost'].includes(events.at(-1)?.kind ?? '')) events.push(await pass.next())
-      const cut = events.at(-1)
-      const order = cut?.kind === 'cut' ? this.#order(source, selection, cut) : undefined
-      this.#begun.set(index, { pass, events, order })
+      pass = await folderSource(source.folder).open({ ...selection, hasCuts: true })
+      const cut = await nextAfterNotes(pass, [])
+      if (cut?.kind === 'cut') this.#orders.set(index, this.#order(source, selection, cut))
     } catch {
       // The error comes again when the source is opened in its turn.
     } finally {
-      // A pass opens its files again when it continues.
       pass?.close()
     }
   }
+}
 
-  async #take(cut: Cut, order: Order): Promise<ReadEvent> {
-    const later = [...this.#begun.values()].flatMap((it) => it.order ?? [])
-    const result = await this.#pool.resultOf(order, later)
-    if (this.#isClosed) return NOTHING_PASSED
-    return result?.ranges[0] && cut.pass(result.ranges[0])
-      ? madePiece(order, result)
-      : NOTHING_PASSED
+/** All events of a pass, with a worker's result in place of its records; undefined if they differ. */
+async function eventsWith(
+  pass: SourcePass,
+  order: Order,
+  result: PieceResult,
+): Promise<ReadEvent[] | undefined> {
+  const events: ReadEvent[] = []
+  const cut = await nextAfterNotes(pass, events)
+  const [range] = result.ranges
+  if (cut?.kind !== 'cut' || range === undefined || !cut.pass(range)) return undefined
+  events.push(madePiece(order, result))
+  return (await nextAfterNotes(pass, events)) === undefined ? events : undefined
+}
+
+/** Adds the events that bring neither records nor damage to a list, and returns the next one. */
+async function nextAfterNotes(
+  pass: SourcePass,
+  notes: ReadEvent[],
+): Promise<ReadEvent | undefined> {
+  for (;;) {
+    const event = await pass.next()
+    if (event === undefined || !['note', 'lost', 'passed'].includes(event.kind)) return event
+    notes.push(event)
+  }
+}
+
+function replayed(events: ReadEvent[], isDone: boolean): SourcePass {
+  const nothing = (): undefined => undefined
+  return {
+    isDone,
+    next: () => events.shift(),
+    nextWindow: nothing,
+    refresh: nothing,
+    close: nothing,
   }
 }
