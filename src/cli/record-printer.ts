@@ -3,7 +3,7 @@ import type { KafkatsError } from '../base/errors.ts'
 import { consume } from '../sources/read/consume.ts'
 import { isDamage } from '../sources/read/damage.ts'
 import { openSelected } from '../sources/read/last-matches.ts'
-import type { PieceOutput } from '../sources/read/pieces/cut.ts'
+import { type PieceOutput, TEXT_SCALE } from '../sources/read/pieces/cut.ts'
 import type { PartitionName, SourcePass } from '../sources/read/record-pass.ts'
 import type { RecordSource, SourceSelection } from '../sources/read/record-source.ts'
 import {
@@ -71,7 +71,7 @@ export class RecordPrinter {
   async #printEach(sources: readonly RecordSource[]): Promise<void> {
     const { selection, headings, maxRecords, maxTotal, onError, job } = this.#options
     const output: PieceOutput = {
-      isText: true,
+      sizing: { scale: TEXT_SCALE },
       job: () => job,
       accepts: ({ records }) => records < this.#left,
     }

@@ -157,16 +157,17 @@ class TypePass implements ExportWriter {
   /** @param writer gets the records as long as they fit its types; a pass without one reads the sample */
   constructor(parquet: ParquetOptions, types: DecodedTypes, writer?: ExportWriter) {
     this.#options = parquet
-    this.pieces = writer && this.#newPieces()
+    this.pieces = writer?.pieces && this.#newPieces(writer.pieces)
     this.types = types
     this.#writer = writer
     this.#left = writer ? undefined : { records: SAMPLE_RECORDS, bytes: SAMPLE_BYTES }
   }
 
-  #newPieces(): WriterPieces {
+  #newPieces({ sizing }: WriterPieces): WriterPieces {
     let job: TypesJob | undefined
     return {
-      isText: false,
+      sizing,
+      needsNext: () => this.#writer?.pieces?.needsNext?.() === true,
       job: () => {
         if (this.#writer !== undefined) return this.#writer.pieces?.job()
         if (job?.types !== this.types)

@@ -1,7 +1,6 @@
 import type { RowGroup, SchemaElement } from 'hyparquet'
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
-import { pieceSize } from '../../sources/read/pieces/cut.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import { ByteRange, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
 import { type DecodedTypes, isUndecoded, NO_TYPES } from './decoded-types.ts'
@@ -9,6 +8,7 @@ import { writeDescription } from './description.ts'
 import { timestampElement } from './leaf-types.ts'
 import type { LeafColumn } from './parquet-column.ts'
 import type * as Library from './parquet-file.ts'
+import { endsGroup, fillOf, GROUP_BYTES, GROUP_ROWS, GroupPieces } from './parquet-groups.ts'
 import { columnsOf, type Column, type ExportWriter, UNDECODED } from './row.ts'
 import { type FieldNulls, TypedColumn } from './typed-column.ts'
 
@@ -39,17 +39,14 @@ export interface ParquetJob {
 /** What a worker reports with the row groups of a piece. */
 interface ParquetFacts {
   readonly groups: readonly RowGroup[]
-  readonly rowBytes: number
+  /** See {@link fillOf}. */
+  readonly fill: number
   /** For each typed column. */
   readonly nulls: readonly FieldNulls[][]
 }
 
-/** A row group is held in memory until it is written, so all of these bound it. */
-const GROUP_ROWS = 50_000
-const GROUP_BYTES = 16 * 1024 * 1024
+/** The levels of lists take memory too, and so bound a row group. */
 const GROUP_LIST_LEVELS = 50_000_000
-/** A piece ends its row group if its rows have this share of its size. A search that selects few records still gets large groups. */
-const FULL_PIECE_SHARE = 1 / 8
 
 /** These have one value for all records of a batch. */
 const BATCH_COLUMNS: readonly string[] = [
@@ -108,14 +105,15 @@ export async function parquetWriter(
   const ofRecord = columns.filter((column) => !isOfBatch(column))
   let rows = 0
   let size = 0
-  /** The size of the rows since the last cut, without those that `size` counts. */
-  let pieceBytes = 0
-  const takePieceBytes = (): number => {
-    const bytes = pieceBytes + size + table.headerBytes
-    pieceBytes -= bytes
-    return bytes
+  /** The rows since the last cut and their size, without those that `rows` and `size` count. */
+  let piece = { rows: 0, bytes: 0 }
+  const takeFill = (): number => {
+    const bytes = size + table.headerBytes
+    const fill = fillOf(piece.rows + rows, piece.bytes + bytes)
+    piece = { rows: -rows, bytes: -bytes }
+    return fill
   }
-  const isFull = (bytes: number): boolean => bytes >= FULL_PIECE_SHARE * pieceSize.bytes
+  const sizing = new GroupPieces()
   const typed = Object.values(table.typed)
   const job: ParquetJob = { format: 'parquet', options, types }
   const writeGroup = (): Uint8Array => {
@@ -125,9 +123,9 @@ export async function parquetWriter(
         columns.flatMap((column) => column.leaves()),
         rows,
       )
-    rows = 0
-    pieceBytes += size + table.headerBytes
-    size = table.headerBytes = 0
+    piece.rows += rows
+    piece.bytes += size + table.headerBytes
+    rows = size = table.headerBytes = 0
     return file.take()
   }
   return {
@@ -144,20 +142,27 @@ export async function parquetWriter(
     },
     flush: writeGroup,
     pieces: {
-      isText: false,
-      job: () => (rows === 0 ? job : undefined),
-      cut: () => (isFull(takePieceBytes()) ? writeGroup() : file.take()),
+      sizing,
+      job: () => (rows === 0 || sizing.areGroups ? job : undefined),
+      needsNext: () => rows > 0,
+      cut: () => {
+        const fill = takeFill()
+        sizing.addRows(fill)
+        sizing.adjust()
+        return endsGroup(fill) ? writeGroup() : file.take()
+      },
       takeFacts: (): ParquetFacts => ({
         groups: file.takeGroups(),
-        rowBytes: takePieceBytes(),
+        fill: takeFill(),
         nulls: typed.map((column) => column.takeNulls()),
       }),
       accepts: (facts, isLast) => {
-        const { rowBytes } = facts as ParquetFacts
-        return isLast || rowBytes === 0 || isFull(rowBytes)
+        const { fill } = facts as ParquetFacts
+        return isLast || fill === 0 || endsGroup(fill)
       },
       join: ({ facts, sizeInBytes }) => {
-        const { groups, nulls } = facts as ParquetFacts
+        const { groups, fill, nulls } = facts as ParquetFacts
+        sizing.addRows(fill)
         file.join(groups, sizeInBytes)
         typed.forEach((column, index) => column.addNulls(nulls[index] ?? []))
       },

@@ -1,3 +1,4 @@
+import type { PieceOutput } from '../../sources/read/pieces/cut.ts'
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
@@ -64,8 +65,7 @@ export interface WriterJob {
 }
 
 /** How a writer takes what a worker's writer has made of a piece. */
-export interface WriterPieces {
-  readonly isText: boolean
+export interface WriterPieces extends Pick<PieceOutput, 'sizing' | 'needsNext'> {
   /** Returns the same object for as long as the job holds, and undefined while the writer needs the records. */
   job(): WriterJob | undefined
   /** Ends a piece, whichever thread has read it, and returns what has to be written before the next one. */

@@ -122,7 +122,8 @@ function outputOf(
   if (pieces === undefined) return undefined
   let job: ExportJob | undefined
   return {
-    isText: pieces.isText,
+    sizing: pieces.sizing,
+    needsNext: () => pieces.needsNext?.() === true,
     job: () => {
       const writer = pieces.job()
       if (job?.writer !== writer)

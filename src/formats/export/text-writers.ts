@@ -1,3 +1,4 @@
+import { TEXT_SCALE } from '../../sources/read/pieces/cut.ts'
 import { type CsvOptions, csvWriter } from './csv.ts'
 import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
 import type { ExportWriter } from './row.ts'
@@ -15,6 +16,11 @@ export function writerFor(format: TextJob['format'], options: CsvOptions): Expor
   const job: TextJob = { format, encodings, isLabelled, escapeFormulas }
   return {
     ...writer,
-    pieces: { ...csv?.formulas, isText: true, job: () => job, cut: () => writer.flush() },
+    pieces: {
+      ...csv?.formulas,
+      sizing: { scale: TEXT_SCALE },
+      job: () => job,
+      cut: () => writer.flush(),
+    },
   }
 }

@@ -29,7 +29,7 @@ export async function countRecords(
   const { selection, maxTotal, onError } = options
   let [total, count, maxRecords] = [0, 0, 0]
   const output: PieceOutput = {
-    isText: false,
+    sizing: { scale: 1 },
     job: () => COUNT_JOB,
     accepts: ({ records }) => count + records < maxRecords,
   }

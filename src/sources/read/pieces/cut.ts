@@ -8,6 +8,9 @@ import type { ChosenOffsets } from '../chosen-offsets.ts'
 /** About how many bytes the records of a large piece have. It is an object so that tests can make pieces tiny. */
 export const pieceSize = { bytes: 8 * 1024 * 1024 }
 
+/** Text is made in smaller pieces, because it can be many times as large as the records. */
+export const TEXT_SCALE = 1 / 4
+
 /** A range that a worker has read, with what it had to guess. */
 export interface ReadRange extends WalkedRange {
   /** For each transactional batch: its producer id, its base offset, and 1 if it was taken for aborted. */
@@ -48,12 +51,21 @@ export interface MadePiece {
   readonly facts: unknown
 }
 
+/** How large the pieces of an output are. That must not depend on the threads. */
+export interface PieceSizing {
+  /** The size of the next pieces, as a multiple of {@link pieceSize}. It may change at a cut. */
+  readonly scale: number
+  /** Is told about how many bytes the records of a finished piece had. */
+  addRecords?(recordBytes: number): void
+}
+
 /** What a reader gives its passes if it can take the output of pieces in place of their records. */
 export interface PieceOutput {
-  /** Text is made in smaller pieces, because it can be many times as large as the records. */
-  readonly isText: boolean
+  readonly sizing: PieceSizing
   /** Returns the same object for as long as the job holds, and undefined while the reader needs the records. */
   job(): OutputJob | undefined
+  /** Whether it needs the records of the next piece, although the job holds for later ones. */
+  needsNext?(): boolean
   /** @param isLast the piece ends its partition */
   accepts(made: MadePiece, isLast: boolean): boolean
 }

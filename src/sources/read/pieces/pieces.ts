@@ -11,9 +11,6 @@ import { PiecePool } from './pool.ts'
 import { PieceQueue } from './queue.ts'
 import { WholePartitions } from './whole-partitions.ts'
 
-/** The share of a large piece that one of text has. */
-const TEXT_SHARE = 1 / 4
-
 export interface PiecesOptions {
   /** With the command's own. By default they follow the machine and the size of the job. */
   readonly threads: number | undefined
@@ -116,7 +113,7 @@ export class Pieces {
           return new PiecedPass(pass, {
             ...{ pool: this.#pool, queue, output, endOffset: this.#options.endOffset },
             advance: (cut) =>
-              queue.advance(source, cut, () =>
+              queue.advance(source, cut, output?.sizing.scale, () =>
                 piecesFrom(sources, index, cut, { ...selection, output }),
               ),
             order: ({ chosen }) =>
@@ -126,8 +123,12 @@ export class Pieces {
                   ...{ partition: this.#partitionOf(its), from, to },
                   chosen: chosen?.shared(),
                 }),
+                output?.job() !== undefined && output.needsNext?.() === true,
               ),
-            onDone: (piece) => this.#pool.growFor(this.#size.after(piece)),
+            onDone: (piece) => {
+              output?.sizing.addRecords?.(piece.recordBytes)
+              this.#pool.growFor(this.#size.after(piece))
+            },
           })
         },
       }),
@@ -179,7 +180,7 @@ function* piecesFrom(
   selection: SourceSelection,
 ): Generator<PlannedPiece, void, void> {
   const { output, filter } = selection
-  const recordBytes = pieceSize.bytes * (output?.isText === true ? TEXT_SHARE : 1)
+  const recordBytes = pieceSize.bytes * (output?.sizing.scale ?? 1)
   const readsHeaders = filter === undefined && output?.job()?.kind === 'count'
   const options = { recordBytes, beginsSmall: filter !== undefined, readsHeaders }
   const continues = output !== undefined && cut.chosen === undefined && isFromStart(selection)

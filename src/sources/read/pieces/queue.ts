@@ -22,6 +22,7 @@ export class PieceQueue {
   readonly #pool: PiecePool
   readonly #entries: Entry[] = []
   #plan: Iterator<PlannedPiece, void> | undefined
+  #scale: number | undefined
   #job: SharedJob | undefined
   #plannedCount = 0
   #missCount = 0
@@ -32,17 +33,22 @@ export class PieceQueue {
 
   /**
    * Moves on to the piece that a cut lies in; undefined beyond the last one.
+   * @param scale the size that the reader now wants for its pieces
    * @param plan gives the pieces from that cut on, if they were not foreseen
    */
   advance(
     source: RecordSource,
     cut: Cut,
+    scale: number | undefined,
     plan: () => Iterator<PlannedPiece, void>,
   ): PlannedPiece | undefined {
     const entries = this.#entries
-    if (cut.isFirst) {
+    const isResized = scale !== this.#scale
+    this.#scale = scale
+    if (cut.isFirst || isResized) {
       const index = entries.findIndex(
-        ({ piece }) => piece.source === source && comparePositions(piece.from, cut.at) === 0,
+        ({ piece }) =>
+          !isResized && piece.source === source && comparePositions(piece.from, cut.at) === 0,
       )
       this.#drop(index < 0 ? Infinity : index)
       if (index < 0) this.#plan = plan()
@@ -54,17 +60,22 @@ export class PieceQueue {
     }
   }
 
-  /** Orders what the threads have room for, and takes back the orders of another job. */
+  /**
+   * Orders what the threads have room for, and takes back the orders of another job.
+   * @param keepsCurrent the reader takes the records of the piece that it is in
+   */
   order(
     job: SharedJob | undefined,
     pieceOf: (planned: PlannedPiece) => Piece,
+    keepsCurrent: boolean,
   ): { current: Order | undefined; later: Order[] } {
     const entries = this.#entries
     if (job !== this.#job) for (const entry of entries) this.#release(entry)
     this.#job = job
+    if (keepsCurrent && entries[0] !== undefined) this.#release(entries[0])
     const { capacity } = this.#pool
     for (
-      let at = 0, count = 0;
+      let at = keepsCurrent ? 1 : 0, count = 0;
       job && count < capacity && at < MAX_LENGTH_FACTOR * capacity;
       at++
     ) {

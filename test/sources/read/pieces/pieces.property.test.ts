@@ -3,9 +3,13 @@ import fc from 'fast-check'
 import { parquetMetadata, parquetReadObjects } from 'hyparquet'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { gunzipSync } from 'node:zlib'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { shellQuoted } from '../../../../src/base/text/shell-quoted.ts'
+import { Output } from '../../../../src/cli/output.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../../../src/records/batch-builder.ts'
+import { Log } from '../../../../src/storage/index.ts'
 import { stringify } from '../../../../src/render/json.ts'
 import { DAMAGES, FIXTURES, PARTITIONS } from '../../../support/fixtures.ts'
 import { mixedLog } from '../../../support/folders/mixed-log.ts'
@@ -209,6 +213,119 @@ test('a search that selects little has one row group for each partition', async 
   const { file } = await expectSame(`export -o OUT.parquet --key k7 ${healthy}`, 16_000)
   expect(parquetMetadata(arrayBufferOf(file)).row_groups).toHaveLength(3)
 })
+
+test.each([
+  ['a decoder drops most of each record', '--value-decoder debezium', 1],
+  ['a filter selects one record in five', '--value-regex ^.{9}[05],', 1 / 5],
+])('row groups are as large where %s', async (_, flags, share) => {
+  const valueAt = (n: number) => {
+    const payload = { before: null, after: { id: n }, op: 'c' }
+    const row = { type: 'struct', optional: true, fields: [{ type: 'int32', field: 'id' }] }
+    const fields = [
+      ...['before', 'after'].map((field) => ({ ...row, field })),
+      { type: 'string', field: 'op' },
+    ]
+    const schema = { type: 'struct', name: 't.Envelope', doc: 'x'.repeat(1000), fields }
+    return Buffer.from(
+      JSON.stringify(share === 1 ? { schema, payload } : { id: 1000 + n, payload }),
+    )
+  }
+  const root = seededTopic(1, { valueAt, batchCount: share === 1 ? 300 : 900 })
+  const { file, passedBytes } = await expectSame(
+    `export -o OUT.parquet ${flags} ${shellQuoted(root)}`,
+    30_000,
+  )
+  const { num_rows, row_groups } = parquetMetadata(arrayBufferOf(file))
+  // A full group has 50,000 rows if a piece has 8 MiB.
+  const fullRows = (50_000 * 30_000) / 2 ** 23
+  const meanFill = Number(num_rows) / row_groups.length / fullRows
+  expect(meanFill).toBeGreaterThan(0.7)
+  expect(meanFill).toBeLessThan(1.1)
+  expect(passedBytes).toBeGreaterThan(5 * MUCH_BYTES)
+})
+
+test('a slow reader gets what one thread gives it, while the log changes', async () => {
+  const change = fc.constantFrom('append', 'roll and append', 'compact')
+  await fc.assert(
+    fc.asyncProperty(
+      fc.nat(),
+      fc.constantFrom('read', 'read --format ndjson', 'export --format csv'),
+      fc.constantFrom('--latest-per-key', '--latest-per-key --isolation read_uncommitted', ''),
+      fc.array(change, { minLength: 1, maxLength: 4 }),
+      async (seed, command, flags, changes) => {
+        const stalled = (mode: PieceMode) => {
+          const root = seededTopic(seed, { batchCount: 40, valueAt: () => Buffer.alloc(4000, 'v') })
+          return withPieces(30_000, mode, () =>
+            withStalledReader(
+              () => changeLaterPartitions(root, changes),
+              async () => (await run(`${command} ${flags} ${shellQuoted(root)}`)).stdout,
+            ),
+          )
+        }
+        const [one, ahead] = [await stalled('command'), await stalled('ahead')]
+        expect(ahead.result.replace(/v{99,}/g, 'v')).toBe(one.result.replace(/v{99,}/g, 'v'))
+        expect(ahead.passedBytes).toBeGreaterThan(0)
+      },
+    ),
+    {
+      numRuns: runs(6),
+      endOnFailure: true,
+      examples: [
+        [1, 'read', '--latest-per-key', ['append']],
+        [1, 'read', '--latest-per-key', ['roll and append', 'roll and append', 'compact']],
+      ],
+    },
+  )
+})
+
+/** The reader of stdout takes the first bytes only after something else is done. */
+async function withStalledReader<T>(meanwhile: () => Promise<void>, work: () => Promise<T>) {
+  const flush = vi.spyOn(Output.prototype, 'flush')
+  let done: Promise<void> | undefined
+  flush.mockImplementationOnce(async function (this: Output) {
+    await Promise.all([this.flush(), (done = meanwhile())])
+  })
+  try {
+    return await work()
+  } finally {
+    flush.mockRestore()
+    expect(done).toBeDefined()
+  }
+}
+
+/** An append ends the open transactions, updates every key, and adds one. */
+async function changeLaterPartitions(root: string, changes: readonly string[]): Promise<void> {
+  await setImmediate()
+  for (const name of ['t-1', 't-2']) {
+    const log = Log.open(join(root, name), { config: { 'cleanup.policy': 'compact' } })
+    for (const [n, change] of changes.entries()) {
+      if (change !== 'append') log.roll()
+      if (change === 'compact') {
+        log.clean({
+          firstDirtyOffset: log.logStartOffset,
+          firstUncleanableOffset: log.logEndOffset,
+          dedupeBufferBytes: 65_536,
+        })
+        continue
+      }
+      for (const producerId of [0n, 1n]) {
+        const place = { baseOffset: log.logEndOffset, partitionLeaderEpoch: 0 }
+        const marker = { ...place, producerId, producerEpoch: 0, timestamp: BigInt(FIRST_TIME) }
+        log.appendAsFollower(
+          buildEndTransactionMarker({ type: 'COMMIT', coordinatorEpoch: 0 }, marker),
+        )
+      }
+      const builder = new BatchBuilder()
+      for (let key = 0; key <= 60 + n; key++)
+        builder.append(BigInt(FIRST_TIME), {
+          key: Buffer.from(`k${key}`),
+          value: Buffer.of(48 + n),
+        })
+      log.appendAsLeader(builder.build() ?? Buffer.alloc(0), { leaderEpoch: 0 })
+    }
+    log.close()
+  }
+}
 
 test('the pages of a large row group end alike, whichever thread fills them', async () => {
   const dir = temporaryFolder()
