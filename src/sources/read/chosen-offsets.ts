@@ -1,26 +1,20 @@
-import { countWhile } from '../../base/collections/count-while.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import { indexFrom, offsetAt, type OffsetList, runOf } from './offset-list.ts'
 
 /** The offsets of the only records that a pass selects. */
 export class ChosenOffsets {
-  #offsets: BigInt64Array
+  readonly list: OffsetList
   /** The first offset that is not below the one that was asked for last, and its index. */
   #next: number | bigint = Infinity
   #index = 0
   #asked: number | bigint = Infinity
+  /** The first offset of the run that has that index, and the index after the run. */
+  #base = 0
+  #runEnd = 0
 
-  /** @param offsets in rising order */
-  constructor(offsets: BigInt64Array) {
-    this.#offsets = offsets
-  }
-
-  /** The offsets in memory that other threads can read. */
-  shared(): BigInt64Array {
-    if (this.#offsets.buffer instanceof SharedArrayBuffer) return this.#offsets
-    const shared = new BigInt64Array(new SharedArrayBuffer(this.#offsets.byteLength))
-    shared.set(this.#offsets)
-    return (this.#offsets = shared)
+  constructor(list: OffsetList) {
+    this.list = list
   }
 
   mayBeIn(batch: Batch): boolean {
@@ -32,21 +26,26 @@ export class ChosenOffsets {
 
   /** A pass asks for rising offsets, so only its first one needs a search. */
   #firstFrom(offset: number | bigint): number | bigint {
-    if (offset < this.#asked) this.#moveTo(countBelow(this.#offsets, offset))
+    if (offset < this.#asked) {
+      this.#runEnd = 0
+      this.#moveTo(indexFrom(this.list, offset))
+    }
     this.#asked = offset
     while (this.#next < offset) this.#moveTo(this.#index + 1)
     return this.#next
   }
 
   #moveTo(index: number): void {
-    const next = this.#offsets[(this.#index = index)] ?? Infinity
+    const { list } = this
+    this.#index = index
+    if (index >= this.#runEnd) {
+      const run = runOf(list, index)
+      this.#base = Number(list.bases[run])
+      this.#runEnd = list.starts[run + 1] ?? list.to
+    }
     // Numbers are compared faster.
-    const number = Number(next)
-    this.#next = Number.isSafeInteger(number) ? number : next
+    const next = this.#base + (list.deltas[index] ?? NaN)
+    const isExact = index < list.to && Number.isSafeInteger(next)
+    this.#next = isExact ? next : (offsetAt(list, index) ?? Infinity)
   }
-}
-
-/** @param offsets in rising order */
-export function countBelow(offsets: BigInt64Array, offset: number | bigint): number {
-  return countWhile(offsets.length, (index) => (offsets[index] ?? 0n) < offset)
 }

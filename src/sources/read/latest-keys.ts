@@ -2,6 +2,7 @@ import { consume, type ConsumeOptions } from './consume.ts'
 import { KeySchemas } from './key-schemas.ts'
 import type { KeySample } from './latest-key-sample.ts'
 import { LatestOffsets } from './latest-offsets.ts'
+import type { OffsetList } from './offset-list.ts'
 import type { OutputJob } from './pieces/cut.ts'
 import type { SourcePass } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
@@ -16,8 +17,7 @@ export interface LatestJob extends OutputJob {
 
 /** What the first pass of `--latest-per-key` finds in a partition, as plain data. */
 export interface LatestKeys {
-  /** In rising order. */
-  readonly offsets: BigInt64Array
+  readonly offsets: OffsetList
   readonly keylessCount: number
   /** See {@link KeySchemas.telling}. */
   readonly tellingKeys: readonly Uint8Array[]

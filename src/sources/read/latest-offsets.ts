@@ -1,6 +1,7 @@
 import { createHash, hash, randomFillSync } from 'node:crypto'
 import { freeBuffer } from '../../base/bytes/free-buffer.ts'
 import { type KeySample, LowestKeys } from './latest-key-sample.ts'
+import { type OffsetList, offsetListOf } from './offset-list.ts'
 
 /** A slot has three words of the key's hash, of which the first is never 0, and two of the offset. */
 const SLOT_WORDS = 5
@@ -91,8 +92,8 @@ export class LatestOffsets {
       this.#sample.add(bytes.toString('latin1', start, end), { rank })
   }
 
-  /** Returns the offsets in rising order, and gives back all other memory. */
-  finish(): BigInt64Array {
+  /** Returns the offsets, and gives back all other memory. */
+  finish(): OffsetList {
     const offsets = new BigInt64Array(this.keyCount)
     const halves = new DataView(new ArrayBuffer(8))
     let count = 0
@@ -105,7 +106,9 @@ export class LatestOffsets {
       }
       freeBuffer(new Uint8Array(words.buffer))
     }
-    return offsets.subarray(0, count).sort()
+    const list = offsetListOf(offsets.subarray(0, count).sort())
+    freeBuffer(new Uint8Array(offsets.buffer))
+    return list
   }
 }
 

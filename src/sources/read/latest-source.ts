@@ -5,7 +5,8 @@ import { KeySchemas } from './key-schemas.ts'
 import { SharedKeys } from './latest-key-sample.ts'
 import type { ReadEvent, SourcePass } from './record-pass.ts'
 import { derivedSource, type RecordSource, type SourceSelection } from './record-source.ts'
-import { ChosenOffsets, countBelow } from './chosen-offsets.ts'
+import { ChosenOffsets } from './chosen-offsets.ts'
+import { indexFrom, offsetAt, type OffsetList, offsetListOf } from './offset-list.ts'
 import type { LatestJob } from './latest-keys.ts'
 import type { OutputJob } from './pieces/cut.ts'
 import type { RecordWindow } from './record-window.ts'
@@ -30,10 +31,9 @@ interface TopicKeys {
   readonly sharedKeys: SharedKeys
 }
 
-/** The result of the first pass. */
+/** The result of the first pass. It is kept until the end, because a reader may make several passes. */
 interface Choice {
-  /** In rising order. */
-  readonly offsets: BigInt64Array
+  readonly offsets: OffsetList
   readonly hasNotedDamage: boolean
 }
 
@@ -102,14 +102,14 @@ function wholeLog(
   return { ...chainedSource([first, ...others]), name: reader.log.whole.name }
 }
 
-function offsetsOfFile(offsets: BigInt64Array, { reader, file }: JoinedPart): BigInt64Array {
+function offsetsOfFile(offsets: OffsetList, { reader, file }: JoinedPart): OffsetList {
   const { from, to = MAX_INT64 } = reader.log.spanOf(file) ?? { from: 0n, to: 0n }
-  return offsets.subarray(countBelow(offsets, from), countBelow(offsets, to))
+  return { ...offsets, from: indexFrom(offsets, from), to: indexFrom(offsets, to) }
 }
 
 function withoutRecords(error: unknown): Choice {
   if (!isDamage(error)) throw error
-  return { offsets: new BigInt64Array(), hasNotedDamage: true }
+  return { offsets: offsetListOf(), hasNotedDamage: true }
 }
 
 async function choose(
@@ -130,7 +130,7 @@ async function choose(
     },
   })
   signal?.throwIfAborted()
-  if (keys === undefined) return { offsets: new BigInt64Array(), hasNotedDamage }
+  if (keys === undefined) return { offsets: offsetListOf(), hasNotedDamage }
   const { offsets, keylessCount, tellingKeys, sample } = keys
   for (const key of tellingKeys) keySchemas.see(Buffer.from(key))
   if (keylessCount > 0) {
@@ -147,7 +147,7 @@ class LatestPass implements SourcePass {
   readonly #source: RecordSource
   readonly #selection: SourceSelection
   readonly #choose: (isWanted: () => boolean) => Promise<Choice>
-  #choice: Choice = { offsets: new BigInt64Array(), hasNotedDamage: false }
+  #hasNotedDamage = false
   #pass: SourcePass | undefined
   #isClosed = false
 
@@ -174,10 +174,12 @@ class LatestPass implements SourcePass {
   }
 
   async #begin(): Promise<ReadEvent | undefined> {
-    const { offsets } = (this.#choice = await this.#choose(() => !this.#isClosed))
+    const { offsets, hasNotedDamage } = await this.#choose(() => !this.#isClosed)
+    this.#hasNotedDamage = hasNotedDamage
     const { last, ...selection } = this.#selection
-    if (offsets.length === 0 || last === 0) return undefined
-    const startAt = (last === undefined ? undefined : offsets.at(-last)) ?? selection.startAt
+    if (offsets.from >= offsets.to || last === 0) return undefined
+    const startAt =
+      (last === undefined ? undefined : offsetAt(offsets, offsets.to - last)) ?? selection.startAt
     this.#pass = await this.#source.open({
       ...selection,
       startAt,
@@ -195,7 +197,7 @@ class LatestPass implements SourcePass {
   /** What the first pass has reported is not reported again. */
   #unlessReported(event: ReadEvent | undefined): ReadEvent | undefined {
     if (event === undefined || ['batch', 'cut', 'passed'].includes(event.kind)) return event
-    if (event.kind === 'note' ? event.isOfChange : !this.#choice.hasNotedDamage) return event
+    if (event.kind === 'note' ? event.isOfChange : !this.#hasNotedDamage) return event
     return event.kind === 'tail' ? undefined : { kind: 'passed', bytes: 0 }
   }
 

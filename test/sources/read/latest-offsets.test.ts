@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { LatestOffsets } from '../../../src/sources/read/latest-offsets.ts'
+import { offsetAt } from '../../../src/sources/read/offset-list.ts'
 
 test.each([0n, 2n ** 32n - 9000n, 2n ** 62n])(
   'keeps the last offset of each key while it grows, from %d',
@@ -18,6 +19,9 @@ test.each([0n, 2n ** 32n - 9000n, 2n ** 62n])(
       model.delete(key)
       if (offset >= 0n) model.set(key, offset)
     }
-    expect([...latest.finish()]).toEqual([...model.values()])
+    const list = latest.finish()
+    expect(Array.from({ length: list.to }, (_, n) => offsetAt(list, n))).toEqual([
+      ...model.values(),
+    ])
   },
 )

@@ -3,6 +3,7 @@ import type { LogPosition } from '../../scan/walked-range.ts'
 import type { DecodingMessage } from '../decoding.ts'
 import type { FilterMessage, RecordFilter } from '../filter.ts'
 import type { InternalForm } from '../filtered-source.ts'
+import type { OffsetList } from '../offset-list.ts'
 import type { PartitionName, Selection } from '../record-pass.ts'
 import type { OutputJob, ReadRange } from './cut.ts'
 
@@ -26,7 +27,7 @@ export interface Piece {
   /** The offsets of the pass, if the piece is all of it. */
   readonly startOffset?: bigint
   readonly endOffset?: bigint | undefined
-  readonly chosen?: BigInt64Array | undefined
+  readonly chosen?: OffsetList | undefined
 }
 
 /** A job that is serialized once, because its schemas and types can be large. */

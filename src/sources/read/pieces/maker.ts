@@ -182,6 +182,6 @@ async function latestMaker(job: LatestJob): Promise<MakeOutput> {
       ...reading,
       isWanted: ({ keyCount }) => keyCount <= MAX_KEYS,
     })
-    return { records: facts?.offsets.length ?? giveUp(), facts }
+    return { records: facts?.offsets.to ?? giveUp(), facts }
   }
 }

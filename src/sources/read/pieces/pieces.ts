@@ -121,7 +121,7 @@ export class Pieces {
                 this.#jobOf(reader, selection, decoding),
                 ({ source: its, from, to }) => ({
                   ...{ partition: this.#partitionOf(its), from, to },
-                  chosen: chosen?.shared(),
+                  chosen: chosen?.list,
                 }),
                 output?.job() !== undefined && output.needsNext?.() === true,
               ),
