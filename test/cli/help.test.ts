@@ -1,15 +1,14 @@
 import { Config, Flags, type Command, type Interfaces } from '@oclif/core'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { EVERYDAY_FLAGS, everydayFlags } from '../../src/cli/flags/everyday.ts'
 import { COMMAND_GROUPS, FLAG_GROUPS } from '../../src/cli/help-groups.ts'
 import { KafkatsHelp } from '../../src/cli/help.ts'
 import { loadOptions } from '../../src/cli/run-cli.ts'
+import { commandClasses } from '../support/command-classes.ts'
 import { runBin } from '../support/run-bin.ts'
-
-const COMMANDS = fileURLToPath(new URL('../../src/commands', import.meta.url))
 
 const DOCS = fileURLToPath(new URL('../../docs/commands', import.meta.url))
 
@@ -36,24 +35,18 @@ async function withShownDefaults(flags: Interfaces.FlagInput): Promise<object> {
 
 /** As oclif hands a command to the help, without loading it by oclif, which cannot read TypeScript here. */
 async function commands(): Promise<Command.Loadable[]> {
-  const files = readdirSync(COMMANDS, { recursive: true, encoding: 'utf8' })
-  const found = files.filter((file) => file.endsWith('.ts')).sort()
   const all = await Promise.all(
-    found.map(async (file) => {
-      const module = (await import(pathToFileURL(join(COMMANDS, file)).href)) as {
-        default: Command.Class
-      }
-      const { summary, description, examples, args, flags, baseFlags, strict } = module.default
+    [...(await commandClasses())].map(async ([id, command]) => {
+      const { summary, description, examples, args, flags, baseFlags, strict } = command
       const json = Flags.boolean({ helpGroup: 'GLOBAL' })
-      const id = file.replace(/(\/index)?\.ts$/, '').replaceAll('/', ':')
       return {
-        hidden: module.default.hidden,
+        hidden: command.hidden,
         ...{ id, summary, description, examples, strict, aliases: [], hiddenAliases: [] },
         args: Object.fromEntries(
           Object.entries(args).map(([name, arg]) => [name, { ...arg, name }]),
         ),
         flags: await withShownDefaults({
-          ...(module.default.enableJsonFlag && { json }),
+          ...(command.enableJsonFlag && { json }),
           ...baseFlags,
           ...flags,
         }),

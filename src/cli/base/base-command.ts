@@ -206,6 +206,9 @@ export abstract class BaseCommand<T = void> extends Command {
         this.otherTools.addAlias(name),
       ),
     )
+    // oclif sorts `argv` by the first place at which each word occurs, which can be a flag's value.
+    const typed = parsed.raw.filter(({ type }) => type === 'arg').map(({ input }) => input)
+    parsed.argv.splice(0, typed.length, ...typed)
     refuseStores(parsed, { args, flags }, this.sourceCount?.(parsed) ?? 0)
     this.#args = parsed.argv.map(String)
     this.#typed = new TypedFlags(parsed)
