@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
-import type { CommandLine } from '../cli/base/written-paths.ts'
+import type { CommandLine } from '../cli/flags/roles.ts'
 import { folderOptionsOf, topicOptionsOf, writeFlags } from '../cli/flags/append.ts'
 import { clusterTargetOf, connectionFlags } from '../cli/flags/cluster.ts'
 import { nowOf, sizeFlag, threadsFlag } from '../cli/flags/common.ts'

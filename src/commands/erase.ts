@@ -4,6 +4,7 @@ import { encodingFlags, encodingsOf, timeFlag } from '../cli/flags/common.ts'
 import { filterFlags, filterOf } from '../cli/flags/filter.ts'
 import { parseOffset } from '../cli/flags/parse.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
+import { emptyError } from '../cli/flags/roles.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { decodingOf } from '../formats/decode/decoding.ts'
@@ -19,6 +20,8 @@ import { isLossAccepted } from '../cli/question.ts'
 import { eachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
 import type { OffsetRange } from '../operations/repair/offset-set.ts'
 import { topicTargets } from '../operations/repair/target.ts'
+import { termsOf } from '../sources/read/where/condition-slips.ts'
+import type { Condition } from '../sources/read/where/condition-syntax.ts'
 import { ensureLossAccepted } from '../storage/index.ts'
 
 export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
@@ -93,6 +96,8 @@ each replica needs the same command. A topic with tiered storage is refused.`
       startTimestamp: flags.timestamp,
       endTimestamp: flags['until-timestamp'],
     }
+    if (selection.filter?.options.conditions.some(hasEmptyPattern) === true)
+      throw emptyError('a pattern of --where', 'pattern')
 
     // Agreeing to an erasure is not agreeing to lose the valid records that follow damage.
     const options = { ...this.optionsOf(flags), acceptLoss: flags['accept-loss'] }
@@ -126,6 +131,13 @@ each replica needs the same command. A topic with tiered storage is refused.`
       if (done.length > 0) this.print(erasureText(done, layout))
     }
   }
+}
+
+function hasEmptyPattern({ expression }: Condition): boolean {
+  return termsOf(expression).some(
+    ({ comparison }) =>
+      comparison.kind === '~' && comparison.pattern.source === new RegExp('').source,
+  )
 }
 
 /** `17`, `40-45` or `40..45`. */

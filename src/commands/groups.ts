@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
-import type { CommandLine } from '../cli/base/written-paths.ts'
+import type { CommandLine } from '../cli/flags/roles.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { Output } from '../cli/output.ts'

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import type { CommandLine } from '../cli/base/written-paths.ts'
+import type { CommandLine } from '../cli/flags/roles.ts'
 import { connectionOf } from '../cli/flags/cluster.ts'
 import {
   type ClusterRestoreFlags,

@@ -14,6 +14,7 @@ import { stringify } from '../../render/json.ts'
 import { addressHint } from '../address-hint.ts'
 import { argumentHint } from '../argument-hint.ts'
 import { keyFilesOf, type SourceFlags } from '../flags/remote.ts'
+import { checkRoles, type CommandLine } from '../flags/roles.ts'
 import { printDamage, printNote } from '../note.ts'
 import { OtherTools } from '../other-tools.ts'
 import { guardStandardStreams, wantsColor } from '../output.ts'
@@ -23,7 +24,6 @@ import { usageHint } from '../flags/usage-hint.ts'
 import { parserWords } from '../flags/typed-words.ts'
 import { TypedFlags } from '../flags/unused.ts'
 import { InterruptedError, Interruption } from '../signals.ts'
-import { type CommandLine, refuseStores } from './written-paths.ts'
 
 export { EXIT, exitStatusFor, type ExitStatus } from '../errors.ts'
 
@@ -66,7 +66,7 @@ export abstract class BaseCommand<T = void> extends Command {
   /** The command describes each replica in the directories of a cluster, and does not choose one. */
   protected readonly showsAllReplicas: boolean = false
 
-  /** How many of the arguments, from the first on, are only read. The others must not be in a bucket or an archive. */
+  /** How many of the arguments, from the first on, are sources, which are only read. `flags/roles.ts` has the roles of the others. */
   protected sourceCount?(line: CommandLine): number
 
   /**
@@ -193,6 +193,7 @@ export abstract class BaseCommand<T = void> extends Command {
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     // oclif spreads the class and so loses what it inherits from a base of several commands.
     const { flags, baseFlags, args, strict, enableJsonFlag } = options
+    const id = this.id ?? ''
     const parsed = await super.parse(
       {
         ...options,
@@ -202,18 +203,19 @@ export abstract class BaseCommand<T = void> extends Command {
         ...(strict !== undefined && { strict }),
         ...(enableJsonFlag !== undefined && { enableJsonFlag }),
       },
-      parserWords(argv, { id: this.id ?? '', flags: { ...baseFlags, ...flags } }, (name) =>
+      parserWords(argv, { id, flags: { ...baseFlags, ...flags } }, (name) =>
         this.otherTools.addAlias(name),
       ),
     )
     // oclif sorts `argv` by the first place at which each word occurs, which can be a flag's value.
     const typed = parsed.raw.filter(({ type }) => type === 'arg').map(({ input }) => input)
     parsed.argv.splice(0, typed.length, ...typed)
-    refuseStores(parsed, { args, flags }, this.sourceCount?.(parsed) ?? 0)
+    const sourceCount = this.sourceCount?.(parsed) ?? 0
+    for (const text of checkRoles(parsed, { id, args, sourceCount })) this.note(text)
     this.#args = parsed.argv.map(String)
     this.#typed = new TypedFlags(parsed)
-    for (const text of this.#typed.modeNotes(this.id ?? '')) this.note(text)
-    this.otherTools.noteCommandLine(this.id ?? '', parsed.flags)
+    for (const text of this.#typed.modeNotes(id)) this.note(text)
+    this.otherTools.noteCommandLine(id, parsed.flags)
     return parsed
   }
 

@@ -43,7 +43,8 @@ export function parserWords(
     const isLong = word.startsWith('--')
     const [, typed = '', attached] =
       (isLong ? /^([^=]+)(?:=(.*))?$/s : /^(-[a-z])(?:=?(.+))?$/is).exec(word) ?? []
-    const next = attached ?? rest.at(-1)
+    // -K= makes "=" the separator, but -o= lacks its path.
+    const next = word === '-o=' ? '' : (attached ?? rest.at(-1))
     const name = ownFlagName(typed, next, command)
     const flag = name === undefined ? undefined : flags[name]
     const alias = flag === undefined ? findAlias(typed, command) : undefined

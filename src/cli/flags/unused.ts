@@ -1,6 +1,6 @@
 import type { Interfaces } from '@oclif/core'
 import { parseS3Url } from '../../sources/mount/store-paths.ts'
-import type { CommandLine } from '../base/written-paths.ts'
+import type { CommandLine } from './roles.ts'
 
 type Parsed = CommandLine & Pick<Interfaces.ParserOutput, 'metadata'>
 

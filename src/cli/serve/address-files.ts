@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/platform/system-errors.ts'
 import type { OutputPath } from '../../formats/output/output-path.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
-import { filesOfFlags } from '../base/written-paths.ts'
+import { filesOfFlags } from '../flags/named-files.ts'
 import { serveFlags } from '../flags/serve.ts'
 import type { LogLines } from '../log-lines.ts'
 import type { ServeFlags } from './settings.ts'

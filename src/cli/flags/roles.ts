@@ -1,0 +1,134 @@
+import type { Interfaces } from '@oclif/core'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { parseS3Url, refuseStore } from '../../sources/mount/store-paths.ts'
+
+/**
+ * What the text of an argument or a flag stands for. That decides what an empty one means, which
+ * a script passes if a variable is not set, and whether it may be in a bucket or an archive.
+ *
+ *   role        meaning                                               an empty one
+ *   directory   a directory that the command changes or writes to     is refused
+ *   output      a file that the command writes                        is refused
+ *   pattern     a regular expression that selects what is removed     is refused
+ *   secret      what keeps others from testing guesses of contents    is refused
+ *   source      logs that are only read                               gets a note
+ *   input       other files that are only read                        gets a note
+ *   text        data, a name or a setting                             is left to the command
+ */
+export type Role = 'directory' | 'output' | 'pattern' | 'secret' | 'source' | 'input' | 'text'
+
+/** What oclif has parsed. */
+export interface CommandLine {
+  readonly argv: unknown[]
+  readonly args: Record<string, unknown>
+  readonly flags: Record<string, unknown>
+}
+
+/** A value of the command line. The name is that of the help: `DIR` or `--backup-dir`. */
+interface NamedValue {
+  readonly name: string
+  readonly value: string
+  readonly role: Role | undefined
+}
+
+/** The first row that fits counts. A flag needs none if its parser refuses an empty value. */
+const ROLES: readonly (readonly [role: Role, commands: string, names: string])[] = [
+  ['directory', 'redact', '--output'],
+  ['pattern', 'erase', '--key-regex --value-regex'],
+  ['secret', '*', '--secret'],
+  // The first arguments are sources instead, as far as the command's `sourceCount` says so.
+  ['directory', '*', 'BACKUP DESTINATION DIR PATH ROOT SOURCE A B'],
+  ['directory', '*', '--adopt --backup-dir --dir --into --salvage'],
+  ['output', '*', '--control-file --html --output --ready-file'],
+  ['source', '*', 'LOG --from --remote'],
+  ['input', '*', 'FILE --compare --from-file --key-schema --payload-file --value-schema'],
+  ['input', '*', '--command-config --config-file --sasl-password-file --sasl-users'],
+  ['input', '*', '--tls-ca --tls-cert --tls-key'],
+  // Records, and what selects or formats them.
+  ['text', '*', 'KEY --key --value --header --null-marker --key-separator --delimiter'],
+  ['text', '*', '--key-regex --value-regex --where --offset --template'],
+  ['text', '*', '--columns --key-column --value-column --timestamp-column --from-partition'],
+  ['text', '*', '--key-decoder --value-decoder --header-decoder --key-subject --value-subject'],
+  // Names, addresses and settings.
+  ['text', '*', 'COMMAND --topic --exclude-topic --rename --group --topic-id --cluster-id'],
+  ['text', '*', '--bootstrap-server --bootstrap-controller --s3-endpoint --schema-registry'],
+  ['text', '*', '--config --listener-name --rack --remote-key --sasl-user --to'],
+  ['text', '*', '--assignor --members --then --partitioner --kafka-version --release-version'],
+]
+
+const UNSET = 'a variable may not be set'
+
+/** Why an empty value is refused, and what to give instead. */
+const REFUSALS = {
+  directory: ['does not name a directory', '"." names the current directory'],
+  output: ['does not name a file', 'name the file to write'],
+  pattern: ['would select every record', '".*" does that on purpose'],
+  secret: [
+    'would let anybody test guesses of the contents',
+    'without --secret, a random one is taken',
+  ],
+} as const
+
+/** @param name as the help writes it, such as `DIR` or `--backup-dir` */
+export function findRole(command: string, name: string): Role | undefined {
+  return ROLES.find(
+    ([, commands, names]) =>
+      (commands === '*' || commands === command) && names.split(' ').includes(name),
+  )?.[0]
+}
+
+/**
+ * Throws InvalidArgumentError for a value that its role does not allow, and returns the notes for the others.
+ * @param command.sourceCount how many of the arguments, from the first on, are sources
+ */
+export function checkRoles(
+  line: CommandLine,
+  command: {
+    readonly id: string
+    readonly args: Interfaces.ArgInput | undefined
+    readonly sourceCount: number
+  },
+): string[] {
+  const { id, sourceCount } = command
+  const argNames = Object.keys(command.args ?? {}).map((name) => name.toUpperCase())
+  // With a cluster, append and import have no directory.
+  if (argNames.includes('FILE') && line.flags['bootstrap-server'] !== undefined) argNames.shift()
+  const ofArgs = line.argv.map((value, i): NamedValue => {
+    const name = argNames[i] ?? argNames.at(-1) ?? ''
+    return { name, value: String(value), role: i < sourceCount ? 'source' : findRole(id, name) }
+  })
+  const ofFlags = Object.entries(line.flags).flatMap(([flag, values]) =>
+    [values]
+      .flat()
+      .filter((value) => typeof value === 'string')
+      .map((value) => ({ name: `--${flag}`, value, role: findRole(id, `--${flag}`) })),
+  )
+  const notes = [...ofArgs, ...ofFlags].flatMap((each) => {
+    const { value, role } = each
+    if (value === '') return emptyNote(each, line) ?? []
+    const isFile = role === 'input' || role === 'output'
+    if (role === 'directory' || (isFile && parseS3Url(value) !== undefined)) refuseStore(value)
+    return []
+  })
+  return [...new Set(notes)]
+}
+
+/** Throws InvalidArgumentError for an empty value that is refused. */
+function emptyNote({ name, role }: NamedValue, { flags }: CommandLine): string | undefined {
+  if (role === undefined || role === 'text') return undefined
+  if (role === 'input') return `${name} is empty (${UNSET})`
+  const note = `${name} is empty (${UNSET}), so any result is that of the current directory`
+  // Salvage leaves its logs as they are.
+  if (role === 'source' || (name === 'DIR' && (flags['salvage'] ?? '') !== '')) return note
+  if (role === 'directory' && flags['dry-run'] === true)
+    return `${note}; without --dry-run it is refused`
+  throw emptyError(name, role)
+}
+
+/** The refusal of an empty value. @param subject such as `--key-regex` */
+export function emptyError(subject: string, role: keyof typeof REFUSALS): InvalidArgumentError {
+  const [cause, remedy] = REFUSALS[role]
+  return new InvalidArgumentError(`${subject} is empty, and ${cause}`, {
+    hint: `${UNSET}; ${remedy}`,
+  })
+}
