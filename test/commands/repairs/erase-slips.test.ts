@@ -102,6 +102,13 @@ it('notes a text of another layout than the dates, and still erases by it', asyn
   expect(await keysOf(dirs)).toBe('a')
 })
 
+it('notes a date of another layout, and still erases by it', async () => {
+  const dirs = await topic()
+  const noted = await runCommand(Erase, [...dirs, '--where', 'shipped < 2026/01/01'])
+  expect(noted.stderr).toContain('a date of another layout')
+  expect(await keysOf(dirs)).toBe('a')
+})
+
 it('lets a record that the other filters leave out prove a kind', async () => {
   const dir = join(temporaryFolder(), 't-0')
   await runCommand(Append, [dir, '-K|'], { stdin: 'a|{"n":"none"}\nb|{"n":5}' })

@@ -17,7 +17,7 @@ import { parseNanos } from '../time-type.ts'
 /** What a field is compared with. A date may have a time, and `time` is a time of day alone. */
 export type ValueKind = 'boolean' | 'number' | 'text' | 'date' | 'time' | 'pattern'
 
-/** What a field holds, by its place in {@link KindCheck.seen}. The first four come from a schema. The last two are strings that a text of another layout orders. */
+/** What a field holds, by its place in {@link KindCheck.seen}. The first four come from a schema. The last three are strings that are compared as texts with a value of another layout. */
 const HELD = {
   date: 2,
   time: 3,
@@ -30,6 +30,7 @@ const HELD = {
   nested: 10,
   dateText: 11,
   timestampText: 12,
+  timeText: 13,
 } as const
 export type HeldKind = keyof typeof HELD
 
@@ -44,7 +45,7 @@ const BASE64 = /^[A-Za-z\d+/]+={0,2}$/
 const EQUALS_SIGN = 0x3d
 const VERSION = /^\d+\.\d+[.-]/
 const YEAR_FIRST = /^(?:[+-]\d{4,}-|\d{4}(?!\d)|\d{8}T|-?infinity$)/i
-const DATE = /^\d{4}-\d\d-\d\d$/
+const INFINITY = /infinity$/i
 const HOUR_FIRST = /^\d\d?:/
 const BOOLEAN_SPELLINGS = [
   ['true', 'false'],
@@ -80,7 +81,11 @@ export function isOrder({ kind }: Comparison): boolean {
 
 /** Whether no record had the kind of the value. A date in a string is a text, and `shipped < 'ordered'` says that a text is meant. */
 export function isTotal({ isPartial, held }: Mismatch): boolean {
-  return !isPartial && !held.includes('dateText') && !held.includes('timestampText')
+  return !isPartial && !held.some(isOtherLayout)
+}
+
+export function isOtherLayout(held: HeldKind): boolean {
+  return held === 'dateText' || held === 'timestampText' || held === 'timeText'
 }
 
 export function isBase64(text: string): boolean {
@@ -113,6 +118,7 @@ export class KindCheck {
   readonly #type: CurrentType
   readonly #isOrder: boolean
   readonly #fitsString: () => boolean
+  readonly #findOtherLayout: () => number | undefined
   readonly #examples: Partial<Record<HeldKind, string>> = {}
 
   constructor(compared: ComparedField, kind: ValueKind, operands: readonly Operand[]) {
@@ -123,6 +129,7 @@ export class KindCheck {
     this.#type = compared.type
     this.#isOrder = isOrder(comparison)
     this.#fitsString = stringTest(compared, kind, operands)
+    this.#findOtherLayout = layoutTest(compared, kind, operands)
   }
 
   get isDone(): boolean {
@@ -178,10 +185,15 @@ export class KindCheck {
   #placeOfString(): number {
     const { seen } = this
     const kind = this.#kind
-    if (kind === 'date' || kind === 'time')
-      return seen[FITS_SO_FAR] === 1 || this.#fitsString() ? FITS_SO_FAR : HELD.text
-    if (kind === 'text' && !this.#fitsString())
-      return DATE.test(this.#field.text()) ? HELD.dateText : HELD.timestampText
+    if (kind === 'date' || kind === 'time') {
+      if (seen[FITS_SO_FAR] === 1) return FITS_SO_FAR
+      if (!this.#fitsString()) return HELD.text
+      // With a schema, the string is compared as a time.
+      return this.#type()?.time === undefined
+        ? (this.#findOtherLayout() ?? FITS_SO_FAR)
+        : FITS_SO_FAR
+    }
+    if (kind === 'text' && this.#isOrder) return this.#findOtherLayout() ?? FITS
     if (kind !== 'number') return this.#fitsString() ? FITS : HELD.text
     const field = this.#field
     if (field.byteAt(-2) === EQUALS_SIGN)
@@ -227,19 +239,44 @@ function stringTest(
   // Any text can equal a time, but "01/02/2026" has no order among dates.
   if (isOrdered && kind === 'date') return () => YEAR_FIRST.test(field.text())
   if (isOrdered && kind === 'time') return () => HOUR_FIRST.test(field.text())
-  if (!isOrdered || kind !== 'text') return () => true
-  // Dates are in order with a text such as "2026-01" that is written like their beginning, but not with "31.12.2025".
+  return () => true
+}
+
+/**
+ * Returns a function that gives the place in {@link HELD} of a date or a time that is compared as a text with values of another
+ * layout. A date is in order with "2026-01", which is written like its beginning, but not with "2026-1" or "31.12.2025".
+ */
+function layoutTest(
+  { comparison, field }: ComparedField,
+  kind: ValueKind,
+  operands: readonly Operand[],
+): () => number | undefined {
+  const wanted = [...new Set(operands.map(({ text }) => layoutOf(text)))]
+  const hasTimestamp = operands.some(({ text }) => JsonTimestamp.find(text) !== undefined)
   const timestamp = new JsonTimestamp()
-  const wanted = layoutOf(first)
+  // For an order, `stringTest` has found that the string begins with the year or the hour.
+  const ofKind = kind === 'date' ? HELD.dateText : HELD.timeText
+  const otherwise = kind !== 'text' && isOrder(comparison) ? ofKind : undefined
   return () => {
-    if (!field.readTimestamp(timestamp) && !DATE.test(field.text())) return true
-    const held = layoutOf(field.text())
-    return held.startsWith(wanted) || wanted.startsWith(held)
+    const isTimestamp = field.readTimestamp(timestamp)
+    if (isTimestamp && hasTimestamp) return undefined
+    const text = field.text()
+    const held = layoutOf(text)
+    const fits = (it: string): boolean => held.startsWith(it) || it.startsWith(held)
+    // Infinity is in order with every date.
+    if (wanted.some(fits) || [held, ...wanted].some((it) => INFINITY.test(it))) return undefined
+    if (isTimestamp) return HELD.timestampText
+    if (parseNanos(text, 'time') !== undefined) return HELD.timeText
+    return parseNanos(text, 'timestamp') === undefined ? otherwise : HELD.dateText
   }
 }
 
+/** A single digit is not the beginning of a longer number. The length of a second's fraction does not change the order. */
 function layoutOf(text: string): string {
-  return text.replaceAll(/\d/g, '0').toLowerCase()
+  return text
+    .toLowerCase()
+    .replace(/(?<=:\d\d[.,])\d+/, '')
+    .replaceAll(/\d+/g, ({ length }) => (length === 1 ? '1' : '0'.repeat(length)))
 }
 
 /** As a text, a date is in order with a number such as its year, but not with the milliseconds since 1970. */

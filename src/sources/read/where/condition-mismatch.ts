@@ -2,6 +2,7 @@ import { parseDecimal } from '../../../base/text/decimal-order.ts'
 import {
   type HeldKind,
   isBase64,
+  isOtherLayout,
   kindOfOperand,
   type Mismatch,
   type ValueKind,
@@ -22,13 +23,12 @@ const NAMES: Readonly<Record<HeldKind | ValueKind, string>> = {
   decimal: 'a decimal of Debezium',
   dateText: 'a date',
   timestampText: 'a timestamp',
+  timeText: 'a time of day',
 }
 const TIME_EXAMPLES: Readonly<Partial<Record<HeldKind, string>>> = {
   date: '2026-01-31',
   time: '13:05:00',
   timestamp: '2026-01-31 13:05:00',
-  dateText: '2026-01-31',
-  timestampText: '2026-01-31 13:05:00',
 }
 /** "paid" is base64 too. The capital A is a byte near zero, with which many decimals begin. */
 const WORD = /^[B-Za-z][a-z]+$/
@@ -43,7 +43,10 @@ export function mismatchText(mismatch: Mismatch): string {
     return `${path} is true or false, and those have no order; compare it with = or !=`
   const names = new Set(held.map((it) => NAMES[it] + exampleText(it, mismatch)))
   const where = isPartial ? 'some' : 'the'
-  const cause = `${path} is compared with ${NAMES[kind]}, but in ${where} searched records ${path} is ${[...names].join(' or ')}`
+  // Both can be dates, so the kind of the value would explain nothing.
+  const isLayout = kind !== 'text' && held.some(isOtherLayout)
+  const value = isLayout ? `${NAMES[kind]} of another layout, letter by letter` : NAMES[kind]
+  const cause = `${path} is compared with ${value}, but in ${where} searched records ${path} is ${[...names].join(' or ')}`
   const remedy = findRemedy(mismatch)
   return remedy === undefined ? cause : `${cause}; ${remedy}`
 }
@@ -64,7 +67,9 @@ function findRemedy(mismatch: Mismatch): string | undefined {
   if (kind === 'number' && mayBeDecimal(mismatch))
     return "if that is a decimal of Kafka Connect, it needs its schema and --value-decoder debezium, or the connector's decimal.handling.mode=string"
   if (held.includes('nested')) return nestedRemedy(comparison.path.text)
-  const [time] = held.flatMap((it) => TIME_EXAMPLES[it] ?? [])
+  const [time] = held.flatMap(
+    (it) => (isOtherLayout(it) ? mismatch.examples[it] : TIME_EXAMPLES[it]) ?? [],
+  )
   if (time !== undefined) return `write one such as '${time}'`
   if (held.includes('number') && (kind === 'date' || kind === 'time'))
     return 'no schema gives its unit, so compare it with a number'
