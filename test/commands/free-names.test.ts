@@ -223,7 +223,8 @@ test.each<[what: string, files: string[], destination: string]>([
   ['a gzipped partition', [`b-0/${SEGMENT}.gz`], 'b-0'],
   ['a partition without a log', ['meta.properties', 'b-0/partition.metadata'], 'b-0'],
   ['a log', [`events/${SEGMENT}`, 'events/leader-epoch-checkpoint'], 'events'],
-  ['a new directory in a partition', [`b-0/${SEGMENT}`], 'b-0/x/y'],
+  ['a new directory in a partition', [`b-0/${SEGMENT}`, 'b-0/leader-epoch-checkpoint'], 'b-0/x/y'],
+  ["a new directory in a broker's partition", ['meta.properties', `b-0/${SEGMENT}`], 'b-0/x'],
 ])('no writer makes a topic inside %s', async (_, files, destination) => {
   const source = join(temporaryFolder(), 'a-0')
   await kafkats(['append', source], 'x')
@@ -242,3 +243,22 @@ test.each<[what: string, files: string[], destination: string]>([
   }
   expect(readdirSync(folder, { recursive: true })).toEqual(before)
 })
+
+test.each([
+  [[SEGMENT]],
+  [[`${SEGMENT}.gz`]],
+  [[SEGMENT, '00000000000000000000.index', 'notes.txt']],
+])(
+  'each writer makes a topic below a directory such as case-12 with the copied files %j',
+  async (files) => {
+    const source = join(temporaryFolder(), 'a-0')
+    await kafkats(['append', source], 'x')
+    const folder = join(folderWith(...files.map((name) => `case-12/${name}`)), 'case-12')
+    for (const line of [['copy', source], ['append'], ['import']]) {
+      const dir = join(folder, line[0] ?? '', 'out')
+      const run = await kafkats([...line, dir, '--topic=t', '--partitions=1'], '{"value":"x"}')
+      expect(run.exitStatus, run.stderr).toBe(0)
+      expect(await valuesIn(join(dir, 't-0'))).toHaveLength(1)
+    }
+  },
+)

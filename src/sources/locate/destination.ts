@@ -10,8 +10,11 @@ import {
   isFolder,
   isLogFolder,
   isValidTopicName,
+  LEADER_EPOCH_CHECKPOINT_NAME,
   type NameRefusal,
+  OWN_CHECKPOINT_NAME,
   parsePartitionFolder,
+  PARTITION_METADATA_NAME,
   partitionFolderName,
   segmentBases,
 } from '../../storage/index.ts'
@@ -19,6 +22,9 @@ import { refuseLinkOutOfRoot } from './links.ts'
 import { isRepairBackup } from './repair-backup.ts'
 import { follow } from './resolve-path.ts'
 import { refuseVolume } from './below.ts'
+
+/** What writers keep beside the segments of a log. */
+const OF_WRITERS = [LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME, OWN_CHECKPOINT_NAME]
 
 /**
  * The absolute path of a partition directory to append to, which may not exist yet. Links are followed as by `resolvePath`.
@@ -62,6 +68,10 @@ export function refuseTopicInLog(
   if (!isPartition && ifReadable(() => isLogFolder(fs, dir)) !== true) return
   const isRoot = dir === resolve(root)
   if (isRoot && names.some((name) => parsePartitionFolder(name)?.topic === topic)) return
+  // A directory such as case-12, into which segments were copied, is only named like a partition.
+  const isWritten =
+    dataRootOf(fs, dir) !== undefined || names.some((name) => OF_WRITERS.includes(name))
+  if (!isRoot && !isWritten) return
   throw new InvalidArgumentError(
     `${root} is ${isRoot ? 'a partition' : `inside the partition ${dir}`}, and cannot hold the topic ${topic}`,
     { file: root, hint: 'with --topic, the destination is a directory of partitions' },
