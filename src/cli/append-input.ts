@@ -56,9 +56,18 @@ export async function openAppendInput(
   const areSeveral = paths.length > 1
   const files = await InputFiles.open(paths, { isWhole })
   if (isWhole) {
+    let isDue = flags['empty-as-null'] === true
+    const onEmpty = (name: string): void => {
+      if (isDue)
+        options.onNote(
+          `${name} is empty, and -Z makes a tombstone of each empty input; without -Z it becomes an empty value`,
+        )
+      isDue = false
+    }
     try {
       // The first value is read before the log is locked.
-      return { files, groups: (await withFirst(wholeRecords(files, reading, areSeveral))).groups }
+      const { groups } = await withFirst(wholeRecords(files, reading, areSeveral, onEmpty))
+      return { files, groups }
     } catch (error) {
       files.close()
       throw error

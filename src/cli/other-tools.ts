@@ -1,5 +1,10 @@
+import { shellQuoted } from '../base/text/shell-quoted.ts'
+
 /** Flags that only a command line of kcat has. `-t` and `-p` are too natural a guess to tell. */
 const OF_KCAT = '-b -C -P -e -l -q -u -J -f -o -c -z -H -F'
+
+/** `NAME:VALUE`. The value may have an `=` as padding or in a URL, whereas `ns:name=value` is ours. */
+const COLON_HEADER = /^([^=:]+): ?([^=]*={0,2}|[^=]*[ /?].*)$/s
 
 /** Commands, and the note for a command line of theirs whose result differs from the other tool's. */
 type Difference = readonly [
@@ -80,6 +85,13 @@ export class OtherTools {
     for (const [commands, applies, text] of DIFFERENCES) {
       if (commands.split(' ').includes(id) && applies((names) => this.has(names), flags))
         this.noteOnce(text)
+    }
+    for (const header of [flags['header']].flat()) {
+      const [, name, value] = (typeof header === 'string' && COLON_HEADER.exec(header)) || []
+      if (name !== undefined)
+        this.noteOnce(
+          `a header's name ends at "=" here, and not at ":" as in rpk and kafkactl; for the header ${name}, write --header ${shellQuoted(`${name}=${value}`)}`,
+        )
     }
   }
 

@@ -53,6 +53,17 @@ describe('-D', () => {
     ['-D ;', ';a;;b', ['a', 'b'], /empty records are left out/],
     ['-D ;', 'a;\n', ['a', '\n'], /line feed at the end/],
     ['-D \\n\\n', 'a\r\n\r\nb', ['a\r\n\r\nb'], /no delimiter .* --input text/],
+    ['-D \\n\\n', 'a\n\nb\r\n\r\nc', ['a', 'b\r\n\r\nc'], /^Note: record 2 has the .* text [^:]*$/],
+    ['-D \\n\\n', 'a\n\r\nb\n\nc\n\r\nd', ['a\n\r\nb', 'c\n\r\nd'], /^Note: record 1 has [^:]*$/],
+    [
+      '-D \\n\\n',
+      'a\n\r\nb',
+      ['a\n\r\nb'],
+      /^Note: the input has no delimiter .* --input text [^:]*$/,
+    ],
+    ['-D \\n\\n', 'a\r\nb\r\n\nc', ['a\r\nb\r', 'c'], /^$/],
+    ['-D .\\n', 'a\r\nb.\nc.\r\nd', ['a\r\nb', 'c.\r\nd'], /record 2 has the delimiter/],
+    ['-D \\n\\n --input text', 'a\n\nb\r\n\r\nc\n\r\nd', ['a', 'b', 'c', 'd'], /^$/],
     ['-D \\n\\n --input text', '\ufeffa\r\n\r\nb', ['a', 'b'], /^$/],
     ['--input lines', 'a\rb\r', ['a\rb\r'], /-D '\\r' ends a record at each $/],
     ['--input text', 'a\rb', ['a\rb'], /-D '\\r'/],
@@ -89,6 +100,43 @@ describe('-D', () => {
       }
     }
   })
+})
+
+it('names the record in which carriage returns hide a delimiter, also in a long input', async () => {
+  const { said } = await append([
+    '-D',
+    '\\n\\n',
+    fileOf(`${'a\r\nb\n\n'.repeat(5000)}c\r\n\r\nd\n\ne`),
+  ])
+  expect(said).toContain('record 5001 has the delimiter')
+})
+
+it('notes once that -Z makes a tombstone of an empty file', async () => {
+  const files = [fileOf('a'), fileOf('', 'first'), fileOf('')]
+  const { said, values } = await append(['--input=whole', '-Z', '--key=k', ...files])
+  expect(values).toEqual(['a', null, null])
+  expect(said).toMatch(/^Note: .*first is empty, and -Z makes a tombstone [^:]*$/)
+  expect((await append(['--input=whole', '-Z'])).said).toContain('stdin is empty')
+  expect(await append(['--input=whole', ...files])).toMatchObject({
+    said: '',
+    values: ['a', '', ''],
+  })
+})
+
+it.each([
+  ['trace-id:abc', 'trace-id=abc'],
+  ['Accept: text/plain', 'Accept=text/plain'],
+  ['sig:YQ==', 'sig=YQ=='],
+  ['url:http://shop/?id=1', 'url=http://shop/?id=1'],
+  ['flag', undefined],
+  ['url=http://shop/1', undefined],
+  ['ns:name=a b', undefined],
+])('keeps the header %s, and names %s', async (header, meant) => {
+  const { dir, said } = await append(['--value=a', '-H', header])
+  const found = await runCommand(Read, [dir, '--header', header, '--count'])
+  expect(found.stdout).toBe('1\n')
+  for (const text of [said, found.stderr])
+    expect(text).toEqual(meant === undefined ? '' : expect.stringContaining(meant))
 })
 
 describe('several files', () => {

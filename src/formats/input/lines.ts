@@ -37,11 +37,14 @@ export class LineReader implements TextReader {
   #hasKeys = false
   /** What happens to a carriage return at the end of a line. With `stop`, it gets a note and is kept. */
   #returns: 'stop' | 'keep' | 'drop'
+  /** The delimiter with CR LF for any of its line feeds, until a record has had that. */
+  #withReturns: RegExp | undefined
 
   constructor(options: LineOptions) {
     this.#options = options
     this.delimiter = options.delimiter ?? LINE_END
     this.#returns = options.delimiter !== undefined ? 'keep' : options.isText ? 'drop' : 'stop'
+    this.#withReturns = options.isText ? undefined : withReturns(options.delimiter)
   }
 
   read(window: Views, isLast: boolean, to: InputTable): void {
@@ -51,7 +54,9 @@ export class LineReader implements TextReader {
       const end = bytes.indexOf(this.delimiter) + 1
       if (end > 0 || isLast) this.#noteStart(bytes.subarray(0, end || bytes.length))
     }
+    const { position, line } = this
     this.#addLines(window, isLast, to)
+    this.#noteJoined(bytes.subarray(position, this.position), line)
     if (isLast && !to.isFull && separator !== undefined && !this.#hasKeys && this.line > 1) {
       onNote(
         `no line has the key separator ${JSON.stringify(String(separator))}, so all keys are null`,
@@ -110,6 +115,21 @@ export class LineReader implements TextReader {
     return this.#returns === 'drop'
   }
 
+  /** Notes the first record that goes on after a delimiter because that has carriage returns. */
+  #noteJoined(records: Buffer, firstLine: number): void {
+    const pattern = this.#withReturns
+    if (pattern === undefined || !records.includes(CARRIAGE_RETURN)) return
+    const at = records
+      .toString('latin1')
+      .split(this.delimiter.toString('latin1'))
+      .findIndex((record) => pattern.test(record))
+    if (at === -1) return
+    this.#withReturns = undefined
+    this.#options.onNote(
+      `record ${firstLine + at} has the delimiter ${quoted(String(this.delimiter))} with carriage returns (CR LF), and does not end there; --input text removes them`,
+    )
+  }
+
   /** A last line without a delimiter may show that the input has other delimiters than the user thinks. */
   #noteUnended(line: Buffer): void {
     const { delimiter, onNote } = this.#options
@@ -120,7 +140,8 @@ export class LineReader implements TextReader {
         String.raw`the input has carriage returns (CR) but no line feed, so it is one record; -D '\r' ends a record at each`,
       )
     } else if (this.line === 1) {
-      const hasReturns = line.includes(String(delimiter).replaceAll('\n', '\r\n'))
+      const hasReturns = this.#withReturns?.test(line.toString('latin1')) === true
+      this.#withReturns = undefined
       const cause = hasReturns ? '; its lines end with CR LF, which --input text converts' : ''
       onNote(`the input has no delimiter ${quoted(String(delimiter))}, so it is one record${cause}`)
     } else if (line.at(-1) === LINE_FEED) {
@@ -150,6 +171,15 @@ export class LineReader implements TextReader {
       )
     }
   }
+}
+
+/** Matches a delimiter in ISO 8859-1, with or without a CR before each line feed. Undefined if it has no line feed, or has a CR. */
+function withReturns(delimiter: Buffer | undefined): RegExp | undefined {
+  if (!delimiter?.includes(LINE_FEED) || delimiter.includes(CARRIAGE_RETURN)) return undefined
+  const parts = Array.from(delimiter, (byte) =>
+    byte === LINE_FEED ? String.raw`\r?\n` : `\\x${byte.toString(16).padStart(2, '0')}`,
+  )
+  return new RegExp(parts.join(''))
 }
 
 /** Where `part` first stands between `start` and `end`, or -1. Keys are short, so a loop is quicker than a call. */
