@@ -118,6 +118,22 @@ it('append notes that it takes the lines of a file of records as they are', asyn
   expect((await runCommand(Append, records)).stderr).toBe('')
 })
 
+it.each([
+  ['a.json', '{\n  "id": 1\n}\n', '--input whole makes one value'],
+  ['a.json', '[\n  { "id": 1 }\n]\n', '"kafkats import" reads'],
+  ['a.ndjson', '{"id":1}\n', '"kafkats import" reads'],
+])('the note on the lines of %s with %j leads to one record', async (name, text, hint) => {
+  const dir = temporaryFolder()
+  const file = join(dir, name)
+  writeFileSync(file, text)
+  expect((await runCommand(Append, [join(dir, 'lines-0'), file])).stderr).toContain(hint)
+  const words = [join(dir, 'meant-0'), file]
+  const { stdout } = await (hint.includes('import')
+    ? runCommand(Import, words)
+    : runCommand(Append, [...words, '--input', 'whole']))
+  expect(stdout).toMatch(/^1 record /)
+})
+
 it('a second broker on a directory is led to --read-only', async () => {
   const dir = join(temporaryFolder(), 'root')
   cpSync(join(FIXTURES, 'cases/zeroed-first-segment'), dir, { recursive: true })
@@ -136,6 +152,11 @@ it.each([
   ['ROOT keyed', Read, '--topic keyed', 1],
   ['NEW hello!', Append, "--value 'hello!'", 1],
   ['NEW --segment-bytes 5', Append, '--config segment.bytes=', 2],
+  ['NEW --key-field id', Append, '--key-column NAME', 2],
+  ['NEW --key-column id', Append, 'kafkats import', 2],
+  ['NEW --key-field id', Import, '--key-column, --value-column and', 2],
+  ['NEW --property null.marker=NULL', Append, '--null-marker TEXT', 2],
+  ['-t orders', BenchWrite, 'kafkats bench write data/orders-0', 2],
   ['NEW --dry-run', Append, 'kafkats import', 2],
   ['FILE NEW', Import, 'the directory comes first', 1],
   ['NEW --input csv', Import, '--format', 2],

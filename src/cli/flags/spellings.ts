@@ -54,6 +54,8 @@ function offsetWords(value: string): string[] {
 
 const DESTINATIONS = '-o --output --out --to --into --dest --destination'
 
+const FIELD_FLAGS = '--key-field --value-field --timestamp-field --key-path'
+
 const BENCHES = 'bench bench:write bench:read bench:open bench:verify bench:stream'
 /** The commands that take no path of Kafka's files, and ask no cluster. */
 const WITHOUT_SOURCE = 'assign partition-of version help'
@@ -102,6 +104,11 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   means('--remote-log-metadata-decoder', 'dump read', '--decoder=remote-metadata'),
 
   hint(
+    '-t --topic -p --partition --files --file',
+    '--throughput',
+    'this command measures the local engine, and uses no cluster; "kafkats bench write data/orders-0" replays the records of a partition, --records N sets how many are written, and --throughput N their rate',
+  ),
+  hint(
     `${SOURCE_FLAGS} --producer-props --producer.config`,
     '--records',
     'this command measures the local engine on a log of its own, and uses no cluster; --records N sets how many records that has',
@@ -149,7 +156,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   hint(
     '--property --producer-property --reader-property',
     '--key-separator',
-    '-K TEXT splits lines into key and value, --header adds a header, and --compression names the codec',
+    '-K TEXT splits lines into key and value, --null-marker TEXT names the text of a null, --header adds a header, and --compression names the codec',
   ),
   hint(
     '--property --formatter --formatter-property -K -D -O',
@@ -342,10 +349,15 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     'append',
     "--key KEY --value '' -Z appends a tombstone, and --null-marker TEXT names the text of a null",
   ),
+  hint(
+    `${FIELD_FLAGS} --key-column --value-column --timestamp-column`,
+    'append',
+    '"kafkats import DIR FILE" takes fields of JSON or CSV with --key-column NAME, --value-column NAME and --timestamp-column NAME',
+  ),
   hint('--file -f', 'append import', 'give the file as the last argument, after the directory'),
   hint('--input', 'import', '--format names the format of the file, such as csv'),
   hint(
-    '--key --value --timestamp',
+    `--key --value --timestamp ${FIELD_FLAGS}`,
     'import',
     '--key-column, --value-column and --timestamp-column name columns; "kafkats append --key K --value V" writes one record',
   ),

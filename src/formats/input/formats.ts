@@ -39,6 +39,9 @@ const OTHER_FILES = [
   ['Obj\x01', 'a file of Avro', 'convert it to Parquet or JSON'],
 ] as const
 
+/** `--input ndjson` refuses a line without one of these fields. */
+const RECORD_FIELD = /"(?:key|value)"\s*:/
+
 /** How `kcat -J` begins. */
 const KCAT = /^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"(?:tstype|broker)"/
 
@@ -115,8 +118,12 @@ export async function* lineRecords(
   // Lines that a schema takes for objects are text, and an empty one cannot be a record.
   const hasObjects = options.schemas?.findField !== undefined
   if (format !== undefined && options.delimiter === undefined) {
-    const reader = format === 'ndjson' ? '--input ndjson' : '"kafkats import"'
-    options.onNote(`each line of ${input.name} becomes a value; ${reader} reads the records in it`)
+    const isExport = format === 'ndjson' && RECORD_FIELD.test(String(await input.start()))
+    const reader = isExport ? '--input ndjson' : '"kafkats import"'
+    const whole = format === 'json' ? ', and --input whole makes one value of the file' : ''
+    options.onNote(
+      `each line of ${input.name} becomes a value; ${reader} reads the records in it${whole}`,
+    )
   }
   const isText = options.isText || hasObjects || options.charset !== undefined
   const separator = options.separator === undefined ? undefined : parseSeparator(options.separator)
