@@ -62,7 +62,7 @@ const UNSET = 'a variable may not be set'
 const REFUSALS = {
   directory: ['does not name a directory', '"." names the current directory'],
   output: ['does not name a file', 'name the file to write'],
-  pattern: ['would select every record', '".*" does that on purpose'],
+  pattern: ['would match every text', '".*" does that on purpose'],
   secret: [
     'would let anybody test guesses of the contents',
     'without --secret, a random one is taken',
