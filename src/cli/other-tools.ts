@@ -4,7 +4,7 @@ import { shellQuoted } from '../base/text/shell-quoted.ts'
 const OF_KCAT = '-b -C -P -e -l -q -u -J -f -o -c -z -H -F'
 
 /** `NAME:VALUE`. The value may have an `=` as padding or in a URL, whereas `ns:name=value` is ours. */
-const COLON_HEADER = /^([^=:]+): ?([^=]*={0,2}|[^=]*[ /?].*)$/s
+const COLON_HEADER = /^([^=:]+):(?:[^=]*={0,2}|[^=]*[ /?].*)$/s
 
 /** Commands, and the note for a command line of theirs whose result differs from the other tool's. */
 type Difference = readonly [
@@ -87,10 +87,11 @@ export class OtherTools {
         this.noteOnce(text)
     }
     for (const header of [flags['header']].flat()) {
-      const [, name, value] = (typeof header === 'string' && COLON_HEADER.exec(header)) || []
+      const [, name] = (typeof header === 'string' && COLON_HEADER.exec(header)) || []
+      // The value may be a token, which does not belong in a script's log.
       if (name !== undefined)
         this.noteOnce(
-          `a header's name ends at "=" here, and not at ":" as in rpk and kafkactl; for the header ${name}, write --header ${shellQuoted(`${name}=${value}`)}`,
+          `a header's name ends at "=" here, and not at ":" as in rpk and kafkactl; for the header ${name}, write --header ${shellQuoted(`${name}=VALUE`)}`,
         )
     }
   }

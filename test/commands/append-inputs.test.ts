@@ -124,10 +124,10 @@ it('notes once that -Z makes a tombstone of an empty file', async () => {
 })
 
 it.each([
-  ['trace-id:abc', 'trace-id=abc'],
-  ['Accept: text/plain', 'Accept=text/plain'],
-  ['sig:YQ==', 'sig=YQ=='],
-  ['url:http://shop/?id=1', 'url=http://shop/?id=1'],
+  ['trace-id:abc', 'trace-id=VALUE'],
+  ['Accept: text/plain', 'Accept=VALUE'],
+  ['sig:YQ==', 'sig=VALUE'],
+  ['url:http://shop/?id=1', 'url=VALUE'],
   ['flag', undefined],
   ['url=http://shop/1', undefined],
   ['ns:name=a b', undefined],
