@@ -15,7 +15,7 @@ import { absenceText } from '../../sources/locate/losses/absence.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import type { LogSettings } from './arguments.ts'
 import type { Checkpointer } from './checkpointer.ts'
-import { MAX_IDLE_MS, type ReadHold, ReadHolds } from './read-holds.ts'
+import { type ReadHold, ReadHolds } from './read-holds.ts'
 
 /** Whether a program's configs ask for retention or compaction. */
 export function asksForCleanup(config: ConfigProperties): boolean {
@@ -30,6 +30,8 @@ export function asksForCompaction(config: ConfigProperties): boolean {
 /** A pass of the cleaner lets the program's other work run at least this often. */
 const SHORTEST_SLICE_MS = 2
 const LONGEST_SLICE_MS = 50
+/** Retention runs only between passes, so a pass that has waited so long for a read is ended. */
+export const LONGEST_WAIT_MS = 60_000
 
 /**
  * Runs the retention and the compaction that a program has asked for. Their failure is a note,
@@ -115,10 +117,19 @@ export class Cleanup {
     // While the cleaner moves the other batches, only one in the active segment confirms the log start.
     const hidesRecords = root === undefined && logStartOffset > (segments[0]?.baseOffset ?? 0n)
     if (hidesRecords && segments.at(-1)?.size === 0) return undefined
-    const limit = this.#holds.limit(segments.at(-1)?.baseOffset ?? 0n, now)
-    const from = { checkpoint: offsets.cleanerOffset, now, limit }
+    const activeBase = segments.at(-1)?.baseOffset ?? 0n
+    const unlimited = { checkpoint: offsets.cleanerOffset, now }
+    const from = { ...unlimited, limit: this.#holds.limit(activeBase, now) }
     const range = cleanableRange(log, from)
-    if (!(yield* isWorthCleaning(log, range, from))) return undefined
+    if (!(yield* isWorthCleaning(log, range, from))) {
+      const holds = this.#holds.longHolds(activeBase, now)
+      if (
+        holds.length > 0 &&
+        (yield* isWorthCleaning(log, cleanableRange(log, unlimited), unlimited))
+      )
+        this.#noteHolds(holds)
+      return undefined
+    }
     if (!this.#settings.acceptLoss) refuseLoss(log)
     // A recovery of compacted segments would miss the markers that have expired.
     yield* awaitInSteps(
@@ -127,16 +138,22 @@ export class Cleanup {
     return range
   }
 
+  #noteHolds(holds: readonly ReadHold[]): void {
+    for (const hold of holds) hold.isNoted = true
+    this.#settings.onNote(
+      `the compaction of ${this.#writer.log.dir} waits for a read that has been unfinished for over a minute; if that read is no longer needed, call return() on its iterator`,
+    )
+  }
+
   async #compact(range: CleanableRange): Promise<void> {
     // With these the cleaner also leaves its syncs to other threads.
     const codecs = this.#hasTimer ? new BatchWorkers() : undefined
-    const startMs = performance.now()
     let cleanerOffset: bigint | undefined
     try {
       const result = await this.#run(this.#writer.log.cleanInSteps({ ...range, codecs }))
       cleanerOffset = result?.endOffset
     } finally {
-      this.#holds.endPass(this.#hasTimer ? 0 : performance.now() - startMs)
+      this.#holds.endPass()
       codecs?.close()
       await this.#checkpointer.raiseRecoveryPoint({ cleanerOffset })
     }
@@ -153,8 +170,7 @@ export class Cleanup {
       await step.value
       await nextTurn()
       if (this.#waitsForRead) {
-        // Retention runs only between passes, so a long read ends this one.
-        const timer = setTimeout(this.#endPass, MAX_IDLE_MS).unref()
+        const timer = setTimeout(this.#endPass, LONGEST_WAIT_MS).unref()
         while (this.#waitsForRead) await new Promise<void>((resolve) => (this.#endWait = resolve))
         clearTimeout(timer)
       }

@@ -1,7 +1,6 @@
 import { lowest } from '../../base/collections/highest.ts'
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import type { Selection } from './arguments.ts'
-import { MAX_IDLE_MS } from './read-holds.ts'
 import type { StoredRecord } from './record-log.ts'
 
 /**
@@ -44,9 +43,4 @@ export function ensureReaches(range: Selection, dir: string, offset: bigint): vo
     `${dir} was compacted while it was read, so keys may be missing whose newer records lie beyond the range; read it again`,
     { file: dir },
   )
-}
-
-/** What an abandoned read says if it is continued after all. */
-export function abandonedText(dir: string): string {
-  return `${dir} was compacted while a read was asked for no record for ${MAX_IDLE_MS / 1000} seconds`
 }

@@ -1,8 +1,8 @@
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { performance } from '../../base/platform/timers.ts'
 
-/** A read that was asked for no record for so long counts as abandoned, and holds up no pass. */
-export const MAX_IDLE_MS = 60_000
+/** A read that has been behind the log end for so long gets a note if it holds a pass back. */
+export const LONG_HOLD_MS = 60_000
 
 /** What a read has yet to take from the disk. */
 export interface Unread {
@@ -16,21 +16,15 @@ export interface Unread {
 /** The claim of one read on the records that it has yet to take. */
 export class ReadHold {
   readonly unread: () => Unread
-  /** Called when a pass begins that may remove records which the read needs. */
-  readonly onOvertaken: () => void
-  /** When the program last got a record; Infinity while it waits for one. */
-  activeMs = performance.now()
+  /** When the read began, or last had every record of the log. */
+  behindSinceMs = performance.now()
   /** The passes beside the read have marked tombstones below this offset, the first at this time. */
   marked: { readonly below: bigint; readonly at: bigint } | undefined
   hasLimitedPass = false
+  isNoted = false
 
-  constructor(unread: () => Unread, onOvertaken: () => void) {
+  constructor(unread: () => Unread) {
     this.unread = unread
-    this.onOvertaken = onOvertaken
-  }
-
-  get isAbandoned(): boolean {
-    return performance.now() - this.activeMs > MAX_IDLE_MS
   }
 
   /** A record from this offset on must replace none that the read has yet to take. */
@@ -52,7 +46,6 @@ interface Pass {
  *
  * - A pass takes no record beyond the end of an open read.
  * - A pass removes no tombstone ahead of a read that may have yielded the key's earlier value.
- * - An abandoned read holds up nothing, and is told when a pass overtakes it.
  */
 export class ReadHolds {
   readonly #holds = new Set<ReadHold>()
@@ -92,28 +85,33 @@ export class ReadHolds {
     let least = endOffset
     for (const hold of this.#holds) {
       const limit = this.#limitOf(hold, now)
-      if (limit === undefined || limit >= endOffset || hold.isAbandoned) continue
+      if (limit === undefined || limit >= endOffset) continue
       hold.hasLimitedPass = true
       least = lowest(least, limit)
     }
     return least
   }
 
+  /** The reads that are long behind, keep a pass from an offset, and have had no note yet. */
+  longHolds(endOffset: bigint, now: bigint): ReadHold[] {
+    return [...this.#holds].filter(
+      (hold) =>
+        !hold.isNoted &&
+        performance.now() - hold.behindSinceMs > LONG_HOLD_MS &&
+        (this.#limitOf(hold, now) ?? endOffset) < endOffset,
+    )
+  }
+
   /** @returns false if a read forbids the pass */
   beginPass(endOffset: bigint, now: bigint): boolean {
     if (this.limit(endOffset, now) < endOffset) return false
     const pass = (this.#pass = { endOffset, now, shorterReads: new Set() })
-    for (const hold of this.#holds) {
-      if ((this.#limitOf(hold, now) ?? endOffset) < endOffset) hold.onOvertaken()
-      mark(hold, pass)
-    }
+    for (const hold of this.#holds) mark(hold, pass)
     return true
   }
 
-  /** @param stalledMs how long appends have waited for the pass, and with them the loops that append */
-  endPass(stalledMs: number): void {
+  endPass(): void {
     this.#pass = undefined
-    for (const hold of this.#holds) hold.activeMs += stalledMs
   }
 
   #limitOf(hold: ReadHold, now: bigint): bigint | undefined {

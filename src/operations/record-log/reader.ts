@@ -1,5 +1,5 @@
 import { lowest } from '../../base/collections/highest.ts'
-import { CorruptBatchError, OffsetOutOfRangeError } from '../../base/errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import { clearTimeout, performance, setTimeout } from '../../base/platform/timers.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { deletedNote } from '../../sources/read/change-notes.ts'
@@ -10,7 +10,7 @@ import { forProgram } from './hints.ts'
 import type { ReadLogOptions, StoredRecord } from './record-log.ts'
 import type { LogChange } from './writer.ts'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
-import { abandonedText, CompactionWatch, ensureReaches } from './overtaken.ts'
+import { CompactionWatch, ensureReaches } from './overtaken.ts'
 import { ReadHold, type Unread } from './read-holds.ts'
 import type { OpenPass, StoredLog } from './stored-log.ts'
 
@@ -60,8 +60,6 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
   #isContinued = false
   #compaction = new CompactionWatch()
   #hold: ReadHold | undefined
-  /** The writer's cleaner has taken this read for abandoned, and has gone beyond it. */
-  #isOvertaken = false
   #changeCount = 0
   #seenChanges = 0
   #unwatch: (() => void) | undefined
@@ -171,7 +169,6 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     try {
       const cleanerPass = this.#rest === undefined && !this.#hasEnded ? this.#begin() : undefined
       for (let pause = cleanerPass; ; pause = undefined) {
-        if (this.#hold !== undefined) this.#hold.activeMs = Infinity
         await (pause ?? yieldToEventLoop())
         if (this.#hasEnded) return DONE
         this.#signal?.throwIfAborted()
@@ -194,7 +191,6 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
   }
 
   #take(): Next {
-    if (this.#hold !== undefined) this.#hold.activeMs = performance.now()
     return { done: false, value: this.#records[this.#index++] as StoredRecord }
   }
 
@@ -223,7 +219,7 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     // A single offset is read before or after any change, and `get` is to wait for nothing.
     const isSingle = endOffset !== undefined && endOffset - startAt <= 1n
     if (ownCompaction === undefined || isSingle) return undefined
-    this.#hold = new ReadHold(this.#unread, this.#onOvertaken)
+    this.#hold = new ReadHold(this.#unread)
     return ownCompaction.hold(this.#hold)
   }
 
@@ -238,18 +234,9 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     return { nextOffset, endOffset, endsByTime: endTimestamp !== undefined }
   }
 
-  readonly #onOvertaken = (): void => {
-    this.#isOvertaken = true
-    this.#compaction.onRemoved(this.#unread().nextOffset)
-  }
-
   async #readAhead(): Promise<void> {
     const { stored, onNote } = this.#log
-    const { follow, endOffset } = this.#rest as Selection
-    if (this.#isOvertaken && endOffset === undefined) {
-      this.#isOvertaken = false
-      onNote(`${abandonedText(stored.dir)}, so that read may miss tombstones`)
-    }
+    const { follow } = this.#rest as Selection
     // Another process does not say what it has changed.
     if (stored.writer === undefined && this.#changeCount !== this.#seenChanges) this.#skipDeleted()
     this.#seenChanges = this.#changeCount
@@ -340,13 +327,8 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
       if (!this.#isOnlyWriter && (stored.compactedBelow ?? 0n) > activeBase)
         this.#compaction.onRemoved(activeBase)
       if (!this.#compaction.hasRemovedBelow(end)) return
-      const { dir } = stored
-      if (this.#isOvertaken) {
-        const message = `${abandonedText(dir)}, so keys may be missing; read it again`
-        throw new OffsetOutOfRangeError(message, { file: dir })
-      }
       if (stored.writer === undefined) this.#continueToLogEnd(rest, end)
-      else ensureReaches(rest, dir, stored.activeBase)
+      else ensureReaches(rest, stored.dir, stored.activeBase)
     } catch (error) {
       this.#error = error
     }
@@ -372,6 +354,7 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     let timer: NodeJS.Timeout | undefined
     await new Promise<void>((resolve) => (timer = setTimeout((this.#endWait = resolve), MAX_INT32)))
     clearTimeout(timer)
+    if (this.#hold !== undefined) this.#hold.behindSinceMs = performance.now()
   }
 
   /** A pass that is being consumed is closed afterwards, and what it has read is dropped. */

@@ -4,7 +4,8 @@ import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import { setTimerSource } from '../../../src/base/platform/timers.ts'
 import type { OpenLogOptions, RecordLog } from '../../../src/index.ts'
-import { MAX_IDLE_MS } from '../../../src/operations/record-log/read-holds.ts'
+import { LONGEST_WAIT_MS } from '../../../src/operations/record-log/cleanup.ts'
+import { LONG_HOLD_MS } from '../../../src/operations/record-log/read-holds.ts'
 import { diskFileSystem, type FileSystem } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { all, newDir, offsetsOf, opened } from './opened.ts'
@@ -32,37 +33,39 @@ async function filled(options: OpenLogOptions = {}) {
 
 const isCompacted = async (log: RecordLog) => (await log.get(KEYS - 1)) === undefined
 
-/** @returns a function that lets the time pass after which a read is abandoned */
+/** @returns a function that lets a day pass */
 function fakeIdleTime() {
   let skippedMs = 0
   const longTimers: (() => void)[] = []
   setTimerSource({
     ...{ clearInterval, clearTimeout, queueMicrotask, setInterval, Date },
     setTimeout: ((run: () => void, ms: number) => {
-      if (ms === MAX_IDLE_MS) longTimers.push(run)
+      if (ms === LONGEST_WAIT_MS) longTimers.push(run)
       return setTimeout(run, ms)
     }) as typeof setTimeout,
     performance: { now: () => performance.now() + skippedMs },
   })
   atEndOfTest(() => setTimerSource())
   return Object.assign(
-    (ms = MAX_IDLE_MS + 1) => {
+    (ms = 24 * 60 * 60 * 1000) => {
       skippedMs += ms
-      if (ms > MAX_IDLE_MS) for (const run of longTimers.splice(0)) run()
+      if (ms > LONGEST_WAIT_MS) for (const run of longTimers.splice(0)) run()
     },
     { longTimers },
   )
 }
 
+const RANGES = [
+  [{}, 0, KEYS],
+  [{ untilOffset: 1000 }, 0, KEYS],
+  [{ untilOffset: 10 }, 0, 10],
+  [{ untilOffset: 10, follow: true }, 0, 10],
+  [{ untilTimestamp: 10 }, 0, 10],
+  [{ last: 10 }, 2, KEYS],
+] as const
+
 describe.each([undefined, 1])('with cleanupIntervalMs %s', (cleanupIntervalMs) => {
-  it.each([
-    [{}, 0, KEYS],
-    [{ untilOffset: 1000 }, 0, KEYS],
-    [{ untilOffset: 10 }, 0, 10],
-    [{ untilOffset: 10, follow: true }, 0, 10],
-    [{ untilTimestamp: 10 }, 0, 10],
-    [{ last: 10 }, 2, KEYS],
-  ])(
+  it.each(RANGES)(
     'a loop that appends gets what the log had, and compaction follows: %j',
     async (range, from, to) => {
       const { log, notes } = await filled({ cleanupIntervalMs })
@@ -75,10 +78,9 @@ describe.each([undefined, 1])('with cleanupIntervalMs %s', (cleanupIntervalMs) =
     },
   )
 
-  it.each(['return', 'abort', 'collection', 'idleness'])(
+  it.each(['return', 'abort', 'collection'])(
     'compaction continues after the %s of a read',
     async (way) => {
-      const skipTime = fakeIdleTime()
       const { log } = await filled({ cleanupIntervalMs })
       const controller = new AbortController()
       const reads = [log.read({ signal: controller.signal })]
@@ -88,14 +90,25 @@ describe.each([undefined, 1])('with cleanupIntervalMs %s', (cleanupIntervalMs) =
       if (way === 'return') await reads[0]?.return?.()
       if (way === 'abort') controller.abort()
       if (way === 'collection') reads.pop()
-      if (way === 'idleness') skipTime()
-      if (way === 'idleness') await putAll(log)
       const collect = way === 'collection' ? collectGarbage : nextTurn
       await expect.poll(() => collect().then(() => isCompacted(log))).toBe(true)
-      if (way === 'idleness')
-        await expect(all(reads[0] ?? log.read())).rejects.toThrow('no record for 60 seconds')
     },
   )
+
+  it.each(RANGES)('a read may pause for any time, with one note: %j', async (range, from, to) => {
+    const skipTime = fakeIdleTime()
+    const { log, notes } = await filled({ cleanupIntervalMs })
+    const offsets: number[] = []
+    for await (const { offset } of log.read(range)) {
+      if (offsets.push(Number(offset)) > 2) continue
+      skipTime()
+      await putAll(log, 2)
+      await expect.poll(() => notes).toEqual([expect.stringContaining('waits for a read')])
+    }
+    expect(offsets).toEqual(FIRST_ROUND.slice(from, to))
+    await expect.poll(() => isCompacted(log)).toBe(true)
+    expect(notes).toHaveLength(1)
+  })
 })
 
 async function collectGarbage() {
@@ -112,25 +125,32 @@ it('a dropped iterator still answers the call that waits', async () => {
   expect((await next).value).toMatchObject({ offset: 0n })
 })
 
-it('a read is not abandoned while it is asked for records, or before a pass needs that', async () => {
+it.each([
+  ['is short', LONG_HOLD_MS / 2, 0],
+  ['holds back no compaction that is due', 2 * LONG_HOLD_MS, 1],
+])('a pause that %s gets no note', async (_, pausedMs, ratio) => {
   const skipTime = fakeIdleTime()
-  const { log } = await filled()
-  const offsets: number[] = []
-  for await (const { offset } of log.read()) {
-    skipTime(offset === 0n ? MAX_IDLE_MS + 1 : MAX_IDLE_MS / 2)
-    if (offsets.push(Number(offset)) > 1 && offset < 5n) await putAll(log)
-  }
-  expect(offsets).toEqual(FIRST_ROUND)
-})
-
-it('an abandoned read that has lost no record ends as any other', async () => {
-  const skipTime = fakeIdleTime()
-  const { log } = await filled()
+  const { log, notes } = await filled({ config: { ...config, 'min.cleanable.dirty.ratio': ratio } })
   const read = log.read()
   await read.next()
-  skipTime()
-  for (const n of FIRST_ROUND) await log.append({ key: `new ${n}`, value: Buffer.alloc(45_000) })
+  skipTime(pausedMs)
+  await putAll(log, 2)
   expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(1))
+  expect(notes).toEqual([])
+})
+
+it('a follower gets no note for the time in which it has waited for records', async () => {
+  const skipTime = fakeIdleTime()
+  const { log, notes } = await filled()
+  const read = log.read({ offset: KEYS - 1, untilOffset: 2 * KEYS, follow: true })
+  await read.next()
+  const next = read.next()
+  await log.flush()
+  skipTime()
+  await putAll(log, 3)
+  await next
+  expect(await offsetsOf(read)).toHaveLength(KEYS - 1)
+  expect(notes).toEqual([])
 })
 
 describe('a tombstone that expires at once', () => {
@@ -159,15 +179,14 @@ describe('a tombstone that expires at once', () => {
     expect(notes).toEqual([])
   })
 
-  it('goes if the follower is abandoned, which then says so', async () => {
+  it('stays however long that follower pauses', async () => {
     const skipTime = fakeIdleTime()
     const { log, read, pad, notes } = await beforeTombstone()
     skipTime()
     await pad().then(pad).then(pad)
-    expect(await log.get(KEYS)).toBeUndefined()
     await log.close()
-    await all(read)
-    expect(notes).toEqual([expect.stringContaining('may miss tombstones')])
+    expect(await offsetsOf(read)).toContain(KEYS)
+    expect(notes).toEqual([expect.stringContaining('waits for a read')])
   })
 })
 
@@ -191,7 +210,7 @@ describe('a read that begins during a pass, and ends before it', () => {
         return diskFileSystem.open(path, mode)
       },
     }
-    const { log } = await opened(newDir(), { sync: false, config, cleanupIntervalMs }, fs)
+    const { log, notes } = await opened(newDir(), { sync: false, config, cleanupIntervalMs }, fs)
     await putAll(log)
     const holder = log.read({ untilOffset: 8 })
     await holder.next()
@@ -207,7 +226,7 @@ describe('a read that begins during a pass, and ends before it', () => {
       }
     })
     await holder.return?.()
-    return { log, read, first: await first }
+    return { log, notes, read, first: await first }
   }
 
   it('waits for it without the timer', async () => {
@@ -228,13 +247,14 @@ describe('a read that begins during a pass, and ends before it', () => {
     expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(1))
   })
 
-  it('does not make it wait for ever', async () => {
+  it('ends it after a long pause, and keeps its records', async () => {
     const skipTime = fakeIdleTime()
-    const { log, read } = await duringPass(1)
+    const { log, read, notes } = await duringPass(1)
     await expect.poll(() => skipTime.longTimers).toHaveLength(1)
     skipTime()
+    await expect.poll(() => notes).toEqual([expect.stringContaining('waits for a read')])
+    expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(1))
     await expect.poll(() => isCompacted(log)).toBe(true)
-    await expect(all(read)).rejects.toThrow('keys may be missing')
   })
 })
 
