@@ -32,9 +32,9 @@ export interface LeaderOptions extends PartitionWriterOptions, Pick<LogPlace, 'i
   /** Takes the lost offsets, and damage in the last batch. */
   readonly onNote: (text: string) => void
   /**
-   * Who opens the log. A program's log is expected to have its own checkpoint, and keeps the proof
-   * of a lost segment. A command keeps that only outside a log directory, because a broker deletes
-   * it at its start.
+   * Who opens the log. A program's log is expected to have its own checkpoint, shares the lock of
+   * its log directory with the program's other logs, and keeps the proof of a lost segment. A command
+   * keeps that only outside a log directory, because a broker deletes it at its start.
    */
   readonly writer: 'program' | 'command'
 }
@@ -81,6 +81,7 @@ export function openAsLeader(
     isTiered: hasRemoteOffsets(place, config),
     alwaysRebuilds: true,
     cutsTornFirstBatch: true,
+    sharesRoot: isProgram,
     keptProof: keepsProof ? proofToKeep(place, missing) : undefined,
     usesOwnRecoveryPoint: !acceptLoss,
     // The log is opened in memory first, and its batches are to be checked only once.

@@ -117,7 +117,10 @@ function heldError(fs: FileSystem, root: string): PartitionLockedError {
   if (owner?.isBroker === false && isSameProcess(owner)) {
     return new PartitionLockedError(
       `this process already has a log of ${root} open for writing, which holds ${file}`,
-      { file, hint: 'close that log first, because a log directory has one writer at a time' },
+      {
+        file,
+        hint: 'close its open logs first; only the logs that one thread opens with openLog share that lock',
+      },
     )
   }
   const isRunning = owner?.isBroker === false && isProcessRunning(owner)

@@ -50,6 +50,8 @@ export interface PartitionWriterOptions extends LogOptions {
   readonly usesOwnRecoveryPoint?: boolean | undefined
   /** The session of the log directory, if several of its partitions are written at once; its owner ends it. */
   readonly rootSession?: RootSession | undefined
+  /** The writers of a thread that give this share the lock of their log directory, until the last has ended. */
+  readonly sharesRoot?: boolean | undefined
 }
 
 interface OpenedFolder extends Partial<Pick<OpeningPlan, 'restore'>> {
@@ -76,7 +78,8 @@ export class PartitionWriter {
   readonly #restore: (() => void) | undefined
   readonly #mtimeMs: number | undefined
   readonly #root: RootSession | undefined
-  readonly #ownsRoot: boolean
+  /** This writer has yet to end its use of the session. */
+  #ownsRoot: boolean
 
   private constructor(
     fs: FileSystem,
@@ -118,9 +121,13 @@ export class PartitionWriter {
         recoveryPoint: from?.syncedPart && point,
       })
     }
-    if (options.rootSession === undefined) RootSession.refuseBroker(fs, root, options)
+    const { sharesRoot = false } = options
+    const existing =
+      options.rootSession ?? (sharesRoot ? RootSession.findShared(fs, root) : undefined)
+    if (existing === undefined) RootSession.refuseBroker(fs, root, options)
+    // The writers of a shared session change its checkpoints, so those are read anew.
     const state = options.rootSession?.stateOf(path) ?? readRootState(fs, path)
-    const wasClean = options.rootSession?.wasClean ?? state?.cleanShutdown === true
+    const wasClean = existing?.wasClean ?? state?.cleanShutdown === true
     const logOptions: PartitionWriterOptions = {
       ...options,
       logStartOffset: options.logStartOffset ?? state?.logStartOffset,
@@ -128,7 +135,9 @@ export class PartitionWriter {
       cleanShutdown: options.cleanShutdown ?? wasClean,
     }
     const plan = planned(fs, path, logOptions)
-    const session = options.rootSession ?? RootSession.begin(fs, root, options)
+    const session =
+      options.rootSession ??
+      (sharesRoot ? RootSession.share(fs, root, options) : RootSession.begin(fs, root, options))
     const ownsRoot = options.rootSession === undefined
     session.lock()
     const { spaceError } = session
@@ -192,7 +201,9 @@ export class PartitionWriter {
   }
 
   #endRoot(): void {
-    if (this.#ownsRoot) this.#root?.end()
+    if (!this.#ownsRoot) return
+    this.#ownsRoot = false
+    this.#root?.end()
   }
 
   /**
@@ -227,8 +238,11 @@ export class PartitionWriter {
   /** Closes after a failure, as far as that is possible; the log is recovered when it is opened again. */
   abandon(): void {
     this.#root?.keepMarkerAway()
-    this.log.abandon()
-    this.#endRoot()
+    try {
+      this.log.abandon()
+    } finally {
+      this.#endRoot()
+    }
   }
 }
 

@@ -1,3 +1,4 @@
+import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import type { OffsetLookup } from '../checkpoints/checkpoint-contents.ts'
 import {
@@ -12,11 +13,19 @@ import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile, restoreModified } from '../files/file-operations.ts'
 import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
 import { ensureNoBroker, type LockProbe } from '../locks/data-root-guard.ts'
-import { CLEAN_SHUTDOWN_NAME, readRootState, type RootState } from '../locks/data-root.ts'
+import {
+  CLEAN_SHUTDOWN_NAME,
+  readRootState,
+  ROOT_LOCK_NAME,
+  type RootState,
+} from '../locks/data-root.ts'
+import { unlessRefused } from '../locks/posix-lock.ts'
 import { againIfRemoved } from '../locks/racing.ts'
 import { RootLock } from '../locks/root-lock.ts'
 
 const MAX_MARKER_BYTES = 65_536
+/** The sessions that further writers of this thread may join, each with the inode of its lock file. */
+const SHARED = new Map<RootSession, number | undefined>()
 
 export interface RootSessionOptions {
   readonly brokerIsStopped?: boolean | undefined
@@ -50,6 +59,8 @@ export class RootSession {
   readonly #checkpoints = new Map<string, OffsetLookup>()
   /** The offsets that {@link checkpointOnce} has yet to write, by path. */
   #pending: Map<string, Map<string, bigint>> | undefined
+  /** How many have yet to call {@link end}. */
+  #userCount = 1
 
   private constructor(fs: FileSystem, dir: string, options: RootSessionOptions) {
     this.dir = dir
@@ -83,6 +94,40 @@ export class RootSession {
     return session
   }
 
+  /**
+   * The shared session that holds the lock of a log directory, however its path is spelled. A
+   * directory that was replaced has another lock file, and so has no session.
+   */
+  static findShared(fs: FileSystem, dir: string): RootSession | undefined {
+    const lock = fs.stat(join(dir, ROOT_LOCK_NAME))
+    if (lock === undefined) return undefined
+    for (const [session, inode] of SHARED)
+      if (session.#fs === fs && inode === lock.inode && realPathOf(session.dir) === realPathOf(dir))
+        return session
+    return undefined
+  }
+
+  /**
+   * Begins a session that {@link findShared} finds, or joins the one that it has found. Each caller
+   * ends it once. Its writers need no lock among themselves, because every change of a checkpoint
+   * reads and replaces the file in one synchronous call.
+   */
+  static share(fs: FileSystem, dir: string, options: RootSessionOptions): RootSession {
+    const found = RootSession.findShared(fs, dir)
+    if (found !== undefined) {
+      found.#userCount++
+      return found
+    }
+    const session = RootSession.begin(fs, dir, options)
+    try {
+      SHARED.set(session, fs.stat(join(dir, ROOT_LOCK_NAME))?.inode)
+    } catch (error) {
+      session.end()
+      throw error
+    }
+    return session
+  }
+
   /** Keeps others out. Throws PartitionLockedError if another writer has the log directory. */
   lock(): void {
     if (this.#lock !== undefined) return
@@ -108,9 +153,9 @@ export class RootSession {
     return join(this.dir, CLEAN_SHUTDOWN_NAME)
   }
 
-  /** All logs had been closed when the session began. */
+  /** All logs had been closed when the session began, and none has failed since. */
   get wasClean(): boolean {
-    return this.#marker !== undefined
+    return this.#marker !== undefined && this.#unclean === 0
   }
 
   /**
@@ -193,11 +238,12 @@ export class RootSession {
   }
 
   /**
-   * Lets others into the log directory. The clean marker comes back if nothing is half written, and if nothing was written at all, the
+   * The last call lets others into the log directory. The clean marker comes back if nothing is half written, and if nothing was written at all, the
    * times are as before.
    */
   end(): void {
-    if (this.#lock === undefined) return
+    if (--this.#userCount > 0 || this.#lock === undefined) return
+    SHARED.delete(this)
     const isAsBefore = this.#unclean === 0 && !this.#isWritten
     try {
       const marker = this.#unclean === 0 ? this.#marker : undefined
@@ -211,4 +257,8 @@ export class RootSession {
     if (isAsBefore && this.#mtimeMs !== undefined)
       restoreModified(this.#fs, this.dir, this.#mtimeMs)
   }
+}
+
+function realPathOf(dir: string): string {
+  return unlessRefused(() => realpathSync.native(dir)) ?? dir
 }
