@@ -127,6 +127,7 @@ export {
   DELETED_SUFFIX,
   type FileSuffix,
   checkpointedName,
+  isAsideNameOf,
   isCheckpointedFolder,
   isInEmptyFolder,
   isLivePartitionFolder,

@@ -14,6 +14,7 @@ import { refuseTiered } from '../repair/tiered.ts'
 import { NO_RETENTION } from '../repair/truncate.ts'
 import type { LogSettings } from './arguments.ts'
 import { asksForCleanup, asksForCompaction } from './cleanup.ts'
+import { placeNotes } from './place-notes.ts'
 
 /** All logs of a program share these descriptors, and leave the others to its own work. */
 const MAX_OPEN_FILES = 128
@@ -75,6 +76,7 @@ export function openDurably(
         `recovery has removed ${what} from ${dir}, which now ends at offset ${log.logEndOffset}; a backup is in ${cut.backup}`,
       )
     }
+    for (const text of placeNotes(leader)) onNote(text)
   } catch (error) {
     leader.writer.abandon()
     throw error

@@ -33,6 +33,7 @@ import { levelOfRelease } from '../../internal-topics/metadata/releases.ts'
 import { ensureFree } from '../network/free-address.ts'
 import { SingleNode } from '../nodes.ts'
 import { brokerConfigOf, createDispatcher, logOptionsOf } from './common.ts'
+import { addedPartitionNotes, formatNotes } from './format-notes.ts'
 import { lossText, shortenedText, strayText } from './keep.ts'
 import { KEEPING_CONFIG, KEEPING_NOTE, mirroredGroups, mirroredTopics } from './kept-mirror.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
@@ -164,6 +165,7 @@ async function startOnce(
   const logs = planned?.logs ?? openToRead(dirs, logOptions)
   const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
   try {
+    const formatting = readOnly ? [] : formatNotes(fs, options.dir, logs)
     const store: MetadataStore =
       planned === undefined
         ? new MemoryMetadataStore(found ?? imageOfFolders(logs, fs))
@@ -214,6 +216,7 @@ async function startOnce(
       replicas.traffic.removed(name)
       return groups.topicsDeleted([name])
     }
+    const added = hasUnknownTopics ? addedPartitionNotes(store.image.topics, logs) : []
     const strays = readOnly ? [] : services.topics.reconcile()
     const hadTopics = store.image.topics.size > 0
     const removed = [...(metadataLog?.state.removedTopics.values() ?? [])]
@@ -260,6 +263,8 @@ async function startOnce(
     })
     const { onClosed } = options
     const notes = [
+      ...formatting,
+      ...added,
       ...metadataNotes(fs, options.dir, readable.found, authorizer !== undefined),
       ...damagedMetadataNotes(readable),
       ...(readOnly ? [...sideFileNotes(fs, logs), ...unservedNotes(node, logs)] : []),

@@ -272,6 +272,13 @@ export function asideName(name: string, id: string, folderSuffix: FolderSuffix):
   return `${name.slice(0, Math.min(numberAt, MAX_FOLDER_NAME_LENGTH - rest.length))}${rest}`
 }
 
+/** Whether a directory has an {@link asideName} of a partition. */
+export function isAsideNameOf(folder: string, name: string, folderSuffix: FolderSuffix): boolean {
+  const hex = /\.([0-9a-f]+)-[a-z]+$/.exec(folder)?.[1]
+  if (hex === undefined) return false
+  return folder === asideName(name, Buffer.from(hex, 'hex').toString('base64url'), folderSuffix)
+}
+
 export const MAX_TOPIC_NAME_LENGTH = 249
 /** The longest name of a topic passes it from partition 100,000 on. */
 export const MAX_FOLDER_NAME_LENGTH = 255

@@ -1,0 +1,42 @@
+/** What a start tells of a directory that had logs, but no metadata log. */
+import { join } from 'node:path'
+import type { TopicImage } from '../../internal-topics/metadata/image.ts'
+import {
+  type BrokerLogs,
+  type FileSystem,
+  freeLogsIn,
+  META_PROPERTIES_NAME,
+  partitionFolderName,
+} from '../../storage/index.ts'
+import { isMissing } from '../topics/folders.ts'
+
+/** A sentence on a directory that has logs and is about to be formatted; none for any other. */
+export function formatNotes(fs: FileSystem, dir: string, logs: BrokerLogs): readonly string[] {
+  if (fs.exists(join(dir, META_PROPERTIES_NAME))) return []
+  if (logs.logs.size + logs.offline.size === 0 && freeLogsIn(fs, dir).length === 0) return []
+  return [
+    `${dir} had logs, and was formatted as a log directory, whose partitions only one process at a time can write to; --read-only serves a directory without changing it`,
+  ]
+}
+
+/** A sentence on the partitions that are about to be created, because the topics made from the directories lack them. */
+export function addedPartitionNotes(
+  topics: ReadonlyMap<string, TopicImage>,
+  logs: BrokerLogs,
+): readonly string[] {
+  const ranges: string[] = []
+  for (const { name: topic, partitions } of topics.values()) {
+    const isAdded = partitions.map((_, partition) => isMissing(logs, { topic, partition }))
+    for (let first = isAdded.indexOf(true); first >= 0;) {
+      let last = first
+      while (isAdded[last + 1] === true) last++
+      const ends = [...new Set([first, last])]
+      ranges.push(ends.map((partition) => partitionFolderName(topic, partition)).join(' to '))
+      first = isAdded.indexOf(true, last + 1)
+    }
+  }
+  if (ranges.length === 0) return []
+  return [
+    `a topic has every partition from 0 to its last, so these were created empty: ${ranges.join(', ')}`,
+  ]
+}

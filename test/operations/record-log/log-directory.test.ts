@@ -1,0 +1,196 @@
+import { appendFileSync, cpSync, existsSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { StorageIoError } from '../../../src/base/errors.ts'
+import Adopt from '../../../src/commands/adopt.ts'
+import { PartitionLockedError, type RecordLog } from '../../../src/index.ts'
+import { recover } from '../../../src/operations/index.ts'
+import { startBroker } from '../../../src/server/index.ts'
+import { diskFileSystem, readRootState } from '../../../src/storage/index.ts'
+import { seededRandom } from '../../support/fault-file-system.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { SEED } from '../../support/part.ts'
+import { runBin } from '../../support/run-bin.ts'
+import { runCommand, shellWords } from '../../support/run-command.ts'
+import { diskWith, errorsOf, logFiles, offsetsOf, opened, valuesOf } from './opened.ts'
+
+const NAMES = ['orders-0', 'payments-0', 'jobs-0']
+
+/** Starts and stops a broker. */
+async function serve(dir: string, readOnly = false) {
+  const broker = await startBroker({ dir, readOnly })
+  await broker.close()
+  return broker.notes
+}
+
+async function write(root: string, names: readonly string[]) {
+  for (const name of names) {
+    const { log } = await opened(join(root, name))
+    await log.append({ value: name })
+    await log.close()
+  }
+  return root
+}
+
+/** A program's directory, with a record in each log, after a broker has used it. */
+async function served() {
+  const root = await write(temporaryFolder(), NAMES)
+  await serve(root)
+  return root
+}
+
+const isLocked = (root: string) => existsSync(join(root, '.lock'))
+const isClean = (root: string) => existsSync(join(root, '.kafka_cleanshutdown'))
+
+describe('the logs of one program in a log directory', () => {
+  it('keep its lock, marker and checkpoints right in any order of calls', async () => {
+    const root = await served()
+    const link = join(temporaryFolder(), 'link')
+    symlinkSync(root, link, 'junction')
+    const random = seededRandom(SEED)
+    const pick = <T>(items: readonly T[]) => items[Math.floor(random() * items.length)] as T
+    const models = NAMES.map((name) => ({
+      ...{ name, start: 0n, end: 1n },
+      log: undefined as RecordLog | undefined,
+    }))
+    for (let step = 0; step < 80; step++) {
+      const model = pick(models)
+      const { log, start, end } = model
+      const open = () => opened(join(pick([root, link]), model.name), { sync: false })
+      const call = log && pick(['append', 'delete', 'truncate', 'open', 'close', 'close'])
+      if (call === undefined) model.log = (await open()).log
+      if (call === 'open') await expect(open()).rejects.toThrow(`${model.name} open for writing`)
+      if (call === 'append') await log?.append({ value: `${model.end++}` })
+      if (call === 'delete' && start < end)
+        await log?.deleteRecords({ beforeOffset: ++model.start })
+      if (call === 'truncate' && start < end) await log?.truncate({ toOffset: --model.end })
+      if (call === 'close') model.log = await log?.close().then(() => undefined)
+      const isOpen = models.some((each) => each.log !== undefined)
+      expect([isLocked(root), isClean(root)]).toEqual([isOpen, !isOpen])
+      for (const { name, start, end, log } of models) {
+        const state = readRootState(diskFileSystem, join(root, name))
+        expect(state?.logStartOffset ?? 0n).toBe(start)
+        if (log === undefined)
+          expect([state?.recoveryPoint, state?.highWatermark]).toEqual([end, end])
+        else expect([log.logStartOffset, log.logEndOffset]).toEqual([start, end])
+      }
+    }
+    for (const { log } of models) await log?.close()
+    expect(errorsOf(root)).toEqual([])
+  })
+
+  it('keep brokers, repairs and other processes out until the last is closed', async () => {
+    const root = await served()
+    const [first, ...others] = await Promise.all(NAMES.map((name) => opened(join(root, name))))
+    await first?.log.close()
+    const closed = join(root, 'orders-0')
+    await expect(serve(root)).rejects.toThrow(PartitionLockedError)
+    await expect(recover(closed)).rejects.toThrow(PartitionLockedError)
+    const { stderr } = await runBin(['append', closed, '--value', 'x'])
+    expect(stderr.replaceAll(/\s+/g, ' ')).toContain(`being written by process ${process.pid}`)
+    for (const { log } of others) await log.close()
+    const broker = await startBroker({ dir: root })
+    await expect(opened(closed)).rejects.toThrow(PartitionLockedError)
+    await broker.close()
+  })
+
+  it('recover one that has failed while another stays open', async () => {
+    const root = await served()
+    let isBroken = false
+    const fs = diskWith((file) => ({
+      write(...parts) {
+        if (isBroken) throw new StorageIoError('the disk has failed')
+        return file.write(...parts)
+      },
+    }))
+    const other = await opened(join(root, 'orders-0'), {}, fs)
+    const { log, dir } = await opened(join(root, 'jobs-0'), {}, fs)
+    isBroken = true
+    await expect(log.append({ value: 'lost' })).rejects.toThrow('the disk has failed')
+    isBroken = false
+    appendFileSync(logFiles(dir)[0] ?? '', Buffer.alloc(30, 1))
+    expect(isLocked(root)).toBe(true)
+    const again = await opened(dir, {}, fs)
+    expect(again.notes).toEqual([expect.stringContaining('recovery has removed')])
+    await again.log.append({ value: 'new' })
+    expect(await valuesOf(again.log.read())).toEqual(['jobs-0', 'new'])
+    await Promise.all([again.log.close(), other.log.close()])
+    expect([isLocked(root), isClean(root)]).toEqual([false, false])
+  })
+
+  it('have all their records after a kill', async () => {
+    const root = await served()
+    const logs = await Promise.all(NAMES.map((name) => opened(join(root, name))))
+    for (const { log } of logs) await log.append({ value: 'new' })
+    await logs[0]?.log.close()
+    const copy = temporaryFolder()
+    cpSync(root, copy, { recursive: true })
+    for (const name of ['.', ...NAMES]) rmSync(join(copy, name, '.lock'), { force: true })
+    appendFileSync(logFiles(join(copy, 'jobs-0'))[0] ?? '', Buffer.alloc(30, 1))
+    for (const name of NAMES) {
+      const { log } = await opened(join(copy, name))
+      await log.append({ value: 'next' })
+      expect(await offsetsOf(log.read())).toEqual([0, 1, 2])
+    }
+  })
+
+  it('lock a directory anew that has taken the place of theirs', async () => {
+    const [root, next] = [await served(), await served()]
+    await opened(join(root, 'orders-0'))
+    rmSync(root, { recursive: true })
+    cpSync(next, root, { recursive: true })
+    const broker = await startBroker({ dir: root })
+    await expect(opened(join(root, 'jobs-0'))).rejects.toThrow(PartitionLockedError)
+    await broker.close()
+  })
+})
+
+describe('a broker that formats a directory', () => {
+  it.each([
+    [[], []],
+    [['events'], ['--read-only']],
+    [['orders-0'], ['--read-only']],
+    [
+      ['a-1', 'jobs-2', 'jobs-4', 'orders-0'],
+      ['--read-only', 'created empty: a-0, jobs-0 to jobs-1, jobs-3'],
+    ],
+  ])('says so once if that has logs: %j', async (names, texts) => {
+    const root = await write(temporaryFolder(), names)
+    const notesOf = async (readOnly?: boolean) =>
+      (await serve(root, readOnly)).filter((note) => /formatted|created/.test(note))
+    expect(await notesOf(true)).toEqual([])
+    expect(await notesOf()).toEqual(texts.map((text): unknown => expect.stringContaining(text)))
+    expect(await notesOf()).toEqual([])
+  })
+})
+
+it.each(['refunds-0', 'orders-1', `${'long'.repeat(60)}-0`])(
+  'a partition that the metadata lacks gets notes before and after it becomes a stray: %#',
+  async (name) => {
+    const root = await served()
+    const dir = join(root, name)
+    const unknown: unknown = expect.stringContaining(`the metadata log does not list ${name}`)
+    const before = await opened(dir)
+    expect(before.notes).toEqual([unknown])
+    await before.log.append({ value: 'kept' })
+    await before.log.close()
+    await serve(root)
+    const stray = join(root, readdirSync(root).find((each) => each.endsWith('-stray')) ?? '')
+    const after = await opened(dir)
+    expect(after.notes).toEqual([expect.stringContaining(`aside as ${stray};`), unknown])
+    expect((await opened(join(root, 'orders-0'))).notes).toEqual([])
+  },
+)
+
+it('the command in the note on a stray brings its records back', async () => {
+  const root = await write(await served(), ['refunds-0'])
+  await serve(root)
+  const { log, dir, notes } = await opened(join(root, 'refunds-0'))
+  await log.close()
+  rmSync(dir, { recursive: true })
+  const words = shellWords(/"kafkats adopt (.*)"/.exec(notes[0] ?? '')?.[1] ?? '')
+  const run = await runCommand(Adopt, words)
+  expect(run.exitStatus, run.output).toBe(0)
+  const again = await opened(dir)
+  expect([await valuesOf(again.log.read()), again.notes]).toEqual([['refunds-0'], []])
+})
