@@ -31,6 +31,9 @@ extern int eventfd(u32 initial, int flags);
 extern int syncfs(int fd);
 extern i64 lseek(int fd, i64 position, int whence);
 extern int close(int fd);
+extern int socket(int family, int type, int protocol);
+extern int setsockopt(int fd, int level, int name, const void *value, u32 length);
+extern int bind(int fd, const void *address, u32 length);
 /* Null with musl, which returns free pages without being asked. */
 extern int malloc_trim(size kept) __attribute__((weak));
 
@@ -85,6 +88,19 @@ static i64 call_close(const struct given *given) {
   return close((int)given->number[0]);
 }
 
+static i64 call_socket(const struct given *given) {
+  return socket((int)given->number[0], (int)given->number[1], 0);
+}
+
+static i64 call_setsockopt(const struct given *given) {
+  int value = (int)given->number[3];
+  return setsockopt((int)given->number[0], (int)given->number[1], (int)given->number[2], &value, sizeof value);
+}
+
+static i64 call_bind(const struct given *given) {
+  return bind((int)given->number[0], given->bytes, (u32)given->length);
+}
+
 static i64 call_malloc_trim(const struct given *given) {
   return malloc_trim ? malloc_trim(0) : 0;
 }
@@ -104,6 +120,9 @@ static const struct call {
     {"syncfs", "n", call_syncfs},
     {"lseek", "nnn", call_lseek},
     {"close", "n", call_close},
+    {"socket", "nn", call_socket},
+    {"setsockopt", "nnnn", call_setsockopt},
+    {"bind", "nb", call_bind},
     {"mallocTrim", "", call_malloc_trim},
 };
 

@@ -25,6 +25,12 @@ export interface LinuxCalls {
   readonly lseek: (fd: number, position: number, whence: number) => number
   /** close(2). Node's own warns of descriptors that it did not open. */
   readonly close: (fd: number) => number
+  /** socket(2), with the default protocol. */
+  readonly socket: (family: number, type: number) => number
+  /** setsockopt(2), for the options that take a number. */
+  readonly setsockopt: (socket: number, level: number, name: number, value: number) => number
+  /** bind(2): `address` is a `struct sockaddr`. Node binds a socket only to listen or to connect. */
+  readonly bind: (socket: number, address: Uint8Array) => number
   /** malloc_trim(3): returns the free pages of glibc's allocator to the system. 0 if there were none, or with another C library. */
   readonly mallocTrim: () => number
 }

@@ -1,4 +1,4 @@
-import { isIP } from 'node:net'
+import { addressBytes } from '../network/address-bytes.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { type Api, APIS } from '../../protocol/api-keys.ts'
 import { requestHeaderVersion } from '../../protocol/frame.ts'
@@ -198,17 +198,4 @@ function principalOf(name: string): Buffer {
   const principal = { type: PRINCIPAL_TYPE, name, tokenAuthenticated: false }
   writeDefaultPrincipalData(writer, principal, PRINCIPAL_VERSION)
   return writer.view()
-}
-
-/** An IP address as 4 or 16 bytes. */
-function addressBytes(address: string): Buffer {
-  const v4 = address.replace(/^::ffff:/i, '')
-  if (isIP(v4) === 4) return Buffer.from(v4.split('.').map(Number))
-  const [head = '', tail] = address.replace(/%.*$/, '').split('::')
-  const groups = (text: string): string[] => text.split(':').filter((group) => group !== '')
-  const first = groups(head)
-  const last = groups(tail ?? '')
-  const zeros = Array.from({ length: 8 - first.length - last.length }, () => '0')
-  const all = [...first, ...zeros, ...last].map((group) => group.padStart(4, '0'))
-  return Buffer.from(all.join(''), 'hex')
 }

@@ -11,6 +11,7 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { clearInterval, setInterval } from '../../base/platform/timers.ts'
 import type { Broker } from '../broker.ts'
 import { createInitialTopics } from '../initial-topics.ts'
+import { DEFAULT_HOST } from '../listen.ts'
 import { ResetOffsets } from '../replicas/reset-offsets.ts'
 import { securityProtocolOf } from '../security/protocol.ts'
 import { brokerConfigOf } from '../start/common.ts'
@@ -21,6 +22,7 @@ import type { TestTarget } from '../testing/test-target.ts'
 import { waitUntil } from '../testing/wait-until.ts'
 import { diskFileSystem, type FileSystem, unsyncedFileSystem } from '../../storage/index.ts'
 import type { HostPort } from '../../base/text/host-port.ts'
+import { type BrokerPort, takeBrokerPort } from './broker-port.ts'
 import { brokerDirectory, checkClusterDirectory, controllerDirectory } from './directory.ts'
 import { Network } from './network.ts'
 import { type ClusterOptions, type ClusterSetup, clusterSetupOf, IDLE_MS } from './options.ts'
@@ -61,6 +63,8 @@ interface Node {
   readonly dir: string
   /** 0 until a free port was taken. */
   port: number
+  /** Undefined before its first start. */
+  taken?: BrokerPort | undefined
   address: string
   broker: Broker | undefined
   /** From the beginning of its start to the end of its stop. Its session does not expire meanwhile, unless it is isolated. */
@@ -224,10 +228,15 @@ export class TestCluster extends TestFunctions {
   start(id: number): Promise<void> {
     return this.#operate(id, async (node) => {
       if (node.broker !== undefined) return
+      const { host = DEFAULT_HOST } = this.#setup
+      const taken = (node.taken ??= await takeBrokerPort({ host, port: node.port }))
+      node.port ||= taken.port
       node.isUp = true
+      taken.admitListener(true)
       try {
         node.broker = await startClusterBroker(this.#optionsOf(node))
       } finally {
+        taken.admitListener(false)
         node.isUp = node.broker !== undefined
       }
       node.port = node.broker.address.port
@@ -342,6 +351,7 @@ export class TestCluster extends TestFunctions {
     await Promise.all(this.#nodes.map(({ operations }) => operations))
     const stops = this.#nodes.flatMap(({ broker }) => broker?.halt('clean') ?? [])
     await Promise.allSettled(stops)
+    for (const { taken } of this.#nodes) taken?.release()
     clearInterval(this.#hurryTimer)
     await this.#controller.close()
     if (!isKept) rmSync(this.dir, { recursive: true, force: true })

@@ -15,13 +15,12 @@ const LAST_PORT = FIRST_PORT + RANGE_SIZE - 1
 
 let next = randomInt(FIRST_PORT, LAST_PORT + 1)
 
-/** The first of `count` ports in a row that nothing on this machine listens on, and others each time. */
-export async function freePort(count = 1): Promise<number> {
+/** A port of this machine that nothing listens on, and another one each time. */
+export async function freePort(): Promise<number> {
   for (let tries = 0; tries < RANGE_SIZE; tries++) {
-    const first = next + count - 1 > LAST_PORT ? FIRST_PORT : next
-    next = first + count
-    const ports = Array.from({ length: count }, (_, n) => first + n)
-    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return first
+    const port = next
+    next = port === LAST_PORT ? FIRST_PORT : port + 1
+    if (await isFree(port)) return port
   }
   throw new Error(`no port from ${FIRST_PORT} to ${LAST_PORT} is free`)
 }

@@ -1,11 +1,10 @@
 import { type Admin, Kafka, type KafkaConfig, logLevel, Partitioners } from 'kafkajs'
 import { type ClusterOptions, startCluster, type TestCluster } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../cleanup.ts'
-import { freePort } from './free-port.ts'
 
-/** A test cluster that ends with the test. The system gives its ports to nobody else while a broker is stopped. */
+/** A test cluster that ends with the test. */
 export async function clusterOf(options: ClusterOptions = {}): Promise<TestCluster> {
-  const cluster = await startCluster({ port: await freePort(options.brokers ?? 3), ...options })
+  const cluster = await startCluster(options)
   atEndOfTest(() => cluster.close())
   return cluster
 }
