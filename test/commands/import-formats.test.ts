@@ -47,6 +47,29 @@ describe('Parquet', () => {
     })
   })
 
+  test('has the values of a VARIANT, however it is shredded and whatever its fields are called', async () => {
+    const { records, stderr } = await written(Import, [parquet('duckdb-variant-shapes')])
+    expect([records.length, stderr]).toEqual([84, ''])
+    for (const [, , row] of records) {
+      const { text, ...columns } = JSON.parse(String(row)) as { text: string }
+      const value: unknown = JSON.parse(text)
+      expect(columns).toEqual({ objects: value, lists: value, encoded: value })
+    }
+  })
+
+  test('has each type of a VARIANT, shredded or not', async () => {
+    const fields =
+      '"small":19.99,"round":100,"large":-12345678901234567890.0123456789,"day":"2026-01-02",' +
+      '"clock":47100250000,"us":"1969-12-31T23:59:59.999999","utc":"2026-01-02T03:04:05.678901",' +
+      '"ns":"2026-01-02T03:04:05.678901234","id":"00112233-4455-6677-8899-aabbccddeeff",' +
+      '"tiny":-5,"short":-300,"float":0.5,"bytes":{"base64":"/w=="},"value":"abc","__proto__":1'
+    for (const column of ['shredded', 'encoded']) {
+      const argv = [parquet('duckdb-variant-types'), '--value-column', column]
+      const value = String((await written(Import, argv)).records[0]?.[2])
+      expect(value.slice(1, -1).split(',').sort()).toEqual(fields.split(',').sort())
+    }
+  })
+
   test('is recognised without its name, and may have a map of headers and encoded text', async () => {
     const file = join(temporaryFolder(), 'part-00000')
     copyFileSync(parquet('pyarrow-records'), file)

@@ -1,10 +1,10 @@
 import type { SchemaTree } from 'hyparquet'
 import { isListLike, isMapLike } from 'hyparquet/src/schema.js'
-import { decodeVariantColumn } from 'hyparquet/src/variant.js'
 import { distinctNames } from '../names.ts'
 import type { ColumnCursor } from './column.ts'
 import type { Exported } from './exported.ts'
-import { Entries, isVariant, Items, VARIANT_PARSERS } from './values.ts'
+import { Entries, isVariant, Items } from './values.ts'
+import { variantReaderOf } from './variant.ts'
 
 /** A field of the schema, which may be a list, a map or a struct. */
 export interface Field {
@@ -89,5 +89,6 @@ function contentOf(
     return Object.fromEntries(entries)
   }
   if (!isVariant(node)) return struct
-  return (): unknown => decodeVariantColumn(struct(), VARIANT_PARSERS)
+  const read = variantReaderOf(node)
+  return () => read(struct())
 }

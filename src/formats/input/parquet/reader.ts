@@ -85,7 +85,10 @@ function unreadable(path: string, error: unknown): unknown {
   if (error instanceof InvalidInputError || error instanceof InvalidLineError) return error
   const isDamage =
     (error instanceof RangeError || error instanceof TypeError) && !isMachineFailure(error)
-  const reason = isDamage ? `it is damaged (${error.message})` : messageOf(error)
+  let reason = isDamage ? `it is damaged (${error.message})` : messageOf(error)
+  // Only its text tells the overflow of the stack from another RangeError.
+  if (isDamage && error.message.includes('call stack'))
+    reason = 'a VARIANT or another value is nested too deeply'
   return new InvalidInputError(`${path} cannot be read as Parquet: ${reason}`, {
     file: path,
     cause: error,
@@ -139,11 +142,6 @@ class ParquetRows implements Row {
       throw atLine(error, 1)
     }
     this.#table.announce()
-    if (metadata.schema.some((element) => element.logical_type?.type === 'VARIANT')) {
-      options.onNote(
-        'decimals inside a VARIANT column become doubles, which may change their last digits',
-      )
-    }
   }
 
   beginGroup(group: RowGroup, read: ReadBytes): void {

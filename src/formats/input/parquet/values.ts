@@ -1,5 +1,5 @@
-import type { ParquetParsers, SchemaElement, SchemaTree } from 'hyparquet'
-import { convert, DEFAULT_PARSERS } from 'hyparquet/src/convert.js'
+import type { SchemaElement, SchemaTree } from 'hyparquet'
+import { convert } from 'hyparquet/src/convert.js'
 import { isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../../base/bytes/views.ts'
 import { int64ToNumber } from '../../../base/bytes/int64.ts'
@@ -62,13 +62,22 @@ export function isVariant({ element }: SchemaTree): boolean {
   return element.logical_type?.type === 'VARIANT'
 }
 
-/** Inside a VARIANT the library decodes the values, and knows only its own types. */
-export const VARIANT_PARSERS: ParquetParsers = {
-  ...DEFAULT_PARSERS,
-  timestampFromMilliseconds: (ms) => ms,
-  timestampFromMicroseconds: (count) => new FineTime(count, 6, false).toString(),
-  timestampFromNanoseconds: (count) => new FineTime(count, 9, false).toString(),
-  dateFromDays: dateText,
+/** A double has every decimal with so many digits, and prints it with the same. */
+const DOUBLE_DIGITS = 15
+
+/** Inside a VARIANT a decimal has no trailing zeros, and a timestamp has no zone. */
+export function inVariant(value: unknown): unknown {
+  if (value instanceof FineTime) return value.toString().replace(/Z$/, '')
+  if (!(value instanceof Decimal)) return value
+  const text = value.text.includes('.') ? value.text.replace(/\.?0*$/, '') : value.text
+  const digits = text.replaceAll(/[-.]/g, '').replace(/^0+/, '').length
+  return digits <= DOUBLE_DIGITS ? Number(text) : new WrittenJson(Buffer.from(text))
+}
+
+/** A string of a VARIANT. No column says that it is text, so it stays bytes only if it is not UTF-8. */
+export function variantText(bytes: Uint8Array): unknown {
+  const text = asBuffer(bytes).toString()
+  return text.includes('\ufffd') && !isUtf8(bytes) ? bytes : text
 }
 
 /** How the values of a file are shown where there is a choice. */
@@ -83,19 +92,21 @@ export interface ValueOptions {
 
 const DIGITS_OF_UNITS: Readonly<Record<string, number>> = { MILLIS: 3, MICROS: 6, NANOS: 9 }
 
+type Conversion = (stored: unknown) => unknown
+
 /** Turns what a column stores into its value; undefined if that is the value already. */
 export function conversionOf(
   decoder: ColumnDecoder,
   options: ValueOptions,
-): ((stored: unknown) => unknown) | undefined {
+): Conversion | undefined {
   const { element, schemaPath } = decoder
   const isInVariant = schemaPath.some(isVariant)
-  const own = isInVariant ? undefined : ownConversionOf(element, options)
-  if (own !== undefined) return own as (stored: unknown) => unknown
+  if (isInVariant && isText(element)) return variantText as Conversion
+  const own = ownConversionOf(element, isInVariant ? {} : options) as Conversion | undefined
+  if (own !== undefined) return isInVariant ? (stored): unknown => inVariant(own(stored)) : own
   const types = [element.converted_type, element.logical_type?.type]
-  const isOfLibrary = isInVariant || types.some((type) => LIBRARY_TYPES.includes(type ?? ''))
-  const library = { ...decoder, parsers: VARIANT_PARSERS }
-  return isOfLibrary ? (stored): unknown => convert([stored], library)[0] : undefined
+  const isOfLibrary = types.some((type) => LIBRARY_TYPES.includes(type ?? ''))
+  return isOfLibrary ? (stored): unknown => convert([stored], decoder)[0] : undefined
 }
 
 const LIBRARY_TYPES = ['UUID', 'FLOAT16', 'GEOMETRY', 'GEOGRAPHY']

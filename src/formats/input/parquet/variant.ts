@@ -1,0 +1,116 @@
+/**
+ * Puts a VARIANT together from its columns. Each part of it is a group with an encoded `value`, a
+ * `typed_value`, or both. A `typed_value` is a plain column, a list of such groups, or a struct with
+ * such a group for each field. Only the schema tells which is which, because a field of the user's
+ * may have the same names.
+ *
+ * Parquet: parquet-format, VariantShredding.md
+ */
+import type { SchemaTree } from 'hyparquet'
+import { isListLike } from 'hyparquet/src/schema.js'
+import { asBuffer } from '../../../base/bytes/views.ts'
+import { InvalidArgumentError } from '../../../base/errors.ts'
+import { isText } from './values.ts'
+import { VariantDecoder, VariantObject } from './variant-encoding.ts'
+
+/** A group as a plain struct. It lacks what the schema lacks. */
+interface Group {
+  readonly metadata?: Uint8Array | null
+  readonly value?: Uint8Array | null
+  readonly typed_value?: unknown
+}
+
+/** Gives undefined for a field that its object does not have. */
+type Reading<Stored> = (stored: Stored, decoder: VariantDecoder) => unknown
+
+/** @returns what turns the struct of a VARIANT into its value. Both throw for a shape that is not supported. */
+export function variantReaderOf(node: SchemaTree): (struct: unknown) => unknown {
+  const metadata = node.children.find(({ element }) => element.name === 'metadata')
+  if (metadata === undefined || !isBinary(metadata))
+    throw unsupported(node, 'has no binary metadata')
+  const read = groupReading({
+    ...node,
+    children: node.children.filter((each) => each !== metadata),
+  })
+  let decoder: VariantDecoder | undefined
+  return (struct) => {
+    const group = struct as Group
+    if (!group.metadata) {
+      if ((group.value ?? group.typed_value ?? null) === null) return null
+      throw new Error(`the VARIANT ${node.path.join('.')} has a value without metadata`)
+    }
+    // Most rows have the names of the row before.
+    if (decoder?.metadata.equals(group.metadata) !== true)
+      decoder = new VariantDecoder(Buffer.from(group.metadata))
+    return read(group, decoder) ?? null
+  }
+}
+
+function groupReading(node: SchemaTree): Reading<Group | null> {
+  // The format leaves the names that begin with an underscore to its writers.
+  const children = node.children.filter(({ element }) => !element.name.startsWith('_'))
+  const value = children.find((child) => child.element.name === 'value' && isBinary(child))
+  const typed = children.find(({ element }) => element.name === 'typed_value')
+  const other = children.find((child) => child !== value && child !== typed)
+  if (other !== undefined) throw unsupported(other, 'is neither a binary value nor a typed_value')
+  if (children.length === 0) throw unsupported(node, 'has neither value nor typed_value')
+  const readTyped = typed && typedReading(typed)
+  return (group, decoder) => {
+    const { value: bytes = null, typed_value: stored = null } = group ?? {}
+    const encoded = bytes === null ? undefined : decoder.decode(asBuffer(bytes))
+    if (stored === null) return encoded
+    const shredded = readTyped?.(stored as never, decoder)
+    if (encoded === undefined || encoded === null) return shredded
+    if (encoded instanceof VariantObject && shredded instanceof VariantObject)
+      return Object.assign(encoded, shredded)
+    throw new Error(
+      `a VARIANT has two values in ${node.path.join('.')}, which are not parts of one object`,
+    )
+  }
+}
+
+function typedReading(node: SchemaTree): Reading<never> {
+  const [first] = node.children
+  if (isRepeated(node)) throw unsupported(node, 'is repeated')
+  if (first === undefined) return (stored) => stored
+  if (node.element.converted_type !== 'LIST') return objectReading(node)
+  if (node.children.length > 1 || !isRepeated(first)) throw unsupported(node, 'is not a list')
+  // Old writers repeat the element itself.
+  const element = isListLike(node) ? (first.children[0] ?? first) : first
+  if (element !== first && isRepeated(element)) throw unsupported(element, 'is repeated')
+  const read = groupReading(element)
+  return (items: (Group | null)[], decoder) => items.map((item) => read(item, decoder) ?? null)
+}
+
+function objectReading(node: SchemaTree): Reading<Record<string, Group | null>> {
+  const fields = new Map<string, Reading<Group | null>>()
+  for (const child of node.children) {
+    if (isRepeated(child) || fields.has(child.element.name)) throw unsupported(child, 'is repeated')
+    fields.set(child.element.name, groupReading(child))
+  }
+  return (struct, decoder) => {
+    const object = new VariantObject()
+    for (const [name, read] of fields) {
+      const value = read(struct[name] ?? null, decoder)
+      if (value !== undefined) object[name] = value
+    }
+    return object
+  }
+}
+
+function isRepeated({ element }: SchemaTree): boolean {
+  return element.repetition_type === 'REPEATED'
+}
+
+function isBinary(node: SchemaTree): boolean {
+  return node.element.type === 'BYTE_ARRAY' && !isText(node.element) && !isRepeated(node)
+}
+
+function unsupported({ path }: SchemaTree, reason: string): Error {
+  return new InvalidArgumentError(
+    `the shape of a VARIANT is not supported: ${path.join('.')} ${reason}`,
+    {
+      hint: 'write the column again without shredding, or as JSON',
+    },
+  )
+}
