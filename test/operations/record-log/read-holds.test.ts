@@ -103,7 +103,9 @@ describe.each([undefined, 1])('with cleanupIntervalMs %s', (cleanupIntervalMs) =
       if (offsets.push(Number(offset)) > 2) continue
       skipTime()
       await putAll(log, 2)
-      await expect.poll(() => notes).toEqual([expect.stringContaining('waits for a read')])
+      // A pass that was running when the read began may have set its timer only now.
+      const laterNotes = () => (skipTime(), notes)
+      await expect.poll(laterNotes).toEqual([expect.stringContaining('waits for a read')])
     }
     expect(offsets).toEqual(FIRST_ROUND.slice(from, to))
     await expect.poll(() => isCompacted(log)).toBe(true)
