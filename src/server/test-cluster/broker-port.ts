@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto'
-import { type AddressInfo, Socket } from 'node:net'
-import { type LinuxCalls, linuxCalls } from '../../base/platform/linux.ts'
+import { Socket } from 'node:net'
+import { constants } from 'node:os'
+import { linuxCalls } from '../../base/platform/linux.ts'
 import { addressBytes } from '../network/address-bytes.ts'
 import { ensureFree } from '../network/free-address.ts'
 import type { Endpoint } from '../network/listener.ts'
@@ -13,7 +14,7 @@ const SOL_SOCKET = 1
 const SO_REUSEADDR = 2
 
 /** Systems hand out ports from 32,768 (Linux) or 49,152 on, and none of these. */
-const LOW_PORTS = { first: 15_000, count: 15_000 }
+const LOW_PORTS = { first: 10_000, count: 5000 }
 const MAX_TRIES = 100
 let lowPortCount = randomInt(LOW_PORTS.count)
 
@@ -21,52 +22,60 @@ let lowPortCount = randomInt(LOW_PORTS.count)
 export interface BrokerPort {
   /** 0 if the system is to choose it. */
   readonly port: number
-  /** Says whether a listener may take the port. It may at first. One that has it keeps it. */
-  readonly admitListener: (isAdmitted: boolean) => void
   readonly release: () => void
 }
 
 /**
- * Makes sure that a stopped broker can start on its port again. Where the port cannot be kept, a
- * free one is taken from those that the system gives to nobody who does not ask for them.
+ * Makes sure that a stopped broker can start on its port again. A free port is chosen among those
+ * that the system gives to nobody who does not ask for them, and Linux also keeps it from other
+ * clusters. A program can still listen on it on purpose, to stand in for the stopped broker.
  *
  * @param port 0 for a free one
  */
 export async function takeBrokerPort({ host, port }: Endpoint): Promise<BrokerPort> {
-  const calls = linuxCalls()
-  const kept = calls && (await keepPort(calls, { host, port }))
-  if (kept !== undefined) return kept
-  const ignore = (): void => undefined
-  return { port: port === 0 ? await lowPort(host) : port, admitListener: ignore, release: ignore }
+  for (let tries = 0; tries < (port === 0 ? MAX_TRIES : 1); tries++) {
+    // Each try has another port, because the brokers of a cluster start at once.
+    const free = await ifFree({
+      host,
+      port: port || LOW_PORTS.first + (lowPortCount++ % LOW_PORTS.count),
+    })
+    const kept = free && (await keepPort(free, { isChosen: port === 0 }))
+    if (kept !== undefined) return kept
+  }
+  // The broker's listener reports what is wrong.
+  return notKept(port)
 }
 
 /**
  * Binds a socket that never listens, so clients are refused while the broker is stopped. Linux lets
- * a listener share the port only while that socket has SO_REUSEADDR.
+ * a listener share the port once that socket has SO_REUSEADDR.
  *
- * @returns undefined if the system refuses that; the broker's listener then reports what is wrong
+ * @returns undefined if another socket keeps a port that was chosen here
  */
 async function keepPort(
-  calls: LinuxCalls,
-  { host, port }: Endpoint,
+  address: Endpoint,
+  { isChosen }: { readonly isChosen: boolean },
 ): Promise<BrokerPort | undefined> {
-  const resolved = await ifFree({ host, port: 0 })
-  if (resolved === undefined) return undefined
-  const address = socketAddressOf({ host: resolved.host, port })
-  const fd = calls.socket(address.readUInt16LE(0), SOCK_STREAM | SOCK_CLOEXEC)
-  if (fd < 0) return undefined
-  const admitListener = (isAdmitted: boolean): void =>
-    void calls.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, isAdmitted ? 1 : 0)
-  admitListener(true)
-  const isBound = calls.bind(fd, address) === 0
+  const { port } = address
+  const calls = linuxCalls()
+  const bytes = socketAddressOf(address)
+  const fd = calls?.socket(bytes.readUInt16LE(0), SOCK_STREAM | SOCK_CLOEXEC) ?? -1
+  if (calls === undefined || fd < 0) return notKept(port)
+  // A given port may still have the old connections of an earlier cluster.
+  calls.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, isChosen ? 0 : 1)
+  const bound = calls.bind(fd, bytes)
+  calls.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, 1)
   // Node closes its own sockets when a worker thread ends.
   const socket = new Socket({ fd, readable: false, writable: false }).unref()
   const release = (): void => void socket.destroy()
   // A sandbox that imitates Linux may not let a listener share the port.
-  const shared = isBound && (await ifFree({ host, port: (socket.address() as AddressInfo).port }))
-  if (shared) return { port: shared.port, admitListener, release }
+  if (bound === 0 && (await ifFree(address)) !== undefined) return { port, release }
   release()
-  return undefined
+  return bound === -constants.errno.EADDRINUSE ? undefined : notKept(port)
+}
+
+function notKept(port: number): BrokerPort {
+  return { port, release: () => undefined }
 }
 
 /** A `struct sockaddr_in` or `struct sockaddr_in6`, on a little-endian processor. */
@@ -78,15 +87,6 @@ function socketAddressOf({ host, port }: Endpoint): Buffer {
   bytes.writeUInt16BE(port, 2)
   ip.copy(bytes, isV4 ? 4 : 8)
   return bytes
-}
-
-/** Each call tries other ports, because the brokers of a cluster start at once. */
-async function lowPort(host: string): Promise<number> {
-  for (let tries = 0; tries < MAX_TRIES; tries++) {
-    const port = LOW_PORTS.first + (lowPortCount++ % LOW_PORTS.count)
-    if ((await ifFree({ host, port })) !== undefined) return port
-  }
-  return 0
 }
 
 function ifFree(address: Endpoint): Promise<Endpoint | undefined> {

@@ -229,14 +229,12 @@ export class TestCluster extends TestFunctions {
     return this.#operate(id, async (node) => {
       if (node.broker !== undefined) return
       const { host = DEFAULT_HOST } = this.#setup
-      const taken = (node.taken ??= await takeBrokerPort({ host, port: node.port }))
-      node.port ||= taken.port
+      node.taken ??= await takeBrokerPort({ host, port: node.port })
+      node.port ||= node.taken.port
       node.isUp = true
-      taken.admitListener(true)
       try {
         node.broker = await startClusterBroker(this.#optionsOf(node))
       } finally {
-        taken.admitListener(false)
         node.isUp = node.broker !== undefined
       }
       node.port = node.broker.address.port
