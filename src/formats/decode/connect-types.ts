@@ -1,3 +1,4 @@
+import { isAt } from '../../base/bytes/is-at.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { parseDecimal } from '../../base/text/decimal-order.ts'
 import {
@@ -131,6 +132,10 @@ function struct(
   const types = new Map(
     fields.map((it) => [String(it.field), connectType(it, [...path, `.${it.field}`], dialect)]),
   )
+  const names = Array.from(types.keys(), (text) => ({
+    text,
+    json: Buffer.from(JSON.stringify(text)),
+  }))
   const readField = (json: Buffer, name: string): unknown => {
     const type = types.get(name)
     if (type !== undefined) return type.read(json)
@@ -138,7 +143,7 @@ function struct(
   }
   return {
     column: recordType(new Map(Array.from(types, ([name, { column }]) => [name, column]))),
-    read: (json) => objectOf(json, readField),
+    read: (json) => objectOf(json, readField, names),
     pass: structPass(types),
   }
 }
@@ -250,12 +255,18 @@ function itemsOf(json: Buffer): Buffer[] | undefined {
   return items
 }
 
-function objectOf(json: Buffer, read: (json: Buffer, name: string) => unknown): object | undefined {
+/** @param names those that the converter writes, in its order, so that no string has to be made of them */
+function objectOf(
+  json: Buffer,
+  read: (json: Buffer, name: string) => unknown,
+  names: readonly { readonly text: string; readonly json: Buffer }[] = [],
+): object | undefined {
   if (json[0] !== OPEN_OBJECT) return undefined
   const members: [string, unknown][] = []
   for (let at = 1; at < json.length - 1; at++) {
     const colon = afterString(json, at, json.length)
-    const name = stringAt(json, at, colon)
+    const usual = names[members.length]
+    const name = usual && isAt(json, at, usual.json) ? usual.text : stringAt(json, at, colon)
     at = afterValue(json, colon + 1, json.length)
     members.push([name, read(json.subarray(colon + 1, at), name)])
   }
