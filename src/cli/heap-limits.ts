@@ -10,23 +10,30 @@ const LOOK_MS = 200
  * not by what a broker leaves of it.
  *
  * From Node 24 on, the space for new objects would grow to 128 MiB, and with it the buffers that
- * wait for its collection. The space for old objects would reach four times what is alive, in each
- * thread. A thread that starts sets the first flag back, so the flags are set at every look.
+ * wait for its collection. A thread that starts sets that flag back, so it is set at every look.
+ *
+ * The space for old objects would reach four times what is alive, in each worker too. Without
+ * workers it may, because the further collections cost a restore into a cluster a quarter more time.
  *
  * @returns what gives the process V8's own settings back
  */
 export function limitHeap(): () => void {
   // A short command need not load the module.
   let v8: typeof V8 | undefined
+  const loaded = (): typeof V8 => (v8 ??= nodeRequire('node:v8') as typeof V8)
+  const onWorker = (): void =>
+    loaded().setFlagsFromString(`--heap-growing-percent=${GROWING_PERCENT}`)
+  process.once('worker', onWorker)
   const timer = setInterval(() => {
-    v8 ??= nodeRequire('node:v8') as typeof V8
-    v8.setFlagsFromString(`--heap-growing-percent=${GROWING_PERCENT}`)
-    const young = v8.getHeapSpaceStatistics().find((it) => it.space_name === 'new_space')
+    const young = loaded()
+      .getHeapSpaceStatistics()
+      .find((it) => it.space_name === 'new_space')
     if ((young?.space_size ?? 0) >= ENOUGH_YOUNG_BYTES)
-      v8.setFlagsFromString('--semi-space-growth-factor=1')
+      loaded().setFlagsFromString('--semi-space-growth-factor=1')
   }, LOOK_MS).unref()
   return () => {
     clearInterval(timer)
+    process.off('worker', onWorker)
     v8?.setFlagsFromString('--heap-growing-percent=0 --semi-space-growth-factor=2')
   }
 }

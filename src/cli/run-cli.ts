@@ -17,8 +17,8 @@ type LoadOptions = NonNullable<Parameters<typeof run>[1]>
 
 const ROOT = packagedFile('./')
 
-/** The broker has settings of its own, and a benchmark measures the engine as a program has it. */
-const KEEP_OWN_HEAP = ['serve', 'bench']
+/** These run the broker's code for a long time, or measure the engine as a program has it. */
+const KEEP_OWN_HEAP = ['serve', 'mirror', 'bench']
 
 interface LoadInput {
   /** Directory of commands, which are looked for there, instead of those of a build. */

@@ -29,7 +29,7 @@ it('the space for new objects stays small, also after a thread has started', () 
   for (const size of sizes) expect(size).toBeLessThan(16 * 1024 * 1024)
 })
 
-it('a long command slows the growth of the old space, and stops that of a large young one', () => {
+it('a long command stops the growth of a large young space, and with workers slows that of the old one', () => {
   const program = `
     import v8 from 'node:v8'
     const { limitHeap } = await import(${JSON.stringify(new URL('../heap-limits.ts', pathToFileURL(MODULE)))})
@@ -40,6 +40,8 @@ it('a long command slows the growth of the old space, and stops that of a large 
     v8.setFlagsFromString = (flag) => flags.push(flag) && setFlagsFromString(flag)
     globalThis.setInterval = (look) => ({ unref: look })
     const end = limitHeap()
+    flags.push('worker')
+    process.emit('worker')
     console.log(flags.join(' '), v8.cachedDataVersionTag() === before)
     end()
     console.log(v8.cachedDataVersionTag() === before)`
@@ -49,8 +51,8 @@ it('a long command slows the growth of the old space, and stops that of a large 
     return execFileSync(process.execPath, argv, { encoding: 'utf8' }).trim()
   }
   expect([outputWith(2), outputWith(16)]).toEqual([
-    '--heap-growing-percent=50 false\ntrue',
-    '--heap-growing-percent=50 --semi-space-growth-factor=1 false\ntrue',
+    'worker --heap-growing-percent=50 false\ntrue',
+    '--semi-space-growth-factor=1 worker --heap-growing-percent=50 false\ntrue',
   ])
 })
 
