@@ -60,7 +60,10 @@ const UNSET = 'a variable may not be set'
 
 /** Why an empty value is refused, and what to give instead. */
 const REFUSALS = {
-  directory: ['does not name a directory', '"." names the current directory'],
+  directory: [
+    'does not name a directory',
+    'name the directory, or write "." if you mean the current one',
+  ],
   output: ['does not name a file', 'name the file to write'],
   pattern: ['would match every text', '".*" does that on purpose'],
   secret: [
