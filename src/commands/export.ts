@@ -150,6 +150,7 @@ continues after the damage.`
     const records = await this.openRecords(request, {
       decoders: decodingOptionsOf({ ...flags, ...columns.decoders }),
       progress: { text: 'Exporting', isHidden: isHidden || !hasFirstPass },
+      isParquet: format === 'parquet',
     })
     try {
       const { sources } = records

@@ -61,7 +61,7 @@ const LINES: [line: string, job: ThreadJob][] = [
   ['recover NUMBERED --dry-run', 'repair'],
   ['reindex ROOT --dry-run', 'repair'],
   ['read ROOT', 'piece'],
-  ['export ROOT -o OUT.parquet', 'piece'],
+  ['export ROOT -o OUT.parquet', 'parquet'],
   ['copy ROOT OUT --compression gzip', 'codec'],
 ]
 
@@ -84,7 +84,7 @@ test('the threads of the codecs make way for the workers of pieces', () => {
   onTestFinished(replaceProperty(process, 'platform', 'linux'))
   useHost({ freeBytes: 400e6 })
   const start = vi.spyOn(OptionalWorkers.prototype, 'start')
-  const pool = new PiecePool(undefined)
+  const pool = new PiecePool({})
   onTestFinished(() => pool.close())
   const codecs = openCodecPool()
   onTestFinished(() => codecs.close())

@@ -39,6 +39,7 @@ interface RecordRequest {
 interface Reading extends Pick<SearchOptions, 'printedWith' | 'watched'> {
   readonly decoders: DecodingOptions
   readonly progress: ProgressOptions
+  readonly isParquet?: boolean
 }
 
 /** A command that selects records of files or of a running cluster. */
@@ -74,7 +75,7 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
   /** Opens the selected records, and shows the progress of reading them until they are closed. */
   protected async openRecords(
     { flags, source, target, options }: RecordRequest,
-    { decoders, progress, printedWith, watched = (stored) => stored }: Reading,
+    { decoders, progress, isParquet, printedWith, watched = (stored) => stored }: Reading,
   ): Promise<OpenedRecords & Pick<RecordSearch, 'noteFindings'>> {
     const decoding = await decodingOf(decoders, (text) => this.note(text))
     const line = await startReadProgress(progress, flags)
@@ -86,7 +87,8 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
       watched: (stored) => watched(line.counted(stored)),
     })
     let records: OpenedRecords
-    if (target === undefined) records = await search.openFiles(source, flags.threads)
+    if (target === undefined)
+      records = await search.openFiles(source, { threads: flags.threads, isParquet })
     else {
       const { openTopic } = await import('../../operations/cluster/topic-sources.ts')
       records = await search.open(await openTopic(target))

@@ -53,7 +53,7 @@ export async function exportRecords(
     const inputs = new Inputs([...source.inputPaths, ...(await decoderFiles(options))])
     const file = new OutputPath(output, inputs)
     const { search, ...request } = await recordRequestOf(source, options)
-    const records = await search.openFiles(source)
+    const records = await search.openFiles(source, { isParquet: format === 'parquet' })
     try {
       const exported = await exportToFile(records.sources, {
         ...request,

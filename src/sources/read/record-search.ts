@@ -9,6 +9,7 @@ import { hintedSource } from './hinted-source.ts'
 import { type LatestOptions, latestSources } from './latest-source.ts'
 import { pieceSize } from './pieces/cut.ts'
 import type { Pieces } from './pieces/pieces.ts'
+import type { PiecePoolOptions } from './pieces/pool.ts'
 import {
   type OpenedRecords,
   type RecordSource,
@@ -45,12 +46,12 @@ export class RecordSearch {
   }
 
   /** Opens the selected records in the files of a source. Large logs are read in pieces, on several threads. */
-  async openFiles(source: Source, threads?: number): Promise<OpenedRecords> {
+  async openFiles(source: Source, workers: PiecePoolOptions): Promise<OpenedRecords> {
     const sources = sourcesOf(source)
     if (source.allowsThreads && this.#mayReadMuch(sources)) {
       const { Pieces } = await import('./pieces/pieces.ts')
       const { endOffset } = this.#options.selection
-      this.#pieces = new Pieces({ threads, sources, endOffset, formOf: this.#formOf })
+      this.#pieces = new Pieces({ ...workers, sources, endOffset, formOf: this.#formOf })
     }
     return this.open({ sources, close: async () => this.#pieces?.close() })
   }

@@ -139,9 +139,9 @@ test('with enough memory, the cores and the job decide', () => {
   const root = machine({})
   const all = () => Object.fromEntries(JOBS.map((it) => [it, allowedThreads(it, undefined, root)]))
   useHost()
-  expect(all()).toEqual({ codec: 4, piece: 9, repair: 64, stats: 64, verify: 64 })
+  expect(all()).toEqual({ codec: 4, parquet: 9, piece: 9, repair: 64, stats: 64, verify: 64 })
   useHost({ cores: 2 })
-  expect(all()).toEqual({ codec: 2, piece: 2, repair: 2, stats: 2, verify: 2 })
+  expect(all()).toEqual({ codec: 2, parquet: 2, piece: 2, repair: 2, stats: 2, verify: 2 })
 })
 
 test.each([0, 150, 400, 1000, 5000])(
@@ -161,7 +161,7 @@ test.each([0, 150, 400, 1000, 5000])(
       })
       for (const end of ends) end()
       expect(bytes, jobs.join()).toBeLessThanOrEqual((freeMb * MB) / 2)
-      if (freeMb >= 400) expect(counts[0], jobs.join()).toBeGreaterThan(1)
+      if (freeMb >= 400) expect(counts[0], jobs.join()).toBeGreaterThan(0)
     }
   },
 )

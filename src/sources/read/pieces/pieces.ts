@@ -7,13 +7,11 @@ import { findingsVersion, type Piece, type SharedJob } from './job.ts'
 import { JobSize } from './job-size.ts'
 import { PiecedPass } from './pieced-pass.ts'
 import { type PlannedPiece, planPieces } from './plan.ts'
-import { PiecePool } from './pool.ts'
+import { PiecePool, type PiecePoolOptions } from './pool.ts'
 import { PieceQueue } from './queue.ts'
 import { WholePartitions } from './whole-partitions.ts'
 
-export interface PiecesOptions {
-  /** With the command's own. By default they follow the machine and the size of the job. */
-  readonly threads: number | undefined
+export interface PiecesOptions extends PiecePoolOptions {
   /** All stored partitions. */
   readonly sources: readonly RecordSource[]
   /** That of the command's selection. */
@@ -42,7 +40,7 @@ export class Pieces {
 
   constructor(options: PiecesOptions) {
     this.#options = options
-    this.#pool = new PiecePool(options.threads)
+    this.#pool = new PiecePool(options)
     this.#size = new JobSize(() => sizeOfSources(options.sources) ?? 0)
   }
 

@@ -17,6 +17,8 @@ import { usefulWorkers } from './job-size.ts'
 
 /** A piece with more output is given up. Untouched pages cost nothing. */
 const MAX_OUTPUT_BYTES = 20 * 1024 * 1024
+/** The output of each order waits in memory for its turn. */
+const ORDERS_PER_THREAD = { piece: 3, parquet: 2 } as const
 /** The owner of the orders that the command has taken back. A worker has its thread id. */
 const COMMAND = -(2 ** 31)
 
@@ -31,10 +33,18 @@ export interface Order {
   readonly settle: (result: PieceResult | undefined) => void
 }
 
+export interface PiecePoolOptions {
+  /** With the command's own. If they are given, they start whatever the size of the job. */
+  readonly threads?: number | undefined
+  /** The pieces become row groups, of which each takes much memory until it is written. */
+  readonly isParquet?: boolean | undefined
+}
+
 /** The workers that make pieces. Close it. */
 export class PiecePool {
   readonly #threads: number | undefined
-  readonly #workers = new OptionalWorkers('piece')
+  readonly #job: 'parquet' | 'piece'
+  readonly #workers: OptionalWorkers
   readonly #unsettled = new Map<number, Order>()
   readonly #allMemory: SharedArrayBuffer[] = []
   readonly #spareMemory: SharedArrayBuffer[] = []
@@ -43,15 +53,16 @@ export class PiecePool {
   #lastId = 0
   #isClosed = false
 
-  /** @param threads with the command's own; if they are given, they start whatever the size of the job */
-  constructor(threads: number | undefined) {
+  constructor({ threads, isParquet = false }: PiecePoolOptions) {
     this.#threads = threads
+    this.#job = isParquet ? 'parquet' : 'piece'
+    this.#workers = new OptionalWorkers(this.#job)
   }
 
   /** How many orders keep all threads busy; 0 without a worker. */
   get capacity(): number {
     const { length } = this.#workers.running
-    return length === 0 ? 0 : 3 * (length + 1)
+    return length === 0 ? 0 : ORDERS_PER_THREAD[this.#job] * (length + 1)
   }
 
   /** Starts the workers that a job with so many bytes of records lacks. */
@@ -59,7 +70,7 @@ export class PiecePool {
     const threads = this.#threads
     const wanted = threads ?? usefulWorkers(recordBytes)
     if (wanted <= this.#wantedCount || this.#isClosed) return
-    const room = (): number => allowedThreads('piece', threads) - 1
+    const room = (): number => allowedThreads(this.#job, threads) - 1
     // The threads of the codecs start sooner, and may have taken the whole budget.
     if (this.#wantedCount === 0 && room() === 0) endCodecThreads()
     const count = Math.min(wanted - this.#wantedCount, room())
