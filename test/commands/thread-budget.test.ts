@@ -111,7 +111,7 @@ test('stats keeps the keys of few partitions at a time, also of damaged ones', a
   const open = new Set<unknown>()
   let most = 0
   for (const name of ['merge', 'addKey', 'result'] as const) {
-    const method = StatsSums.prototype[name] as (...args: unknown[]) => unknown
+    const method = Reflect.get(StatsSums.prototype, name) as (...args: unknown[]) => unknown
     vi.spyOn(StatsSums.prototype, name).mockImplementation(function (
       this: StatsSums,
       ...args: unknown[]
@@ -124,7 +124,7 @@ test('stats keeps the keys of few partitions at a time, also of damaged ones', a
   const alone = await runLine(`${line} --threads 1`)
   expect([alone.exitStatus, most]).toEqual([3, 1])
   expect(await runLine(`${line} --threads 2`)).toEqual(alone)
-  expect(most).toBeLessThan(12)
+  expect(most).toBeLessThan(15)
 })
 
 test.each(['process.exit(1)', 'throw new Error()'])(

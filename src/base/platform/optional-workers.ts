@@ -51,7 +51,9 @@ export class OptionalWorkers {
     })
     const uncount = countWorker(this.#job)
     this.#running.set(worker, uncount)
-    worker.on('error', () => (this.#grace ??= sleep(GRACE_MS, undefined, { ref: false })))
+    worker.on('error', () => {
+      this.#grace ??= sleep(GRACE_MS, undefined, { ref: false })
+    })
     worker.on('exit', () => {
       this.#running.delete(worker)
       uncount()

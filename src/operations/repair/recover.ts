@@ -33,6 +33,7 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
   const recoveryPoint = options.recoveryPoint ?? rootsRecoveryPoint(options.fs, target.dir)
   // The plan learns which checksums are right; a file that has changed since is checked again.
   const threads = RepairThreads.start(target.dir, {
+    fs: options.fs,
     threads: options.threads,
     recoveryPoint,
     withoutIndexes: false,

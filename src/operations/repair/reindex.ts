@@ -92,6 +92,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
   let isLogWhole = true
   const sideFiles: RebuiltSideFiles = new Map()
   const threads = RepairThreads.start(target.dir, {
+    fs: options.fs,
     threads: options.threads,
     recoveryPoint: 0n,
     withoutIndexes: true,

@@ -5,6 +5,7 @@ import { MAGIC_POSITION, MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../rec
 import {
   CLEANED_SUFFIX,
   diskFileSystem,
+  type FileSystem,
   LOG_SUFFIX,
   logFileName,
   offsetIndexFileName,
@@ -26,6 +27,8 @@ import {
 const PATIENCE_MS = 10_000
 
 export interface RepairThreadsOptions {
+  /** That of the repair. The workers read the disk, which is below it. */
+  readonly fs: FileSystem
   /** By default as many as the cores and the memory allow. */
   readonly threads: number | undefined
   /** Offsets below it are skipped in a segment that has its index; 0 checks all. */
@@ -116,7 +119,7 @@ export class RepairThreads {
 
 /** The logs that recovery walks, by base offset; none if an interrupted compaction will replace some. */
 function logsToWalk(dir: string, options: RepairThreadsOptions): readonly PlannedLog[] {
-  const names = new Set(diskFileSystem.list(dir))
+  const names = new Set(options.fs.list(dir))
   for (const name of names) {
     if (name.endsWith(SWAP_SUFFIX) || name.endsWith(CLEANED_SUFFIX)) return []
   }
@@ -129,7 +132,7 @@ function logsToWalk(dir: string, options: RepairThreadsOptions): readonly Planne
     .map((baseOffset) => {
       const path = join(dir, logFileName(baseOffset))
       const hasIndex = !options.withoutIndexes && names.has(offsetIndexFileName(baseOffset))
-      return { path, baseOffset, size: diskFileSystem.stat(path)?.size ?? 0, hasIndex }
+      return { path, baseOffset, size: options.fs.stat(path)?.size ?? 0, hasIndex }
     })
     .filter(({ baseOffset, hasIndex }) => !hasIndex || baseOffset >= first)
 }

@@ -3,6 +3,7 @@ import { basename, join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import { RepairThreads } from '../../../src/operations/repair/threads.ts'
+import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
@@ -20,6 +21,7 @@ afterEach(() => {
 
 function start(dir: string, recoveryPoint = 0n): RepairThreads {
   const threads = RepairThreads.start(dir, {
+    fs: diskFileSystem,
     threads: 2,
     recoveryPoint,
     withoutIndexes: false,
