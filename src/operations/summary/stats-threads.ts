@@ -41,8 +41,6 @@ interface Unit {
 export interface StatsThreadsOptions {
   readonly threads: number
   readonly countsKeys: boolean
-  /** What the workers run; for tests. */
-  readonly workerEntry?: URL | undefined
 }
 
 /** Workers that sum up the undamaged logs, in the order of their partitions. Close it. */
@@ -62,7 +60,7 @@ export class StatsThreads {
   constructor(all: readonly NamedSegments[], options: StatsThreadsOptions) {
     this.#countsKeys = options.countsKeys
     this.#units = this.#unitsOf(all)
-    this.#workers = new OptionalWorkers('stats', options.workerEntry)
+    this.#workers = new OptionalWorkers('stats')
     const logCount = all.reduce((sum, { segments }) => sum + segments.length, 0)
     for (const worker of this.#workers.start(Math.min(options.threads, logCount))) {
       worker.on('exit', () => {

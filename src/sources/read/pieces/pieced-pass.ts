@@ -7,7 +7,7 @@ import type { PlannedPiece } from './plan.ts'
 import { endCodecThreads, madePiece, type Order, type PiecePool } from './pool.ts'
 import type { PieceQueue } from './queue.ts'
 
-export const NOTHING_PASSED: ReadEvent = { kind: 'passed', bytes: 0 }
+const NOTHING_PASSED: ReadEvent = { kind: 'passed', bytes: 0 }
 /** A search that passes less of a piece is not worth a worker's time. */
 const USEFUL_SHARE = 1 / 4
 
