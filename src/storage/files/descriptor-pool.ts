@@ -1,11 +1,11 @@
 import { StorageIoError } from '../../base/errors.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
 import { performance, setImmediate } from '../../base/platform/timers.ts'
-import type { FileSystem, FolderEntries, OpenDisk, OpenFile, OpenMode } from './file-system.ts'
+import { DeferredSyncs, replacesAnother } from './deferred-syncs.ts'
+import type { FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { replaceFileAside, syncAside, tryOpen } from './file-operations.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
 import { isOutOfDescriptors } from './io-errors.ts'
-import { TMP_SUFFIX, UNSHARED_DRAFT_END } from './names.ts'
 import type { WriteJob, Writer } from './writer.ts'
 import { WriterThread } from './writer-thread.ts'
 
@@ -52,8 +52,7 @@ export class DescriptorPool extends ForwardingFileSystem {
   /** The files that were removed and are not freed yet, one after the other. */
   #freeing = Promise.resolve()
   #freeingCount = 0
-  /** With syncs that were left out. */
-  #unsynced: OpenDisk | undefined
+  readonly #deferred = new DeferredSyncs(this)
 
   constructor(below: FileSystem, maxOpen: number, writer?: Writer) {
     super(below)
@@ -179,22 +178,13 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   /** Makes durable what {@link syncLater} has left out. */
   syncDisk(): void {
-    const disk = this.#unsynced
-    this.#unsynced = undefined
-    try {
-      disk?.sync()
-    } finally {
-      disk?.close()
-    }
+    this.#deferred.sync()
   }
 
-  /** Whether a sync of the file or directory is left out. One that will replace another is synced: a reader could find it empty. */
+  /** Whether a sync of the file or directory is left out. */
   leavesSync(path: string): boolean {
-    if (!this.#isSyncedLater || path.endsWith(TMP_SUFFIX) || UNSHARED_DRAFT_END.test(path))
-      return false
-    if (++this.#syncs <= SYNCED_AT_ONCE) return false
-    this.#unsynced ??= this.openDisk(path)
-    return this.#unsynced !== undefined
+    if (!this.#isSyncedLater || replacesAnother(path)) return false
+    return ++this.#syncs > SYNCED_AT_ONCE && this.#deferred.takes(path)
   }
 
   /** Begins to sync a file in the background, unless another has its turn: they share a disk. */

@@ -1,16 +1,15 @@
 import * as fs from 'node:fs'
-import { release } from 'node:os'
 import { dirname } from 'node:path'
-import { getSystemErrorName, promisify } from 'node:util'
+import { promisify } from 'node:util'
 import { StorageIoError } from '../../base/errors.ts'
 import { type ByteRange, dataRangesOf } from '../../base/platform/file-holes.ts'
-import { linuxCalls } from '../../base/platform/linux.ts'
 import { syncsDirectories } from '../../base/platform/system.ts'
 import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
 import { inheritPermissions } from './permissions.ts'
 import { writeBuffers } from './gathered-writes.ts'
 import { attempt, osErrorCode, storageIoError } from './io-errors.ts'
+import { openDisk } from './whole-disk.ts'
 
 const close = promisify(fs.close)
 const fsync = promisify(fs.fsync)
@@ -283,14 +282,6 @@ function unlessMissing(operation: () => void): void {
   }
 }
 
-/** Before this version syncfs says nothing of writes that failed. */
-const SYNCFS_FAILS_SINCE = [5, 8] as const
-
-function isKernelSince([major, minor]: readonly [number, number]): boolean {
-  const [its = 0, itsMinor = 0] = release().split('.').map(Number)
-  return its > major || (its === major && itsMinor >= minor)
-}
-
 /** The real disk. */
 export const diskFileSystem: FileSystem = {
   open,
@@ -382,24 +373,7 @@ export const diskFileSystem: FileSystem = {
     }
   },
 
-  openDisk(path) {
-    const calls = linuxCalls()
-    if (calls === undefined || !isKernelSince(SYNCFS_FAILS_SINCE)) return undefined
-    const fd = attempt('open', path, () => fs.openSync(path, O_RDONLY))
-    return {
-      sync: () => {
-        attempt('sync the disk of', path, () => {
-          const result = calls.syncfs(fd)
-          if (result === 0) return
-          const code = getSystemErrorName(result)
-          throw Object.assign(new Error(`${code}: syncfs`), { code })
-        })
-      },
-      close: () => {
-        fs.closeSync(fd)
-      },
-    }
-  },
+  openDisk,
 }
 
 class UnsyncedFile extends DiskFile {

@@ -130,6 +130,11 @@ export type FolderEntries = ReadonlyMap<string, EntryKind>
 
 /** The caller closes it. */
 export interface OpenDisk {
+  /**
+   * Whether a file or directory is on this disk. Without it, all are.
+   * @internal
+   */
+  holds?(path: string): boolean
   /** Makes durable what was written to any file of the disk since it was opened (syncfs). */
   sync(): void
   close(): void

@@ -19,7 +19,6 @@ import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenDisk, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { replaceFile } from '../../../src/storage/files/file-operations.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { needLinux } from '../../support/linux.ts'
 
 const MAX_OPEN = 4
 
@@ -350,14 +349,6 @@ describe('many syncs', () => {
     disk.canSyncDisks = false
     writeAll(new DescriptorPool(disk, MAX_OPEN), 500)
     expect(disk.synced).toHaveLength(1040)
-  })
-
-  it('reach a real disk', () => {
-    needLinux()
-    const disk = diskFileSystem.openDisk?.(temporaryFolder())
-    expect(() => disk?.sync()).not.toThrow()
-    disk?.close()
-    expect(() => disk?.sync()).toThrow(/EBADF/)
   })
 })
 

@@ -1,0 +1,59 @@
+/** Syncs a whole disk with syncfs(2), where that call can be trusted. */
+import * as fs from 'node:fs'
+import { release } from 'node:os'
+import { getSystemErrorName } from 'node:util'
+import { linuxCalls } from '../../base/platform/linux.ts'
+import type { OpenDisk } from './file-system.ts'
+import { attempt } from './io-errors.ts'
+
+/** Before this version of Linux, syncfs says nothing of writes that failed. */
+const REPORTS_FAILURES_SINCE = [5, 8] as const
+
+/**
+ * The types of statfs(2) whose syncfs writes everything and reports a failure. FUSE does not pass
+ * the call on to its server, overlayfs does not see the failed writes of the layer below it, and
+ * some versions of ZFS report success on a suspended pool. A network's disk is left out too.
+ */
+const TRUSTED_TYPES = Object.values({
+  ext4: 0xef53,
+  xfs: 0x58465342,
+  btrfs: 0x9123683e,
+  tmpfs: 0x01021994,
+})
+
+/** `FileSystem.openDisk` of the real disk. */
+export function openDisk(path: string): OpenDisk | undefined {
+  const calls = linuxCalls()
+  if (calls === undefined || !isKernelSince(REPORTS_FAILURES_SINCE)) return undefined
+  const { type } = attempt('examine the disk of', path, () => fs.statfsSync(path))
+  if (!TRUSTED_TYPES.includes(type)) return undefined
+  const device = deviceOf(path)
+  const fd = attempt('open', path, () => fs.openSync(path, fs.constants.O_RDONLY))
+  return {
+    holds: (other) => deviceOf(other) === device,
+    sync: () => {
+      attempt('sync the disk of', path, () => {
+        const result = calls.syncfs(fd)
+        if (result !== 0) {
+          const code = getSystemErrorName(result)
+          throw Object.assign(new Error(`${code}: syncfs`), { code })
+        }
+        // Before Linux 5.17, only fsync reports that the journal could not be written.
+        fs.fsyncSync(fd)
+      })
+    },
+    close: () => {
+      fs.closeSync(fd)
+    },
+  }
+}
+
+function deviceOf(path: string): bigint | undefined {
+  const options = { bigint: true, throwIfNoEntry: false } as const
+  return attempt('examine', path, () => fs.statSync(path, options))?.dev
+}
+
+function isKernelSince([major, minor]: readonly [number, number]): boolean {
+  const [its = 0, itsMinor = 0] = release().split('.').map(Number)
+  return its > major || (its === major && itsMinor >= minor)
+}
