@@ -67,6 +67,7 @@ export {
   parseInt64,
   readCheckpoint,
 } from './checkpoints/text-checkpoint.ts'
+export { findCheckpointed } from './checkpoints/end-checkpoints.ts'
 export type { ClockSkew } from './config/clock-skew.ts'
 export {
   type ConfigProperties,
@@ -115,6 +116,8 @@ export {
 } from './files/permissions.ts'
 export { tryPosixLock } from './locks/posix-lock.ts'
 export { acquireIoBuffer, alignedMemory, PAGE_BYTES, releaseIoBuffer } from './files/io-buffer.ts'
+export { DeferredSyncs, FileSystemWithoutSyncs, MANY_PARTITIONS } from './files/deferred-syncs.ts'
+export { type Deferral, LockedRoot } from './writer/locked-root.ts'
 export { DescriptorPool } from './files/descriptor-pool.ts'
 export { isOutOfSpace, isPermissionDenied, osErrorCode, storageIoError } from './files/io-errors.ts'
 export { DisplacedSegments } from './log/displaced-segments.ts'

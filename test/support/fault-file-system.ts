@@ -4,6 +4,7 @@ import { storageIoError } from '../../src/storage/files/io-errors.ts'
 import type {
   FileStat,
   FileSystem,
+  OpenDisk,
   OpenFile,
   OpenMode,
 } from '../../src/storage/files/file-system.ts'
@@ -23,6 +24,7 @@ export type FaultOperation =
   | 'remove-directory'
   | 'set-modified'
   | 'sync-directory'
+  | 'sync-disk'
 
 /**
  * What of everything that was not made durable is on the disk after the power went:
@@ -149,6 +151,8 @@ export class FaultFileSystem implements FileSystem {
   onOperation: ((operation: FaultOperation, n: number, path: string) => void) | undefined
   /** Milliseconds since 1970; times of files come from it. */
   now = 1_767_225_600_000
+  /** Whether {@link openDisk} gives a disk, as on Linux with a local file system. */
+  syncsWholeDisk = false
 
   /** How many operations changed the disk, or tried to. */
   get operations(): number {
@@ -181,6 +185,7 @@ export class FaultFileSystem implements FileSystem {
     const random = seededRandom(loss.seed)
     const after = new FaultFileSystem()
     after.now = this.now
+    after.syncsWholeDisk = this.syncsWholeDisk
     const lost = loss.names === 'removals' ? this.#pendingDirectories : []
     const isLost = (path: string): boolean => lost.some((dir) => `${path}/`.startsWith(`${dir}/`))
     for (const dir of this.#directories) if (!isLost(dir)) after.#directories.add(dir)
@@ -304,12 +309,30 @@ export class FaultFileSystem implements FileSystem {
   }
 
   rename(from: string, to: string): void {
+    if (this.#directories.has(from)) return this.#renameDirectory(from, to)
     const inode = this.#inode('rename', from)
     this.begin('rename', from)
     this.#changeNames(dirname(to), (names) => {
       names.delete(from)
       names.set(to, inode)
     })
+  }
+
+  /** The new name is durable at once, which is the worst case for the files that are not. */
+  #renameDirectory(from: string, to: string): void {
+    this.begin('rename', from)
+    const moved = (path: string): string => to + path.slice(from.length)
+    for (const names of [this.#names, this.#durableNames]) {
+      for (const [path, inode] of [...names].filter(([path]) => dirname(path) === from)) {
+        names.delete(path)
+        names.set(moved(path), inode)
+      }
+    }
+    this.#pendingNames = this.#pendingNames.filter(({ dir }) => dir !== from)
+    for (const [path, inode] of [...this.#names].filter(([path]) => dirname(path) === to))
+      this.#changeNames(to, (names) => names.set(path, inode))
+    this.#directories.delete(from)
+    this.#directories.add(to)
   }
 
   remove(path: string): void {
@@ -360,6 +383,19 @@ export class FaultFileSystem implements FileSystem {
     }
     this.#pendingNames = this.#pendingNames.filter((change) => change.dir !== dir)
     this.#pendingDirectories = this.#pendingDirectories.filter((path) => dirname(path) !== dir)
+  }
+
+  openDisk(path: string): OpenDisk | undefined {
+    if (!this.syncsWholeDisk) return undefined
+    const sync = (): void => {
+      const inodes = [...this.#names.values()]
+      this.begin('sync-disk', path, () => inodes.forEach((inode) => inode.failSync()))
+      for (const inode of inodes) inode.sync()
+      this.#durableNames = new Map(this.#names)
+      this.#pendingNames = []
+      this.#pendingDirectories = []
+    }
+    return { sync, close: () => undefined }
   }
 }
 

@@ -1,5 +1,6 @@
 import { Args } from '@oclif/core'
 import { dirname } from 'node:path'
+import { pendingSignals } from '../../base/concurrency/yield-every.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -105,8 +106,9 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     const results = await work({
       onFailure,
       signal: interruption.signal,
-      between: () => interruption.release(),
+      between: (_, __, isLocked) => (isLocked === true ? pendingSignals() : interruption.release()),
     })
+    await interruption.release()
     for (const [file, count] of inRoot) {
       if (count > 1 && !this.jsonEnabled())
         this.note(`${file} is in the way of ${plural(count - 1, 'other partition')}, too`)
@@ -205,7 +207,6 @@ export abstract class PartitionsRepairCommand<
       ? 'Remove these records, and keep them in a backup?'
       : 'Remove these records for good?',
   ): Promise<OneOrList<RepairResult>> {
-    const done: RepairResult[] = []
     let damagedCount = 0
     const around: RepairObservers['around'] = async (repair) => {
       const result = await withConsent(options.acceptLoss, question, repair)
@@ -216,7 +217,6 @@ export abstract class PartitionsRepairCommand<
         damagedCount++
         this.concludeDamaged(`${plural(damagedCount, 'partition needs', 'partitions need')} repair`)
       }
-      done.push(result)
       return result
     }
 
@@ -224,8 +224,10 @@ export abstract class PartitionsRepairCommand<
     const results = await this.printFailures((observers) =>
       repairAll({ ...observers, around, consequences }),
     )
-    if ('length' in results) this.print(repairSummary(done, results.length - done.length, layout))
-    else if (layout.isVerbose !== true && isHealthy(results))
+    if ('length' in results) {
+      const done = results.flatMap((result) => ('error' in result ? [] : result))
+      this.print(repairSummary(done, results.length - done.length, layout))
+    } else if (layout.isVerbose !== true && isHealthy(results))
       this.print(repairText(results, layout))
     return results
   }

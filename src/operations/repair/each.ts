@@ -3,10 +3,11 @@ import { errorJsonOf, type PartitionError } from '../../sources/error-json.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
+import { LockedRoots } from './locked-roots.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { carryingDryRun, type RepairOptions } from './run.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
-import { inStoredCase } from '../../storage/index.ts'
+import { dataRootOf, inStoredCase } from '../../storage/index.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 
 /** The result itself for one partition directory, and a list for a log directory or several paths. */
@@ -15,8 +16,13 @@ export type OneOrList<R> = R | readonly (R | PartitionError)[]
 /** What the caller of work on several partitions learns of its course. */
 export interface EachObservers {
   readonly signal?: AbortSignal | undefined
-  /** Runs before each partition, and after the last one, with how many are done. */
-  readonly between?: ((targets: readonly RepairTarget[], done: number) => Promise<void>) | undefined
+  /**
+   * Runs before each partition, and after the last one, with how many are done.
+   * @param isLocked the work holds a lock and has files to write, so the process must not end now
+   */
+  readonly between?:
+    | ((targets: readonly RepairTarget[], done: number, isLocked?: boolean) => Promise<void>)
+    | undefined
   /** Takes the error of a partition in a list. */
   readonly onFailure?: ((error: unknown, target: RepairTarget) => void) | undefined
 }
@@ -34,28 +40,54 @@ export interface RepairObservers extends EachObservers {
     { addTo(result: RepairResult, partition: PartitionPath): RepairResult } | undefined
 }
 
-/** Repairs each partition of a source, with the settings that the metadata log has for its topic. */
-export function repairEach<O extends RepairOptions>(
+/**
+ * Repairs each partition of a source, with the settings that the metadata log has for its topic.
+ * @param choice.locksEach a plan may take long, so a signal must be able to end the process in it
+ */
+export async function repairEach<O extends RepairOptions>(
   source: Source,
   options: O,
   repair: (target: PartitionPath, options: O) => RepairResult,
   observers: RepairObservers,
-  targets = repairTargets(source),
+  choice: { readonly targets?: readonly PartitionPath[]; readonly locksEach?: boolean } = {},
 ): Promise<OneOrList<RepairResult>> {
   const { paths } = source
-  const { around = (run) => run(options.acceptLoss), consequences } = observers
+  const { targets = repairTargets(source), locksEach = false } = choice
+  const { around = (run) => run(options.acceptLoss), consequences, between } = observers
   const settingsOf = topicSettings(options.fs)
   if (targets.length > 1) refuseRunningBrokers(targets, options)
   source.reportLacks('partitions', targets)
   const carrying = isList(paths, targets) ? carryingDryRun(options) : options
-  const work = (target: PartitionPath): RepairResult | Promise<RepairResult> => {
-    const config = settingsOf(target.dir, options.config).applied
+  const locksOnce = targets.length > 1 && !options.dryRun && !locksEach
+  const roots = new LockedRoots(options.fs, targets.length)
+  const work = (given: PartitionPath): RepairResult | Promise<RepairResult> => {
+    const config = settingsOf(given.dir, options.config).applied
+    const fs = locksOnce ? roots.enter(dataRootOf(options.fs, given.dir)) : carrying.fs
+    const target = locksOnce ? { ...given, fs } : given
     return around((acceptLoss) => {
-      const result = repair(target, { ...carrying, config, acceptLoss })
+      const result = repair(target, { ...carrying, fs, config, acceptLoss })
       return consequences?.addTo(result, target) ?? result
     })
   }
-  return eachPartition(paths, targets, work, observers)
+  let results: OneOrList<RepairResult>
+  try {
+    results = await eachPartition(paths, targets, work, {
+      ...observers,
+      between: between && ((all, done) => between(all, done, roots.isLocked)),
+    })
+  } finally {
+    roots.close()
+    for (const target of targets) {
+      const failure = roots.failures.get(target.dir)
+      if (failure !== undefined) observers.onFailure?.(failure, target)
+    }
+  }
+  if (!('length' in results)) return results
+  return results.map((result, i) => {
+    const failure = roots.failures.get(targets[i]?.dir ?? '')
+    if (failure === undefined || 'error' in result) return result
+    return { partition: result.partition, error: errorJsonOf(failure) }
+  })
 }
 
 /** Does some work on each partition. In a list, a failing one does not stop the others. */

@@ -1,5 +1,7 @@
 import {
+  type Deferral,
   type FileSystem,
+  type LoadFinding,
   readRootState,
   segmentBases,
   TXN_INDEX_SUFFIX,
@@ -109,9 +111,25 @@ export function recoveryWork(
       }
     },
     act: recover,
+    defers: (loaded) => deferralOfRecovery(target, options, loaded),
     isRoutine: (change, context) => isRoutine(change, context) || validFiles.has(change, context),
     verifiedLogs,
   }
+}
+
+/**
+ * Syncs may wait if a power loss would be followed by the same recovery. That is not so after a
+ * clean marker, or for an index below the recovery point, which a broker trusts once it exists.
+ */
+function deferralOfRecovery(
+  { dir }: RepairTarget,
+  options: RecoverOptions,
+  loaded: readonly LoadFinding[],
+): Deferral {
+  const { recoveryPoint: noted = 0n, cleanShutdown } = readRootState(options.fs, dir) ?? {}
+  // Recovery from an earlier offset first lowers the recovery point.
+  if ((options.recoveryPoint ?? noted) < noted) return 'nothing'
+  return cleanShutdown === true || loaded.length > 0 ? 'recovery-point' : 'syncs'
 }
 
 /**

@@ -48,7 +48,13 @@ import {
 import { noTopicIdHint } from '../../sources/locate/topic-ids.ts'
 import { type IdentitySources, rebuildMetaProperties } from './identity.ts'
 import { shownPath, type RepairFinding, type RepairResult, type RepairTarget } from './result.ts'
-import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
+import {
+  changePartition,
+  runRepair,
+  type RepairOptions,
+  type RepairOutcome,
+  type RepairWork,
+} from './run.ts'
 import {
   needsTopicId,
   rebuildEpochs,
@@ -118,6 +124,8 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
       act: (fs, changes) => {
         if (rebuilt !== undefined) replaceDerived(target, fs, changes, rebuilt, options)
       },
+      // After a power loss each file is the old one or the new one.
+      defers: () => 'syncs',
       isRoutine: isValid,
       verifiedLogs,
     })
@@ -145,7 +153,8 @@ function afterRootFiles(
   rebuildMetaProperties(target, overlay, rebuilt, options)
   if (rebuilt.size === 0) return refusal
   const changes = overlay.changes().filter(({ path }) => rebuilt.has(path))
-  if (!dryRun) replaceDerived(target, fs, changes, overlay, options)
+  const replace = (): void => replaceDerived(target, fs, changes, overlay, options)
+  if (!dryRun) changePartition(target, options, 'nothing', replace)
   const names = changes.map(({ path }) => basename(path)).join(' and ')
   const were = changes.length === 1 ? 'was' : 'were'
   return new RepairRefusedError(
@@ -224,7 +233,9 @@ function rebuild(
     const findings = [...sideFiles.values(), ...left, { file, message: next }]
     return { logStartOffset, findings, isStillDamaged: true }
   }
-  const bounds = { logEndOffset, completeBelow: completeBelow(dir, overlay), now: options.now }
+  let complete: bigint | undefined
+  const findComplete = (): bigint => (complete ??= completeBelow(dir, overlay))
+  const bounds = { logEndOffset, completeBelow: findComplete, now: options.now }
   for (const name of options.fs.list(dir)) {
     if (isDerived(name) && staysAsItIs(join(dir, name), options.fs, overlay, bounds)) {
       restore(join(dir, name), options.fs, overlay)
@@ -283,8 +294,8 @@ function guardRoot(fs: FileSystem, root: string, options: RepairOptions): void {
 
 interface Bounds {
   readonly logEndOffset: bigint
-  /** Every record below it that ever was is still in the log. */
-  readonly completeBelow: bigint
+  /** Every record below it that ever was is still in the log. Finding it reads the log. */
+  readonly completeBelow: () => bigint
   readonly now: bigint
 }
 
@@ -335,10 +346,11 @@ function isSnapshotRight(
   if (!overlay.exists(path)) return true
   const expected = readEntries(overlay, path)
   if (expected === undefined) return false
-  const isStrict = offset <= complete
   for (const [producerId, entry] of found) {
     const other = expected.get(producerId)
-    if (isStrict ? !isSame(entry, other) : contradicts(entry, other, offset)) return false
+    const [differs, isImpossible] = [!isSame(entry, other), contradicts(entry, other, offset)]
+    if (!differs && !isImpossible) continue
+    if (offset <= complete() ? differs : isImpossible) return false
   }
   for (const [producerId, entry] of expected) {
     if (!found.has(producerId) && !isExpired(entry, now)) return false

@@ -12,6 +12,7 @@ import {
   type CheckpointedOffsets,
   type ConfigProperties,
   corruptionOf,
+  type Deferral,
   diskFileSystem,
   ensureLossAccepted,
   ensureRoomToUnshare,
@@ -21,6 +22,7 @@ import {
   isOutOfSpace,
   type KafkaVersion,
   type LoadFinding,
+  LockedRoot,
   type LockProbe,
   Log,
   logFileName,
@@ -49,6 +51,7 @@ import {
   type RepairResult,
   type RepairTarget,
 } from './result.ts'
+import { deferralOf } from './deferral.ts'
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { opensAsTiered } from './tiered.ts'
 import { removedRecords } from './removed-records.ts'
@@ -137,6 +140,8 @@ export interface RepairWork {
   readonly plan: (fs: OverlayFileSystem) => RepairOutcome
   /** Does it; `changes` are those of the plan. */
   readonly act: (fs: FileSystem, changes: readonly FileChange[]) => void
+  /** The most that it may leave to the end of a command on many partitions; by default nothing. */
+  readonly defers?: (loaded: readonly LoadFinding[]) => Deferral
   /** Whether a change of the plan will be made; by default every one is. */
   readonly concerns?: (change: FileChange) => boolean
   /** Whether a broker makes the change at every start; by default that is not known. */
@@ -235,7 +240,10 @@ export function runRepair(
   if (!dryRun && changes.length > 0) {
     options.beforeChange?.()
     const why = reasons(target, findings, work.command)
-    backup = act(target, options, work, { changes, why, planned })
+    const plan = { dir: target.dir, changes, before: fs, after: overlay }
+    const deferral = (hasBackup: boolean): Deferral =>
+      deferralOf({ ...plan, hasBackup }, work.defers?.(loadFindings) ?? 'nothing')
+    backup = act(target, options, work, { changes, why, planned, deferral })
   }
   return {
     partition: target.shown,
@@ -279,6 +287,7 @@ function act(
     readonly why: (name: string) => string
     /** The state of the directory when it was planned. */
     readonly planned: string
+    readonly deferral: (hasBackup: boolean) => Deferral
   },
 ): string | undefined {
   const { fs, now } = options
@@ -296,7 +305,7 @@ function act(
   if (!options.backup) {
     ensureRoomToUnshare(fs, truncatedPaths(changes))
     requireUnchanged()
-    work.act(fs, changes)
+    changePartition(target, options, plan.deferral(false), () => work.act(fs, changes))
     return undefined
   }
   const parent =
@@ -332,13 +341,25 @@ function act(
   }
   try {
     requireUnchanged()
-    work.act(keeping, changes)
+    const deferral = plan.deferral(keeping.hasBegun)
+    changePartition(target, options, deferral, () => work.act(keeping, changes))
   } catch (error) {
     // Work that locks the partition twice may be refused after it has changed segments.
     if (error instanceof PartitionLockedError && !keeping.hasReplacedLog) keeping.discard()
     throw error
   }
   return keeping.finish() === undefined ? undefined : backupShown(target, options, backupDir)
+}
+
+/** Makes the changes of a repair, under the lock that a command on many partitions takes once. */
+export function changePartition(
+  { dir }: RepairTarget,
+  options: RepairOptions,
+  deferral: Deferral,
+  work: () => void,
+): void {
+  if (options.fs instanceof LockedRoot) options.fs.change({ dir, deferral }, options, work)
+  else work()
 }
 
 /** What the checkpoints that are about to change say of the partition. A damaged one says nothing. */

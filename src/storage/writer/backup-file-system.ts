@@ -178,6 +178,11 @@ export class BackupFileSystem extends ForwardingFileSystem {
     this.#hasBegun = true
   }
 
+  /** Whether {@link begin} has found that a backup is needed. */
+  get hasBegun(): boolean {
+    return this.#hasBegun
+  }
+
   /** Whether a segment was removed or replaced through this file system. */
   get hasReplacedLog(): boolean {
     return this.#hasReplacedLog

@@ -9,7 +9,7 @@ import {
 } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { StorageIoError } from '../../../src/base/errors.ts'
+import { PartitionLockedError, StorageIoError } from '../../../src/base/errors.ts'
 import { defaultPartitioner } from '../../../src/operations/append/partitioner.ts'
 import { appendToRoot } from '../../../src/operations/append/root.ts'
 import { damageNotes } from '../../../src/sources/locate/damage-notes.ts'
@@ -224,41 +224,43 @@ describe('a repair that writes to many partitions', () => {
     expect(await costOf(6)).toEqual(await costOf(2))
   })
 
-  const recover = (root: string, afterFirst: () => void) =>
+  const recover = (root: string, afterFirst: () => void, signal?: AbortSignal) =>
     repairEach(
       new Source(diskFileSystem, [root]),
       repairOptions(diskFileSystem),
       recoverPartition,
       {
+        signal,
         between: (_, done) => Promise.resolve().then(done === 1 ? afterFirst : undefined),
       },
     )
 
-  it('keeps what was written to a checkpoint between two of them', async () => {
-    const root = broker(2)
-    await recover(root, () => writeFileSync(join(root, POINTS), '0\n2\nt 0 7\nt 1 2\n'))
-    expect(readFileSync(join(root, POINTS), 'utf8')).toBe('0\n2\nt 0 7\nt 1 10\n')
-  })
-
-  it('refuses the next one if another writer has taken the log directory', async () => {
+  it('keeps other writers out between two of them, and lets them in at the end', async () => {
     const root = broker(2)
     const other = RootSession.prepare(diskFileSystem, root, {})
-    const results = await recover(root, () => other.lock())
+    const results = await recover(root, () => {
+      expect(() => other.lock()).toThrow(PartitionLockedError)
+    })
+    expect(results).toMatchObject([{ logEndOffset: 10n }, { logEndOffset: 10n }])
+    expect(readFileSync(join(root, POINTS), 'utf8')).toBe('0\n2\nt 0 10\nt 1 10\n')
+    other.lock()
     other.end()
-    expect(results).toMatchObject([
-      { logEndOffset: 10n },
-      { error: { code: 'KAFKATS_PARTITION_LOCKED' } },
-    ])
   })
 
-  it('removes the locks of writers that died before it or in between', async () => {
+  it('writes the recovery points of the finished ones when it is aborted', async () => {
+    const root = broker(3)
+    const stop = new AbortController()
+    const recovery = recover(root, () => stop.abort(new Error('stopped')), stop.signal)
+    await expect(recovery).rejects.toThrow('stopped')
+    expect(readFileSync(join(root, POINTS), 'utf8')).toBe('0\n3\nt 0 10\nt 1 1\nt 2 1\n')
+    expect(existsSync(join(root, '.lock'))).toBe(false)
+  })
+
+  it('removes the locks of writers that died before it', async () => {
     const root = broker(3)
     const locks = () => readdirSync(root).filter((name) => name.startsWith('.lock'))
-    for (const name of ['.lock.1.new', '.lock.2.tmp']) writeFileSync(join(root, name), '')
-    await recover(root, () => {
-      expect(locks()).toEqual([])
-      for (const name of ['.lock', '.lock.3.new']) writeFileSync(join(root, name), '')
-    })
+    for (const name of ['.lock', '.lock.1.new', '.lock.2.tmp']) writeFileSync(join(root, name), '')
+    await recover(root, () => expect(locks()).toEqual(['.lock']))
     expect(locks()).toEqual([])
   })
 })

@@ -75,7 +75,7 @@ export function refillEach(
         : rebuildPartition(gone, others, own)
     return withRemainingDamage(result, target, own)
   }
-  return repairEach(source, options, repair, observers, targets)
+  return repairEach(source, options, repair, observers, { targets, locksEach: true })
 }
 
 function nameOf({ topic, partition }: PartitionPath): string {

@@ -1,0 +1,197 @@
+import { basename, dirname, join } from 'node:path'
+import { StorageIoError } from '../../base/errors.ts'
+import { RECOVERY_POINT_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
+import { readCheckpointBytes } from '../checkpoints/text-checkpoint.ts'
+import { DeferredSyncs, FileWithoutSync, replacesAnother } from '../files/deferred-syncs.ts'
+import { replaceFile } from '../files/file-operations.ts'
+import type {
+  FileStat,
+  FileSystem,
+  FolderEntries,
+  OpenFile,
+  OpenMode,
+} from '../files/file-system.ts'
+import { ForwardingFileSystem } from '../files/forwarding.ts'
+import { TMP_SUFFIX } from '../files/names.ts'
+import { OverlayFileSystem } from '../files/overlay-file-system.ts'
+import { ROOT_LOCK_NAME } from '../locks/data-root.ts'
+import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
+
+/**
+ * What the change of a partition may leave to the end of the command.
+ *
+ *   nothing         every file is written and synced at once, after all that was deferred before
+ *   recovery-point  the partition's files are synced at once, and its recovery point rises later
+ *   syncs           the syncs of the partition's files are deferred too
+ */
+export type Deferral = 'nothing' | 'recovery-point' | 'syncs'
+
+/**
+ * The disk as a command sees it that changes many partitions of one log directory, one after the
+ * other. It takes the lock of the log directory once, and writes the recovery points once, after
+ * the files that they vouch for are durable.
+ *
+ * Each partition finds the log directory as if the ones before it had been finished alone: the
+ * recovery points have risen, and nobody holds the lock. So no plan takes this command for a live
+ * writer, which would hide a lost end. The owner calls {@link close}.
+ */
+export class LockedRoot extends ForwardingFileSystem {
+  readonly dir: string
+  readonly #recoveryPoints: string
+  /** Undefined if each partition syncs its own files. */
+  readonly #syncs: DeferredSyncs | undefined
+  #lock: RootLock | undefined
+  /** Has the lock that each partition takes, and the recovery points that have yet to be written. */
+  #memory: OverlayFileSystem
+  /** A change is being made that has so far changed the log directory only in memory. */
+  #isRootUnchanged = false
+  /** The partition directory whose syncs are being deferred. */
+  #unsyncedDir: string | undefined
+  /** The partition directories that have deferred something. */
+  #waiting: string[] = []
+  readonly #failures = new Map<string, StorageIoError>()
+
+  /** @param options.defersSyncs there are enough partitions for a sync of the whole disk */
+  constructor(below: FileSystem, dir: string, options: { readonly defersSyncs: boolean }) {
+    super(below)
+    this.dir = dir
+    this.#recoveryPoints = join(dir, RECOVERY_POINT_CHECKPOINT_NAME)
+    this.#syncs = options.defersSyncs ? new DeferredSyncs(below) : undefined
+    this.#memory = new OverlayFileSystem(below)
+  }
+
+  /** From the first {@link change} on. */
+  get isLocked(): boolean {
+    return this.#lock !== undefined
+  }
+
+  /** Changes a partition. Throws PartitionLockedError if a broker or another writer has the log directory. */
+  change(
+    { dir, deferral }: { readonly dir: string; readonly deferral: Deferral },
+    locking: Parameters<typeof lockDataRoot>[2],
+    work: () => void,
+  ): void {
+    if (this.#lock === undefined) {
+      this.#lock = lockDataRoot(this.below, this.dir, locking)
+      this.#clearMemory()
+    }
+    if (deferral === 'nothing') this.#makeDurable()
+    if (deferral === 'syncs' && this.#syncs?.takes(dir) === true) this.#unsyncedDir = dir
+    if (deferral !== 'nothing') this.#waiting.push(dir)
+    this.#isRootUnchanged = deferral !== 'nothing'
+    try {
+      work()
+    } finally {
+      this.#isRootUnchanged = false
+      this.#unsyncedDir = undefined
+    }
+  }
+
+  /**
+   * Does what was deferred, and lets others into the log directory.
+   * @returns the partition directories whose change may not be on the disk, with the reason
+   */
+  close(): ReadonlyMap<string, StorageIoError> {
+    if (this.#lock === undefined) return this.#failures
+    try {
+      this.#makeDurable()
+    } finally {
+      this.#lock.release()
+      this.#lock = undefined
+    }
+    return this.#failures
+  }
+
+  /** After a failure the recovery points stay as the disk has them, so a broker recovers those logs. */
+  #makeDurable(): void {
+    const waiting = this.#waiting.splice(0)
+    const path = this.#recoveryPoints
+    try {
+      this.#syncs?.sync()
+      if (this.#memory.changes().some((change) => change.path.startsWith(path)))
+        replaceFile(this.below, path, readCheckpointBytes(this.#memory, path))
+    } catch (error) {
+      if (!(error instanceof StorageIoError)) throw error
+      const failure = new StorageIoError(`the repair may not be on the disk: ${error.message}`, {
+        file: path,
+        hint: error.hint ?? 'check the disk, and run the command again',
+        cause: error.cause,
+      })
+      for (const dir of waiting) this.#failures.set(dir, failure)
+    } finally {
+      this.#clearMemory()
+    }
+  }
+
+  #clearMemory(): void {
+    this.#memory = new OverlayFileSystem(this.below)
+    this.#memory.remove(join(this.dir, ROOT_LOCK_NAME))
+  }
+
+  #isInMemory(path: string): boolean {
+    if (this.#lock === undefined || dirname(path) !== this.dir) return false
+    if (basename(path).startsWith(ROOT_LOCK_NAME)) return true
+    const points = this.#recoveryPoints
+    return this.#waiting.length > 0 && (path === points || path === points + TMP_SUFFIX)
+  }
+
+  #of(path: string): FileSystem {
+    return this.#isInMemory(path) ? this.#memory : this.below
+  }
+
+  /** {@link #of} for a name that is about to change, as that of the clean marker does. */
+  #changing(path: string): FileSystem {
+    const fs = this.#of(path)
+    if (fs === this.below && dirname(path) === this.dir) this.#isRootUnchanged = false
+    return fs
+  }
+
+  // The file system
+
+  override open(path: string, mode: OpenMode): OpenFile {
+    const file = this.#of(path).open(path, mode)
+    const isDeferred =
+      mode !== 'read' && dirname(path) === this.#unsyncedDir && !replacesAnother(path)
+    return isDeferred ? new FileWithoutSync(file) : file
+  }
+
+  override exists(path: string): boolean {
+    return this.#of(path).exists(path)
+  }
+
+  override stat(path: string): FileStat | undefined {
+    return this.#of(path).stat(path)
+  }
+
+  override readFile(path: string, maxBytes: number): Buffer {
+    return this.#of(path).readFile(path, maxBytes)
+  }
+
+  override list(dir: string, enough?: number): string[] {
+    if (dir !== this.dir || this.#lock === undefined) return super.list(dir, enough)
+    const isInMemory = (name: string): boolean => this.#isInMemory(join(dir, name))
+    const onDisk = super.list(dir).filter((name) => !isInMemory(name))
+    return [...onDisk, ...this.#memory.list(dir).filter(isInMemory)].sort()
+  }
+
+  override entries(dir: string): FolderEntries | undefined {
+    return dir === this.dir ? undefined : super.entries(dir)
+  }
+
+  override rename(from: string, to: string): void {
+    this.#changing(to).rename(from, to)
+  }
+
+  override link(from: string, to: string): void {
+    this.#changing(to).link(from, to)
+  }
+
+  override remove(path: string): void {
+    this.#changing(path).remove(path)
+  }
+
+  override syncDirectory(dir: string): void {
+    const isNeedless = dir === this.dir && this.#isRootUnchanged
+    if (!isNeedless && dir !== this.#unsyncedDir) super.syncDirectory(dir)
+  }
+}
