@@ -142,8 +142,14 @@ and group offsets.`
           return copyToTopic(
             { paths: named.inputPaths, sources },
             { root: destination ?? '', topic, partitions: flags.partitions },
-            (root) =>
-              this.appendTo({ kind: 'root', root, topic }, flags, partitioner, options, feed),
+            (root, fs) =>
+              this.appendTo(
+                { kind: 'root', root, topic },
+                flags,
+                partitioner,
+                { ...options, fs },
+                feed,
+              ),
           )
         }
         const { copyToCluster } = await import('../operations/cluster/append.ts')

@@ -5,6 +5,7 @@ import {
   type FolderAppendOptions,
   type FolderFeed,
 } from '../../operations/append/folder.ts'
+import { isDryRun } from '../../operations/append/dry-run.ts'
 import type { PartitionerFactory } from '../../operations/append/partitioner.ts'
 import { appendToRoot } from '../../operations/append/root.ts'
 import type { AppendedTotals, AppendOutcome, RecordFeed } from '../../operations/append/sink.ts'
@@ -43,7 +44,7 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
   ): Promise<AppendOutcome<AppendedTotals>> {
     this.noteRedpanda(target.kind === 'root' ? target.root : dirname(target.dir))
     this.interruption.hold()
-    const prefix = options.fs === undefined ? '' : 'without --dry-run: '
+    const prefix = isDryRun(options) ? 'without --dry-run: ' : ''
     const all = { ...options, onNote: (text: string) => this.note(prefix + text) }
     if (target.kind === 'folder') {
       const outcome = await this.appendToLog(target.dir, all, feed)

@@ -18,6 +18,10 @@ export function dryRunFileSystem(): FileSystem {
   return new WithoutBatches(new OverlayFileSystem(diskFileSystem))
 }
 
+export function isDryRun({ fs }: { readonly fs?: FileSystem | undefined }): boolean {
+  return fs instanceof WithoutBatches
+}
+
 /** Reads all records of a feed and keeps none of them. */
 export async function countRecords(feed: RecordFeed): Promise<number> {
   let count = 0

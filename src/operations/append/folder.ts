@@ -13,6 +13,7 @@ import {
 } from '../../storage/index.ts'
 import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
 import { defaultNotes } from './default-notes.ts'
+import { isDryRun } from './dry-run.ts'
 import { type LeaderOptions, openAsLeader } from './leader.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
 import { unenforcedNotes } from './unenforced-configs.ts'
@@ -32,7 +33,7 @@ export interface AppendProducer {
 export interface FolderAppendOptions {
   /** Name of the command, which the backup of a damaged log records. */
   readonly command: string
-  /** What a dry run writes to instead of the disk. */
+  /** What to write with instead of the plain disk, as a dry run does. */
   readonly fs?: FileSystem | undefined
   /** Topic settings by Kafka's names; they go before those in the metadata log of the log directory. */
   readonly config: Readonly<Record<string, string>>
@@ -140,7 +141,7 @@ export class FolderAppender {
     if (writer.cut !== undefined) {
       const { backup, validRecords } = writer.cut
       if (validRecords > 0) options.onNote(`${validRecords} valid records were truncated`)
-      if (options.fs === undefined) options.onNote(`a backup of what was truncated is in ${backup}`)
+      if (!isDryRun(options)) options.onNote(`a backup of what was truncated is in ${backup}`)
     }
     try {
       const appender = new BatchAppender(log, appenderOptions(log, latestEpoch, options))

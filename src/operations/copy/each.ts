@@ -6,6 +6,7 @@ import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { compactionOf } from '../../internal-topics/placement/compaction.ts'
 import {
   diskFileSystem,
+  type FileSystem,
   isDataRoot,
   isFolder,
   isValidTopicName,
@@ -30,18 +31,25 @@ import {
 export interface CopyPlace {
   readonly dir: string
   readonly shown: string
+  /** What to write it with. */
+  readonly fs: FileSystem
 }
 
 /** Makes a new partition of each source. After a failure or a signal none of them is left, so the same command can run again. */
 export async function copyEach<S extends PartitionName & Pick<RecordSource, 'folder'>, T>(
   sources: readonly S[],
-  destination: { readonly path: string; readonly flag?: string },
+  destination: { readonly path: string; readonly flag?: string; readonly fs?: FileSystem },
   { signal, onNote }: { readonly signal: AbortSignal; readonly onNote: (text: string) => void },
   copy: (source: S, listed: ListedPartition, to: CopyPlace) => Promise<T>,
 ): Promise<readonly T[]> {
   const dirs = copyFolders(sources, destination.path)
   const inputs = new Inputs(sources.map(({ folder }) => folder?.dir))
-  const created = new NewPartitions(diskFileSystem, dirs, inputs, destination.flag)
+  const { fs = diskFileSystem, flag } = destination
+  const created = new NewPartitions(fs, dirs, inputs, flag)
+  const placeOf = (shown: string): CopyPlace => {
+    const dir = created.begin(shown)
+    return { dir, shown, fs: created.fileSystemOf([dir]) }
+  }
   try {
     const copies: T[] = []
     for (const [i, source] of sources.entries()) {
@@ -50,9 +58,7 @@ export async function copyEach<S extends PartitionName & Pick<RecordSource, 'fol
       try {
         // A copy that continued after deleted segments would have a gap, so it begins again.
         copies.push(
-          await waitOnListing(source.folder, (listed) =>
-            copy(source, listed, { dir: created.begin(shown), shown }),
-          ),
+          await waitOnListing(source.folder, (listed) => copy(source, listed, placeOf(shown))),
         )
       } catch (error) {
         if (!(error instanceof PartitionDeletedError)) throw error
@@ -77,7 +83,7 @@ export async function copyEach<S extends PartitionName & Pick<RecordSource, 'fol
 export async function copyToTopic(
   from: { readonly paths: readonly string[]; readonly sources: readonly RecordSource[] },
   to: { readonly root: string; readonly topic: string; readonly partitions: number | undefined },
-  append: (root: string) => Promise<AppendOutcome<AppendedTotals>>,
+  append: (root: string, fs: FileSystem) => Promise<AppendOutcome<AppendedTotals>>,
 ): Promise<AppendOutcome<AppendedTotals>> {
   const fs = diskFileSystem
   const { root, topic, partitions = 0 } = to
@@ -88,16 +94,17 @@ export async function copyToTopic(
     !isFolder(fs, root) ||
     (!isDataRoot(fs, root) &&
       !fs.list(root).some((name) => parsePartitionFolder(name)?.topic === topic))
-  if (!isNew || partitions === 0 || !isValidTopicName(topic)) return append(root)
+  if (!isNew || partitions === 0 || !isValidTopicName(topic)) return append(root, fs)
   const dirs = Array.from({ length: partitions }, (_, n) =>
     join(root, partitionFolderName(topic, n)),
   )
   const created = new NewPartitions(fs, dirs, inputs)
   try {
     const staged = dirs.map((dir) => created.begin(dir))
+    const writing = created.fileSystemOf(staged)
     // An append creates the log of a partition that gets no record only if its directory is missing.
     for (const dir of staged) fs.removeDirectory(dir)
-    const outcome = await append(dirname(staged[0] ?? ''))
+    const outcome = await append(dirname(staged[0] ?? ''), writing)
     if (outcome.failure !== undefined) return { ...outcome, totals: [] }
     created.finish()
     return outcome

@@ -8,7 +8,6 @@ import {
   batchFrom,
   type ConfigProperties,
   DescriptorPool,
-  diskFileSystem,
   Log,
   logFileName,
   offsetOfFileName,
@@ -26,6 +25,7 @@ import { withRightNames } from '../../sources/scan/false-names.ts'
 import { knownEpochs } from '../../sources/scan/header-check.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import type { CopyPlace } from './each.ts'
+import { GatheredBatches } from './gathered-batches.ts'
 import { PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
 import { PartitionListing } from '../../sources/scan/partition-listing.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
@@ -68,7 +68,7 @@ export interface CopiedPartition {
  */
 export async function copyPartition(
   source: RecordSource,
-  { dir, shown }: CopyPlace,
+  { dir, shown, fs: disk }: CopyPlace,
   options: CopyOptions,
 ): Promise<CopiedPartition> {
   const { config, compressionType, now, signal } = options
@@ -81,15 +81,17 @@ export async function copyPartition(
   const isOutdated = (): boolean => folder.fs instanceof PartitionListing && folder.fs.isOutdated
   const keepsSegments = !Object.keys(config).some((name) => name.includes('segment'))
   const log = Log.open(dir, {
-    fs: new DescriptorPool(diskFileSystem, MAX_OPEN_FILES),
+    fs: new DescriptorPool(disk, MAX_OPEN_FILES),
     config: parseLogConfig(keepsSegments ? { ...config, 'segment.ms': String(MAX_INT64) } : config),
     now,
     highWatermark: 'logEndOffset',
   })
+  const gathered = new GatheredBatches(log)
   const epochs = [...knownEpochs(folder.fs, folder.dir)]
   /** A leader that wrote nothing has an epoch too, which no batch carries. */
   const assignEpochs = (toOffset: bigint): void => {
     for (let [next] = epochs; next !== undefined && next.startOffset <= toOffset; [next] = epochs) {
+      gathered.write()
       log.assignEpochStartOffset(next.epoch, next.startOffset < first ? first : next.startOffset)
       epochs.shift()
     }
@@ -103,6 +105,7 @@ export async function copyPartition(
   })
   const replaceMarkers = (markers: readonly LostMarker[]): void => {
     for (const marker of markers) {
+      gathered.write()
       assignEpochs(marker.lastOffset)
       appendMarker(log, marker)
     }
@@ -118,9 +121,10 @@ export async function copyPartition(
   const take = ({ batch: whole, segment: name }: SelectedBatch): boolean => {
     if (isOutdated()) return false
     const batch = batches === 0 && whole.baseOffset < first ? batchFrom(whole, first) : whole
-    const bytes = Buffer.from(recompressed(batch, compressionType))
+    let bytes = recompressed(batch, compressionType)
     replaceMarkers(outcomes.lostBefore(batch))
     if (segment !== undefined && segment !== name && keepsSegments) {
+      gathered.write()
       const base = offsetOfFileName(name) ?? 0n
       log.roll(base > log.logEndOffset ? base : log.logEndOffset)
     }
@@ -128,9 +132,14 @@ export async function copyPartition(
     if (batch === whole || batch.count !== 0) segment = name
     assignEpochs(batch.baseOffset)
     // A batch that was rebuilt from a message of format 0 or 1 has no leader epoch, and a follower needs one.
-    if (batch.magic >= 2 && batch.partitionLeaderEpoch < 0)
+    if (batch.magic >= 2 && batch.partitionLeaderEpoch < 0) {
+      gathered.write()
+      bytes = Buffer.from(bytes)
       bytes.writeInt32BE(log.leaderEpochs.latestEpoch ?? 0, PARTITION_LEADER_EPOCH_POSITION)
-    log.appendAsFollower(bytes)
+    }
+    gathered.add(bytes)
+    // A refusal is skipped with its own batch, so it must come at once.
+    if (options.skipDamaged) gathered.write()
     outcomes.observe(batch)
     batches++
     options.onProgress?.((bytesBefore += whole.sizeInBytes))
@@ -138,7 +147,12 @@ export async function copyPartition(
   }
   try {
     if (first > 0n) log.truncateFullyAndStartAt(first)
-    await consume(pass, source, { ...options, take, onNote })
+    try {
+      await consume(pass, source, { ...options, take, onNote })
+    } finally {
+      // The refusal of an earlier batch goes before the damage of a later one.
+      gathered.write()
+    }
     signal?.throwIfAborted()
     replaceMarkers(outcomes.lostBefore({ baseOffset: next }))
     for (const doubt of outcomes.doubts)
@@ -148,6 +162,7 @@ export async function copyPartition(
     log.flush()
     log.close()
   } finally {
+    gathered.close()
     pass.close()
     log.abandon()
   }

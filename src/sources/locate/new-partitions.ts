@@ -2,11 +2,14 @@ import { strict as assert } from 'node:assert'
 import { basename, dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../../base/errors.ts'
 import {
+  DeferredSyncs,
   type FileSystem,
+  FileSystemWithoutSyncs,
   hasLiveWriter,
   isDataRoot,
   isFolder,
   isInEmptyFolder,
+  MANY_PARTITIONS,
   removeTree,
   tryRemoveTree,
   refuseOtherCase,
@@ -37,6 +40,7 @@ export class NewPartitions {
   readonly #staged = new Map<string, string>()
   /** Directories that go again if they are empty, the deepest first. */
   readonly #created = new Set<string>()
+  readonly #syncs: DeferredSyncs
 
   /**
    * Changes nothing yet. Throws InvalidArgumentError for a directory that is not empty, is named twice, or is in a log directory.
@@ -44,6 +48,7 @@ export class NewPartitions {
    */
   constructor(fs: FileSystem, dirs: readonly string[], inputs: Inputs, option?: string) {
     this.#fs = fs
+    this.#syncs = new DeferredSyncs(fs)
     for (const dir of dirs) {
       const path = resolve(dir)
       refuseDestination(fs, dir, option)
@@ -77,6 +82,16 @@ export class NewPartitions {
     return staged
   }
 
+  /**
+   * What to write directories of {@link begin} with. Nothing in them counts before they have their
+   * names, so for many of them one sync in {@link finish} replaces all others.
+   */
+  fileSystemOf(staged: readonly string[]): FileSystem {
+    const isDeferred =
+      this.#staged.size >= MANY_PARTITIONS && staged.every((dir) => this.#syncs.takes(dir))
+    return isDeferred ? new FileSystemWithoutSyncs(this.#fs) : this.#fs
+  }
+
   /** One of them is not created after all. */
   drop(dir: string): void {
     const staged = this.#staged.get(resolve(dir))
@@ -86,17 +101,21 @@ export class NewPartitions {
 
   finish(): void {
     const fs = this.#fs
+    this.#syncs.sync()
+    const changed = new Set<string>()
     for (const [path, staged] of this.#staged) {
       const exists = fs.exists(path)
       if (!exists) fs.rename(staged, path)
       else for (const name of fs.list(staged)) fs.rename(join(staged, name), join(path, name))
-      fs.syncDirectory(exists ? path : dirname(path))
+      changed.add(exists ? path : dirname(path))
     }
+    for (const dir of changed) fs.syncDirectory(dir)
   }
 
   /** Removes whatever was not finished. Call it in any case. */
   close(): void {
     const fs = this.#fs
+    this.#syncs.close()
     for (const staged of this.#staged.values()) tryRemoveTree(fs, staged)
     try {
       for (const dir of this.#created)

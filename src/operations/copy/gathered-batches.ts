@@ -1,0 +1,38 @@
+import type { Log } from '../../storage/index.ts'
+
+const GATHERED_BYTES = 256 * 1024
+
+/** The buffer of the last copy, because a command may copy thousands of small partitions. */
+let spare: Buffer | undefined
+
+/**
+ * Appends batches as a follower does, but with one write for many, because the write is most of an
+ * append's cost. The owner calls {@link write} before anything else uses the log, and {@link close}.
+ */
+export class GatheredBatches {
+  readonly #log: Log
+  readonly #buffer = spare ?? Buffer.allocUnsafeSlow(GATHERED_BYTES)
+  #length = 0
+
+  constructor(log: Log) {
+    this.#log = log
+    spare = undefined
+  }
+
+  /** The refusal of a batch may come from a later call. */
+  add(batch: Buffer): void {
+    if (this.#length + batch.length > GATHERED_BYTES) this.write()
+    if (batch.length > GATHERED_BYTES) this.#log.appendAsFollower(Buffer.from(batch))
+    else this.#length += batch.copy(this.#buffer, this.#length)
+  }
+
+  write(): void {
+    const batches = this.#buffer.subarray(0, this.#length)
+    this.#length = 0
+    if (batches.length > 0) this.#log.appendEachAsFollower(batches)
+  }
+
+  close(): void {
+    spare = this.#buffer
+  }
+}
