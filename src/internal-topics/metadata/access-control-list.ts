@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { ChurnedMap } from '../../base/collections/churned-map.ts'
 import { textKey } from '../../base/collections/safe-key.ts'
+import { parseAddressRange, parseIpAddress, rangeKey } from '../../base/text/address-range.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 
@@ -71,6 +72,8 @@ export class AccessControlList {
   readonly #counts = new ChurnedMap<string, number>()
   /** One entry of each prefixed resource, by the hash of its name, then by {@link keyOf}: a name is gone through once, whatever lengths they have. */
   readonly #prefixes = new ChurnedMap<number, Map<string, AccessControlEntryRecord>>()
+  /** How many entries have a range of addresses, by the length of its prefix. */
+  readonly #rangeLengths = new Map<number, number>()
   #longestPrefix = 0
   #revision = 0
 
@@ -101,7 +104,7 @@ export class AccessControlList {
     this.#byId.set(entry.id, entry)
     this.#revision++
     const key = keyOfEntry(entry)
-    const holder = holderOf(entry.principal, entry.host)
+    const holder = holderOf(entry.principal, this.#countHost(entry, 1))
     const own = this.#byHolder.get(holder) ?? new ChurnedMap<string, Set<typeof entry>>()
     this.#byHolder.set(holder, own.set(key, (own.get(key) ?? new Set<typeof entry>()).add(entry)))
     count(this.#counts, key, 1)
@@ -120,7 +123,7 @@ export class AccessControlList {
     this.#byId.delete(id)
     this.#revision++
     const key = keyOfEntry(entry)
-    const holder = holderOf(entry.principal, entry.host)
+    const holder = holderOf(entry.principal, this.#countHost(entry, -1))
     const own = this.#byHolder.get(holder)
     own?.get(key)?.delete(entry)
     if (own?.get(key)?.size === 0) own.delete(key)
@@ -130,6 +133,24 @@ export class AccessControlList {
     const hash = hashOf(entry.resourceName)
     this.#prefixes.get(hash)?.delete(key)
     if (this.#prefixes.get(hash)?.size === 0) this.#prefixes.delete(hash)
+  }
+
+  /** Keeps {@link #rangeLengths}, and returns the key of the entry's host. */
+  #countHost({ host }: AccessControlEntryRecord, by: 1 | -1): string {
+    const range = parseAddressRange(host)
+    if (range === undefined) return literalKey(host)
+    count(this.#rangeLengths, range.prefixLength, by)
+    return rangeKey(range)
+  }
+
+  /** The keys of the hosts that stand for an address: itself, the wildcard, and the ranges around it. */
+  #hostKeysOf(host: string): string[] {
+    const keys = [literalKey(host), literalKey(WILDCARD)]
+    const address = this.#rangeLengths.size === 0 ? undefined : parseIpAddress(host)
+    if (address === undefined) return keys
+    for (const prefixLength of this.#rangeLengths.keys())
+      if (prefixLength <= address.bits) keys.push(rangeKey({ ...address, prefixLength }))
+    return keys
   }
 
   /** A denial counts before any permission. @returns undefined if the resource is in no list */
@@ -162,8 +183,9 @@ export class AccessControlList {
     principal,
     host,
   }: Requester): ReadonlyMap<string, ReadonlySet<AccessControlEntryRecord>>[] {
+    const hostKeys = this.#hostKeysOf(host)
     return [principal, EVERY_PRINCIPAL]
-      .flatMap((each) => [holderOf(each, host), holderOf(each, WILDCARD)])
+      .flatMap((each) => hostKeys.map((hostKey) => holderOf(each, hostKey)))
       .flatMap((holder) => this.#byHolder.get(holder) ?? [])
   }
 
@@ -245,8 +267,13 @@ function isPrefix({ patternType }: AccessControlEntryRecord): boolean {
 }
 
 /** Whom an entry is for. Both may have any characters. */
-function holderOf(principal: string, host: string): string {
-  return textKey(`${host.length} ${host}${principal}`)
+function holderOf(principal: string, hostKey: string): string {
+  return textKey(`${hostKey.length} ${hostKey}${principal}`)
+}
+
+/** The key of a host that is no range. It differs from the key of every range. */
+function literalKey(host: string): string {
+  return `=${host}`
 }
 
 function count<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {

@@ -40,6 +40,8 @@ export const RECORD_LEVELS = {
   cordonedDirectories: 30,
   /** 4.4-IV0: level 2 of share.version. */
   shareVersion2: 31,
+  /** 4.4-IV1: the host of an ACL may be a range of addresses. */
+  aclRanges: 32,
 } as const
 
 /** Levels that added nothing to the metadata's records, so that a downgrade may pass them. Kafka: MetadataVersion, `didMetadataChange` */

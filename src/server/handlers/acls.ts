@@ -1,5 +1,7 @@
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { textKey } from '../../base/collections/safe-key.ts'
+import { parseAddressRange } from '../../base/text/address-range.ts'
+import { isSince, metadataLevel, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
 import type { MetadataChange, MetadataStore } from '../../internal-topics/metadata/image.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { CREATE_ACLS_REQUEST } from '../../protocol/messages/create-acls-request.ts'
@@ -129,14 +131,20 @@ export function createAclsHandler({ authorizer, metadata }: AdminServices): ApiH
       const entries = creations.map(({ resourcePatternType: patternType, ...entry }) => {
         return { ...entry, patternType, id: randomUuid() }
       })
-      const faults = entries.map(entryFault)
+      const level = metadataLevel(metadata.image.features)
+      const faults = entries.map((entry) => {
+        const fault = entryFault(entry)
+        return fault === undefined
+          ? hostRefusal(entry.host, level)
+          : apiError('INVALID_REQUEST', fault)
+      })
       const valid = entries.filter((_, i) => faults[i] === undefined)
       const written = yield* changeAcls(metadata, authorizer, () => {
         const wanted = new Map(valid.map((entry) => [contentOf(entry), entry]))
         for (const entry of authorizer.entries) wanted.delete(contentOf(entry))
         return Array.from(wanted.values(), (entry) => ({ kind: 'add-acl', entry }))
       })
-      const results = faults.map((fault) => (fault ? apiError('INVALID_REQUEST', fault) : written))
+      const results = faults.map((fault) => fault ?? written)
       return { throttleTimeMs: 0, results }
     },
   })
@@ -225,4 +233,25 @@ function entryFault(entry: AccessControlEntryRecord): string | undefined {
   return principal.includes(':')
     ? undefined
     : `The principal ${principal} has no type, as in User:${principal}`
+}
+
+/**
+ * Kafka: controller/AclControlManager.java, validateHostPattern
+ * @param level of metadata.version
+ */
+function hostRefusal(host: string, level: number): ApiError | undefined {
+  if (host === '' && isSince('4.4', level))
+    return apiError('INVALID_REQUEST', 'Host pattern cannot be null or empty')
+  if (!host.includes('/')) return undefined
+  if (level < RECORD_LEVELS.aclRanges) {
+    return apiError(
+      'UNSUPPORTED_VERSION',
+      'CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.',
+    )
+  }
+  if (parseAddressRange(host) !== undefined) return undefined
+  return apiError(
+    'INVALID_REQUEST',
+    `Invalid CIDR notation '${host}': it is not a range such as 10.0.0.0/8 or 2001:db8::/32`,
+  )
 }

@@ -27,6 +27,10 @@ export interface ClusterSize {
   readonly idle?: readonly number[]
   /** The address of a controller that runs already. Nothing is formatted then, so only kafkats can be the brokers. */
   readonly controllerAt?: string | undefined
+  /** The release of Kafka, as for {@link classPath}. */
+  readonly release?: string
+  /** The metadata.version with which the nodes are formatted; by default the newest. */
+  readonly releaseVersion?: string
   /** Options of each JVM; by default those with which it starts fast. */
   readonly java?: readonly string[]
 }
@@ -96,7 +100,7 @@ export class KafkaCluster {
       return ['--add-scram', `SCRAM-SHA-512=[name=${name},password=${name}]`]
     })
     const { inFrontOf = (_, address) => Promise.resolve(address), idle = [] } = size
-    const jars = await classPath()
+    const jars = await classPath(size.release)
     const clusterId = randomUuid()
     const places = async (first: number, count: number): Promise<Place[]> =>
       Promise.all(
@@ -130,6 +134,7 @@ export class KafkaCluster {
       ]
       writeFileSync(config, [...lines, ...role, ...TIMERS, ...settings, ''].join('\n'))
       const tool = ['-cp', jars, 'kafka.tools.StorageTool', 'format', '-t', clusterId, '-c', config]
+      if (size.releaseVersion !== undefined) tool.push('--release-version', size.releaseVersion)
       if (size.controllerAt === undefined) await promisify(execFile)('java', [...tool, ...argv])
       return {
         ...place,
