@@ -9,6 +9,7 @@ import {
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Append from '../../src/commands/append.ts'
+import Compact from '../../src/commands/compact.ts'
 import Read from '../../src/commands/read.ts'
 import Retain from '../../src/commands/retain.ts'
 import { batchesIn } from '../../src/records/batches.ts'
@@ -141,4 +142,30 @@ it('blames the index, and not the arguments, if a cut segment cannot roll', asyn
   expect(exitStatus).toBe(3)
   await followHint(stderr)
   await succeeds(Retain, dir, ALL)
+})
+
+it('neither calls a topic with an empty cleanup.policy compacted, nor offers to compact it', async () => {
+  const root = temporaryFolder()
+  const dir = join(root, 'ledger-0')
+  const topics = { ledger: { config: { 'cleanup.policy': '' } } }
+  await (await startBroker({ dir: root, topics })).close()
+  await succeeds(Append, dir, '--key=k', '--value=1', '--value=2')
+  for (const [command, exitStatus, ...argv] of [
+    [Retain, 0, root, ALL],
+    [Retain, 0, root, ALL, '--topic=ledger'],
+    [Retain, 0, root],
+    [Retain, 0, dir, ALL],
+    [Compact, 2, dir],
+  ] as const) {
+    const run = await runCommand(command, [...argv, '--yes'])
+    const text = (run.stdout + run.stderr).replace(/\s+/g, ' ').replaceAll(root, '')
+    expect(run.exitStatus, text).toBe(exitStatus)
+    expect(text).toContain('cleanup.policy is empty')
+    expect(text).not.toContain('compact')
+  }
+  expect(JSON.parse(await succeeds(Retain, root, ALL, '--json'))).toMatchObject([
+    { spared: 'empty-policy' },
+    { spared: 'internal' },
+  ])
+  expect(await countOf(dir)).toBe(2)
 })

@@ -9,7 +9,7 @@ export function ensureDeletable(log: Log, offset: bigint): void {
       `no records were deleted, because the cleanup.policy of ${file} lacks delete`,
       {
         file,
-        hint: "give 'cleanup.policy': 'compact,delete' in the option config",
+        hint: `give 'cleanup.policy': '${log.config.compact ? 'compact,' : ''}delete' in the option config`,
       },
     )
   }

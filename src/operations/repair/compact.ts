@@ -49,6 +49,11 @@ export interface CompactionPass extends RepairResult {
 export function compactionSettings(config: ConfigProperties): ConfigProperties {
   const policy = config['cleanup.policy']
   const parsed = parseLogConfig(config)
+  if (!parsed.compact && !parsed.delete) {
+    throw new InvalidArgumentError(
+      "the topic's cleanup.policy is empty, which keeps every record, so nothing may be removed",
+    )
+  }
   if (policy === undefined || !parsed.compact) {
     const known = policy === undefined ? 'is not known' : `is ${policy}`
     throw new InvalidArgumentError(

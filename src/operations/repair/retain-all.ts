@@ -24,7 +24,7 @@ import {
   type RetentionPass,
   unknownRetentionError,
 } from './retain.ts'
-import { type RetentionRule, retentionRule } from './retention-rules.ts'
+import { keepingPolicyOf, type RetentionRule, retentionRule } from './retention-rules.ts'
 import type { RepairOptions } from './run.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
 import { targetTiering } from './tiered.ts'
@@ -32,8 +32,18 @@ import { targetTiering } from './tiered.ts'
 /** A partition that retention leaves untouched. */
 export interface SparedPartition {
   readonly partition: string
-  /** `set-aside` is a stray partition, or one that moves between disks. */
-  readonly spared: 'within-limits' | 'no-limit' | 'compacted' | 'internal' | 'tiered' | 'set-aside'
+  /**
+   * `set-aside` is a stray partition, or one that moves between disks. `empty-policy` has an empty
+   * `cleanup.policy`, which removes nothing.
+   */
+  readonly spared:
+    | 'within-limits'
+    | 'no-limit'
+    | 'compacted'
+    | 'internal'
+    | 'tiered'
+    | 'set-aside'
+    | 'empty-policy'
   readonly segmentsRemoved: 0
   readonly bytesRemoved: 0
   /** By how much the log exceeds `retention.bytes`, although no whole segment may be removed. */
@@ -139,7 +149,8 @@ export function planRetention(target: RetentionTarget, options: RepairOptions): 
     return allowed.segmentsRemoved > 0 ? allowed : sparedAs(rule.protection)
   }
   const config = parseLogConfig(plan.settings)
-  if (!config.delete) return sparedAs('compacted')
+  const keeping = keepingPolicyOf(plan.settings)
+  if (keeping !== undefined) return sparedAs(keeping)
   if (config.retentionMs < 0 && config.retentionBytes < 0) return sparedAs('no-limit')
   const excessBytes = excessOf(target, plan.settings)
   return {

@@ -4,7 +4,7 @@ import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-pat
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { backupBytesOf, deletedBytesOf, oldestSegmentOf } from './held-space.ts'
 import type { RetentionOutcome, RetentionTarget } from './retain-all.ts'
-import type { Protection } from './retention-rules.ts'
+import { keepingPolicyOf, type Protection } from './retention-rules.ts'
 
 const MAX_LARGEST_LOGS = 3
 const LIMITS = ['retention.ms', 'retention.bytes']
@@ -19,7 +19,7 @@ export interface KeptLog {
   readonly partition: string
   readonly bytes: number
   readonly oldestSegmentBytes: number
-  readonly why: Protection | 'uncommitted' | 'limits'
+  readonly why: Protection | 'empty-policy' | 'uncommitted' | 'limits'
 }
 
 export interface RetentionOutlook {
@@ -108,9 +108,9 @@ function overridesUnlimited({ target: { node, topic }, plan }: PlannedRetention)
 
 function keptLog({ target, plan }: PlannedRetention, bytes: number): KeptLog {
   const oldest = oldestSegmentOf(target)
-  const isCompacted =
-    'spared' in plan ? plan.spared === 'compacted' : !parseLogConfig(plan.settings).delete
-  const why = isCompacted ? 'compacted' : oldest.isCommitted ? 'limits' : 'uncommitted'
+  const reason = 'spared' in plan ? plan.spared : keepingPolicyOf(plan.settings)
+  const isKeptByPolicy = reason === 'compacted' || reason === 'empty-policy'
+  const why = isKeptByPolicy ? reason : oldest.isCommitted ? 'limits' : 'uncommitted'
   return {
     partition: target.shown,
     bytes,

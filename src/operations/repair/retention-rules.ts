@@ -71,6 +71,15 @@ export function retentionRule(facts: RetentionFacts): RetentionRule {
   return KSQL_COMMAND_TOPIC.test(topic) ? ownLimits('internal') : unprotected
 }
 
+/** Why the limits do not apply under a `cleanup.policy`; undefined if they do. */
+export function keepingPolicyOf(
+  settings: ConfigProperties,
+): 'compacted' | 'empty-policy' | undefined {
+  const config = parseLogConfig(settings)
+  if (config.delete) return undefined
+  return config.compact ? 'compacted' : 'empty-policy'
+}
+
 /** A negative limit is none. */
 function higherLimit(wanted: string, own = '-1'): string {
   if (Number(wanted) < 0) return wanted

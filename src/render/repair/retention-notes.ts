@@ -76,6 +76,8 @@ function causeText({ partition, bytes, oldestSegmentBytes, why }: KeptLog): stri
       return ', and its oldest segment reaches above the high watermark; a broker can remove it once the replicas have caught up'
     case 'compacted':
       return `, and is compacted; "kafkats compact ${shellQuoted(partition)} --config cleanup.policy=compact --dry-run" shows what compaction would free`
+    case 'empty-policy':
+      return ', and its cleanup.policy is empty, which removes nothing; move it to a larger disk'
     case 'internal':
       return ' of internal state; move it to a larger disk rather than delete from it'
     case 'tiered':

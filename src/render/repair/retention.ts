@@ -14,6 +14,7 @@ const SPARED: Readonly<Record<SparedPartition['spared'], string>> = {
   'within-limits': 'Within their limits',
   'no-limit': 'Without a known limit, which --config sets',
   compacted: 'Spared as compacted',
+  'empty-policy': 'Spared by an empty cleanup.policy, which removes nothing',
   internal: 'Spared as internal',
   tiered: 'Spared as tiered',
   'set-aside': 'Spared as stray or moving',

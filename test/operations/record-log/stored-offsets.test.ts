@@ -113,6 +113,9 @@ describe('the log start', () => {
 
   it('moves only where the policy has delete', async () => {
     await expect(trimmed({ 'cleanup.policy': 'compact' })).rejects.toThrow('lacks delete')
+    await expect(trimmed({ 'cleanup.policy': '' })).rejects.toMatchObject({
+      hint: "give 'cleanup.policy': 'delete' in the option config",
+    })
   })
 
   it('can be truncated to, although it is inside a batch', async () => {
