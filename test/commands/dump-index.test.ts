@@ -1,9 +1,12 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import Append from '../../src/commands/append.ts'
 import DumpIndex from '../../src/commands/dump-index.ts'
+import { batchesIn } from '../../src/records/batches.ts'
 import { expectedDump } from '../support/expected.ts'
 import { copyFixture, FIXTURES, PARTITIONS } from '../support/fixtures.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 
 const run = (...argv: string[]): Promise<CommandRun> => runCommand(DumpIndex, argv)
@@ -19,8 +22,8 @@ it('draws where the entries point, and prints them side by side', async () => {
 
       log           ├────────────────────── 256 bytes a cell ──────────────────────┤
       offset index  ··█··█··█··█··█··█··█··█··█··█···█·█··█···█··█··█··█··█··█···█··
-      time index    █·······█········█········█········█·········█········█·········
-      txn index     ········█········█·················█··················█·········
+      time index    █········█········█········█·········█········█········█········
+      txn index     ·········█········█·················█··················█········
 
       OFFSET    POSITION  MAX TIMESTAMP             ABORTED TRANSACTION
           21              2026-11-21T02:34:33.729Z
@@ -217,4 +220,36 @@ describe('--check', () => {
     expect(stdout).toContain('the log is missing')
     expect(exitStatus).toBe(3)
   })
+})
+
+it.each([
+  ['time', 'has its offset index'],
+  ['txn', 'has its offset index'],
+  ['time', 'lacks it'],
+  ['txn', 'lacks it'],
+])('draws each %s entry at its batch, in a segment that %s', async (type, state) => {
+  const base = join(copyFixture('broker-4.1.0/payments-0'), '00000000000000000020')
+  if (state === 'lacks it') rmSync(`${base}.index`)
+  const log = readFileSync(`${base}.log`)
+  const { stdout } = await run(`${base}.log`, `--type=${type}`)
+  const offsets = Array.from(stdout.matchAll(/^ +(\d+) {2}\S/gm), ([, offset]) => BigInt(offset!))
+  const cells = offsets.map((offset) => {
+    const { place } = [...batchesIn(log)].find(({ lastOffset }) => lastOffset >= offset)!
+    return Math.floor((place.position! * 64) / log.length)
+  })
+  const rowIn = (text: string) => new RegExp(`${type} index +([·▁-█]+)$`, 'm').exec(text)![1]!
+  expect(cells.length).toBeGreaterThan(3)
+  expect([...rowIn(stdout)].flatMap((cell, i) => (cell === '·' ? [] : i))).toEqual(cells)
+  expect(rowIn((await run(`${base}.log`)).stdout)).toBe(rowIn(stdout))
+})
+
+it('draws the time index of a large segment by its offset index', async () => {
+  const dir = join(temporaryFolder(), 't-0')
+  const lines = Array.from({ length: 400 }, (_, i) => ({ timestamp: i, value: 'x'.repeat(1000) }))
+  const stdin = lines.map((line) => JSON.stringify(line)).join('\n')
+  await runCommand(Append, [dir, '--input=ndjson', '--batch-size=1'], { stdin })
+  // The batches are not needed.
+  const file = join(dir, '00000000000000000000.log')
+  writeFileSync(file, readFileSync(file).fill(0))
+  expect((await run(dir, '--type=time')).stdout).toMatch(/time index +[·▁-█][▁-█]{63}$/m)
 })

@@ -1,3 +1,5 @@
+import { ifReadable } from '../../base/machine-failure.ts'
+import type { Batch } from '../../records/batch.ts'
 import type { IndexType } from '../../sources/locate/segment-index.ts'
 import type { IndexRow } from './index-rows.ts'
 
@@ -5,7 +7,7 @@ import type { IndexRow } from './index-rows.ts'
 export interface IndexMap {
   /** Bytes of the log that a cell represents. */
   readonly cellBytes: number
-  /** How many entries point into each cell; time and transaction entries by way of the offset index, as readers go. */
+  /** How many entries point into each cell. A time or transaction entry points to the batch with its offset. */
   readonly counts: Readonly<Record<IndexType, readonly number[]>>
   /** Widest stretch of the log between two offset entries, or an entry and an end. */
   readonly widestGapBytes: number
@@ -14,8 +16,49 @@ export interface IndexMap {
   readonly lastTimestamp: bigint | undefined
 }
 
-/** @param cells how many cells the log is cut into */
-export function mapIndexes(rows: Iterable<IndexRow>, logBytes: number, cells: number): IndexMap {
+/** What a map is made from. Each call of a function reads the files again. */
+export interface MappedSegment {
+  readonly logBytes: number
+  /** With the entries of the offset index, even if that is not shown. */
+  readonly rows: () => Iterable<IndexRow>
+  readonly headers: () => Generator<Batch, void, void>
+}
+
+/**
+ * Only the offset index has byte positions. It places the entries of the others if it has no gap
+ * wider than a cell, so that a large log need not be read. Otherwise the batches do.
+ *
+ * @param cells how many cells the log is cut into
+ */
+export function mapIndexes({ logBytes, rows, headers }: MappedSegment, cells: number): IndexMap {
+  const byIndex = mapRows(rows(), logBytes, cells, (_, indexed) => indexed)
+  if (byIndex.widestGapBytes <= byIndex.cellBytes) return byIndex
+  const batches = headers()
+  let position = 0
+  let batch: Batch | undefined
+  const positionOf = (offset: bigint, indexed: number): number => {
+    while (batch === undefined || batch.lastOffset < offset) {
+      position += batch?.sizeInBytes ?? 0
+      batch = ifReadable(() => batches.next().value ?? undefined)
+      // After damage, only the offset index leads further.
+      if (batch === undefined) return Math.max(position, indexed)
+    }
+    return position
+  }
+  try {
+    return mapRows(rows(), logBytes, cells, positionOf)
+  } finally {
+    batches.return()
+  }
+}
+
+/** @param positionOf finds an offset, given the position of the last offset entry up to it */
+function mapRows(
+  rows: Iterable<IndexRow>,
+  logBytes: number,
+  cells: number,
+  positionOf: (offset: bigint, indexed: number) => number,
+): IndexMap {
   const counts = {
     offset: new Array<number>(cells).fill(0),
     time: new Array<number>(cells).fill(0),
@@ -42,9 +85,9 @@ export function mapIndexes(rows: Iterable<IndexRow>, logBytes: number, cells: nu
     if (row.time !== undefined) {
       firstTimestamp ??= row.time.entry.timestamp
       lastTimestamp = row.time.entry.timestamp
-      mark('time', position)
+      mark('time', positionOf(row.offset, position))
     }
-    if (row.txn !== undefined) mark('txn', position)
+    if (row.txn !== undefined) mark('txn', positionOf(row.offset, position))
   }
   widestGapBytes = Math.max(widestGapBytes, logBytes - position)
   return {

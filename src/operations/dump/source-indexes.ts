@@ -14,6 +14,8 @@ import { dumpEntries } from './entries.ts'
 import { dumpFile, type DumpPiece } from './file.ts'
 import type { DumpFormat } from './format.ts'
 import { segmentEntries, segmentIndexes } from './index-entries.ts'
+import { believedHeaders } from '../../sources/scan/believed-headers.ts'
+import { type IndexMap, mapIndexes } from './index-map.ts'
 import { type IndexRow, indexRows } from './index-rows.ts'
 import { type Dumped, type DumpItem, dumpWhileChanging, orFailure } from './changing-files.ts'
 import { type ResolvedPath, resolvePath, shownOn } from '../../sources/locate/resolve-path.ts'
@@ -30,6 +32,8 @@ export interface IndexDump {
   /** Undefined if none was asked for. */
   readonly check: IndexCheck | undefined
   readonly rows: () => Iterable<IndexRow>
+  /** Where the entries point, if the log is cut into so many cells. */
+  readonly map: (cells: number) => IndexMap
   readonly entries: (index: SegmentIndex) => ReturnType<typeof dumpEntries>
   /** With the slots that Kafka's tool shows. */
   readonly asKafka: (format: DumpFormat) => Iterable<DumpPiece>
@@ -138,6 +142,17 @@ export function indexDumpOf(
     indexes,
     check: check ? checkIndexes(fs, segment, indexes) : undefined,
     rows: () => indexRows(segmentEntries(fs, indexes)),
+    map(cells) {
+      const hidden = types.includes('offset')
+        ? []
+        : (ifReadable(() => segmentIndexes(fs, segment, ['offset'])) ?? [])
+      const mapped = {
+        logBytes: fs.stat(segment.log)?.size ?? 0,
+        rows: () => indexRows(segmentEntries(fs, [...indexes, ...hidden])),
+        headers: () => believedHeaders(fs, segment.log),
+      }
+      return mapIndexes(mapped, cells)
+    },
     entries: ({ target }) => dumpEntries(fs, target, { asKafka: false, allowOddBytes: true }),
     *asKafka(format) {
       for (const { target } of indexes.filter(({ exists }) => exists)) {

@@ -3,7 +3,7 @@ import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index
 import { formatCount, plural } from '../format.ts'
 import { formatTime } from './text.ts'
 import type { IndexCheck, IndexProblem } from '../../operations/verify/indexes.ts'
-import { mapIndexes, type IndexMap } from '../../operations/dump/index-map.ts'
+import type { IndexMap } from '../../operations/dump/index-map.ts'
 import type { IndexRow } from '../../operations/dump/index-rows.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
@@ -27,9 +27,9 @@ export function* indexText(
   dump: IndexDump,
   options: IndexTextOptions,
 ): Generator<string, void, void> {
-  const { log, logBytes, indexes, check, rows } = dump
+  const { log, logBytes, indexes, check } = dump
   const cells = Math.max(10, options.width - LABEL_WIDTH - 2)
-  const map = mapIndexes(rows(), logBytes ?? 0, cells)
+  const map = dump.map(cells)
   yield `${escapeLine(log)}  ${logBytes === undefined ? 'absent' : `${formatCount(logBytes)} bytes`}\n`
   for (const index of indexes) yield `  ${indexLine(index, map, logBytes)}\n`
   if (logBytes !== undefined && logBytes > 0) yield* picture(indexes, map, cells)
