@@ -2,11 +2,12 @@ import { Flags } from '@oclif/core'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withOperationProgress } from '../cli/progress.ts'
 import { SegmentsCommand } from '../cli/base/segments-command.ts'
+import { setAsideLogs } from '../operations/summary/set-aside.ts'
 import { statsOf } from '../operations/summary/stats-run.ts'
 import type { PartitionStats } from '../operations/summary/stats.ts'
 import { type TopicStats, topicStatsOf } from '../operations/summary/topic-stats.ts'
 import { statsText } from '../render/summary/stats.ts'
-import { topicStatsText } from '../render/summary/topic-stats.ts'
+import { setAsideNotes, topicStatsText } from '../render/summary/topic-stats.ts'
 
 /** The summaries of more partitions than this fill several screens. */
 const FEW_PARTITIONS = 3
@@ -22,7 +23,8 @@ time span. Above 50,000 distinct keys, their number is an estimate with an error
 summarized up to the damage, and the exit status is 3. The command is read-only.
 
 --by topic prints one row for each topic, and counts one replica of each partition. Its bytes are those of the .log \
-files. The last two columns are the mean size of a batch, and the share of record headers in the uncompressed records.
+files. The last two columns are the mean size of a batch, and the share of record headers in the uncompressed \
+records. Notes name the stray, future and deleted partitions with their bytes.
 
 --json prints one object for a single partition, and a list for a log directory, several paths or --by topic.`
   static override examples = [
@@ -60,6 +62,7 @@ files. The last two columns are the mean size of a batch, and the share of recor
     const { argv, flags } = await this.parse(Stats)
     const source = await this.open(argv, flags, { allReplicas: flags.by === undefined })
     if (flags.by === 'topic') {
+      for (const text of setAsideNotes(setAsideLogs(source))) source.note(text)
       const { results, errors } = await withOperationProgress('Reading', (progress) =>
         topicStatsOf(source, { ...progress, threads: flags.threads }),
       )

@@ -1,10 +1,12 @@
+import { renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Stats from '../../src/commands/stats.ts'
 import Topics from '../../src/commands/topics.ts'
 import type { TopicStats } from '../../src/operations/summary/topic-stats.ts'
-import { FIXTURES } from '../support/fixtures.ts'
+import { formatBytes } from '../../src/render/format.ts'
+import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -63,4 +65,27 @@ it('exits with 3 at damage', async () => {
 it('is named by a note when many partitions are printed', async () => {
   expect((await runCommand(Stats, [ROOT, '--topic=keyed'])).stderr).toContain('--by topic')
   expect((await runCommand(Stats, [ROOT, '--topic=payments'])).stderr).toBe('')
+})
+
+it('names the stray, future and deleted partitions with their bytes', async () => {
+  const root = copyFixture('broker-4.1.0')
+  const id = '5c1d0e7a9b3f4c2e8d6a1b0f7e9c3d24'
+  const suffixes = { none: 'stray', zstd: 'stray', gzip: 'future', lz4: 'delete' }
+  const pathOf = (codec: keyof typeof suffixes) =>
+    join(root, `orders-${codec}-0.${id}-${suffixes[codec]}`)
+  const sizes = new Map(
+    (await byTopic(root)).map(({ topic, bytes }) => [topic, formatBytes(bytes)]),
+  )
+  for (const codec of ['none', 'zstd', 'gzip', 'lz4'] as const)
+    renameSync(join(root, `orders-${codec}-0`), pathOf(codec))
+  const notesOf = async (...argv: string[]) =>
+    (await runCommand(Stats, [root, '--by=topic', ...argv])).stderr.replace(/\s+/g, ' ')
+  for (const notes of [await notesOf(), await notesOf('--json')]) {
+    expect(notes).toContain(
+      `418.9 KiB in stray partitions: ${pathOf('none')} (278.5 KiB) and ${pathOf('zstd')} (140.4 KiB)`,
+    )
+    expect(notes).toContain(`${sizes.get('orders-gzip')} in future partitions: ${pathOf('gzip')}`)
+    expect(notes).toContain(`${sizes.get('orders-lz4')} in deleted partitions: ${pathOf('lz4')}`)
+  }
+  expect(await notesOf('--topic=keyed')).not.toContain('no row')
 })

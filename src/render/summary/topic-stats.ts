@@ -1,3 +1,6 @@
+import { groupBy } from '../../base/collections/group-by.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import type { SetAsideLog } from '../../operations/summary/set-aside.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import type { TopicStats } from '../../operations/summary/topic-stats.ts'
 import { formatBytes, formatCount, renderTable } from '../table.ts'
@@ -27,4 +30,24 @@ export function topicStatsText(
       headerShare === null ? '-' : `${(100 * headerShare).toFixed(1)} %`,
     ]),
   })
+}
+
+const SET_ASIDE_KINDS: Readonly<Record<SetAsideLog['suffix'], string>> = {
+  '-stray': 'stray',
+  '-future': 'future',
+  '-delete': 'deleted',
+}
+
+/** A sentence for each kind of directory that fills the disk too, although no row counts it. */
+export function setAsideNotes(logs: readonly SetAsideLog[]): string[] {
+  return Array.from(
+    groupBy(logs, ({ suffix }) => suffix),
+    ([suffix, all]) => {
+      const total = formatBytes(all.reduce((sum, { bytes }) => sum + bytes, 0))
+      const names = all.map(({ path, bytes }) =>
+        all.length === 1 ? path : `${path} (${formatBytes(bytes)})`,
+      )
+      return `no row counts the ${total} in ${SET_ASIDE_KINDS[suffix]} partitions: ${namesText(names)}`
+    },
+  )
 }
