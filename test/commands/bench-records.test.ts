@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import Append from '../../src/commands/append.ts'
 import Bench from '../../src/commands/bench/index.ts'
 import BenchWrite from '../../src/commands/bench/write.ts'
 import Copy from '../../src/commands/copy.ts'
@@ -83,6 +84,27 @@ it('reads only the beginning of a large log', async () => {
     counts: [25, 25],
     logBytes: storedBytes,
   })
+})
+
+it.each([
+  ['none zstd zstd', ['zstd']],
+  ['none none gzip none', ['gzip']],
+  ['none lz4 none none zstd', ['lz4', 'zstd']],
+  ['zstd none', ['none']],
+  ['zstd zstd zstd', []],
+])('notes the other codecs after the first batch of a log with %s', async (codecs, others) => {
+  const dir = join(temporaryFolder(), 't-0')
+  for (const codec of codecs.split(' '))
+    await runCommand(Append, [dir, `--compression=${codec}`, '--value=v'])
+  for (const path of [dir, join(dir, `${'0'.repeat(20)}.log`)]) {
+    const notes: string[] = []
+    const source = new Source(diskFileSystem, [path], { onNote: (text) => notes.push(text) })
+    const options = { onNote: () => undefined, yieldToEventLoop: () => undefined, maxBytes: 1 }
+    expect((await readLogSample(source, options)).otherCodecs).toEqual(others)
+    expect(notes.map((note) => /other codecs \((.*?)\)/.exec(note)?.[1])).toEqual(
+      others.length === 0 ? [] : [others.join(', ')],
+    )
+  }
 })
 
 it('refuses what it cannot replay, and never changes the log', async () => {

@@ -12,6 +12,7 @@ import { consume, type ConsumeOptions } from '../../sources/read/consume.ts'
 import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 import { type RecordSource, wholeSourcesOf } from '../../sources/read/record-source.ts'
 import { BatchList } from './batch-list.ts'
+import { codecsFrom } from './later-codecs.ts'
 
 const MAX_STORED_BYTES = 64 * 1024 * 1024
 /** The sample stays in memory, and a log may shrink to any fraction of its records. */
@@ -27,6 +28,8 @@ export interface LogSample {
   readonly recordCount: number
   readonly valueBytes: number
   readonly codecs: readonly CompressionType[]
+  /** The codecs that only the rest of the log has. */
+  readonly otherCodecs: readonly CompressionType[]
   /** What the sample takes in the log. */
   readonly storedBytes: number
   /** The part of that in control batches and emptied batches, which no codec changes. */
@@ -53,10 +56,12 @@ export async function readLogSample(
   const hash = createHash('sha256')
   const sums = { recordCount: 0, valueBytes: 0, storedBytes: 0, fixedBytes: 0 }
   let hasLegacy = false
+  let endOffset = 0n
   const take = ({ batch }: SelectedBatch): boolean => {
     if (sums.storedBytes >= maxBytes || batches.sizeInBytes >= MAX_EXPANSION * maxBytes)
       return false
     sums.storedBytes += batch.sizeInBytes
+    endOffset = batch.lastOffset + 1n
     const bytes = batch.isControl || batch.count === 0 ? undefined : uncompressed(batch)
     if (bytes === undefined) {
       sums.fixedBytes += batch.sizeInBytes
@@ -82,9 +87,26 @@ export async function readLogSample(
     source.note(
       'messages of formats 0 and 1 are replayed and sized in format 2, whereas "kafkats copy" keeps them as they are',
     )
+  const later =
+    end === 'stopped' && log.folder ? codecsFrom(log.folder, log.segment, endOffset) : []
+  const otherCodecs = [...later].filter((codec) => !codecs.has(codec))
+  if (otherCodecs.length > 0) {
+    source.note(
+      `the rest of the log has other codecs (${otherCodecs.join(', ')}) than the sample (${[...codecs].join(', ')}), so the estimated sizes may be far off`,
+    )
+  }
   const logBytes = Math.max(sums.storedBytes, end === 'stopped' ? (log.sizeInBytes ?? 0) : 0)
   const digest = hash.digest('hex').slice(0, 16)
-  return { partition: log.name, batches, counts, codecs: [...codecs], ...sums, logBytes, digest }
+  return {
+    partition: log.name,
+    batches,
+    counts,
+    codecs: [...codecs],
+    otherCodecs,
+    ...sums,
+    logBytes,
+    digest,
+  }
 }
 
 function onlyLogOf(source: Source): RecordSource {

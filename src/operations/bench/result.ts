@@ -78,6 +78,8 @@ export interface ReplayedLog {
   readonly partition: string
   /** Those of the replayed batches. */
   readonly codecs: readonly CompressionType[]
+  /** The codecs that only the rest of the log has, if there are any. */
+  readonly otherCodecs?: readonly CompressionType[]
   /** What its batches take now. */
   readonly bytes: number
   /** How much of that was read. */
@@ -207,9 +209,16 @@ export function resultOf(
 }
 
 function replayedLog(sample: LogSample, storedBytes: number): ReplayedLog {
-  const { partition, codecs, logBytes: bytes, storedBytes: sampledBytes } = sample
+  const { partition, codecs, otherCodecs, logBytes: bytes, storedBytes: sampledBytes } = sample
   const predictedBytes = Math.round(storedBytes * (bytes / sampledBytes))
-  return { partition, codecs, bytes, sampledBytes, predictedBytes }
+  return {
+    partition,
+    codecs,
+    ...(otherCodecs.length > 0 && { otherCodecs }),
+    bytes,
+    sampledBytes,
+    predictedBytes,
+  }
 }
 
 /** The median round by rate; of two in the middle the slower, because it should be a real round. */

@@ -13,7 +13,8 @@ export function storedTables(runs: readonly BenchResult[], options: TableOptions
       run.log?.predictedBytes ?? 0,
     ]),
   )
-  const sizes = [[`now (${log.codecs.join(', ')})`, log.bytes] as const, ...predictions]
+  const codecs = [...log.codecs, ...(log.otherCodecs ?? [])]
+  const sizes = [[`now (${codecs.join(', ')})`, log.bytes] as const, ...predictions]
   const table = renderTable({
     ...options,
     head: [escapeLine(log.partition), 'stored', 'of now'],
