@@ -99,6 +99,11 @@ export function readAnyMetadataRecord(value: Buffer): AnyMetadataRecord {
   }
 }
 
+/** The name of a record's type, whatever its version; undefined for an unknown type. @throws MalformedMessageError */
+export function metadataRecordName(value: Buffer): string | undefined {
+  return startOf(value).message?.name
+}
+
 function startOf(
   value: Buffer,
   codecs: FramedCodecs = METADATA_CODECS,

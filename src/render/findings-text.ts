@@ -204,7 +204,15 @@ function startVerdict(
     findings.some(({ code }) => codes.includes(code))
   if (has('K31-metadata-history', 'K32-voters-behind'))
     return 'Do not start these nodes: their metadata logs disagree.'
-  if (has('K33-metadata-refused', 'K35-config-too-old', 'K37-no-broker-id', 'K38-maybe-duplicate'))
+  if (
+    has(
+      'K33-metadata-refused',
+      'K35-config-too-old',
+      'K37-no-broker-id',
+      'K38-maybe-duplicate',
+      'K42-newer-kafka',
+    )
+  )
     return ''
   const isLossy = findings.some(({ severity }) => severity === 'error')
   if (nodeCount > 1) {

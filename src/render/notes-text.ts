@@ -40,6 +40,8 @@ const OF_DIRECTORY: ReadonlySet<FindingCode> = new Set([
   'K28-expired',
   'K35-config-too-old',
   'K30-other-directory',
+  'K42-newer-kafka',
+  'K43-unknown-metadata',
 ] as const)
 
 const POSSIBLE_LOSSES: ReadonlySet<FindingCode> = new Set([

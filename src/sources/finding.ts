@@ -132,6 +132,7 @@ export const FINDING_KINDS = {
   'L21-inner-message': error(REWRITE),
   'L22-file-too-large': error('a broker cannot load a segment of 2 GiB or more'),
   'L23-far-timestamp': info(),
+  'L24-unknown-batch': info(),
   'I1-index-missing': warning(REINDEX),
   'I1-orphan-index': warning(),
   'I1-log-missing': error(refillHint()),
@@ -261,6 +262,8 @@ export const FINDING_KINDS = {
   'K38-maybe-duplicate': info(DUPLICATE_HINT),
   'K40-replica-lost': error(REBUILD_HINT),
   'K41-maybe-in-sync': warning(REBUILD_HINT),
+  'K42-newer-kafka': info('upgrade kafkats to check everything'),
+  'K43-unknown-metadata': info(),
   'R1-remote-gap': error(),
   'R2-damaged-object': error(),
   'R3-unused-objects': info(

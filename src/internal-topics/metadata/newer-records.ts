@@ -1,5 +1,21 @@
-import { UnsupportedReleaseError } from '../../base/errors.ts'
+import { KafkatsError, type Place, UnsupportedReleaseError } from '../../base/errors.ts'
 import type { NewerMetadataRecord } from '../../protocol/metadata-record.ts'
+
+/** An intact record of a newer Kafka cannot be applied, so the metadata is not known. It is no damage. */
+export class NewerMetadataError extends KafkatsError {
+  override readonly name = 'KafkatsError'
+
+  constructor(reason: string, place: Place & { readonly offset: bigint; readonly cause: unknown }) {
+    super(
+      'KAFKATS_UNSUPPORTED_VERSION',
+      `a newer Kafka wrote the metadata record at offset ${place.offset}, which kafkats cannot apply: ${reason}`,
+      {
+        ...place,
+        hint: 'upgrade kafkats; "kafkats read" and "kafkats serve --read-only" work without the metadata',
+      },
+    )
+  }
+}
 
 /** Counts the records of a metadata log that a newer Kafka wrote, by type and version. */
 export class NewerRecords {
@@ -14,6 +30,10 @@ export class NewerRecords {
 
   get isEmpty(): boolean {
     return this.#found.size === 0
+  }
+
+  get hasUnknownType(): boolean {
+    return [...this.#found.values()].some(({ first }) => first.name === undefined)
   }
 
   /** "2 of the unknown type 30, 1 RegisterBrokerRecord of version 5 (known: up to 4)". */

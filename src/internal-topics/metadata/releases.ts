@@ -97,6 +97,11 @@ export function metadataLevel(features: ReadonlyMap<string, number>): number {
   return features.get(METADATA_VERSION_FEATURE) ?? NEWEST_LEVEL
 }
 
+/** Whether a level of metadata.version is above all that are known. Its records may then be unknown too. */
+export function isNewerLevel(level: number): boolean {
+  return level > NEWEST_LEVEL
+}
+
 /** Whether a level of metadata.version is that of a release, such as `4.2`, or of a later one. */
 export function isSince(release: string, level: number): boolean {
   return level >= OLDEST_LEVEL + LEVELS.findIndex((name) => name.startsWith(`${release}-`))
@@ -132,7 +137,7 @@ export function releaseOfLevel(level: number | undefined): string | undefined {
 /** @throws UnsupportedReleaseError for a level whose records may have another shape */
 export function ensureWritableLevel(level: number, file: string): void {
   if (level >= OLDEST_LEVEL && level <= NEWEST_LEVEL) return
-  const isNewer = level > NEWEST_LEVEL
+  const isNewer = isNewerLevel(level)
   const age = isNewer ? 'a newer Kafka' : 'an older Kafka'
   const adoption = isNewer ? '' : ', and --adopt DIR copies its partitions into a new log directory'
   throw new UnsupportedReleaseError(`${METADATA_VERSION_FEATURE} of ${age}`, level, {

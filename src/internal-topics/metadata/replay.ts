@@ -1,13 +1,14 @@
 import { HASHED_CHARS } from '../../base/collections/safe-key.ts'
 import { CorruptBatchError, KafkatsError } from '../../base/errors.ts'
-import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
-import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
+import { metadataRecordName, readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import type { Batch } from '../../records/batch.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { readKraftControl } from './kraft-control.ts'
-import { NewerRecords } from './newer-records.ts'
+import { NewerMetadataError, NewerRecords } from './newer-records.ts'
+import { isNewerLevel, METADATA_VERSION_FEATURE, metadataLevel } from './releases.ts'
 import { MetadataState } from './state.ts'
 import { refusalOf } from './refusals.ts'
 
@@ -28,28 +29,36 @@ export class MetadataReplay {
   readonly newerRecords = new NewerRecords()
   /** The first record at which a controller of Kafka ends, although a reader can go on. */
   refusal: KafkatsError | undefined
+  /** With `skipsUnknown`, the first record that was left out. The state may then lack anything. */
+  unknown: NewerMetadataError | undefined
+  /** A record that was left out may have changed a config. */
+  mayLackConfigs = false
   /** The offset of the last batch that creates a partition. */
   lastCreationOffset = -1n
   #refused: string | undefined
   readonly #hint: string | undefined
   readonly #skipsUnusable: boolean
+  readonly #skipsUnknown: boolean
   #open: MetadataRecord[] | undefined
 
   /**
    * @param options.hint what to do about a record that cannot be replayed
    * @param options.skipsUnusable leave such records out
+   * @param options.skipsUnknown leave out only those for which a NewerMetadataError would be thrown
    * @param options.state of the batches before the first that is added
    */
   constructor(
     options: {
       readonly hint?: string
       readonly skipsUnusable?: boolean
+      readonly skipsUnknown?: boolean
       readonly state?: MetadataState
     } = {},
   ) {
     this.state = options.state ?? new MetadataState()
     this.#hint = options.hint
     this.#skipsUnusable = options.skipsUnusable === true
+    this.#skipsUnknown = options.skipsUnknown === true
   }
 
   /** A transaction of metadata records has begun and not ended. */
@@ -57,7 +66,26 @@ export class MetadataReplay {
     return this.#open !== undefined
   }
 
-  /** @throws KafkatsError with the place of a record that cannot be decoded, or contradicts those before it */
+  /** Of metadata.version. A new cluster sets it in a transaction, which counts before its end. */
+  get level(): number {
+    const set = this.#open?.findLast(
+      (record) =>
+        record.type === 'FeatureLevelRecord' && record.value.name === METADATA_VERSION_FEATURE,
+    )
+    return set?.type === 'FeatureLevelRecord'
+      ? set.value.featureLevel
+      : metadataLevel(this.state.features)
+  }
+
+  /** What a newer Kafka wrote was left out, so a record that contradicts the state may be right. */
+  get #isInDoubt(): boolean {
+    return this.unknown !== undefined || (!this.newerRecords.isEmpty && isNewerLevel(this.level))
+  }
+
+  /**
+   * @throws KafkatsError with the place of a record that cannot be decoded, or contradicts those before
+   * it; NewerMetadataError if a newer Kafka explains that
+   */
   add(batch: Batch): void {
     runToCompletion(this.addInSteps(batch))
   }
@@ -70,6 +98,7 @@ export class MetadataReplay {
     let count = 0
     for (const record of batch.records()) {
       if (count++ % RECORDS_PER_STEP === 0 || (record.value?.length ?? 0) > HASHED_CHARS) yield
+      let isDecoded = false
       try {
         if (batch.isControl) {
           const control = readKraftControl(record, place)
@@ -81,6 +110,7 @@ export class MetadataReplay {
           // Records of a transaction are kept until it ends, the batch is not.
           const value = this.#open === undefined ? record.value : Buffer.from(record.value)
           const { record: known, newer } = readAnyMetadataRecord(value)
+          isDecoded = true
           if (newer !== undefined) this.newerRecords.add(newer)
           if (known?.type === 'PartitionRecord') this.lastCreationOffset = batch.baseOffset
           if (known !== undefined) this.#checkMarker(known)
@@ -91,7 +121,18 @@ export class MetadataReplay {
         }
       } catch (error) {
         throwIfMachineFailure(error)
-        if (!this.#skipsUnusable) throw unusableRecord(batch, record.offset, error, this.#hint)
+        if (this.#skipsUnusable) continue
+        if (!(isDecoded ? this.#isInDoubt : isNewerLevel(this.level)))
+          throw unusableRecord(batch, record.offset, error, this.#hint)
+        const unknown = (): NewerMetadataError =>
+          new NewerMetadataError(messageOf(error), {
+            ...place,
+            offset: record.offset,
+            cause: error,
+          })
+        if (!this.#skipsUnknown) throw unknown()
+        this.unknown ??= unknown()
+        this.mayLackConfigs ||= !batch.isControl && mayBeConfig(record.value)
       }
     }
   }
@@ -106,18 +147,20 @@ export class MetadataReplay {
         this.#apply(record)
       } catch (error) {
         throwIfMachineFailure(error)
-        if (!this.#skipsUnusable) throw error
+        if (!this.#skipsUnusable && this.unknown === undefined) throw error
       }
     }
   }
 
   #apply(record: MetadataRecord): void {
-    this.#refused ??= refusalOf(this.state, record)
+    const refused = refusalOf(this.state, record)
+    if (refused !== undefined && !this.#isInDoubt) this.#refused ??= refused
     this.state.replay(record)
   }
 
   /** Kafka: controller/OffsetControlManager.java */
   #checkMarker({ type }: MetadataRecord): void {
+    if (this.unknown !== undefined) return
     if (this.hasOpenTransaction) {
       if (type === 'BeginTransactionRecord') this.#refused ??= 'a transaction begins inside another'
     } else if (type === 'EndTransactionRecord' || type === 'AbortTransactionRecord')
@@ -137,6 +180,11 @@ export class MetadataReplay {
         else this.#open.push(record)
     }
   }
+}
+
+function mayBeConfig(value: Buffer | null): boolean {
+  const name = value === null ? undefined : ifReadable(() => metadataRecordName(value))
+  return name === undefined || name === 'ConfigRecord'
 }
 
 /** Why a metadata record cannot be used, with its place. */

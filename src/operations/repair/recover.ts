@@ -13,6 +13,7 @@ import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
+import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import { isRefusal } from '../../sources/start-checks/refusal.ts'
 import { isRoutine } from './routine.ts'
 import { RepairThreads } from './threads.ts'
@@ -105,6 +106,7 @@ export function recoveryWork(
       try {
         return recover(fs)
       } catch (error) {
+        throwIfNewerBatch(error, target.node)
         throw isRefusal(error)
           ? notLoaded(target.shown, error, 'nothing was changed', options.fs)
           : error

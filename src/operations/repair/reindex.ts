@@ -46,6 +46,7 @@ import {
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { noTopicIdHint } from '../../sources/locate/topic-ids.ts'
+import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import { type IdentitySources, rebuildMetaProperties } from './identity.ts'
 import { shownPath, type RepairFinding, type RepairResult, type RepairTarget } from './result.ts'
 import {
@@ -118,6 +119,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
           isLogWhole = changedLogIn(overlay) === undefined
           return outcome
         } catch (error) {
+          throwIfNewerBatch(error, target.node)
           throw isRefusal(error) ? refused(options.fs, target, error) : error
         }
       },

@@ -23,6 +23,7 @@ import { soundSnapshots } from '../../sources/start-checks/metadata-files.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { Absence } from '../../sources/locate/losses/absence.ts'
 import { MissingOffsets as Absences } from '../../sources/locate/losses/missing-offsets.ts'
+import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import {
   appendMarker,
   type LostMarker,
@@ -359,6 +360,7 @@ class Salvage {
       this.#log?.appendAsFollower(bytes)
       return undefined
     } catch (error) {
+      throwIfNewerBatch(error, this.#target.node)
       if (!isDataError(error)) throw error
       if (error instanceof StorageIoError && osErrorCode(error) !== undefined) throw error
       return error.message

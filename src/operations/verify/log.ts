@@ -90,6 +90,8 @@ export interface LogCheckOptions {
   /** First offset of the following segment; undefined for the last. */
   readonly nextBaseOffset: bigint | undefined
   readonly deep: boolean
+  /** What is unknown in an intact batch is then only a note. */
+  readonly isOfNewerKafka?: boolean | undefined
   /** Knows which offsets and epochs are false. */
   readonly headers: HeaderCheck
   /** Absent if the walk does everything itself. */
@@ -225,7 +227,7 @@ class LogCheck {
 
   /** @param decode read its records, too */
   #batch(header: Batch, position: number, decode: boolean): void {
-    const { file, reporter, visitor } = this.#options
+    const { file, reporter, visitor, isOfNewerKafka = false } = this.#options
     let batch = header
     if (decode || (batch.isControl && batch.sizeInBytes <= MAX_CONTROL_BYTES)) {
       if (batch.sizeInBytes <= MAX_CONTROL_BYTES * 128) batch = this.#walk.whole(batch)
@@ -255,11 +257,12 @@ class LogCheck {
         return
       }
     }
-    verifyBatchHeader(batch, file.path, reporter)
+    verifyBatchHeader(batch, file.path, reporter, isOfNewerKafka)
     this.#checkDistance(position, baseOffset, lastOffset)
     const leaderEpoch =
       v2 === undefined ? NO_PARTITION_LEADER_EPOCH : this.#checkEpoch(v2, place, position)
-    if (batch.isControl && batch.isComplete) verifyControlBatch(batch, file.path, reporter)
+    if (batch.isControl && batch.isComplete)
+      verifyControlBatch(batch, file.path, reporter, isOfNewerKafka)
     this.#batches++
     const counted = isWrapper ? Number(lastOffset - baseOffset) + 1 : Math.max(0, count)
     const found = decode && batch.isComplete ? verifyRecords(batch, file.path, reporter) : counted

@@ -35,6 +35,8 @@ import { unlisted } from '../../sources/scan/partition-listing.ts'
 export interface PartitionTask {
   readonly dir: string
   readonly deep: boolean
+  /** The metadata.version of its node is newer than all that are known. */
+  readonly isOfNewerKafka?: boolean | undefined
   /** What the log directory holds about it; undefined if it is in none. */
   readonly root: PartitionInRoot | undefined
   /** False: do not find out what a broker makes of a damaged partition. */
@@ -118,7 +120,7 @@ export function* verifyPartition(
   }
   const instead =
     task.onlySegment === undefined && task.load !== false
-      ? verifyLoad(fileSystem, task.dir, task.root, reporter)
+      ? verifyLoad(fileSystem, task.dir, task.root, reporter, task.isOfNewerKafka)
       : {}
   reporter.flush()
   return { ...report, instead }
@@ -157,7 +159,13 @@ class PartitionVerification {
     const checkSequences = !basename(resolve(task.dir)).startsWith('__')
     const { logStartOffset } = storedOffsetsOf(unlisted(fileSystem), task.dir, task.root)
     this.#logStartOffset = logStartOffset ?? 0n
-    this.#replay = new ProducerReplay({ startOffset, logStartOffset, checkSequences, reporter })
+    this.#replay = new ProducerReplay({
+      startOffset,
+      logStartOffset,
+      checkSequences,
+      isOfNewerKafka: task.isOfNewerKafka,
+      reporter,
+    })
     this.#epochs = new EpochCheck(
       fileSystem,
       join(task.dir, LEADER_EPOCH_CHECKPOINT_NAME),
@@ -177,7 +185,7 @@ class PartitionVerification {
     watcher: PartitionWatcher | undefined,
   ): Generator<number, Omit<PartitionReport, 'instead'>, void> {
     const { segments } = this.#files
-    const { root, deep, onlySegment } = this.#task
+    const { root, deep, isOfNewerKafka, onlySegment } = this.#task
     const topicId = this.#readTopicId()
     const sums = {
       bytes: 0,
@@ -209,6 +217,7 @@ class PartitionVerification {
           wasClosed: root?.wasClosed ?? false,
           mayLackTimeIndex: lacksTimeIndexes,
           deep,
+          isOfNewerKafka,
           headers: this.#headers,
           ahead: ahead?.batches(files.log),
           watcher,

@@ -76,7 +76,12 @@ export function planUnits(
       .map(({ dir, name, root, logs }) => ({
         kind: 'partition',
         path: dir,
-        task: { dir, deep, root: inRoot(root, name, logs) },
+        task: {
+          dir,
+          deep,
+          isOfNewerKafka: root !== undefined && filesOf(root).newerKafka !== undefined,
+          root: inRoot(root, name, logs),
+        },
       })),
     chunks: all.filter(isLarge).map(({ logs }) => planChunks(logs, { deep, chunkBytes })),
   }

@@ -63,6 +63,7 @@ export interface PassedMarker {
 export class ProducerReplay {
   readonly #reporter: FindingReporter
   readonly #checkSequences: boolean
+  readonly #isOfNewerKafka: boolean
   readonly #producers = new Map<bigint, Producer>()
   /** By producer, as long as its newest batch is a marker. */
   readonly #older = new Map<bigint, OlderState>()
@@ -91,6 +92,7 @@ export class ProducerReplay {
     readonly startOffset: bigint
     readonly logStartOffset?: bigint | undefined
     readonly checkSequences: boolean
+    readonly isOfNewerKafka?: boolean | undefined
     readonly reporter: FindingReporter
   }) {
     this.#nextOffset = options.startOffset
@@ -98,6 +100,7 @@ export class ProducerReplay {
     this.#gapEnd = options.startOffset
     this.#isComplete = options.startOffset === 0n
     this.#checkSequences = options.checkSequences
+    this.#isOfNewerKafka = options.isOfNewerKafka === true
     this.#reporter = options.reporter
   }
 
@@ -236,13 +239,14 @@ export class ProducerReplay {
     offset: bigint,
     say: (code: FindingCode, message: string) => void,
   ): PassedMarker | undefined {
-    // The cleaner leaves an emptied control batch as a trace of its producer.
-    if (batch.count === 0) {
+    const read = readMarker(batch)
+    // The cleaner leaves an emptied control batch as a trace of its producer. An unknown marker of a
+    // newer Kafka tells just as little.
+    if (batch.count === 0 || (read === undefined && this.#isOfNewerKafka)) {
       this.#producer(batch.producerId, batch.place.file ?? '')
       // The marker is gone as if its offset were missing, and a snapshot may still know what it said.
       this.#gap(offset + 1n)
     }
-    const read = readMarker(batch)
     const firstBatch = this.#history.marker(
       batch.producerId,
       offset,

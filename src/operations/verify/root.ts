@@ -38,6 +38,7 @@ import {
   nodesIn,
   readableMetadata,
 } from '../../sources/start-checks/metadata-log.ts'
+import { mayLackTopics, type NewerKafka } from '../../sources/start-checks/newer-kafka.ts'
 import { checkStray, type PlacedRoot, strayHint } from '../../sources/start-checks/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
@@ -345,6 +346,14 @@ export class RootFiles implements PlacedRoot {
     return this.#logs(this.dir)
   }
 
+  /** Set if a newer Kafka wrote the metadata log of the node, with the directory of that log. */
+  get newerKafka(): (NewerKafka & { readonly dir: string }) | undefined {
+    const { metadataDir } = this.#node
+    if (metadataDir === undefined) return undefined
+    const newer = this.#logs(metadataDir)?.newer
+    return newer && { ...newer, dir: join(metadataDir, METADATA_FOLDER) }
+  }
+
   /** The metadata log in this or in another named log directory of the node. */
   get #nodeMetadata(): LoadedMetadata | undefined {
     const { metadataDir, isMetadataElsewhere } = this.#node
@@ -374,7 +383,8 @@ export class RootFiles implements PlacedRoot {
 
   #compareIds(): boolean {
     const { metadata } = this
-    if (metadata === undefined || metadata.failure !== undefined) return false
+    if (metadata === undefined || metadata.failure !== undefined || mayLackTopics(metadata))
+      return false
     const ids = this.folders
       .filter((name) => isLivePartitionFolder(name) && name !== METADATA_FOLDER)
       .flatMap((name) => topicIdIn(this.#fileSystem, join(this.dir, name)) ?? [])
@@ -491,6 +501,8 @@ export class RootFiles implements PlacedRoot {
   #checkNode(): void {
     const { nodeId } = this.meta ?? {}
     if (!this.isBrokers || nodeId === undefined || this.replicas.length === 0) return
+    // The registration of the node may be among the records that were left out.
+    if (this.metadata?.newer?.unknown !== undefined) return
     const nodes = this.metadata === undefined ? [] : nodesIn(this.metadata)
     if (nodes.length === 0 || nodes.includes(nodeId)) return
     this.#reporter.report(

@@ -1,5 +1,6 @@
 import { dirname, join, resolve, sep } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import {
   type FileSystem,
@@ -49,6 +50,7 @@ import {
   type MetadataLogs,
   readableMetadata,
 } from '../../sources/start-checks/metadata-log.ts'
+import { reportNewerKafka } from '../../sources/start-checks/newer-kafka.ts'
 import { checkPlacement } from '../../sources/start-checks/placement.ts'
 import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
@@ -172,6 +174,12 @@ class VerifyRun {
   readonly #totals = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
   /** The log directories around the partitions that are named one by one. */
   readonly #around = memoized((root: string | undefined) => this.#rootOf(root, this.#reporter))
+  /** The same around named `.log` files, which the findings of a log directory do not concern. */
+  readonly #aroundFile = memoized((root: string | undefined) =>
+    ifReadable(() => this.#rootOf(root, new FindingReporter(() => undefined))),
+  )
+  /** The metadata logs of a newer Kafka that have been reported. */
+  readonly #newerLogs = new Set<string>()
   #doneBytes = 0
 
   constructor(options: VerifyOptions, nodes: readonly (readonly string[])[]) {
@@ -240,6 +248,17 @@ class VerifyRun {
     return new RootFiles(this.#options.fileSystem, root, reporter, [], this.#logs)
   }
 
+  /** Whether a newer Kafka wrote the metadata of a partition's node. That is reported once. */
+  #noteNewerKafka({ name, shown }: PartitionPath, root: RootFiles | undefined): boolean {
+    const isLoneLog = root === undefined && name === METADATA_FOLDER
+    const newer = isLoneLog ? this.#logs(join(shown, '..'))?.newer : root?.newerKafka
+    if (newer === undefined) return false
+    const dir = root?.newerKafka?.dir ?? shown
+    if (!this.#newerLogs.has(resolve(dir))) reportNewerKafka(newer, dir, this.#reporter)
+    this.#newerLogs.add(resolve(dir))
+    return true
+  }
+
   #checkMetadata(
     { name, shown }: PartitionPath,
     root: RootFiles | undefined,
@@ -279,7 +298,9 @@ class VerifyRun {
     named: PartitionPath,
     rootOf: (partition: PartitionPath) => RootFiles | undefined,
   ): Generator<number, Walked, void> {
-    const walked = (yield* this.#takeFromAhead(named)) ?? (yield* this.#verify(named, rootOf))
+    const isOfNewerKafka = this.#noteNewerKafka(named, rootOf(named))
+    const walked =
+      (yield* this.#takeFromAhead(named)) ?? (yield* this.#verify(named, rootOf, isOfNewerKafka))
     const { partition, report, findings } = walked
     const { fs, shown: dir } = partition
     const root = rootOf(partition)
@@ -307,12 +328,14 @@ class VerifyRun {
   *#verify(
     named: PartitionPath,
     rootOf: (partition: PartitionPath) => RootFiles | undefined,
+    isOfNewerKafka: boolean,
   ): Generator<number, Walked, void> {
     const { deep, load, ahead, watch } = this.#options
     let findings: UnprovenFinding[] = []
     function* once(partition: ListedPartition): Generator<number, Walked, void> {
       const { fs, shown: dir, name } = partition
-      const task = { dir, deep, load, root: rootOf(partition)?.of({ name, logNames: fs.logNames }) }
+      const root = rootOf(partition)?.of({ name, logNames: fs.logNames })
+      const task = { dir, deep, load, isOfNewerKafka, root }
       findings = []
       const reporter = new FindingReporter((finding, cure) => findings.push({ finding, cure }))
       const report = yield* verifyPartition(fs, task, reporter, ahead, watch?.(dir))
@@ -378,7 +401,9 @@ class VerifyRun {
     const parsed = parseFileName(name)
     this.#totals.bytes += fileSystem.stat(path)?.size ?? 0
     if (parsed?.kind === 'log' || name.endsWith('.log')) {
-      yield* this.#logFile(path, parsed?.baseOffset ?? offsetOfFileName(name))
+      const root = this.#aroundFile(partition.root)
+      const baseOffset = parsed?.baseOffset ?? offsetOfFileName(name)
+      yield* this.#logFile(path, baseOffset, this.#noteNewerKafka(partition, root))
       return
     }
     const reporter = new FindingReporter((finding, cure) => {
@@ -429,7 +454,11 @@ class VerifyRun {
     for (let step = walk.next(); step.done !== true; step = walk.next()) yield step.value
   }
 
-  *#logFile(path: string, baseOffset: bigint | undefined): Generator<number, void, void> {
+  *#logFile(
+    path: string,
+    baseOffset: bigint | undefined,
+    isOfNewerKafka: boolean,
+  ): Generator<number, void, void> {
     const { fileSystem, deep, ahead } = this.#options
     const reporter = this.#reporter
     const file: OpenFile = fileSystem.open(path, 'read')
@@ -442,6 +471,7 @@ class VerifyRun {
         expectedOffset: undefined,
         nextBaseOffset: this.#options.nextBases?.get(resolve(path)),
         deep,
+        isOfNewerKafka,
         headers,
         ahead: ahead?.batches(path),
         reporter,

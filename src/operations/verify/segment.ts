@@ -35,6 +35,7 @@ export interface SegmentTask {
   /** Its writer knew no time indexes. */
   readonly mayLackTimeIndex: boolean
   readonly deep: boolean
+  readonly isOfNewerKafka?: boolean | undefined
   /** Of the partition. */
   readonly headers: HeaderCheck
   /** What other threads know of the log. */
@@ -160,6 +161,7 @@ function* walk(
     expectedOffset: task.expectedOffset,
     nextBaseOffset,
     deep: task.deep,
+    isOfNewerKafka: task.isOfNewerKafka,
     headers: task.headers,
     ahead: task.ahead,
     reporter,

@@ -13,7 +13,7 @@ export function retentionWarnings(outlook: RetentionOutlook): string[] {
   return [
     ...metadataErrors.map(
       (message) =>
-        `the metadata log is damaged, so the topics' own limits do not apply, and only its readable part shows which topics are compacted: ${message}`,
+        `the metadata log cannot be read completely, so the topics' own limits do not apply, and only its readable part shows which topics are compacted: ${message}`,
     ),
     ...about(
       outlook.unknownTopics,

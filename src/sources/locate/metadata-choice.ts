@@ -1,6 +1,7 @@
 import { dirname } from 'node:path'
-import { CorruptBatchError } from '../../base/errors.ts'
+import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { METADATA_TOPIC, type MetadataLog } from '../../internal-topics/metadata/log.ts'
+import { NewerMetadataError } from '../../internal-topics/metadata/newer-records.ts'
 import { readPiecedLog } from '../../internal-topics/metadata/pieced-log.ts'
 import { readReadableMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import type { ChosenMetadata } from '../../internal-topics/placement/cluster-layout.ts'
@@ -78,11 +79,12 @@ export class MetadataChoice {
   }
 
   /** Why there is no {@link log}, if an older copy can be read. */
-  get loss(): CorruptBatchError | undefined {
+  get loss(): KafkatsError | undefined {
     const [best] = this.copies
     if (best?.contents.error === undefined || this.log !== undefined) return undefined
     const older = this.copies.find(({ contents }) => contents.log !== undefined)
     if (older === undefined) return undefined
+    if (best.contents.error instanceof NewerMetadataError) return best.contents.error
     const { message, file, position, offset } = best.contents.error
     return new CorruptBatchError(`the newest metadata cannot be read: ${message}`, {
       file,
@@ -105,7 +107,8 @@ export class MetadataChoice {
     if (error === undefined) return notes
     const outcome =
       this.log === undefined ? 'no older copy is taken' : 'other files hold the same records'
-    return [...notes, `the newest metadata, in ${shown}, is damaged (${error.message}); ${outcome}`]
+    const state = error instanceof NewerMetadataError ? 'cannot be read' : 'is damaged'
+    return [...notes, `the newest metadata, in ${shown}, ${state} (${error.message}); ${outcome}`]
   }
 
   /** Undefined without a copy. */

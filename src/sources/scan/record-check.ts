@@ -29,10 +29,21 @@ function sayOf(batch: Batch, file: string, reporter: FindingReporter): Say {
   }
 }
 
+/** Reports a value that no known Kafka writes. It is only a note if a newer one wrote the log. */
+function unknownOf(say: Say, isOfNewerKafka: boolean): Say {
+  if (!isOfNewerKafka) return say
+  return (_, message) => say('L24-unknown-batch', `probably of a newer Kafka: ${message}`)
+}
+
 /** Checks what needs only the header. */
-export function verifyBatchHeader(batch: Batch, file: string, reporter: FindingReporter): void {
+export function verifyBatchHeader(
+  batch: Batch,
+  file: string,
+  reporter: FindingReporter,
+  isOfNewerKafka: boolean,
+): void {
   if (batch instanceof RecordBatch) {
-    if (!isOrdinary(batch)) verifyV2Header(batch, sayOf(batch, file, reporter))
+    if (!isOrdinary(batch)) verifyV2Header(batch, sayOf(batch, file, reporter), isOfNewerKafka)
   } else if (batch instanceof LegacyBatch && legacyCodec(batch) >= COMPRESSION_TYPES.length - 1) {
     sayOf(
       batch,
@@ -67,7 +78,8 @@ function legacyCodec(batch: LegacyBatch): number {
   return (batch.buffer[17] ?? 0) & 0x07
 }
 
-function verifyV2Header(batch: RecordBatch, say: Say): void {
+function verifyV2Header(batch: RecordBatch, say: Say, isOfNewerKafka: boolean): void {
+  const sayUnknown = unknownOf(say, isOfNewerKafka)
   const { lastOffsetDelta, count, attributes } = batch
   if (lastOffsetDelta < 0 || count < 0 || count > lastOffsetDelta + 1) {
     say(
@@ -76,10 +88,13 @@ function verifyV2Header(batch: RecordBatch, say: Say): void {
     )
   }
   if ((attributes & UNUSED_ATTRIBUTES) !== 0) {
-    say('L13-attributes', `attributes 0x${(attributes & 0xffff).toString(16)} have unused bits set`)
+    sayUnknown(
+      'L13-attributes',
+      `attributes 0x${(attributes & 0xffff).toString(16)} have unused bits set`,
+    )
   }
   if (batch.compressionId >= COMPRESSION_TYPES.length) {
-    say('L13-unknown-codec', `a batch names codec ${batch.compressionId}; Kafka has 0 to 4`)
+    sayUnknown('L13-unknown-codec', `a batch names codec ${batch.compressionId}; Kafka has 0 to 4`)
   }
   if (batch.hasDeleteHorizon && batch.baseTimestamp < 0n) {
     say('L13-attributes', `the delete horizon is ${batch.baseTimestamp}`)
@@ -120,8 +135,14 @@ function verifyEmptyBatch(batch: RecordBatch, say: Say): void {
 }
 
 /** Checks a control batch that is at hand whole; its records are few and small. */
-export function verifyControlBatch(batch: Batch, file: string, reporter: FindingReporter): void {
+export function verifyControlBatch(
+  batch: Batch,
+  file: string,
+  reporter: FindingReporter,
+  isOfNewerKafka: boolean,
+): void {
   const say = sayOf(batch, file, reporter)
+  const sayUnknown = unknownOf(say, isOfNewerKafka)
   if (batch instanceof RecordBatch && batch.compressionId !== 0) {
     say('L18-control-batch', 'a control batch is compressed')
     return
@@ -133,7 +154,7 @@ export function verifyControlBatch(batch: Batch, file: string, reporter: Finding
       const type = readControlRecordType(record.key, batch.place)
       const version = record.key?.readInt16BE(0) ?? 0
       if (type === 'UNKNOWN' || version !== 0) {
-        say('L18-control-batch', `a control record has type ${type}, version ${version}`)
+        sayUnknown('L18-control-batch', `a control record has type ${type}, version ${version}`)
       } else if (
         batch.hasProducerId &&
         readEndTransactionMarker(record, batch.place) === undefined

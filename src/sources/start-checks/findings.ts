@@ -6,6 +6,7 @@ import { remedyFor, rebuildOf } from './remedy.ts'
 import { namedIds } from './data-root.ts'
 import { heldBySnapshot } from './metadata-files.ts'
 import { isDamageHeld, loadMetadata, metadataCure } from './metadata-log.ts'
+import { isUnknownBatch } from './newer-kafka.ts'
 import { kafkaException, type LoadState, type LoadTrial, tryLoading } from './trial.ts'
 import {
   FINDING_KINDS,
@@ -37,6 +38,7 @@ export function verifyLoad(
   dir: string,
   root: LoadState | undefined,
   reporter: FindingReporter,
+  isOfNewerKafka = false,
 ): Instead {
   const state = root ?? UNKNOWN
   const codes = [...reporter.takeCodes()]
@@ -45,11 +47,14 @@ export function verifyLoad(
   const stranger = foreignName(fileSystem, dir)
   const foreign = stranger && adviceOf(stranger)
   if (foreign !== undefined) return { recover: foreign, reindex: foreign }
-  const trial = tryLoading(fileSystem, dir, state)
+  // Nothing tells what a newer broker makes of a batch that the engine does not know.
+  const load = (from: LoadState): LoadTrial | undefined => {
+    const found = tryLoading(fileSystem, dir, from)
+    return isOfNewerKafka && isUnknownBatch(found?.refusal) ? undefined : found
+  }
+  const trial = load(state)
   // A log that was closed in order is not recovered at the next start, but "kafkats recover" does it.
-  const recovered = state.cleanShutdown
-    ? tryLoading(fileSystem, dir, { ...state, cleanShutdown: false })
-    : trial
+  const recovered = state.cleanShutdown ? load({ ...state, cleanShutdown: false }) : trial
   const instead = recovered === undefined ? {} : insteadOf(fileSystem, dir, { codes, recovered })
   if (trial?.refusal !== undefined) {
     const { refusal } = trial

@@ -22,7 +22,7 @@ export function checkTopicConfigs(
   { dir, nodeId }: { readonly dir: string; readonly nodeId: number | undefined },
   reporter: FindingReporter,
 ): void {
-  const { state, topics, failure } = metadata
+  const { state, topics, failure, newer } = metadata
   if (failure !== undefined) return
   const current = topicConfigsAt(metadataLevel(state.features))
   const place = { file: join(dir, METADATA_FOLDER) }
@@ -35,6 +35,14 @@ export function checkTopicConfigs(
       const newest = TOPIC_CONFIGS.get(name)
       const problem = problemWith(name, newest, text)
       if (problem === undefined) continue
+      if (newer !== undefined) {
+        reporter.report(
+          'K43-unknown-metadata',
+          place,
+          `a config of topic ${topic} may be valid in a newer Kafka, although it is not in the known releases: ${problem}`,
+        )
+        continue
+      }
       const hint = `"kafka-configs.sh --bootstrap-server HOST:PORT --alter --topic ${shellQuoted(topic)} --delete-config ${name}" removes it`
       if (problemWith(name, current.get(name), text) === undefined) {
         const release = newest?.earlier?.before ?? newest?.since

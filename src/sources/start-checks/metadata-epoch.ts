@@ -13,6 +13,7 @@ import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
 import { stateOf } from '../locate/losses/replica-facts.ts'
 import { fingerprint } from './fingerprint.ts'
+import { isOfNewerKafka } from './newer-kafka.ts'
 
 /**
  * A warning if a leader epoch is above the partition's in the metadata. A broker's copy of the
@@ -26,7 +27,13 @@ export function findEpochAboveMetadata(
   if (epoch <= 0 || epoch <= (stateOf({ ...log, dir })?.leaderEpoch ?? epoch)) return undefined
   const { topic = '', partition = -1 } = parsePartitionFolder(basename(dir)) ?? {}
   const layout = log.node?.withClusterFor(topic)
-  const { voters = [], state } = (layout && ifReadable(() => currentMetadata(layout))) ?? {}
+  const {
+    voters = [],
+    state,
+    newerRecords,
+  } = (layout && ifReadable(() => currentMetadata(layout))) ?? {}
+  // A record that was left out may have raised the epoch.
+  if (newerRecords?.hasUnknownType === true && isOfNewerKafka(layout)) return undefined
   const named = layout instanceof ClusterLayout ? layout.nodeIds : [layout?.nodeId]
   if (voters.length === 0 || !voters.every((id) => named.includes(id))) return undefined
   const topicId = topicIdIn(log.fs, dir) ?? state?.topicIdOf(topic) ?? ''

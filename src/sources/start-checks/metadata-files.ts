@@ -23,6 +23,7 @@ import {
   topicIdIn,
 } from '../../storage/index.ts'
 import { type FindingReporter, FROM_CONTROLLER_HINT, reportMacOsFiles } from '../finding.ts'
+import { newerKafkaOf, reportNewerKafka } from './newer-kafka.ts'
 
 /**
  * Checks what a broker reads in the directory of the metadata log before it opens the log: the names of all snapshots, and the
@@ -125,7 +126,9 @@ function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter):
 
 /** Checks a snapshot that was copied out of its metadata log. */
 export function checkLoneSnapshot(fs: FileSystem, file: string, reporter: FindingReporter): void {
-  const { hasFooter, failure } = readRecords(fs, file, { checksums: true })
+  const { replay, hasFooter, failure } = readRecords(fs, file, { checksums: true })
+  const newer = newerKafkaOf(replay)
+  if (newer !== undefined) reportNewerKafka(newer, file, reporter)
   const hint = 'copy the file again, or take the snapshot of another node'
   if (failure !== undefined) {
     const { position, message } = failure
@@ -210,7 +213,7 @@ export function readRecords(
   path: string,
   options: { readonly checksums: boolean },
 ): MetadataRecords {
-  const replay = new MetadataReplay()
+  const replay = new MetadataReplay({ skipsUnknown: true })
   let hasHeader = false
   let hasFooter = false
   const result = (failure?: KafkatsError): MetadataRecords => ({

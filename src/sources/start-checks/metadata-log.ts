@@ -26,6 +26,7 @@ import {
 import { type FindingReporter, offsetsAre } from '../finding.ts'
 import type { TopicIdSource } from '../locate/topic-ids.ts'
 import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
+import { type NewerKafka, newerKafkaOf } from './newer-kafka.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
@@ -40,8 +41,11 @@ export interface LoadedMetadata {
   readonly voters: readonly number[]
   /** The first offsets that neither the log nor its newest snapshot holds. */
   readonly gap: MetadataGap | undefined
-  /** Why a broker cannot apply all records of the newest snapshot or the log. */
+  /** Why not all records of the newest snapshot or the log were applied. A broker fails too, unless it is `newer.unknown`. */
   readonly failure: KafkatsError | undefined
+  readonly newer: NewerKafka | undefined
+  /** A record of a newer Kafka that was left out may have changed a config. */
+  readonly mayLackConfigs: boolean
   /** No partition is created after the batch of the failure, so a truncation there makes no stray of another topic. */
   readonly isFailureLast: boolean
   /** The log is damaged, and a broker cuts it there. */
@@ -73,7 +77,7 @@ export function loadMetadata(fs: FileSystem, root: string): LoadedMetadata | und
   if (fs.stat(dir)?.isDirectory !== true || isOfZooKeeper(fs, root)) return undefined
   const snapshot = newestSnapshot(fs, dir)
   const read = snapshot && readRecords(fs, snapshot.file, { checksums: true })
-  const replay = read?.replay ?? new MetadataReplay()
+  const replay = read?.replay ?? new MetadataReplay({ skipsUnknown: true })
   const problem = read && problemWith(read)
   const { gap, failure, isCut } =
     problem === undefined
@@ -85,11 +89,13 @@ export function loadMetadata(fs: FileSystem, root: string): LoadedMetadata | und
     topics: new Map(Array.from(state.topics.values(), (topic) => [topic.name, topic])),
     voters: replay.voters.length > 0 ? replay.voters : votersOf(fs, dir),
     gap,
-    failure: replay.refusal ?? failure,
+    failure: replay.refusal ?? failure ?? replay.unknown,
+    newer: newerKafkaOf(replay),
+    mayLackConfigs: replay.mayLackConfigs,
     isCut,
     isFailureLast:
       replay.refusal?.offset !== undefined &&
-      failure === undefined &&
+      (failure ?? replay.unknown) === undefined &&
       replay.lastCreationOffset <= replay.refusal.offset,
   }
 }
@@ -123,7 +129,10 @@ export function loadedNode(
   roots: readonly string[],
   logs: MetadataLogs,
 ): NodeLayout {
-  return new NodeLayout(roots, { fs, stateOf: (root) => logs(root)?.state })
+  // A topic whose cleanup.policy was left out would seem to have lost what the cleaner removed.
+  const stateOf = (root: string): MetadataState | undefined =>
+    logs(root)?.mayLackConfigs === true ? undefined : logs(root)?.state
+  return new NodeLayout(roots, { fs, stateOf })
 }
 
 const UNREAD = { gap: undefined, isCut: false }
@@ -213,10 +222,12 @@ export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
  */
 export function checkMetadataLog(
   fs: FileSystem,
-  { state, voters, gap, failure, isFailureLast }: LoadedMetadata,
+  metadata: LoadedMetadata,
   root: { readonly dir: string; readonly nodeId: number | undefined },
   reporter: FindingReporter,
 ): void {
+  const { state, voters, gap, newer, isFailureLast } = metadata
+  const failure = metadata.failure === newer?.unknown ? undefined : metadata.failure
   // What is wrong with a snapshot is said of the snapshot.
   if (failure?.file?.endsWith(KRAFT_SNAPSHOT_SUFFIX) === true) return
   const { dir, nodeId = voters[0] } = root

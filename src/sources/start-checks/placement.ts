@@ -14,6 +14,7 @@ import {
 } from '../locate/losses/lost-partitions.ts'
 import { type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
 import { type LoadedMetadata, loadedNode, type MetadataLogs, topicsOf } from './metadata-log.ts'
+import { mayLackTopics } from './newer-kafka.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
@@ -60,6 +61,7 @@ export function checkStray(
     return
   }
   const replicas = known?.partitions.get(partition)?.replicas
+  if (replicas === undefined && mayLackTopics(metadata)) return
   if (replicas !== undefined && (nodeId === undefined || replicas.includes(nodeId))) return
   const where =
     replicas === undefined

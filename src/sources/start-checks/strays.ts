@@ -1,11 +1,13 @@
 import { type FileSystem, isCheckpointedFolder, parsePartitionFolder } from '../../storage/index.ts'
 import { namedIds } from './data-root.ts'
 import { loadMetadata, metadataCure } from './metadata-log.ts'
+import { mayLackTopics } from './newer-kafka.ts'
 
 /** What a broker does with partitions that the metadata log of a log directory does not have; undefined if it has all. */
 export function strayProblem(fs: FileSystem, root: string): string | undefined {
   const metadata = loadMetadata(fs, root)
   if (metadata === undefined || metadata.failure !== undefined) return undefined
+  if (mayLackTopics(metadata)) return undefined
   const { topics, voters } = metadata
   const strays = fs.list(root).filter((name) => {
     const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}

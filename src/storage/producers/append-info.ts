@@ -4,9 +4,11 @@ import {
   InvalidTxnStateError,
   OutOfOrderSequenceError,
   ProducerFencedError,
+  UnknownMarkerError,
 } from '../../base/errors.ts'
 import { NO_PRODUCER_EPOCH, NO_SEQUENCE, type Batch } from '../../records/batch.ts'
 import {
+  readControlRecordType,
   readEndTransactionMarker,
   type EndTransactionMarker,
 } from '../../records/control-record.ts'
@@ -90,7 +92,8 @@ export class ProducerAppendInfo {
     for (const record of batch.records()) {
       const marker = readEndTransactionMarker(record, batch.place)
       if (marker === undefined) {
-        throw new InvalidTxnStateError(
+        const isUnknown = readControlRecordType(record.key) === 'UNKNOWN'
+        throw new (isUnknown ? UnknownMarkerError : InvalidTxnStateError)(
           'a control batch with a producer id holds no transaction marker',
           { ...batch.place, kafkaError: 'UNKNOWN_SERVER_ERROR' },
         )

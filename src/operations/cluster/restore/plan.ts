@@ -1,3 +1,4 @@
+import { KafkatsError } from '../../../base/errors.ts'
 import type { Cluster } from '../../../client/cluster.ts'
 import { nameOf } from '../../../client/list-offsets.ts'
 import { groupBy } from '../../../base/collections/group-by.ts'
@@ -18,6 +19,7 @@ import {
   type TranslatedOffset,
   translateOffsets,
 } from './group-offsets.ts'
+import { NewerMetadataError } from '../../../internal-topics/metadata/newer-records.ts'
 import { readProgress } from './progress.ts'
 import { refuseRedelivery } from './repeated.ts'
 import type { ClusterRestore, RestoredTopic } from './result.ts'
@@ -58,7 +60,7 @@ export interface RestorePlan {
 export async function planRestore(
   cluster: Cluster,
   given: Source,
-  options: PlanOptions & OperationOptions,
+  options: PlanOptions & OperationOptions & { readonly skipDamaged: boolean },
   hold: SourceHold,
 ): Promise<RestorePlan> {
   const source = await withDeletedTopics(cluster, given, options)
@@ -117,12 +119,18 @@ export async function planRestore(
   }
 
   const { error } = around?.node.metadata ?? {}
+  if (error instanceof NewerMetadataError) {
+    if (!options.skipDamaged) throw withoutConfigsError(error)
+    onNote(`the topics' configs are unknown, because ${error.message}`)
+  }
   const absent = named && absentLogs(source, named, isWanted)
   const damage = [
     ...topics.flatMap(({ partitions }) => partitions.flatMap(({ log }) => log.damage)),
     ...(absent?.damage ?? []),
     ...(groups?.damage ?? []),
-    ...(error === undefined ? [] : [damageOf(METADATA_FOLDER, error)]),
+    ...(error === undefined || error instanceof NewerMetadataError
+      ? []
+      : [damageOf(METADATA_FOLDER, error)]),
   ]
   return {
     topics,
@@ -161,4 +169,11 @@ export function summaryOf(plan: TopicPlan): RestoredTopic {
       baseOffset,
     })),
   }
+}
+
+function withoutConfigsError({ code, message, file }: NewerMetadataError): KafkatsError {
+  return new KafkatsError(code, `nothing was changed, because ${message}`, {
+    file,
+    hint: "upgrade kafkats, or give --skip-damaged to restore the records without the topics' configs",
+  })
 }

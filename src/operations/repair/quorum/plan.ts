@@ -6,6 +6,7 @@ import {
   type MetadataLog,
   readMetadataLog,
 } from '../../../internal-topics/metadata/log.ts'
+import { NewerMetadataError } from '../../../internal-topics/metadata/newer-records.ts'
 import { quorumOf, type QuorumVoter } from '../../../internal-topics/metadata/quorum.ts'
 import {
   QUORUM_STATE_NAME,
@@ -154,6 +155,7 @@ function soundBest(
 ): Pick<RevivalPlan, 'best' | 'log'> {
   const { log, error } = best?.contents ?? {}
   const damage = error ?? (best && log && lostEnd(best, log))
+  if (error instanceof NewerMetadataError) throw error
   if (best !== undefined && damage !== undefined) throw damagedCopy(best, damage)
   if (best !== undefined && log !== undefined) return { best, log }
   throw new InvalidArgumentError(`${target.shown} has no metadata`, {

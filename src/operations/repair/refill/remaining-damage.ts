@@ -5,6 +5,7 @@ import { resultOf } from '../../../sources/operation.ts'
 import { reportLosses } from '../../verify/losses.ts'
 import { verifyPartition } from '../../verify/partition.ts'
 import { hasWork, type RepairResult, type RepairTarget } from '../result.ts'
+import { isOfNewerKafka } from '../../../sources/start-checks/newer-kafka.ts'
 import type { RepairOptions } from '../run.ts'
 import { opensAsTiered } from '../tiered.ts'
 
@@ -40,7 +41,8 @@ function firstError(target: RepairTarget, options: RepairOptions): Finding | und
     wasClosed: false,
     mayLackTimeIndexes: true,
   }
-  const walk = verifyPartition(fs, { dir, deep: false, load: false, root }, reporter)
+  const task = { dir, deep: false, load: false, isOfNewerKafka: isOfNewerKafka(node), root }
+  const walk = verifyPartition(fs, task, reporter)
   reportLosses({ fs, dir, node }, resultOf(walk), reporter)
   reporter.flush()
   return error
