@@ -232,12 +232,14 @@ it.each([
   if (state === 'lacks it') rmSync(`${base}.index`)
   const log = readFileSync(`${base}.log`)
   const { stdout } = await run(`${base}.log`, `--type=${type}`)
-  const offsets = Array.from(stdout.matchAll(/^ +(\d+) {2}\S/gm), ([, offset]) => BigInt(offset!))
+  const offsets = Array.from(stdout.matchAll(/^ +(\d+) {2}\S/gm), ([, offset]) =>
+    BigInt(offset ?? ''),
+  )
   const cells = offsets.map((offset) => {
-    const { place } = [...batchesIn(log)].find(({ lastOffset }) => lastOffset >= offset)!
-    return Math.floor((place.position! * 64) / log.length)
+    const batch = [...batchesIn(log)].find(({ lastOffset }) => lastOffset >= offset)
+    return Math.floor((Number(batch?.place.position) * 64) / log.length)
   })
-  const rowIn = (text: string) => new RegExp(`${type} index +([·▁-█]+)$`, 'm').exec(text)![1]!
+  const rowIn = (text: string) => new RegExp(`${type} index +([·▁-█]+)$`, 'm').exec(text)?.[1] ?? ''
   expect(cells.length).toBeGreaterThan(3)
   expect([...rowIn(stdout)].flatMap((cell, i) => (cell === '·' ? [] : i))).toEqual(cells)
   expect(rowIn((await run(`${base}.log`)).stdout)).toBe(rowIn(stdout))

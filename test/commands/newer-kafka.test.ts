@@ -123,13 +123,13 @@ describe('a metadata record', () => {
       ['recover', root, '--only-voter', '--dry-run'],
       ['serve', root, '--port=0'],
     ]
-    for (const [name, ...argv] of [
+    for (const [name = '', ...argv] of [
       ...lookingRootLines(root),
       ...lookingLines(dir, dir),
       ...others,
     ]) {
       if (name === 'stream') continue
-      const { exitStatus, text } = await run(name!, ...argv)
+      const { exitStatus, text } = await run(name, ...argv)
       expect(text, name).not.toMatch(ALARM)
       expect(exitStatus, text).toBeLessThan(2)
     }
@@ -160,13 +160,13 @@ describe('a snapshot with an unknown record', () => {
     const { dir } = newerRoot()
     const before = batchesOf(dir)
     const copy = join(temporaryFolder(), METADATA_FOLDER)
-    for (const [name, ...flags] of [
+    for (const [name = '', ...flags] of [
       ['recover', '--salvage', copy],
       ['recover'],
       ['recover', '--from', copy],
       ['reindex'],
     ]) {
-      const { exitStatus, text } = await run(name!, dir, ...flags)
+      const { exitStatus, text } = await run(name, dir, ...flags)
       expect(exitStatus, text).toBe(0)
       expect(batchesOf(dir), text).toEqual(before)
     }
@@ -182,12 +182,12 @@ it('no node is advised to give up its newer metadata for an older copy', async (
     makeUnknown(root, 'PartitionRecord', 'version')
   }
   const before = batchesOf(join(newest, METADATA_FOLDER))
-  for (const [name, ...argv] of [
+  for (const [name = '', ...argv] of [
     ['metadata', top],
     ['topics', top],
     ['recover', newest, '--only-voter', '--broker-is-stopped', '--from', stale],
   ]) {
-    const { exitStatus, text } = await run(name!, ...argv)
+    const { exitStatus, text } = await run(name, ...argv)
     expect(text).toContain('a newer Kafka wrote')
     expect(text).not.toMatch(ALARM)
     expect(exitStatus, text).toBe(1)
@@ -216,7 +216,7 @@ it("a producer's marker of an unknown type is a note, and ends the repairs that 
   const root = copyFixture('broker-4.1.0')
   const dir = join(root, 'payments-0')
   editBatches(dir, (batch) => {
-    for (const { key } of batch.isControl ? batch.records() : []) if (key![3] === 1) key![3] = 99
+    for (const { key } of batch.isControl ? batch.records() : []) if (key?.[3] === 1) key[3] = 99
   })
   expect(await codesOf(dir)).toContain('L18')
   raiseMetadataVersion(root)
@@ -226,8 +226,8 @@ it("a producer's marker of an unknown type is a note, and ends the repairs that 
   expect(await codesOf(dir)).toEqual(['I1', 'K42', 'L24'])
   const before = batchesOf(dir)
   const copy = join(temporaryFolder(), 'payments-0')
-  for (const [name, ...flags] of [['recover'], ['recover', '--salvage', copy], ['reindex']]) {
-    const { exitStatus, text } = await run(name!, dir, ...flags)
+  for (const [name = '', ...flags] of [['recover'], ['recover', '--salvage', copy], ['reindex']]) {
+    const { exitStatus, text } = await run(name, dir, ...flags)
     expect(text).toContain('a newer Kafka wrote')
     expect(exitStatus).toBe(1)
   }
@@ -266,9 +266,9 @@ describe.each([
     editBatches(dir, ({ baseOffset, buffer }) => {
       if (baseOffset !== 3n) return
       buffer.writeInt32BE(99, buffer.indexOf('abcd'))
-      buffer[22]! |= bits
+      buffer[22] = buffer.readUInt8(22) | bits
     })
-    return { root, dir, crc: batchesOf(dir)[3]! }
+    return { root, dir, crc: Number(batchesOf(dir)[3]) }
   }
 
   it('is a note only under a newer metadata.version', async () => {
@@ -284,7 +284,7 @@ describe.each([
     const { root, dir, crc } = await withBatch()
     raiseMetadataVersion(root)
     const copy = join(temporaryFolder(), 'a-0')
-    for (const [name, ...flags] of [
+    for (const [name = '', ...flags] of [
       ['recover', '--salvage', copy],
       ['recover', '--recovery-point=0'],
       ['recover', '--from', copy],
@@ -293,7 +293,7 @@ describe.each([
       ['erase', '--offset=0', '--yes'],
       ['compact', '--yes'],
     ]) {
-      const { exitStatus, text } = await run(name!, dir, ...flags)
+      const { exitStatus, text } = await run(name, dir, ...flags)
       // What has to decode or append the batch refuses.
       const isRefused = what === 'codec' && (name === 'compact' || flags.includes(copy))
       expect(exitStatus !== 0, text).toBe(isRefused)

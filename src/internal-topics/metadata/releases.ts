@@ -40,6 +40,8 @@ export const RECORD_LEVELS = {
   cordonedDirectories: 30,
   /** 4.4-IV0: level 2 of share.version. */
   shareVersion2: 31,
+  /** 4.4-IV0: the host of an ACL may not be empty. */
+  aclHosts: 31,
   /** 4.4-IV1: the host of an ACL may be a range of addresses. */
   aclRanges: 32,
 } as const

@@ -1,7 +1,7 @@
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { textKey } from '../../base/collections/safe-key.ts'
 import { parseAddressRange } from '../../base/text/address-range.ts'
-import { isSince, metadataLevel, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
+import { metadataLevel, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
 import type { MetadataChange, MetadataStore } from '../../internal-topics/metadata/image.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { CREATE_ACLS_REQUEST } from '../../protocol/messages/create-acls-request.ts'
@@ -240,7 +240,7 @@ function entryFault(entry: AccessControlEntryRecord): string | undefined {
  * @param level of metadata.version
  */
 function hostRefusal(host: string, level: number): ApiError | undefined {
-  if (host === '' && isSince('4.4', level))
+  if (host === '' && level >= RECORD_LEVELS.aclHosts)
     return apiError('INVALID_REQUEST', 'Host pattern cannot be null or empty')
   if (!host.includes('/')) return undefined
   if (level < RECORD_LEVELS.aclRanges) {

@@ -50,7 +50,8 @@ test('an ACL allows and denies the addresses that it does in Kafka 4.4.0', () =>
 })
 
 test('the other ranges apply after each ACL is deleted', () => {
-  const hosts = HOSTS.toSorted((a, b) => kafka.matched[b]!.length - kafka.matched[a]!.length)
+  const widthOf = (host: string) => kafka.matched[host]?.length ?? 0
+  const hosts = HOSTS.toSorted((a, b) => widthOf(b) - widthOf(a))
   const list = new AccessControlList(hosts.map((host) => entry(host, ALLOW)))
   for (const [i, host] of hosts.entries()) {
     list.delete(entry(host, ALLOW).id)

@@ -26,9 +26,10 @@ export function editBatches(dir: string, edit: (batch: Batch) => void): void {
 export function editMetadata(root: string, edit: (type: string, value: Buffer) => void): void {
   editBatches(join(root, METADATA_FOLDER), (batch) => {
     for (const { value } of batch.isControl ? [] : batch.records()) {
-      const name = metadataRecordName(value!) ?? ''
-      const isLevel = name === 'FeatureLevelRecord' && value!.includes('metadata.version')
-      edit(isLevel ? 'metadata.version' : name, value!)
+      if (value === null) continue
+      const name = metadataRecordName(value) ?? ''
+      const isLevel = name === 'FeatureLevelRecord' && value.includes('metadata.version')
+      edit(isLevel ? 'metadata.version' : name, value)
     }
   })
 }

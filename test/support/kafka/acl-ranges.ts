@@ -74,7 +74,9 @@ export async function createForHosts(address: Address): Promise<Record<string, s
   const connection = await NodeConnection.open(address, {}, 30_000)
   try {
     const { results } = await connection.send(exchange, { creations })
-    return Object.fromEntries(results.map(({ errorCode }, i) => [HOSTS[i], errorName(errorCode)]))
+    return Object.fromEntries(
+      results.map(({ errorCode }, i) => [String(HOSTS[i]), errorName(errorCode)]),
+    )
   } finally {
     await connection.close()
   }
