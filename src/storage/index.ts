@@ -40,9 +40,20 @@ export {
   freeLogsIn,
   freeNameRefusal,
   holdsProgramLogs,
-  isLogFolder,
   type NameRefusal,
 } from './opening/free-names.ts'
+export {
+  hasLeaderEpochs,
+  hasWriterFiles,
+  holdsLog,
+  isConfirmedLog,
+  isKeptAsPartition,
+  isLogFolder,
+  isNamedPartition,
+  isOfWriter,
+  isPartitionByTwoFacts,
+  mayBePartition,
+} from './opening/log-folders.ts'
 export type { OffsetLookup } from './checkpoints/checkpoint-contents.ts'
 export { rereadOffsetCheckpoint, setCheckpointedOffsets } from './checkpoints/parsed-checkpoints.ts'
 export {
@@ -134,6 +145,8 @@ export {
   isCheckpointedFolder,
   isInEmptyFolder,
   isLivePartitionFolder,
+  isLogName,
+  isOwnEntry,
   isMirrorHoldName,
   isOwnFileName,
   isValidTopicName,

@@ -23,12 +23,12 @@ import {
   BACKUP_MANIFEST_NAME,
   BACKUP_UNFINISHED_NAME,
   diskFileSystem,
+  hasLeaderEpochs,
   hasLoadedSuffix,
   isDataRoot,
   isOwnFileName,
-  LEADER_EPOCH_CHECKPOINT_NAME,
+  isPartitionByTwoFacts,
   parseFileName,
-  parsePartitionFolder,
   PARTITION_LOCK_NAME,
 } from '../../storage/index.ts'
 import { beginsLikeOutput, hasLogContents } from './log-contents.ts'
@@ -73,18 +73,9 @@ function isNumbered(name: string): boolean {
   return parseFileName(name) !== undefined || isRedpandaName(name)
 }
 
-function hasPartitionName(dir: string): boolean {
-  return parsePartitionFolder(basename(dir)) !== undefined
-}
-
 /** The name alone does not tell, because `run-1` has the same form, and a log can have any. */
 function isPartition(dir: string): boolean {
-  if (hasLeaderEpochs(dir)) return hasPartitionName(dir) || holdsSegments(dir)
-  return hasPartitionName(dir) && (isDataRoot(diskFileSystem, dirname(dir)) || holdsSegments(dir))
-}
-
-function hasLeaderEpochs(dir: string): boolean {
-  return findEntry(join(dir, LEADER_EPOCH_CHECKPOINT_NAME)) !== undefined
+  return isPartitionByTwoFacts(diskFileSystem, dir, holdsSegments)
 }
 
 /** A script may name its exports after the segments. Unlike an empty export, an empty segment has indexes or leader epochs beside it. */
@@ -93,6 +84,6 @@ function holdsSegments(dir: string): boolean {
     const [name, path] = [entry.replace(COPY_SUFFIX, ''), join(dir, entry)]
     if (!isNumbered(name)) return false
     const isEmptyLog = name.endsWith('.log') && findEntry(path)?.size === 0n
-    return isEmptyLog ? hasLeaderEpochs(dir) : !beginsLikeOutput(path)
+    return isEmptyLog ? hasLeaderEpochs(diskFileSystem, dir) : !beginsLikeOutput(path)
   })
 }

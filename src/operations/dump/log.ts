@@ -1,4 +1,4 @@
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname } from 'node:path'
 import {
   CorruptBatchError,
   type KafkatsError,
@@ -9,8 +9,8 @@ import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import {
   type FileSystem,
+  hasLeaderEpochs,
   KRAFT_SNAPSHOT_SUFFIX,
-  LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
   logFileName,
   type OffsetBounds,
@@ -238,8 +238,7 @@ function grownProblem(
   { baseOffset, lastOffset }: BatchClaim,
 ): OffsetProblem | undefined {
   const [dir, base = 0n] = [dirname(path), offsetOfFileName(basename(path))]
-  if (basename(path) !== logFileName(base) || !fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
-    return undefined
+  if (basename(path) !== logFileName(base) || !hasLeaderEpochs(fs, dir)) return undefined
   const next = segmentBases(fs, dir).find((each) => each > base)
   if (next === undefined || lastOffset < next) return undefined
   const text = `offsets ${baseOffset} to ${lastOffset} reach into the next segment, which begins at ${next}`

@@ -6,6 +6,7 @@ import {
   type FileSuffix,
   type FileSystem,
   foreignNameReason,
+  holdsLog,
   isOfMacOs,
   logFileName,
   offsetIndexFileName,
@@ -22,7 +23,6 @@ import {
   txnIndexFileName,
 } from '../../storage/index.ts'
 import { type FindingReporter, NEXT_START } from '../../sources/finding.ts'
-import { holdsLog } from '../../sources/locate/below.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'

@@ -6,13 +6,12 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import {
   BACKUP_FOLDER_PREFIX,
   BACKUP_MANIFEST_NAME,
-  dataRootOf,
   diskFileSystem,
   type FileSystem,
+  hasLeaderEpochs,
   isDataRoot,
-  LEADER_EPOCH_CHECKPOINT_NAME,
+  isKeptAsPartition,
   LOG_SUFFIX,
-  parsePartitionFolder,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
@@ -61,7 +60,7 @@ export function pathNotes(fs: FileSystem, checked: readonly string[]): readonly 
   return [...logs].flatMap(([dir, { length }]) => {
     if (logsOfBackup(fs, dir) !== undefined)
       return `${dir} is the backup of a repair, so only its .log files are checked; "kafkats restore ${shellQuoted(dir)} --dry-run" checks whether it can be put back`
-    if (length < 2 || !fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))) return []
+    if (length < 2 || !hasLeaderEpochs(fs, dir)) return []
     return `each .log file is checked by itself; "kafkats verify ${shellQuoted(dir)}" also looks for lost segments`
   })
 }
@@ -84,11 +83,7 @@ function areAllEntries(fs: FileSystem, dir: string, paths: readonly string[]): b
   const named = new Set(paths.map((path) => basename(path)))
   const absolute = resolve(dir)
   // Files that somebody has collected in a directory are no partition.
-  const isPartition =
-    named.has(LEADER_EPOCH_CHECKPOINT_NAME) ||
-    (parsePartitionFolder(basename(absolute)) !== undefined &&
-      dataRootOf(fs, absolute) !== undefined)
-  if (!isPartition && !isDataRoot(fs, absolute)) return false
+  if (!isKeptAsPartition(fs, absolute) && !isDataRoot(fs, absolute)) return false
   // A shell's pattern leaves out the names that begin with a dot.
   const entries = fs.list(absolute).filter((name) => !name.startsWith('.') || named.has(name))
   return entries.length === named.size && entries.every((name) => named.has(name))

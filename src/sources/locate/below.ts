@@ -86,11 +86,6 @@ export class VolumeError extends NotAPartitionError {
   }
 }
 
-/** Whether a directory has a segment, even one that is being replaced or deleted. */
-export function holdsLog(fs: FileSystem, dir: string): boolean {
-  return fs.list(dir).some((name) => parseFileName(name)?.kind === 'log')
-}
-
 /** Whether a directory has log directories or logs further down, other than the backups of repairs. */
 export function holdsLogsBelow(fs: FileSystem, dir: string): boolean {
   const isBackup = (name: string): boolean => name.startsWith(BACKUP_FOLDER_PREFIX)

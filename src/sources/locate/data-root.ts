@@ -1,8 +1,8 @@
-import { basename, join, resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { type FileSystem, isDataRoot, parsePartitionFolder } from '../../storage/index.ts'
+import { type FileSystem, holdsLog, isDataRoot, mayBePartition } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
-import { holdsLog, refuseVolume } from './below.ts'
+import { refuseVolume } from './below.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 
 /**
@@ -21,12 +21,9 @@ export function requireDataRoot(dir: string, fs: FileSystem): void {
   }
   if (stat === undefined) return
   const names = fs.list(dir)
-  const isRoot = isDataRoot(fs, dir) || names.some((name) => holdsSegments(fs, join(dir, name)))
-  const isPartition =
-    holdsSegments(fs, dir) ||
-    (parsePartitionFolder(basename(resolve(dir))) !== undefined &&
-      names.some((name) => name.endsWith('.log')))
-  if (!isPartition) {
+  const isRoot =
+    isDataRoot(fs, dir) || names.some((name) => ifReadable(() => holdsLog(fs, join(dir, name))))
+  if (!mayBePartition(fs, dir)) {
     if (!isRoot) refuseVolume(fs, resolve(dir), dir)
     return
   }
@@ -34,8 +31,4 @@ export function requireDataRoot(dir: string, fs: FileSystem): void {
     file: dir,
     hint: 'give the directory that contains it',
   })
-}
-
-function holdsSegments(fs: FileSystem, dir: string): boolean {
-  return ifReadable(() => holdsLog(fs, dir)) === true
 }

@@ -2,19 +2,17 @@ import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
-  dataRootOf,
   diskFileSystem,
   type FileSystem,
   freeNameRefusal,
+  hasWriterFiles,
   isDataRoot,
   isFolder,
   isLogFolder,
+  isNamedPartition,
   isValidTopicName,
-  LEADER_EPOCH_CHECKPOINT_NAME,
   type NameRefusal,
-  OWN_CHECKPOINT_NAME,
   parsePartitionFolder,
-  PARTITION_METADATA_NAME,
   partitionFolderName,
   segmentBases,
 } from '../../storage/index.ts'
@@ -22,9 +20,6 @@ import { refuseLinkOutOfRoot } from './links.ts'
 import { isRepairBackup } from './repair-backup.ts'
 import { follow } from './resolve-path.ts'
 import { refuseVolume } from './below.ts'
-
-/** What writers keep beside the segments of a log. */
-const OF_WRITERS = [LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME, OWN_CHECKPOINT_NAME]
 
 /**
  * The absolute path of a partition directory to append to, which may not exist yet. Links are followed as by `resolvePath`.
@@ -62,16 +57,11 @@ export function refuseTopicInLog(
   while (!fs.exists(dir) && dir !== dirname(dir)) dir = dirname(dir)
   if (!isFolder(fs, dir) || isDataRoot(fs, dir)) return
   const names = ifReadable(() => fs.list(dir)) ?? []
-  const isPartition =
-    isPartitionName(dir) &&
-    (dataRootOf(fs, dir) !== undefined || names.some((name) => /^\d{20}\.log/.test(name)))
+  const isPartition = isPartitionName(dir) && isNamedPartition(fs, dir)
   if (!isPartition && ifReadable(() => isLogFolder(fs, dir)) !== true) return
   const isRoot = dir === resolve(root)
   if (isRoot && names.some((name) => parsePartitionFolder(name)?.topic === topic)) return
-  // A directory such as case-12, into which segments were copied, is only named like a partition.
-  const isWritten =
-    dataRootOf(fs, dir) !== undefined || names.some((name) => OF_WRITERS.includes(name))
-  if (!isRoot && !isWritten) return
+  if (!isRoot && !hasWriterFiles(fs, dir)) return
   throw new InvalidArgumentError(
     `${root} is ${isRoot ? 'a partition' : `inside the partition ${dir}`}, and cannot hold the topic ${topic}`,
     { file: root, hint: 'with --topic, the destination is a directory of partitions' },

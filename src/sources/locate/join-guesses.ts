@@ -2,8 +2,7 @@
 import { basename, dirname, resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { type FileSystem, offsetOfFileName } from '../../storage/index.ts'
-import { isConfirmedLog } from './joined-log.ts'
+import { type FileSystem, isConfirmedLog, offsetOfFileName } from '../../storage/index.ts'
 import { isRepairBackup } from './repair-backup.ts'
 import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
 

@@ -8,11 +8,11 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
   type FileSystem,
   ForwardingFileSystem,
-  LEADER_EPOCH_CHECKPOINT_NAME,
+  isConfirmedLog,
+  isOfWriter,
   LOG_SUFFIX,
   logFileName,
   offsetOfFileName,
-  parsePartitionFolder,
   readingContext,
   segmentBases,
 } from '../../storage/index.ts'
@@ -81,10 +81,6 @@ function limitsAmong(files: readonly SegmentFile[]): (file: SegmentFile) => bigi
   return (file) => limits.get(file)
 }
 
-function isOfWriter({ fs, dir, root }: PartitionPath): boolean {
-  return root !== undefined || fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
-}
-
 /** Files that were named one by one. */
 export interface JoinedFiles {
   /** Only of the files that are joined to another. */
@@ -134,14 +130,6 @@ export function guessNotes(fs: FileSystem, dir: string, placed: readonly PlacedF
   return [
     `${placed.length} files in ${dir} are taken for the segments of one partition, because their offsets do not overlap`,
   ]
-}
-
-/** Whether the segments in a directory are those of one log: it is named like a partition, or has the leader epochs of a writer. */
-export function isConfirmedLog(fs: FileSystem, dir: string): boolean {
-  return (
-    parsePartitionFolder(basename(resolve(dir))) !== undefined ||
-    fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
-  )
 }
 
 /** The log of several files that were named. Each can still be read by itself, under its own name. */

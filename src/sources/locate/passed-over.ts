@@ -2,32 +2,22 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
-  BACKUP_FOLDER_PREFIX,
   BACKUP_MANIFEST_NAME,
   type FileSystem,
   isDataRoot,
   isFolder,
   isInEmptyFolder,
   isLivePartitionFolder,
-  OWN_CHECKPOINT_NAME,
+  isLogName,
+  isOwnEntry,
   parseFileName,
-  PARTITION_LOCK_NAME,
-  REPLACED_TOPICS_FOLDER,
-  UNFINISHED_NAME,
-  UNSHARED_DRAFT_END,
 } from '../../storage/index.ts'
 import { parseObjectName } from '../tiered/object-names.ts'
 import { MAX_DEPTH } from './below.ts'
 import { FIXED_NAMES } from './file-target.ts'
 import { findLikeness, isNamedLikeSegment, type Likeness } from './log-likeness.ts'
 import { isRepairBackup } from './repair-backup.ts'
-import {
-  type DataRootPath,
-  follow,
-  isLogName,
-  type PartitionPath,
-  type ResolvedPath,
-} from './resolve-path.ts'
+import { type DataRootPath, follow, type PartitionPath, type ResolvedPath } from './resolve-path.ts'
 import { isCopyOfSegment } from './segment-copies.ts'
 
 /** A file or a directory that is not read. */
@@ -46,12 +36,7 @@ export function isTakenByName({ kind }: PassedOver): boolean {
 
 /** Below each entry of a named directory, the search ends after so many names. Over a network each takes a request. */
 const MAX_NAMES = { disk: 2000, network: 100 }
-const OWN_NAMES = [
-  UNFINISHED_NAME,
-  REPLACED_TOPICS_FOLDER,
-  OWN_CHECKPOINT_NAME,
-  'remote-log-index-cache',
-]
+const REMOTE_INDEX_CACHE_NAME = 'remote-log-index-cache'
 
 /**
  * What the paths of a command hold and do not stand for.
@@ -105,7 +90,7 @@ export class PassedOverSearch {
   /** Searches what the resolving of a log directory or a partition has passed over. */
   addResolved(found: DataRootPath | PartitionPath): void {
     const { dir, shown } = found
-    const names = found.otherNames.filter((name) => !isOwnName(name))
+    const names = found.otherNames.filter((name) => !isSideFile(name))
     if (names.length === 0 || isRepairBackup({ fs: this.#fs, dir })) return
     if (found.kind === 'data-root') this.addEntries(shown, names)
     // A volume such as broker-1 is named like a partition.
@@ -144,7 +129,7 @@ export class PassedOverSearch {
     const fs = this.#fs
     for (const name of names) {
       const path = join(dir, name)
-      if (isOwnName(name) || this.#isTaken(path)) continue
+      if (isSideFile(name) || this.#isTaken(path)) continue
       const found = ifReadable(() => follow(fs, path))
       if (found === undefined || this.#taken.has(found.absolute)) continue
       if (found.isFile) this.#addFile(path, found.absolute, around)
@@ -187,14 +172,12 @@ export class PassedOverSearch {
 }
 
 /** What Kafka or kafkats keeps beside the logs. A lock file must not be opened, because closing it releases the locks of this process. */
-function isOwnName(name: string): boolean {
+function isSideFile(name: string): boolean {
   return (
     (parseFileName(name) !== undefined && !isLogName(name)) ||
     FIXED_NAMES.includes(name) ||
+    name === REMOTE_INDEX_CACHE_NAME ||
     isInEmptyFolder(name) ||
-    OWN_NAMES.includes(name) ||
-    name.startsWith(PARTITION_LOCK_NAME) ||
-    name.startsWith(BACKUP_FOLDER_PREFIX) ||
-    UNSHARED_DRAFT_END.test(name)
+    isOwnEntry(name)
   )
 }

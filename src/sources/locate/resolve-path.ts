@@ -6,8 +6,10 @@ import {
   belongsToRoot,
   dataRootOf,
   type FileSystem,
+  inStoredCase,
   isDataRoot,
   isFolder,
+  isLogName,
   isPermissionDenied,
   LOG_SUFFIX,
   logFileName,
@@ -19,7 +21,6 @@ import {
   readSideFiles,
   type RootState,
   type SideFiles,
-  inStoredCase,
 } from '../../storage/index.ts'
 import {
   NodeLayout,
@@ -407,9 +408,4 @@ function holdsFiles(fs: FileSystem, root: string, name: string): boolean {
     isFolder(fs, dir) &&
     mayHold(namesIn(fs, dir), (each) => isLogName(each) || parseFileName(each) !== undefined)
   )
-}
-
-/** As Kafka's loader reads names: a number before the dot. */
-export function isLogName(name: string): boolean {
-  return name.endsWith(LOG_SUFFIX) && offsetOfFileName(name) !== undefined
 }

@@ -6,13 +6,13 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import {
   dataRootOf,
   type FileSystem,
+  holdsLog,
   isDataRoot,
   isFolder,
   parseFileName,
 } from '../../storage/index.ts'
 import { parseObjectName, WATERMARK_NAME } from '../tiered/object-names.ts'
 import { OTHER_ARCHIVE } from '../locate/file-kind.ts'
-import { holdsLog } from '../locate/below.ts'
 
 const ARCHIVE_SUFFIX = /\.(?:tar|tar\.gz|tgz|zip)(?=$|[/\\])/gi
 /** Joining paths leaves one slash of the two. Hadoop's tools write `s3a`. */

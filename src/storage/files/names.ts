@@ -82,6 +82,15 @@ export function isLeftByWriter(name: string): boolean {
   )
 }
 
+/** Whether kafkats keeps this entry for itself, and has no records in it that belong to the logs beside it. */
+export function isOwnEntry(name: string): boolean {
+  return (
+    isLeftByWriter(name) ||
+    [UNFINISHED_NAME, REPLACED_TOPICS_FOLDER].includes(name) ||
+    UNSHARED_DRAFT_END.test(name)
+  )
+}
+
 /**
  * The broker's mark of a pass of its cleaner below an offset. Kafka writes no such file, but its
  * suffix makes any broker remove it at startup.
@@ -168,6 +177,11 @@ export function offsetOfFileName(name: string): bigint | undefined {
   if (!/^[+-]?\d+\./.test(name)) return undefined
   const offset = BigInt(name.slice(0, name.indexOf('.')))
   return BigInt.asIntN(64, offset) === offset ? offset : undefined
+}
+
+/** Whether Kafka's loader takes a file of this name for a segment. */
+export function isLogName(name: string): boolean {
+  return name.endsWith(LOG_SUFFIX) && offsetOfFileName(name) !== undefined
 }
 
 /** What a file of a partition directory is by its name; undefined for a name that Kafka does not write there. */

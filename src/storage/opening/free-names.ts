@@ -6,12 +6,11 @@ import type { FileSystem } from '../files/file-system.ts'
 import {
   isInEmptyFolder,
   isLeftByWriter,
-  LEADER_EPOCH_CHECKPOINT_NAME,
   parseFileName,
   parsePartitionFolder,
 } from '../files/names.ts'
-import { segmentBases } from '../files/segment-bases.ts'
 import { belongsToRoot, isDataRoot } from '../locks/data-root.ts'
+import { holdsSegments, isLogFolder } from './log-folders.ts'
 
 /** Why a directory cannot be a log. The reason follows its path in a message. */
 export interface NameRefusal {
@@ -29,7 +28,7 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
   const hint = 'give the directory of one partition, such as data/orders-0'
   if (fs.exists(dir) && !isFolder(fs, dir)) return { reason: 'is not a directory', hint }
   if (fs.exists(dir) && isDataRoot(fs, dir)) return { reason: 'is a log directory', hint }
-  if (fs.exists(dir) && segmentBases(fs, dir).length > 0) return undefined
+  if (holdsSegments(fs, dir)) return undefined
   const root = [dirname(dir), dirname(dirname(dir))].find((each) => isDataRoot(fs, each))
   if (root !== undefined && !holdsProgramLogs(fs, root))
     return {
@@ -60,15 +59,6 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
     reason: `holds no segment but other files, such as ${others[0]}`,
     hint: 'give a new or an empty directory for a new log',
   }
-}
-
-/** Whether a directory is a log, and not only a place to which segments were copied. */
-export function isLogFolder(fs: FileSystem, dir: string): boolean {
-  if (!isFolder(fs, dir)) return false
-  const isMarked =
-    parsePartitionFolder(basename(dir)) !== undefined ||
-    fs.exists(resolve(dir, LEADER_EPOCH_CHECKPOINT_NAME))
-  return isMarked && segmentBases(fs, dir).length > 0
 }
 
 /** The names of the logs in a directory that are not named like partitions. */

@@ -18,7 +18,6 @@ import {
 import { pathIn } from '../files/path-in.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { isFolder } from '../files/file-operations.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
 import { OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { damageOf, topicIdIn } from '../checkpoints/damaged-files.ts'
@@ -26,6 +25,7 @@ import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { parseLogConfig, type ConfigProperties, type LogConfig } from '../config/log-config.ts'
 import { freeNameRefusal } from './free-names.ts'
+import { holdsSegments } from './log-folders.ts'
 import { LogLoader, type LoadedOffsets, type LoadFinding } from './loader.ts'
 import { LossReport } from './loss-report.ts'
 import { DEFAULT_PRODUCER_ID_EXPIRATION_MS, type LogOptions } from './options.ts'
@@ -37,7 +37,6 @@ import { LogSegments } from '../segments/segments.ts'
 import { wasClosedCleanly } from './shutdown-state.ts'
 import { SwapView } from './swap-view.ts'
 import { VerifiedLogs } from '../segments/verified-logs.ts'
-import { segmentBases } from '../files/segment-bases.ts'
 
 /** The parts of a log whose directory is open. */
 export interface OpenedLog {
@@ -131,10 +130,6 @@ function* open(
   return readOnly
     ? openReadOnly({ ...context, fs: SwapView.over(fs, dir) }, options)
     : yield* openForWriting(context, options, losses)
-}
-
-function holdsSegments(fs: FileSystem, dir: string): boolean {
-  return isFolder(fs, dir) && segmentBases(fs, dir).length > 0
 }
 
 function isParsed(config: ConfigProperties | LogConfig | undefined): config is LogConfig {

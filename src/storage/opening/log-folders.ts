@@ -1,0 +1,110 @@
+/**
+ * The one place that answers whether a directory is a log. The tests combine four facts, and differ
+ * in which of them they need, because a wrong answer costs each caller something else.
+ *
+ *   name      it is named `topic-partition`, as a volume such as `broker-1` is too
+ *   root      it belongs to the log directory around it
+ *   epochs    it has the leader epochs that a writer keeps
+ *   segment   it has a `.log` file that is named by an offset
+ */
+import { basename, join, resolve } from 'node:path'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { isFolder } from '../files/file-operations.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import {
+  isLogName,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  LOG_SUFFIX,
+  OWN_CHECKPOINT_NAME,
+  parseFileName,
+  parsePartitionFolder,
+  PARTITION_METADATA_NAME,
+} from '../files/names.ts'
+import { dataRootOf, isDataRoot } from '../locks/data-root.ts'
+
+function hasPartitionName(dir: string): boolean {
+  return parsePartitionFolder(basename(resolve(dir))) !== undefined
+}
+
+/** Whether a writer has kept the segments of a directory, so that nobody has collected them there. */
+export function hasLeaderEpochs(fs: FileSystem, dir: string): boolean {
+  return fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
+}
+
+/** Whether a directory has a segment that Kafka's loader would take. */
+export function holdsSegments(fs: FileSystem, dir: string): boolean {
+  return isFolder(fs, dir) && fs.list(dir).some(isLogName)
+}
+
+/** Whether a directory has a segment with Kafka's name, even one that is being replaced or deleted. */
+export function holdsLog(fs: FileSystem, dir: string): boolean {
+  return fs.list(dir).some((name) => parseFileName(name)?.kind === 'log')
+}
+
+/** Name or epochs: whatever segments the directory has are those of one log. */
+export function isConfirmedLog(fs: FileSystem, dir: string): boolean {
+  return hasPartitionName(dir) || hasLeaderEpochs(fs, dir)
+}
+
+/** Name or epochs, and a segment: the directory is a log, and not only a place to which segments were copied. */
+export function isLogFolder(fs: FileSystem, dir: string): boolean {
+  return isFolder(fs, dir) && isConfirmedLog(fs, dir) && holdsSegments(fs, dir)
+}
+
+/** Name and root, or epochs: the directory is a partition even if it has lost its segments. */
+export function isKeptAsPartition(fs: FileSystem, dir: string): boolean {
+  return hasLeaderEpochs(fs, dir) || (hasPartitionName(dir) && dataRootOf(fs, dir) !== undefined)
+}
+
+/**
+ * Root or epochs: the segments are one log whatever their batches claim.
+ * @param root the log directory that the directory belongs to
+ */
+export function isOfWriter(place: {
+  readonly fs: FileSystem
+  readonly dir: string
+  readonly root: string | undefined
+}): boolean {
+  return place.root !== undefined || hasLeaderEpochs(place.fs, place.dir)
+}
+
+/** Root, or any file that a writer keeps. A directory such as `case-12` with a copied segment has neither. */
+export function hasWriterFiles(fs: FileSystem, dir: string): boolean {
+  const kept = [LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME, OWN_CHECKPOINT_NAME]
+  return dataRootOf(fs, dir) !== undefined || namesIn(fs, dir).some((name) => kept.includes(name))
+}
+
+/** Name, and a root or a segment, which may be renamed or packed. */
+export function isNamedPartition(fs: FileSystem, dir: string): boolean {
+  return (
+    hasPartitionName(dir) &&
+    (dataRootOf(fs, dir) !== undefined ||
+      namesIn(fs, dir).some((name) => /^\d{20}\.log/.test(name)))
+  )
+}
+
+/** A segment, or the name and any `.log` file: a broker would write its files between those of a log. */
+export function mayBePartition(fs: FileSystem, dir: string): boolean {
+  return (
+    holdsLog(fs, dir) ||
+    (hasPartitionName(dir) && fs.list(dir).some((name) => name.endsWith(LOG_SUFFIX)))
+  )
+}
+
+/**
+ * Two of the four facts, of which one is the name or the epochs.
+ * @param hasSegment the caller's own test, which may look into the files
+ */
+export function isPartitionByTwoFacts(
+  fs: FileSystem,
+  dir: string,
+  hasSegment: (dir: string) => boolean,
+): boolean {
+  const isNamed = hasPartitionName(dir)
+  if (ifReadable(() => hasLeaderEpochs(fs, dir)) === true) return isNamed || hasSegment(dir)
+  return isNamed && (isDataRoot(fs, join(dir, '..')) || hasSegment(dir))
+}
+
+function namesIn(fs: FileSystem, dir: string): readonly string[] {
+  return ifReadable(() => fs.list(dir)) ?? []
+}
