@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { randomUuid } from '../base/bytes/uuid.ts'
@@ -29,6 +29,7 @@ import {
   replaceFile,
 } from '../storage/index.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
+import { partitionFoldersIn } from '../internal-topics/placement/directories.ts'
 
 const MAX_BYTES = 65_536
 
@@ -329,7 +330,8 @@ function ensureMirrorOf(root: string, clusterId: string): void {
   }
   const isUsed =
     existsSync(root) &&
-    (isDataRoot(diskFileSystem, root) || readdirSync(root).some(isLivePartitionFolder))
+    (isDataRoot(diskFileSystem, root) ||
+      partitionFoldersIn(diskFileSystem, root).some(isLivePartitionFolder))
   if (!isUsed) return
   throw new InvalidArgumentError(`${root} has files of a broker and is not a mirror`, {
     file: root,

@@ -46,13 +46,14 @@ export {
   hasLeaderEpochs,
   hasWriterFiles,
   holdsLog,
+  holdsSegments,
   isConfirmedLog,
   isKeptAsPartition,
   isLogFolder,
   isNamedPartition,
   isOfWriter,
   isPartitionByTwoFacts,
-  mayBePartition,
+  isSegmentFile,
 } from './opening/log-folders.ts'
 export type { OffsetLookup } from './checkpoints/checkpoint-contents.ts'
 export { rereadOffsetCheckpoint, setCheckpointedOffsets } from './checkpoints/parsed-checkpoints.ts'

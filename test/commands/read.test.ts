@@ -442,7 +442,7 @@ describe('paths', () => {
   test('a directory without a log', async () => {
     const run = await runCommand(Read, [temporaryFolder()])
     expect(run.exitStatus).toBe(1)
-    expect(run.stderr).toContain('holds no .log file')
+    expect(run.stderr).toContain('holds no segment')
   })
 
   test('an empty log', async () => {

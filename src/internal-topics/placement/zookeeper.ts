@@ -13,7 +13,7 @@ import { readDamagedMetadata } from '../metadata/damaged-log.ts'
 import type { ReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { directoriesNear, logDirectoryAt } from './directories.ts'
+import { directoriesNear, logDirectoryAt, partitionFoldersIn } from './directories.ts'
 import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../metadata/log.ts'
 
 const MAX_MARKER_BYTES = 4096
@@ -88,7 +88,7 @@ export function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefine
 /** KRaft gives every partition a topic id. */
 function lacksTopicIds(fs: FileSystem, root: string): boolean {
   const names =
-    ifReadable(() => fs.list(root))
+    ifReadable(() => partitionFoldersIn(fs, root))
       ?.filter(isCheckpointedFolder)
       .slice(0, SAMPLED_PARTITIONS) ?? []
   return (
@@ -114,7 +114,9 @@ export function unlessRolledBack(
   const topicConfigs = new Map<string, ReadonlyMap<string, string>>()
   let later: string | undefined
   for (const root of roots.filter((each) => isOfZooKeeper(fs, each, state))) {
-    for (const name of ifReadable(() => fs.list(root))?.filter(isCheckpointedFolder) ?? []) {
+    for (const name of ifReadable(() => partitionFoldersIn(fs, root))?.filter(
+      isCheckpointedFolder,
+    ) ?? []) {
       const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
       const id = topicIdIn(fs, join(root, name)) ?? image.topics.get(topic)?.topicId ?? ''
       if (state.topics.get(id)?.partitions.has(partition) === true)

@@ -24,6 +24,7 @@ import {
 } from './sink.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { NodeLayout, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
+import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 
 /** Where the records of an append to a log directory go. */
 export type RootDestination =
@@ -101,7 +102,7 @@ function exportedName(root: string, onNote: (text: string) => void): FolderOf {
 
 /** The error for records that do not tell where they go. A directory without partitions is probably a partition's, misspelt. */
 function unnamedPartition(root: string): InvalidArgumentError {
-  const names = diskFileSystem.exists(root) ? diskFileSystem.list(root) : []
+  const names = diskFileSystem.exists(root) ? partitionFoldersIn(diskFileSystem, root) : []
   if (isDataRoot(diskFileSystem, root) || names.some(isLivePartitionFolder)) {
     return new InvalidArgumentError(
       `the records do not say which partition of ${root} they came from`,
@@ -138,7 +139,7 @@ function partitionCount(
   { topic, partitions }: Exclude<RootDestination, 'as-exported'>,
 ): number {
   if (!isValidTopicName(topic)) throw new InvalidArgumentError(`"${topic}" is not a topic name`)
-  const names = diskFileSystem.exists(root) ? diskFileSystem.list(root) : []
+  const names = diskFileSystem.exists(root) ? partitionFoldersIn(diskFileSystem, root) : []
   const numbers = names
     .map((name) => parsePartitionFolder(name))
     .filter((folder) => folder?.topic === topic && folder.suffix === undefined)

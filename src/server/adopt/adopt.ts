@@ -41,6 +41,7 @@ import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { StagedCopies } from './staged-copies.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { olderSourceNotes, plannedLevel, wantedNode } from './node.ts'
+import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 
 export interface AdoptOptions {
   /** Settings of all adopted topics, before what is known of them. */
@@ -383,7 +384,9 @@ function configOf(
 
 /** @throws InvalidArgumentError if the root has records of one of the partitions, or partitions without metadata */
 function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source[]): void {
-  const folders = existsSync(root) ? readdirSync(root).filter(isLivePartitionFolder) : []
+  const folders = existsSync(root)
+    ? partitionFoldersIn(diskFileSystem, root).filter(isLivePartitionFolder)
+    : []
   if (!hasMetadata && folders.length > 0) {
     throw new InvalidArgumentError(`${root} has partitions without metadata`, {
       file: root,

@@ -24,7 +24,11 @@ import {
   type TopicPartition,
 } from '../../storage/index.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
+import {
+  logDirectoryAt,
+  mayBeOfOneNode,
+  partitionFoldersIn,
+} from '../../internal-topics/placement/directories.ts'
 import { cleanedTopics } from '../../internal-topics/placement/compaction.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { groupBy } from '../../base/collections/group-by.ts'
@@ -168,7 +172,7 @@ function sourceRoot(
     )
   }
   const held = groupBy(
-    fs.list(root).filter(isLivePartitionFolder),
+    partitionFoldersIn(fs, root).filter(isLivePartitionFolder),
     (name) => parsePartitionFolder(name)?.topic,
   )
   const checkpoints = new Map(CHECKPOINTS.map((name) => [name, readRootCheckpoint(fs, root, name)]))

@@ -15,12 +15,11 @@ import {
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LogManager,
   type LogManagerOptions,
-  lostRecords,
   type LostRecords,
+  lostRecords,
   META_PROPERTIES_NAME,
   type OfflineLog,
   OverlayFileSystem,
-  parsePartitionFolder,
   partitionFolderName,
   readOffsetCheckpoint,
   readRootCheckpoint,
@@ -47,6 +46,7 @@ import type { StrayFolder } from '../topics/folders.ts'
 import { TopicManager } from '../topics/topic-manager.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
+import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 
 /** What a start takes away from one log. */
 export interface LogLoss extends LostRecords {
@@ -211,7 +211,7 @@ function ensureOwnMetadata(
   { found, writesIdentity, identity }: MetadataPlan,
 ): void {
   if (found !== undefined || writesIdentity) return
-  if (!disk.list(root).some((name) => parsePartitionFolder(name) !== undefined)) return
+  if (partitionFoldersIn(disk, root).length === 0) return
   throw new InvalidArgumentError(
     `${root} is node ${identity.nodeId} of a cluster, or has lost its metadata log`,
     {

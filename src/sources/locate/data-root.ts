@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { type FileSystem, holdsLog, isDataRoot, mayBePartition } from '../../storage/index.ts'
+import { type FileSystem, holdsLog, isDataRoot, isLogFolder } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
 import { refuseVolume } from './below.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -23,7 +23,7 @@ export function requireDataRoot(dir: string, fs: FileSystem): void {
   const names = fs.list(dir)
   const isRoot =
     isDataRoot(fs, dir) || names.some((name) => ifReadable(() => holdsLog(fs, join(dir, name))))
-  if (!mayBePartition(fs, dir)) {
+  if (!holdsLog(fs, dir) && !isLogFolder(fs, dir)) {
     if (!isRoot) refuseVolume(fs, resolve(dir), dir)
     return
   }

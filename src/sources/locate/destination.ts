@@ -6,6 +6,7 @@ import {
   type FileSystem,
   freeNameRefusal,
   hasWriterFiles,
+  holdsSegments,
   isDataRoot,
   isFolder,
   isLogFolder,
@@ -14,7 +15,6 @@ import {
   type NameRefusal,
   parsePartitionFolder,
   partitionFolderName,
-  segmentBases,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from './links.ts'
 import { isRepairBackup } from './repair-backup.ts'
@@ -39,7 +39,7 @@ export function destinationOf(
   const refusal = isPartitionName(dir) ? undefined : refusalOf(fs, path, dir)
   if (refusal !== undefined)
     throw new InvalidArgumentError(`${path || '""'} ${refusal.reason}`, { hint: refusal.hint })
-  if (found !== undefined && segmentBases(fs, dir).length === 0) refuseVolume(fs, dir, path)
+  if (found !== undefined && !holdsSegments(fs, dir)) refuseVolume(fs, dir, path)
   if (found !== undefined && !options.followLinks) refuseLinkOutOfRoot(fs, { dir, shown: path })
   return dir
 }
@@ -97,7 +97,7 @@ export function freelyNamed(
 ): 'log' | 'segments' | 'new' | undefined {
   const dir = resolve(path)
   if (isPartitionName(dir) || refusalOf(fs, path, dir) !== undefined) return undefined
-  if (!fs.exists(dir) || segmentBases(fs, dir).length === 0) return 'new'
+  if (!holdsSegments(fs, dir)) return 'new'
   return isLogFolder(fs, dir) ? 'log' : 'segments'
 }
 

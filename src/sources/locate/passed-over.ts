@@ -10,6 +10,7 @@ import {
   isLivePartitionFolder,
   isLogName,
   isOwnEntry,
+  isSegmentFile,
   parseFileName,
 } from '../../storage/index.ts'
 import { parseObjectName } from '../tiered/object-names.ts'
@@ -160,13 +161,19 @@ export class PassedOverSearch {
 
   /** Whether a command takes a directory as a partition, as a directory of partitions, or as tiered storage. */
   #holdsLogs(dir: string, names: readonly string[]): boolean {
-    const holdsSegments = (all: readonly string[] = []): boolean =>
-      all.some((name) => isLogName(name) || parseObjectName(name)?.suffix === '.log')
+    const fs = this.#fs
+    const holdsSegments = (folder: string, all: readonly string[] = []): boolean =>
+      all.some(
+        (name) => isSegmentFile(fs, folder, name) || parseObjectName(name)?.suffix === '.log',
+      )
     return (
-      holdsSegments(names) ||
-      names
-        .filter(isLivePartitionFolder)
-        .some((name) => holdsSegments(ifReadable(() => this.#fs.list(join(dir, name)))))
+      holdsSegments(dir, names) ||
+      names.filter(isLivePartitionFolder).some((name) =>
+        holdsSegments(
+          join(dir, name),
+          ifReadable(() => fs.list(join(dir, name))),
+        ),
+      )
     )
   }
 }

@@ -9,8 +9,8 @@ import {
   inStoredCase,
   isDataRoot,
   isFolder,
-  isLogName,
   isPermissionDenied,
+  isSegmentFile,
   LOG_SUFFIX,
   logFileName,
   offsetOfFileName,
@@ -107,7 +107,7 @@ const HINT =
 /**
  * What a path on the command line refers to; nothing is opened. This is the only place that decides it.
  *
- * A directory with a `.log` file is a partition, whatever its name. Otherwise a directory with the files of a log directory, or with
+ * A directory with a segment is a partition, whatever its name. Otherwise a directory with the files of a log directory, or with
  * partition directories, is a log directory. Otherwise a directory with any file of a partition is a partition.
  * The name `topic-partition` alone makes a partition only inside a log directory, because volumes are named like that too.
  *
@@ -135,7 +135,7 @@ export function resolvePath(
   const names = fs.list(absolute)
   const partition = (): PartitionPath =>
     partitionPath(fs, absolute, shown, nodes(dirname(absolute)), { names, namedPaths })
-  if (names.some(isLogName)) return partition()
+  if (names.some((name) => isSegmentFile(fs, absolute, name))) return partition()
   const looksLikePartition = parsePartitionFolder(basename(absolute)) !== undefined
   const hasFiles = names.some((name) => parseFileName(name) !== undefined)
   if (!isDataRoot(fs, absolute)) {
@@ -145,7 +145,7 @@ export function resolvePath(
       if (hasFiles || isInRoot) return partition()
       refuseVolume(fs, absolute, shown)
       throw new NotAPartitionError(
-        `${path} is neither a partition nor a log directory: it holds no .log file and no partition directory`,
+        `${path} is neither a partition nor a log directory: it holds no segment and no partition directory`,
         { file: path, hint: HINT },
       )
     }
@@ -342,9 +342,9 @@ export function partitionPath(
   const parent = dirname(dir)
   const root =
     ofRoot.viewOf(parent).isDataRoot && belongsToRoot(fs, parent, name) ? parent : undefined
-  let listed = names && listedIn(names)
+  let listed = names && listedIn(fs, dir, names)
   const list = (): Listed => {
-    const found = listedIn(namesIn(fs, dir))
+    const found = listedIn(fs, dir, namesIn(fs, dir))
     return wasListed && !found.hasLog && !fs.exists(dir) ? { ...found, hasLog: true } : found
   }
   return {
@@ -375,11 +375,11 @@ export function partitionPath(
 
 type Listed = Pick<PartitionPath, 'hasLog' | 'logNames' | 'otherNames' | 'denial'>
 
-function listedIn(names: ReturnType<typeof namesIn>): Listed {
+function listedIn(fs: FileSystem, dir: string, names: ReturnType<typeof namesIn>): Listed {
   if (names instanceof StorageIoError)
     return { hasLog: true, logNames: [], otherNames: [], denial: names }
   return {
-    hasLog: names.some(isLogName),
+    hasLog: names.some((name) => isSegmentFile(fs, dir, name)),
     logNames: logNamesIn(names),
     otherNames: names.filter((name) => !OF_SEGMENT.test(name)),
     denial: undefined,
@@ -406,6 +406,9 @@ function holdsFiles(fs: FileSystem, root: string, name: string): boolean {
   return (
     parsePartitionFolder(name) !== undefined &&
     isFolder(fs, dir) &&
-    mayHold(namesIn(fs, dir), (each) => isLogName(each) || parseFileName(each) !== undefined)
+    mayHold(
+      namesIn(fs, dir),
+      (each) => isSegmentFile(fs, dir, each) || parseFileName(each) !== undefined,
+    )
   )
 }

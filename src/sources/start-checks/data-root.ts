@@ -28,6 +28,7 @@ import { checkTopicConfigs } from './metadata-configs.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Advice } from '../../base/hint-parts.ts'
+import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 
 /**
  * What keeps a broker from starting on a log directory, apart from its partitions. `verify` also reports a directory that is not
@@ -55,7 +56,7 @@ export function metaProblem(meta: MetaProperties, isKraft: boolean): string | un
 }
 
 export function hasPartitions(fs: FileSystem, root: string): boolean {
-  return fs.list(root).some((name) => parsePartitionFolder(name) !== undefined)
+  return partitionFoldersIn(fs, root).length > 0
 }
 
 /** What `meta.properties` says of the node that a log directory belongs to. */

@@ -1,14 +1,13 @@
 import { join, resolve } from 'node:path'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import {
-  type FileSystem,
-  META_PROPERTIES_NAME,
-  type MetaProperties,
-  parsePartitionFolder,
-} from '../../storage/index.ts'
+import { type FileSystem, META_PROPERTIES_NAME, type MetaProperties } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
 import { type Identity, idsHint, namedIds, modeHint } from './data-root.ts'
-import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
+import {
+  logDirectoryAt,
+  mayBeOfOneNode,
+  partitionFoldersIn,
+} from '../../internal-topics/placement/directories.ts'
 import { type MetadataMode, metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Advice } from '../../base/hint-parts.ts'
@@ -44,7 +43,9 @@ export function rootsBeside(
   roots: readonly string[],
 ): readonly string[] {
   return roots.filter(
-    (other) => resolve(other) !== resolve(root) && areOfOneNode([fs.list(root), fs.list(other)]),
+    (other) =>
+      resolve(other) !== resolve(root) &&
+      areOfOneNode([root, other].map((each) => partitionFoldersIn(fs, each))),
   )
 }
 
@@ -68,9 +69,9 @@ export function modeAmong(
   return metadataModeOf(fs, root, { beside: rootsBeside(fs, root, roots) })
 }
 
-/** A node has each partition once, and so the metadata log. @param folders the names in each log directory */
+/** A node has each partition once, and so the metadata log. @param folders the partition directories of each log directory */
 function areOfOneNode(folders: readonly (readonly string[])[]): boolean {
-  const names = folders.flat().filter((name) => parsePartitionFolder(name) !== undefined)
+  const names = folders.flat()
   return new Set(names).size === names.length
 }
 

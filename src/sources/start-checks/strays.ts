@@ -1,3 +1,4 @@
+import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 import { type FileSystem, isCheckpointedFolder, parsePartitionFolder } from '../../storage/index.ts'
 import { namedIds } from './data-root.ts'
 import { loadMetadata, metadataCure } from './metadata-log.ts'
@@ -9,7 +10,7 @@ export function strayProblem(fs: FileSystem, root: string): string | undefined {
   if (metadata === undefined || metadata.failure !== undefined) return undefined
   if (mayLackTopics(metadata)) return undefined
   const { topics, voters } = metadata
-  const strays = fs.list(root).filter((name) => {
+  const strays = partitionFoldersIn(fs, root).filter((name) => {
     const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
     return isCheckpointedFolder(name) && topics.get(topic)?.partitions.has(partition) !== true
   })

@@ -5,22 +5,23 @@
  *   name      it is named `topic-partition`, as a volume such as `broker-1` is too
  *   root      it belongs to the log directory around it
  *   epochs    it has the leader epochs that a writer keeps
- *   segment   it has a `.log` file that is named by an offset
+ *   segment   it has a segment
  */
 import { basename, join, resolve } from 'node:path'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
   isLogName,
   LEADER_EPOCH_CHECKPOINT_NAME,
-  LOG_SUFFIX,
   OWN_CHECKPOINT_NAME,
   parseFileName,
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
 } from '../files/names.ts'
 import { dataRootOf, isDataRoot } from '../locks/data-root.ts'
+import { mayBeBatch } from '../segments/batch-search.ts'
 
 function hasPartitionName(dir: string): boolean {
   return parsePartitionFolder(basename(resolve(dir))) !== undefined
@@ -31,9 +32,27 @@ export function hasLeaderEpochs(fs: FileSystem, dir: string): boolean {
   return fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
 }
 
-/** Whether a directory has a segment that Kafka's loader would take. */
+/**
+ * Whether a file is a segment. A name of 20 digits proves that. Other programs number their files
+ * too, as in `000008.log` and `20260104.log`, so a file with such a name must begin with a batch.
+ */
+export function isSegmentFile(fs: FileSystem, dir: string, name: string): boolean {
+  if (!isLogName(name)) return false
+  return /^-?\d{20}\./.test(name) || ifReadable(() => beginsWithBatch(fs, join(dir, name))) === true
+}
+
+function beginsWithBatch(fs: FileSystem, path: string): boolean {
+  const file = fs.open(path, 'read')
+  try {
+    return mayBeBatch(file, 0, file.size(), { first: 0n, last: MAX_INT64 })
+  } finally {
+    file.close()
+  }
+}
+
+/** Whether a path is a directory with an {@link isSegmentFile}. */
 export function holdsSegments(fs: FileSystem, dir: string): boolean {
-  return isFolder(fs, dir) && fs.list(dir).some(isLogName)
+  return isFolder(fs, dir) && fs.list(dir).some((name) => isSegmentFile(fs, dir, name))
 }
 
 /** Whether a directory has a segment with Kafka's name, even one that is being replaced or deleted. */
@@ -80,14 +99,6 @@ export function isNamedPartition(fs: FileSystem, dir: string): boolean {
     hasPartitionName(dir) &&
     (dataRootOf(fs, dir) !== undefined ||
       namesIn(fs, dir).some((name) => /^\d{20}\.log/.test(name)))
-  )
-}
-
-/** A segment, or the name and any `.log` file: a broker would write its files between those of a log. */
-export function mayBePartition(fs: FileSystem, dir: string): boolean {
-  return (
-    holdsLog(fs, dir) ||
-    (hasPartitionName(dir) && fs.list(dir).some((name) => name.endsWith(LOG_SUFFIX)))
   )
 }
 
