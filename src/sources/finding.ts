@@ -37,6 +37,11 @@ export interface Cure {
   readonly hintParts?: Advice['hintParts']
   /** The hint is to do this with the partition. On some it does not work, or removes valid records: {@link Instead}. */
   readonly by?: Remedy
+  /**
+   * It knows the cause, so it replaces the cure of the finding's kind.
+   * @internal
+   */
+  readonly isOfCause?: true
 }
 
 /** To repair a partition with one of two commands, or to copy what is lost from a replica. */
@@ -378,7 +383,8 @@ export class FindingReporter {
   ): void {
     const { severity, cure: cureOfKind }: Kind = FINDING_KINDS[code]
     this.#codes.add(code)
-    const chosen = cureOfKind ?? asCure(cure)
+    const own = asCure(cure)
+    const chosen = own?.isOfCause === true ? own : (cureOfKind ?? own)
     const finding = {
       code,
       severity,

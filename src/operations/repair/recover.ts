@@ -8,7 +8,12 @@ import {
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
-import { type Absence, absenceText } from '../../sources/locate/losses/absence.ts'
+import {
+  type Absence,
+  absenceText,
+  findOwnHint,
+  reportedPart,
+} from '../../sources/locate/losses/absence.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
@@ -47,7 +52,7 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
     const losses = lossesOf(target, options)
     const findings = losses.map((each) => ({
       file: target.shown,
-      message: `${absenceText(each)}; recovery does not bring records back, but --from can`,
+      message: `${absenceText(each)}; ${findOwnHint(target.shown, each) ?? 'recovery does not bring records back, but --from can'}`,
     }))
     if (losses.some(({ where }) => where === 'between') && hasAborts(options.fs, target.dir)) {
       findings.push({
@@ -70,7 +75,11 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
 
 /** Recovery brings no lost offsets back, and removes the evidence of those at the two ends of the log. */
 function lossesOf(target: RepairTarget, { fs, config }: RecoverOptions): Absence[] {
-  const absences = ifReadable(() => new MissingOffsets({ ...target, fs }, { config }).within())
+  const absences = ifReadable(() => {
+    const missing = new MissingOffsets({ ...target, fs }, { config })
+    if (missing.former.bases.length > 0) return missing.within()
+    return reportedPart(missing.atEnd(0n)).filter(({ gzipped }) => gzipped !== undefined)
+  })
   return (
     absences?.filter(({ fate, evidence }) => fate === 'lost' || evidence === 'high-watermark') ?? []
   )

@@ -23,6 +23,7 @@ import {
   txnIndexFileName,
 } from '../../storage/index.ts'
 import { type FindingReporter, NEXT_START } from '../../sources/finding.ts'
+import { findGzipped, gunzipHint } from '../../sources/locate/losses/gzipped-segments.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
@@ -145,6 +146,7 @@ export function listPartition(
     missing ??= new MissingOffsets({ fs: fileSystem, dir })
     const isOfLost = !isDeleted && missing.isLostSegment(base)
     const isLost = isOfLost && kind === 'offset-index'
+    const gzipped = findGzipped({ fs: fileSystem, dir }, { from: base, to: base + 1n })
     const message = isLost
       ? `its log ${logFileName(base)} is missing`
       : `an index without its log ${logFileName(base)}`
@@ -153,7 +155,11 @@ export function listPartition(
       { file: join(dir, name), offset: base },
       message,
       // The indexes of a lost segment may be all that shows how its transactions ended.
-      isOfLost ? 'keep it until the log of its segment is restored' : NEXT_START,
+      gzipped !== undefined
+        ? { hint: gunzipHint(dir, gzipped), isOfCause: true }
+        : isOfLost
+          ? 'keep it until the log of its segment is restored'
+          : NEXT_START,
     )
   }
   const byOffset = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0)

@@ -1,6 +1,11 @@
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { type FindingCode, type FindingReporter } from '../../sources/finding.ts'
-import { type Absence, absenceText, reportedPart } from '../../sources/locate/losses/absence.ts'
+import {
+  type Absence,
+  absenceText,
+  findOwnHint,
+  reportedPart,
+} from '../../sources/locate/losses/absence.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -47,6 +52,8 @@ export function reportLosses(
       absence.fate === 'lost'
         ? LOSSES[absence.where]
         : (DOUBTS[absence.evidence] ?? 'N13-unexplained-gap')
-    reporter.report(code, { file: log.dir, offset: absence.from }, absenceText(absence))
+    const hint = findOwnHint(log.dir, absence)
+    const cure = hint === undefined ? undefined : ({ hint, isOfCause: true } as const)
+    reporter.report(code, { file: log.dir, offset: absence.from }, absenceText(absence), cure)
   }
 }

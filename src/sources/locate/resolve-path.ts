@@ -248,7 +248,8 @@ export function needLog(partition: PartitionPath): PartitionPath {
 function findGzipHint({ fs, dir, shown, hasLog }: PartitionPath): string | undefined {
   if (hasLog || !mayHold(namesIn(fs, dir), (name) => name.endsWith(`${LOG_SUFFIX}.gz`)))
     return undefined
-  return `to read its gzipped segments, name them: ${shellQuoted(shown)}/*.log.gz`
+  const pattern = `${shellQuoted(shown)}/*.log.gz`
+  return `to read its gzipped segments, name them: ${pattern}; "gunzip ${pattern}" unpacks them in place`
 }
 
 /** A file or a directory. */

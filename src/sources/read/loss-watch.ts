@@ -1,7 +1,7 @@
 import { highest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import { finishHint } from '../hints.ts'
-import { type Absence, absenceText, lossError, reportedPart } from '../locate/losses/absence.ts'
+import { type Absence, absenceNote, lossError, reportedPart } from '../locate/losses/absence.ts'
 import { MissingOffsets } from '../locate/losses/missing-offsets.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import type { ReadEvent, RecordPass, SourceSelection } from './record-pass.ts'
@@ -88,7 +88,7 @@ export class LossWatch {
   #eventOf(absence: Absence, isLater: boolean): ReadEvent {
     const partition = this.#partition
     if (absence.fate !== 'lost' || isLater)
-      return { kind: 'note', text: absenceText(absence, partition.shown) }
+      return { kind: 'note', text: absenceNote(absence, partition.shown) }
     const error = lossError(partition, absence)
     finishHint(error, { replicaHint: this.#replicaHint?.(error) })
     return { kind: 'lost', error }

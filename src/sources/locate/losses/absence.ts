@@ -2,6 +2,7 @@ import { highest, lowest } from '../../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../../base/errors.ts'
 import { offsetsAre } from '../../finding.ts'
 import { refillHint } from '../../hints.ts'
+import { findGzipped, gunzipHint } from './gzipped-segments.ts'
 
 /** The offsets from `from` on and below `to`. */
 export interface OffsetSpan {
@@ -15,6 +16,8 @@ export interface Absence extends OffsetSpan {
   /** `removed` is on purpose. `unknown` is neither proven nor explained. */
   readonly fate: 'lost' | 'removed' | 'unknown'
   readonly evidence: keyof typeof REASONS
+  /** Its segment was gzipped in place: see {@link findGzipped}. */
+  readonly gzipped?: string
 }
 
 const REASONS = {
@@ -38,15 +41,39 @@ const REASONS = {
   directory: 'its whole log is gone, though retention may have removed its start before',
 } as const
 
+const GZIPPED_REASON = 'a segment with them is gzipped, and a broker would not read it'
+
 /** Such as `offsets 5 to 9 are lost from orders-0: …`. */
-export function absenceText({ from, to, fate, evidence }: Absence, name?: string): string {
-  const what = evidence === 'chosen' ? 'absent' : fate === 'unknown' ? 'possibly lost' : fate
-  const reason = to - from > 1n ? REASONS[evidence] : REASONS[evidence].replaceAll('them', 'it')
+export function absenceText(absence: Absence, name?: string): string {
+  const { from, to, fate, evidence, gzipped } = absence
+  const isAbsent = evidence === 'chosen' || gzipped !== undefined
+  const what = isAbsent ? 'absent' : fate === 'unknown' ? 'possibly lost' : fate
+  const reason = to - from > 1n ? reasonOf(absence) : reasonOf(absence).replaceAll('them', 'it')
   return `${offsetsAre(from, to - 1n, what)}${name === undefined ? '' : ` from ${name}`}: ${reason}`
 }
 
-export function reasonOf({ evidence }: Pick<Absence, 'evidence'>): string {
-  return REASONS[evidence]
+export function reasonOf({ evidence, gzipped }: Pick<Absence, 'evidence' | 'gzipped'>): string {
+  return gzipped === undefined ? REASONS[evidence] : GZIPPED_REASON
+}
+
+/** Adds to an absence whether gzipped segments explain it. */
+export function withGzipped(log: Parameters<typeof findGzipped>[0], absence: Absence): Absence {
+  const gzipped = absence.fate === 'removed' ? undefined : findGzipped(log, absence)
+  return gzipped === undefined ? absence : { ...absence, gzipped }
+}
+
+/** The hint for an absence that needs no replica. */
+export function findOwnHint(
+  dir: string,
+  { gzipped }: Pick<Absence, 'gzipped'>,
+): string | undefined {
+  return gzipped === undefined ? undefined : gunzipHint(dir, gzipped)
+}
+
+/** {@link absenceText} for a note, which has no hint of its own. */
+export function absenceNote(absence: Absence, dir: string): string {
+  const hint = findOwnHint(dir, absence)
+  return absenceText(absence, dir) + (hint === undefined ? '' : `; ${hint}`)
 }
 
 /** The part of an absence that a command has to report, if it was asked for the offsets from `from` on and below `to`. */
@@ -67,9 +94,10 @@ interface Shown {
 }
 
 export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError {
+  const hint = findOwnHint(shown, absence)
   return new CorruptBatchError(absenceText(absence, shown), {
     file: shown,
     kafkaError: undefined,
-    ...(fs.mounts === undefined && refillHint([shown])),
+    ...(fs.mounts === undefined && (hint === undefined ? refillHint([shown]) : { hint })),
   })
 }

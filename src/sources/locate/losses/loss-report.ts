@@ -2,7 +2,14 @@ import { groupBy } from '../../../base/collections/group-by.ts'
 import { highest } from '../../../base/collections/highest.ts'
 import type { KafkatsError } from '../../../base/errors.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
-import { type Absence, absenceText, lossError, reportedPart } from './absence.ts'
+import {
+  type Absence,
+  absenceNote,
+  absenceText,
+  lossError,
+  reportedPart,
+  withGzipped,
+} from './absence.ts'
 import type { ClusterPaths } from '../cluster-paths.ts'
 import type { LogPlace } from '../former-log.ts'
 import { lostPartitions, type PartitionFilter } from './lost-partitions.ts'
@@ -45,7 +52,7 @@ export class LossReport {
   add(partition: PartitionPath, absences: readonly (Absence | undefined)[]): void {
     for (const absence of absences.flatMap((each) => reportedPart(each))) {
       if (absence.fate === 'lost') this.errors.push(lossError(partition, absence))
-      else this.#onNote(absenceText(absence, partition.shown))
+      else this.#onNote(absenceNote(absence, partition.shown))
     }
   }
 
@@ -71,7 +78,7 @@ export function noteLosses(
     const missing = known ?? new MissingOffsets(log)
     return missing.former.bases.length === 0 ? reportedPart(missing.atEnd(0n)) : missing.within()
   })
-  for (const absence of absences ?? []) onNote(absenceText(absence, log.shown ?? log.dir))
+  for (const absence of absences ?? []) onNote(absenceNote(absence, log.shown ?? log.dir))
 }
 
 /** The offsets of a partition whose whole log is gone. */
@@ -101,7 +108,8 @@ export function lostLogs(source: Named, isWanted: PartitionFilter): LostLog[] {
       const best = replicas?.find(({ name }) => name === path.name)?.best
       const range = { from: highest(firstOffset, best?.logEndOffset), to: lastOffset + 1n }
       if (range.from >= range.to) return []
-      return [{ path, absence: { ...range, where: 'end', fate: 'lost', evidence: 'directory' } }]
+      const absence: Absence = { ...range, where: 'end', fate: 'lost', evidence: 'directory' }
+      return [{ path, absence: withGzipped(path, absence) }]
     },
   )
   const alone = others

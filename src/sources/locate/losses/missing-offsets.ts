@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import { highest } from '../../../base/collections/highest.ts'
 import { type ConfigProperties, hasLiveWriter } from '../../../storage/index.ts'
 import { segmentEndOf, wholeEndOf } from '../../scan/segment-probes.ts'
-import { type Absence, type OffsetSpan, reportedPart } from './absence.ts'
+import { type Absence, type OffsetSpan, reportedPart, withGzipped } from './absence.ts'
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
 import { FormerLog, type LogPlace } from '../former-log.ts'
 import { GapEvidence } from './gap-facts.ts'
@@ -103,7 +103,8 @@ export class MissingOffsets {
       findEarlierStart(log, this.#former, config) &&
       findEarlierStart(log, new FormerLog(log), config)
     if (found === undefined || this.#isPart) return undefined
-    return { from: found.from, to: found.to, where: 'start', ...judgeStart(found) }
+    const { from, to } = found
+    return withGzipped(log, { from, to, where: 'start', ...judgeStart(found) })
   }
 
   /**
@@ -128,11 +129,12 @@ export class MissingOffsets {
       (policy === 'unknown' || !isCompactionOff(this.#log, this.#options.config))
     const facts = { ...files, policy, mayBeInPass, isOnlyReplica: isOnly, wasLeader, isInReplica }
     const verdict = judgeGap(facts)
-    if (verdict.fate === 'removed' || facts.isIndexed) return { from, to, where, ...verdict }
+    if (verdict.fate === 'removed' || facts.isIndexed)
+      return withGzipped(this.#log, { from, to, where, ...verdict })
     if (this.#former.isCleanedByNow(to))
       return { from, to, where, ...judgeGap({ ...facts, checkpoint: 'after' }) }
     if (this.#log.isChosen === true) return { from, to, where, fate: 'unknown', evidence: 'chosen' }
-    return { from, to, where, ...verdict }
+    return withGzipped(this.#log, { from, to, where, ...verdict })
   }
 
   /**
@@ -218,7 +220,7 @@ export class MissingOffsets {
     const found = findLaterEnd(this.#log, former, end, hasBadBytes)
     const from = highest(end, this.#localStart)
     if (found === undefined || found.to <= from || this.#isPart) return undefined
-    return { from, to: found.to, where: 'end', ...judgeEnd(found) }
+    return withGzipped(this.#log, { from, to: found.to, where: 'end', ...judgeEnd(found) })
   }
 
   /** The segments in a bucket are judged where they are joined. */

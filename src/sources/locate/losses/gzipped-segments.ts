@@ -1,0 +1,38 @@
+/** Finds the segments that somebody has gzipped in place, whose offsets no replica has to supply. */
+import { sep } from 'node:path'
+import { highest } from '../../../base/collections/highest.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
+import { shellQuoted } from '../../../base/text/shell-quoted.ts'
+import { type FileSystem, logFileName, parseFileName } from '../../../storage/index.ts'
+
+const GZIP_SUFFIX = '.gz'
+
+/**
+ * What `gunzip` has to be given in a partition directory, if a gzipped segment has some of the
+ * offsets of a range: the name of one file, or a pattern.
+ */
+export function findGzipped(
+  { fs, dir }: { readonly fs: FileSystem; readonly dir: string },
+  { from, to }: { readonly from: bigint; readonly to: bigint },
+): string | undefined {
+  // Nothing in a bucket or an archive can be unpacked in place.
+  const names = fs.mounts === undefined ? (ifReadable(() => fs.list(dir)) ?? []) : []
+  const [first, ...others] = names.filter((name) => name.endsWith(GZIP_SUFFIX))
+  if (first === undefined) return undefined
+  const present = new Set(names)
+  const bases = names.flatMap((name) => {
+    const { kind, baseOffset = 0n, suffix } = parseFileName(name.replace(/\.gz$/, '')) ?? {}
+    return suffix === '' && (kind === 'log' || kind === 'offset-index') ? baseOffset : []
+  })
+  const start = bases.reduce((most, base) => (base <= from ? highest(most, base) : most), 0n)
+  const isGzipped = (base: bigint): boolean =>
+    present.has(logFileName(base) + GZIP_SUFFIX) && !present.has(logFileName(base))
+  if (!bases.some((base) => base >= start && base < to && isGzipped(base))) return undefined
+  return others.length === 0 ? first : `*${GZIP_SUFFIX}`
+}
+
+/** @param gzipped a result of {@link findGzipped} */
+export function gunzipHint(dir: string, gzipped: string): string {
+  const shown = shellQuoted(dir.replace(/^-/, './-').replace(/[/\\]$/, ''))
+  return `"gunzip ${shown}${sep}${gzipped}" puts the records back`
+}
