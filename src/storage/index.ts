@@ -36,6 +36,7 @@ export {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from './checkpoints/offset-checkpoint.ts'
+export { markPass } from './root/pass-mark.ts'
 export {
   freeLogsIn,
   freeNameRefusal,

@@ -7,6 +7,7 @@ import {
   type FileSystem,
   type Log,
   type LogSegment,
+  markPass,
   parseLogConfig,
 } from '../../storage/index.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
@@ -112,8 +113,10 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
               .map(countSegment)
       writer.offsets.beforeRewrite()
       tally?.begin()
+      const unmark = markPass(log, firstUncleanableOffset)
       const result = log.clean(range)
       writer.offsets.set({ cleanerOffset: result.endOffset })
+      unmark()
       if (tally !== undefined) {
         const taken = before.filter(({ baseOffset }) => baseOffset < result.endOffset)
         recordsWithoutKey = taken.reduce((sum, { withoutKey }) => sum + withoutKey, 0)

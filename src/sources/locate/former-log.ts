@@ -68,6 +68,8 @@ type EntryReader = <E extends { readonly offset: bigint }>(
 export class FormerLog {
   /** It shows the segments of a finished compaction under their final names. */
   readonly fs: FileSystem
+  /** It shows the files under the names that they have. */
+  readonly storedFs: FileSystem
   readonly dir: string
   /** The entries of the directory. */
   readonly names: readonly string[]
@@ -105,6 +107,7 @@ export class FormerLog {
     this.root = view.stateOf(name)
     const listed = fs.list(dir)
     this.fs = listed.some((name) => name.endsWith(SWAP_SUFFIX)) ? SwapView.over(fs, dir) : fs
+    this.storedFs = fs
     this.dir = dir
     const names = this.fs === fs ? listed : this.fs.list(dir)
     this.names = names

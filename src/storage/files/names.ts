@@ -92,7 +92,7 @@ export function isOwnEntry(name: string): boolean {
 }
 
 /**
- * The broker's mark of a pass of its cleaner below an offset. Kafka writes no such file, but its
+ * The mark of a pass of our cleaner below an offset. Kafka writes no such file, but its
  * suffix makes any broker remove it at startup.
  */
 export function passMarkName(offset: bigint): string {

@@ -7,7 +7,7 @@ import type { CleanResult } from '../cleaner/cleaner.ts'
 import { cleanableRange, isWorthCleaning, prepareCleanableRange } from '../log/cleanable.ts'
 import type { Log } from '../log/log.ts'
 import { applyRetention } from './log-maintenance.ts'
-import { markPass } from './pass-mark.ts'
+import { tryToMarkPass } from './pass-mark.ts'
 
 /** Of the logs that are not compacted. */
 const SKIPPED_AT_ONCE = 500
@@ -214,7 +214,7 @@ export class LogCleanerManager {
     if (firstUncleanableOffset > limit || firstUncleanableOffset < firstDirtyOffset) return false
     if (!log.segments.some(({ baseOffset }) => baseOffset === firstUncleanableOffset)) return false
     const dedupeBufferBytes = this.#dedupeBufferBytes
-    const unmark = markPass(log, firstUncleanableOffset)
+    const unmark = tryToMarkPass(log, firstUncleanableOffset)
     let result: CleanResult | undefined
     try {
       result = yield* log.cleanInSteps({

@@ -6,14 +6,21 @@ import type { Log } from '../log/log.ts'
 /**
  * Tells the readers of a partition how far a pass of the cleaner may get, until the cleaner's
  * checkpoint does. They could not tell its gaps from lost segments otherwise. A mark is an empty
- * file, and compaction does not depend on it.
+ * file.
  *
  * @returns removes the mark
  */
 export function markPass({ fs, dir }: Log, firstUncleanableOffset: bigint): () => void {
   const path = join(dir, passMarkName(firstUncleanableOffset))
-  tryTo(() => fs.open(path, 'create').close())
-  return () => tryTo(() => fs.remove(path))
+  fs.open(path, 'create').close()
+  return () => fs.remove(path)
+}
+
+/** {@link markPass} for a broker, whose compaction must not depend on the mark. */
+export function tryToMarkPass(log: Log, firstUncleanableOffset: bigint): () => void {
+  const path = join(log.dir, passMarkName(firstUncleanableOffset))
+  tryTo(() => markPass(log, firstUncleanableOffset))
+  return () => tryTo(() => log.fs.remove(path))
 }
 
 function tryTo(change: () => void): void {

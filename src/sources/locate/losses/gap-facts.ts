@@ -157,6 +157,36 @@ export class GapEvidence {
     return facts.wasLeader && this.isCleanedAt(to) && this.#mayHaveReached(from)
   }
 
+  /**
+   * Whether the files of a running or interrupted pass explain a gap in a topic that no config calls
+   * compacted. A broker's default may compact it, and no checkpoint shows that before the first pass
+   * ends. Other work leaves such files too, so the gap must also look like the cleaner's.
+   */
+  isInFirstPass(gap: OffsetSpan): boolean {
+    const { fs, storedFs, dir, bases, cleanerLogs } = this.#former
+    const { cleaned, swapped, deleted } = cleanerLogs
+    const sizeOf = (base: bigint): number => fs.stat(join(dir, logFileName(base)))?.size ?? 0
+    // The old segment is renamed only after the new one has become a `.swap` file.
+    const formerSizeOf = (base: bigint): number =>
+      storedFs.stat(join(dir, logFileName(base, deleted.includes(base) ? DELETED_SUFFIX : '')))
+        ?.size ?? 0
+    // Retention and truncation delete a segment without putting another in its place.
+    const isReplaced = (base: bigint): boolean =>
+      base !== bases.at(-1) &&
+      this.segmentOf(base) === base &&
+      formerSizeOf(base) >= Math.max(1, sizeOf(base))
+    const base = this.segmentOf(gap.from)
+    const done = [...swapped, ...deleted.filter(isReplaced)]
+    const hasMerged = deleted.some((each) => each > base && each < gap.to)
+    if (done.includes(base) && formerSizeOf(base) > sizeOf(base)) return true
+    if (hasMerged && (swapped.includes(base) || deleted.includes(base))) return true
+    // The cleaner takes the segments in their order, and the files that it has replaced go after a minute.
+    if (![...done, ...cleaned].some((each) => each >= gap.to)) return false
+    if (base === gap.from && this.#isEmpty(base)) return this.#mayBeEmptied(gap)
+    const hasRemoved = this.isCleanedAt(bases[0] ?? base) || this.#lastEmptied() >= 0n
+    return hasRemoved && this.#mayHaveReached(gap.from)
+  }
+
   /** The base offset of the last segment that the cleaner may have emptied; -1 without one. */
   #lastEmptied(): bigint {
     const { bases } = this.#former

@@ -9,6 +9,7 @@ import { GapEvidence } from './gap-facts.ts'
 import { type GapFacts, judgeEnd, judgeGap, judgeStart } from './loss-rules.ts'
 import { isRepairBackup } from '../repair-backup.ts'
 import {
+  hasPolicy,
   isCompactionOff,
   isOnlyReplica,
   ownPolicyOf,
@@ -128,7 +129,9 @@ export class MissingOffsets {
         (files.snapshot !== 'none' && this.#evidence.isPassed(gap, { ...files, wasLeader }))) &&
       (policy === 'unknown' || !isCompactionOff(this.#log, this.#options.config))
     const facts = { ...files, policy, mayBeInPass, isOnlyReplica: isOnly, wasLeader, isInReplica }
-    const verdict = judgeGap(facts)
+    const isInFirstPass = (): boolean =>
+      policy === 'delete' && judgeGap(facts).fate === 'lost' && this.#isInFirstPass(gap)
+    const verdict = judgeGap({ ...facts, mayBeInPass: mayBeInPass || isInFirstPass() })
     if (verdict.fate === 'removed' || facts.isIndexed)
       return withGzipped(this.#log, { from, to, where, ...verdict })
     if (this.#former.isCleanedByNow(to))
@@ -208,6 +211,14 @@ export class MissingOffsets {
   get #policy(): GapFacts['policy'] {
     if (this.#former.cleanedTo !== undefined) return 'compacted'
     return (this.#knownPolicy ??= policyOf(this.#log, this.#options.config))
+  }
+
+  /** The directory is listed again, because a pass may have begun meanwhile. */
+  #isInFirstPass(gap: OffsetSpan): boolean {
+    if (hasPolicy(this.#log, this.#options.config)) return false
+    if (this.#evidence.isInFirstPass(gap)) return true
+    const former = new FormerLog(this.#log)
+    return new GapEvidence(former, this.#options.lastRewritten).isInFirstPass(gap)
   }
 
   #readEnd(): bigint | undefined {

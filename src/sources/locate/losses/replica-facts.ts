@@ -48,6 +48,13 @@ export function ownPolicyOf(log: LogPlace, given: ConfigProperties = {}): GapFac
   return isKnown ? 'delete' : 'unknown'
 }
 
+/** Whether a config sets the cleanup policy, so that the default in a broker's own file has no say. */
+export function hasPolicy(log: LogPlace, given: ConfigProperties = {}): boolean {
+  const node = log.node?.withClusterFor(topicOf(log))
+  const configs = node?.effectiveConfigsOf(topicOf(log), given)
+  return 'cleanup.policy' in given || configs?.get('cleanup.policy').value !== undefined
+}
+
 /** Whether the present configs keep the cleaner away from a topic that it has worked on. */
 export function isCompactionOff(log: LogPlace, given?: ConfigProperties): boolean {
   return log.node !== undefined && log.node.compactionOf(topicOf(log), given) === undefined
