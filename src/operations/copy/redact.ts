@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import {
   MAGIC_POSITION,
   MAGIC_VALUE_V2,
@@ -21,6 +21,7 @@ import { isDamage } from '../../sources/read/damage.ts'
 import { LogWalk } from '../../sources/scan/log-walk.ts'
 import { Redaction } from './redaction.ts'
 import { copyEach, type CopyPlace } from './each.ts'
+import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
 
 const MAX_SMALL_BYTES = 64 * 1024 * 1024
 /** Names of files with records, also of those that are doomed or not in their place yet. */
@@ -133,7 +134,8 @@ function* redactLog(
         totals.batches++
       } else {
         at += coverRange(source, target, { from: position, end: event.end, at }, redaction)
-        totals.damaged++
+        const log = { fs, dir: dirname(from) }
+        if (findUnusedSpace(log, event.problem.error) === undefined) totals.damaged++
       }
     }
   } finally {

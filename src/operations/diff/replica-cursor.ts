@@ -5,6 +5,7 @@ import { batchFrom, hasLiveWriter } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
+import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
 
 /** The place of a batch in one replica. */
 export interface BatchPlace {
@@ -74,10 +75,12 @@ export class ReplicaCursor {
     }
   }
 
-  /** An incomplete end of a log that is being written is not damage. */
-  #tail({ file = '', position = 0, message }: CorruptBatchError): void {
+  /** An incomplete end of a log that is being written is not damage, and neither is preallocated space. */
+  #tail(error: CorruptBatchError): void {
+    const { file = '', position = 0, message } = error
     const { fs, dir, root } = this.#partition
-    if (hasLiveWriter(fs, dir, root)) return
+    if (hasLiveWriter(fs, dir, root) || findUnusedSpace(this.#partition, error) !== undefined)
+      return
     const bytes = (fs.stat(file)?.size ?? position) - position
     this.#onDamage({ file: basename(file), position, bytes, message })
   }

@@ -21,6 +21,7 @@ import { namedFormat, namedTarget } from './named-files.ts'
 import { type DumpRange, isCutOff, RangeSearch } from './range.ts'
 import type { DecodersOf } from '../../formats/decode/decoding.ts'
 import { RecordDecoder } from '../../formats/decode/record-decoder.ts'
+import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
 
 export interface SourceDumpOptions extends Omit<
   FileDumpOptions,
@@ -70,8 +71,15 @@ export function* dumpSource(
       const first = range === undefined ? [] : [all.next().value, all.next().value]
       if (first.includes(undefined)) return
       if (count++ > 0) yield { kind: 'text', text: separator }
-      for (const piece of first) if (piece !== undefined) yield piece
-      yield* all
+      for (const part of [first, all]) {
+        for (const piece of part) {
+          const space =
+            piece?.kind === 'problem' && findUnusedSpace({ fs: on, dir: folder }, piece.error)
+          if (space) {
+            if (space.note !== undefined) source.note(space.note)
+          } else if (piece !== undefined) yield piece
+        }
+      }
     } finally {
       all.return()
     }

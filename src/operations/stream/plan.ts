@@ -22,6 +22,7 @@ import {
 import { deletedNote, removedNote } from '../../sources/read/change-notes.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
+import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
 
 /** A byte range of a file. */
 export interface StreamRange {
@@ -185,17 +186,17 @@ export function streamTargetOf(source: Source): NamedLog {
 }
 
 /**
- * A note about a log that ends inside a batch which is being written; undefined for a log that ends with a whole batch. Call it
+ * A note about a log that ends inside a batch which is being written, or in preallocated space; undefined for a log that ends with a whole batch. Call it
  * after the bytes before it were sent.
  *
  * Throws CorruptBatchError if the log is damaged at the end of the stream.
  */
-export function tornTailOf(
-  { end }: StreamPlan,
-  { fs, dir, root }: PartitionPath,
-): string | undefined {
+export function tornTailOf({ end }: StreamPlan, partition: PartitionPath): string | undefined {
   if (end === undefined) return undefined
+  const { fs, dir, root } = partition
   const { error, kind } = end
+  const space = findUnusedSpace(partition, error)
+  if (space !== undefined) return space.note
   if (kind === 'damage' || !hasLiveWriter(fs, dir, root)) throw error
   return `the log ends inside a batch, which is being written: ${error.file ?? ''}, byte ${error.position ?? 0}`
 }

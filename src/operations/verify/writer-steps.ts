@@ -16,6 +16,7 @@ import {
   SWAP_SUFFIX,
   timeIndexFileName,
 } from '../../storage/index.ts'
+import { isPreallocated } from '../../sources/locate/losses/preallocated.ts'
 
 type StepTest = (place: FindingPlace, fs: FileSystem, dir: string) => boolean
 
@@ -36,6 +37,8 @@ const STEPS: Readonly<Partial<Record<FindingCode, StepTest>>> = {
     fs.exists(file + SWAP_SUFFIX) || basename(file) === timeIndexFileName(activeBaseOf(fs, dir)),
   // A roll creates a segment before its snapshot, and a truncation removes the snapshot first.
   'S5-snapshot-missing': always,
+  // A roll trims a preallocated segment.
+  'L1-zero-tail': ({ file }, fs, dir) => isPreallocated({ fs, dir }, basename(file)),
   // A snapshot is written in place.
   'S1-snapshot-format': isAtLogEnd,
   'S1-snapshot-crc': isAtLogEnd,

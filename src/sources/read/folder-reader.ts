@@ -19,6 +19,7 @@ import type { ReadEvent, RecordPass, SourceSelection } from './record-pass.ts'
 import { RecordReader } from './record-reader.ts'
 import { storedStartOf } from '../locate/log-start.ts'
 import type { JoinedPart } from './joined-reader.ts'
+import { findUnusedSpace } from '../locate/losses/preallocated.ts'
 
 export interface FolderOptions {
   /** Base offset of the one segment to read. */
@@ -125,7 +126,7 @@ export class FolderReader {
       notes.push({ kind: 'note', text })
     }
     if (segment === undefined) notes.push(...checkpointNotes(listed, reader, pass, selection))
-    return listedPass(listed, pass, {
+    return listedPass(listed, pass, selection, {
       notes,
       next: losses?.watch(pass, selection),
       endOffset: follow === true || selection.corrects === true ? reader.nextSegment : logEndOffset,
@@ -144,7 +145,7 @@ export class FolderReader {
     const pass = reader.read({ ...selection, last: undefined, startOffset, endOffset })
     const losses = segment === undefined ? new LossWatch(listed, reader, replicaHint) : undefined
     const next = losses?.watch(pass, { ...selection, startAt: startOffset, wantsEarlier: false })
-    return listedPass(listed, pass, { notes: [], next, endOffset: from.endOffset })
+    return listedPass(listed, pass, selection, { notes: [], next, endOffset: from.endOffset })
   }
 
   #readerOf(
@@ -188,6 +189,7 @@ function startOf(logNames: readonly string[], state: Offsets): bigint {
 function listedPass(
   partition: ListedPartition,
   pass: RecordPass,
+  { follow, highWatermark }: SourceSelection,
   parts: {
     readonly notes: ReadEvent[]
     readonly next: (() => ReadEvent | undefined) | undefined
@@ -200,6 +202,16 @@ function listedPass(
       notes.push({ kind: 'note', text: doubtText(doubt, partition.shown) })
   }
   noteDoubts()
+  // A reader that follows waits at any tail, and that of a log's own writer stops before unused space.
+  const endsAtSpace = follow !== true && highWatermark === undefined
+  let isAtSpace = false
+  const nextBeforeSpace = (): ReadEvent | undefined => {
+    const event = isAtSpace ? undefined : next()
+    const space = endsAtSpace && event?.kind === 'tail' && findUnusedSpace(partition, event.error)
+    if (!space) return event
+    isAtSpace = true
+    return space.note === undefined ? undefined : { kind: 'note', text: space.note }
+  }
   return {
     startOffset: pass.startOffset,
     endOffset,
@@ -209,7 +221,7 @@ function listedPass(
     get isDone() {
       return pass.isDone
     },
-    next: () => notes.pop() ?? next(),
+    next: () => notes.pop() ?? nextBeforeSpace(),
     nextWindow: () => pass.nextWindow(),
     refresh: () => {
       pass.refresh(rootStateOf(partition)?.highWatermark)

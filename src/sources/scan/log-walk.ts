@@ -30,6 +30,9 @@ const LEGACY_LENGTHS_BYTES = 8
 const OFFSET_BYTES = 8
 const CRASH_HINT = advice`a crash or "preallocate" leaves such an end; ${kafkats('recover')} truncates it, as a broker does`
 
+/** A file has nothing but zeros from the error's position on. `preallocated.ts` tells whether that is damage. */
+export class ZerosError extends CorruptBatchError {}
+
 /** What is wrong at a position at which a batch should begin. */
 export interface LogProblem {
   /**
@@ -288,7 +291,11 @@ export class LogWalk {
     const { end } = this
     if (isZero(this.#file, position, end)) {
       this.#scanner.seek(end)
-      const error = this.#endError(position, `the last ${end - position} bytes are zeros`)
+      const error = this.#endError(
+        position,
+        `the last ${end - position} bytes are zeros`,
+        ZerosError,
+      )
       const kind = problem?.kind ?? 'incomplete'
       return {
         kind: 'lost',
@@ -344,9 +351,9 @@ export class LogWalk {
     return { kind: 'incomplete', error: this.#endError(position, message) }
   }
 
-  #endError(position: number, message: string): CorruptBatchError {
+  #endError(position: number, message: string, Kind = CorruptBatchError): CorruptBatchError {
     const isFollowed = this.#options.isFollowed?.() === true
-    return this.#error(position, message, isFollowed ? FROM_REPLICA_HINT : CRASH_HINT)
+    return this.#error(position, message, isFollowed ? FROM_REPLICA_HINT : CRASH_HINT, Kind)
   }
 
   #tooMuch(position: number): CorruptBatchError {
@@ -371,9 +378,14 @@ export class LogWalk {
     }
   }
 
-  #error(position: number, message: string, hint?: Advice): CorruptBatchError {
+  #error(
+    position: number,
+    message: string,
+    hint?: Advice,
+    Kind = CorruptBatchError,
+  ): CorruptBatchError {
     const { first } = this.#options.bounds()
-    return new CorruptBatchError(message, {
+    return new Kind(message, {
       file: this.#name,
       position,
       ...(first > 0n && { offset: first }),

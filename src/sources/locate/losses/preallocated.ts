@@ -1,0 +1,52 @@
+/** The one place that tells the unused space of a preallocated segment from zeros that are damage. */
+import { basename, join, resolve } from 'node:path'
+import type { KafkatsError } from '../../../base/errors.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
+import { dataRootOf, hasLiveWriter, logFileName, segmentBases } from '../../../storage/index.ts'
+import { ZerosError } from '../../scan/log-walk.ts'
+import type { LogPlace } from '../former-log.ts'
+import { nodeAround } from '../resolve-path.ts'
+import { MissingOffsets } from './missing-offsets.ts'
+import { topicOf } from './replica-facts.ts'
+
+/** Space that a broker has reserved. Beside that broker it gets no note. */
+export interface UnusedSpace {
+  readonly note: string | undefined
+}
+
+/** Undefined for any other error, and for zeros in the place of offsets that other files prove. */
+export function findUnusedSpace(log: LogPlace, error: KafkatsError): UnusedSpace | undefined {
+  if (!(error instanceof ZerosError)) return undefined
+  const { file = '', position = 0 } = error
+  return ifReadable(() => {
+    if (!isPreallocated(log, basename(file))) return undefined
+    const dir = resolve(log.dir)
+    if (hasLiveWriter(log.fs, dir, dataRootOf(log.fs, dir))) return { note: undefined }
+    if (new MissingOffsets(log).atEnd()?.fate === 'lost') return undefined
+    return {
+      note: `the zeros from byte ${position} of ${file} on are taken for preallocated space`,
+    }
+  })
+}
+
+/**
+ * Whether a file is the active segment, and has the size that `preallocate` gives it, which is
+ * `segment.bytes`. A broker's default is in no file of the log, so a round size counts too, unless
+ * the segment before is larger. The zeros of a crash end wherever the last append did.
+ */
+export function isPreallocated(log: LogPlace, name: string): boolean {
+  const { fs, dir } = log
+  const [last, before] = segmentBases(fs, dir)
+    .toReversed()
+    .map((base) => logFileName(base))
+  if (name !== last) return false
+  const sizeOf = (each: string): number => fs.stat(join(dir, each))?.size ?? 0
+  const size = sizeOf(name)
+  const isRound = size % 1024 === 0 || size % 1000 === 0
+  if (isRound && (before === undefined || sizeOf(before) <= size)) return true
+  const configs = (log.node ?? nodeAround(fs, dir))?.effectiveConfigsOf(topicOf(log))
+  return (
+    configs?.get('segment.bytes').value === String(size) ||
+    configs?.get('preallocate').value?.toLowerCase() === 'true'
+  )
+}

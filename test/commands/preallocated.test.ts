@@ -1,0 +1,127 @@
+/** The active segment of a topic with `preallocate` ends in zeros for as long as its broker runs. */
+import { cpSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { Log, logFileName, snapshotFileName } from '../../src/storage/index.ts'
+import { copyFixture, FIXTURES } from '../support/fixtures.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { commandNamed } from '../support/readers.ts'
+import { runCommand } from '../support/run-command.ts'
+
+const SEGMENT_BYTES = 16_384
+const ACTIVE = logFileName(10n)
+const out = (name: string): string => join(temporaryFolder(), name)
+const run = async ([name = '', ...argv]: readonly string[]) =>
+  runCommand(await commandNamed(name), argv)
+
+/** A log of two segments and 20 records, whose writer stays open. */
+function liveLog(): string {
+  const dir = out('orders-0')
+  const config = {
+    preallocate: 'true',
+    'segment.bytes': String(SEGMENT_BYTES),
+    'segment.index.bytes': '1200',
+    'index.interval.bytes': '1',
+  }
+  const log = Log.open(dir, { config, now: () => 1_767_225_600_000n })
+  onTestFinished(() => log.close())
+  for (let n = 0; n < 20; n++) {
+    if (n === 10) log.roll()
+    const builder = new BatchBuilder()
+    builder.append(1_767_225_600_000n, { key: Buffer.from(`${n}`), value: Buffer.from('{"a":1}') })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'), { leaderEpoch: 0 })
+  }
+  log.flush()
+  expect(statSync(join(dir, ACTIVE)).size).toBe(SEGMENT_BYTES)
+  return dir
+}
+
+function copyOfLive(): string {
+  const dir = out('orders-0')
+  cpSync(liveLog(), dir, { recursive: true, filter: (path) => !path.endsWith('.lock') })
+  return dir
+}
+
+const READERS: Record<string, (dir: string) => string[]> = {
+  read: (dir) => ['read', dir],
+  'read --last': (dir) => ['read', dir, '--last', '1'],
+  'read --merge': (dir) => ['read', dir, '--merge', 'time'],
+  'read --latest-per-key': (dir) => ['read', dir, '--latest-per-key'],
+  'read of a file': (dir) => ['read', join(dir, ACTIVE)],
+  export: (dir) => ['export', dir, '--output', out('a.parquet')],
+  copy: (dir) => ['copy', dir, out('orders-0')],
+  dump: (dir) => ['dump', dir],
+  'dump of a range': (dir) => ['dump', dir, '--offset', '15'],
+  diff: (dir) => ['diff', dir, dir],
+  stream: (dir) => ['stream', dir, '--to', '-'],
+}
+const OTHERS: typeof READERS = {
+  verify: (dir) => ['verify', dir],
+  info: (dir) => ['info', dir],
+  transactions: (dir) => ['transactions', dir],
+  redact: (dir) => ['redact', dir, '--output', out('redacted')],
+}
+
+test.each(Object.entries({ ...READERS, ...OTHERS }))(
+  '%s says nothing of the zeros beside their writer',
+  async (_, line) => {
+    const { stderr, stdout, exitStatus } = await run(line(liveLog()))
+    expect(stderr).not.toMatch(/zeros|inside a batch/)
+    expect(stdout).not.toMatch(/zero bytes|damaged|Needs recovery/)
+    expect(exitStatus).toBe(0)
+  },
+)
+
+test('a read of a copy has all records, and says what it takes the zeros for', async () => {
+  const { stdout, stderr } = await run(['read', copyOfLive(), '--count'])
+  expect(stdout).toBe('20\n')
+  expect(stderr.match(/preallocated space/g)).toHaveLength(1)
+})
+
+test.each([
+  [0, 'preallocate=true'],
+  [0, 'segment.bytes=1048577'],
+  [3, 'segment.bytes=1048579'],
+])(
+  'a read exits with %i for a segment of an odd size, if the topic has %s',
+  async (status, config) => {
+    const root = out('data')
+    await run(['adopt', join(FIXTURES, 'broker-4.1.0/keyed-0'), '--into', root, '--config', config])
+    truncateSync(join(root, 'keyed-0', logFileName(0n)), 1_048_577)
+    expect((await run(['read', root, '--count'])).exitStatus).toBe(status)
+  },
+)
+
+test('zeros up to a page of the disk are no preallocation after a larger segment', async () => {
+  const dir = copyFixture('broker-4.1.0/orders-none-0')
+  const last = join(dir, logFileName(1800n))
+  truncateSync(last, Math.ceil(statSync(last).size / 4096) * 4096)
+  expect((await run(['read', dir, '--count'])).exitStatus).toBe(3)
+})
+
+describe.each(Object.entries(READERS))('%s of a copy', (_, line) => {
+  test('succeeds, as verify does', async () => {
+    const dir = copyOfLive()
+    expect((await run(['verify', dir])).exitStatus).toBe(0)
+    const { exitStatus, stderr } = await run(line(dir))
+    expect(exitStatus, stderr).toBe(0)
+  })
+
+  test('fails as verify does if the zeros have replaced records', async () => {
+    const dir = copyOfLive()
+    const bytes = readFileSync(join(dir, ACTIVE))
+    const batchBytes = 12 + bytes.readInt32BE(8)
+    writeFileSync(join(dir, ACTIVE), bytes.fill(0, 7 * batchBytes))
+    // A snapshot shows that the log had reached this offset.
+    cpSync(join(dir, snapshotFileName(10n)), join(dir, snapshotFileName(20n)))
+    expect((await run(['verify', dir])).exitStatus).toBe(3)
+    expect((await run(line(dir))).exitStatus).toBe(3)
+  })
+
+  test('fails for the zeros of a crash, which end anywhere', async () => {
+    const dir = copyOfLive()
+    truncateSync(join(dir, ACTIVE), SEGMENT_BYTES - 7)
+    expect((await run(line(dir))).exitStatus).toBe(3)
+  })
+})
