@@ -1,13 +1,21 @@
 import { basename, dirname, join } from 'node:path'
 import {
+  dataRootOf,
   type FileChange,
   type FileSystem,
   isZero,
+  LOG_START_OFFSET_CHECKPOINT_NAME,
   logFileName,
+  OFFSET_INDEX_ENTRY_BYTES,
+  offsetIndexFileName,
   parseFileName,
+  type PartitionFileKind,
+  readingContext,
   segmentBases,
+  SNAPSHOT_SUFFIX,
   snapshotFileName,
   TIME_INDEX_ENTRY_BYTES,
+  TIME_INDEX_SUFFIX,
   timeIndexFileName,
 } from '../../storage/index.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
@@ -15,6 +23,11 @@ import { FindingReporter, isAtLeast } from '../../sources/finding.ts'
 import { resultOf } from '../../sources/operation.ts'
 import { verifyPartition } from '../verify/partition.ts'
 import type { RoutineContext } from './routine.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import type { Batch } from '../../records/batch.ts'
+import { offsetsOf } from '../../sources/locate/former-log.ts'
+import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
+import { isBeforeProducers } from '../verify/writer-era.ts'
 
 const SINGLE_CHECKS = 8
 
@@ -24,14 +37,17 @@ const SINGLE_CHECKS = 8
  */
 export class ValidFiles {
   #isClosed: boolean | undefined
+  #isOld: boolean | undefined
+  #lacksTimeIndexes: boolean | undefined
   /** The files with a warning or worse, by the base offset of the checked segment; by undefined for the whole log. */
   readonly #faulty = new Map<bigint | undefined, ReadonlySet<string>>()
 
   has({ path, sizeBefore, sizeAfter }: FileChange, context: RoutineContext): boolean {
     const { kind, baseOffset } = parseFileName(basename(path)) ?? {}
     if (kind === undefined || kind === 'log' || kind === 'kraft-snapshot') return false
-    if (sizeBefore === undefined || sizeAfter === undefined) return false
+    if (sizeAfter === undefined) return false
     const dir = dirname(path)
+    if (sizeBefore === undefined) return this.#wasNeverWritten(dir, kind, context)
     // A log that needs recovery anyway is not read a second time.
     if (!(this.#isClosed ??= isClosed(dir, context))) return false
     const isIndex = kind === 'offset-index' || kind === 'time-index'
@@ -42,6 +58,16 @@ export class ValidFiles {
     // A batch that contradicts the leader epochs or a snapshot is reported at its log.
     return isIndex ? !faulty.has(path) : faulty.size === 0
   }
+
+  /** Whether a closed log is from a release that had no such files, so that any later broker creates them. */
+  #wasNeverWritten(dir: string, kind: PartitionFileKind, context: RoutineContext): boolean {
+    const { before } = context
+    const isOlder =
+      kind === 'snapshot'
+        ? (this.#isOld ??= isOld(before, dir))
+        : kind === 'time-index' && (this.#lacksTimeIndexes ??= isBeforeTimeIndexes(before, dir))
+    return isOlder && (this.#isClosed ??= isClosed(dir, context))
+  }
 }
 
 /** Whether recovery keeps every byte of the segments, and the log has what closing it leaves. */
@@ -50,8 +76,36 @@ function isClosed(dir: string, { before, after, logEndOffset }: RoutineContext):
   const logs = bases.map((base) => join(dir, logFileName(base)))
   if (logs.some((log) => before.stat(log)?.size !== after.stat(log)?.size)) return false
   if (staysUntrimmed(dir) && before.exists(join(dir, snapshotFileName(logEndOffset)))) return true
-  const index = join(dir, timeIndexFileName(bases.at(-1) ?? 0n))
-  return before.exists(index) && !endsWithZeros(before, index)
+  const base = bases.at(-1) ?? 0n
+  const [index, entryBytes] = isBeforeTimeIndexes(before, dir)
+    ? [join(dir, offsetIndexFileName(base)), OFFSET_INDEX_ENTRY_BYTES]
+    : [join(dir, timeIndexFileName(base)), TIME_INDEX_ENTRY_BYTES]
+  return before.exists(index) && !endsWithZeros(before, index, entryBytes)
+}
+
+/** See {@link isBeforeProducers}. */
+function isOld(fs: FileSystem, dir: string): boolean {
+  const snapshots = offsetsOf(fs.list(dir), SNAPSHOT_SUFFIX)
+  let lastMagic: number | undefined
+  if (!isBeforeProducers(fs, dir, { snapshots }, lastMagic)) return false
+  const visit = ({ magic }: Batch): void => void (lastMagic = magic)
+  // The active segment may be empty.
+  for (const base of segmentBases(fs, dir).toReversed()) {
+    ifReadable(() => endOfSegmentAt(readingContext(fs, dir), base, { read: 'headers', visit }))
+    if (lastMagic !== undefined) break
+  }
+  return isBeforeProducers(fs, dir, { snapshots }, lastMagic)
+}
+
+/** Kafka 0.10.0 and older wrote no time indexes. As for `verify`, the log directory has to be that old too. */
+function isBeforeTimeIndexes(fs: FileSystem, dir: string): boolean {
+  const root = dataRootOf(fs, dir)
+  return (
+    root !== undefined &&
+    !fs.exists(join(root, LOG_START_OFFSET_CHECKPOINT_NAME)) &&
+    !fs.list(dir).some((name) => name.endsWith(TIME_INDEX_SUFFIX)) &&
+    isOld(fs, dir)
+  )
 }
 
 /** Since Kafka 4.4, a stop writes the producer snapshot of the metadata log, and leaves its indexes preallocated. */
@@ -59,11 +113,11 @@ function staysUntrimmed(dir: string): boolean {
   return basename(dir) === METADATA_FOLDER
 }
 
-function endsWithZeros(fs: FileSystem, path: string): boolean {
+function endsWithZeros(fs: FileSystem, path: string, entryBytes: number): boolean {
   const file = fs.open(path, 'read')
   try {
     const size = file.size()
-    return size > TIME_INDEX_ENTRY_BYTES && isZero(file, size - TIME_INDEX_ENTRY_BYTES, size)
+    return size > entryBytes && isZero(file, size - entryBytes, size)
   } finally {
     file.close()
   }
@@ -83,7 +137,7 @@ function faultyFiles(
     recoveryPoint: undefined,
     cleanShutdown: true,
     wasClosed: !staysUntrimmed(dir),
-    mayLackTimeIndexes: false,
+    mayLackTimeIndexes: isBeforeTimeIndexes(before, dir),
   }
   resultOf(verifyPartition(before, { dir, deep: false, load: false, root, onlySegment }, reporter))
   return files

@@ -41,7 +41,7 @@ export function zooKeeperReleases(
 export function isBeforeProducers(
   fileSystem: FileSystem,
   dir: string,
-  files: PartitionFiles,
+  files: Pick<PartitionFiles, 'snapshots'>,
   lastMagic: number | undefined,
 ): boolean {
   return (
