@@ -39,6 +39,7 @@ import { shownPath, type RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
 import { NewPartitions, requireEmpty } from '../../sources/locate/new-partitions.ts'
+import { isDamage } from '../../sources/read/damage.ts'
 
 /** Bytes of the source that are not in the new partition. */
 export interface LostBytes {
@@ -314,6 +315,13 @@ class Salvage {
 
   #take(found: Batch, place: SourcePlace): void {
     const { path, position } = place
+    // A compressed message of format 0 or 1 has its base offset in its records, and no log takes it without one.
+    try {
+      void found.baseOffset
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      return this.#lose(path, position, found.sizeInBytes, error.message)
+    }
     const before = { nextOffset: this.#nextOffset, isAdjacent: position === 0 || !this.#isBroken }
     const problem = this.#check.offsetProblem(claimOf(found), place, before)
     const batch = problem === undefined ? found : this.#withRightOffset(found, place)

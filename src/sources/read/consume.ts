@@ -1,7 +1,7 @@
 import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
 import { whileWaiting } from '../../base/concurrency/while-waiting.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import { isDamage } from './damage.ts'
+import { isDamage, knownBaseOffset } from './damage.ts'
 import type { Cut, MadePiece } from './pieces/cut.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
@@ -77,7 +77,7 @@ export async function consume(
           if (!isDamage(error) || !skipDamaged) throw error
           const { batch, position, segment } = event
           await onNote(
-            `skipped the batch at byte ${position} of ${segment}, offset ${batch.baseOffset}: ${error.message}`,
+            `skipped the batch at byte ${position} of ${segment}, offset ${knownBaseOffset(batch)}: ${error.message}`,
             true,
           )
         }

@@ -6,6 +6,7 @@ import { RecordBatch } from '../../records/record-batch.ts'
 import type { ListedPartition } from '../locate/live-partition.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import type { SelectedBatch } from './record-pass.ts'
+import { knownBaseOffset } from './damage.ts'
 
 const REMEMBERED = 1000
 
@@ -28,7 +29,7 @@ export class FollowedBatches {
   #seen: SeenBatch[] = []
 
   add({ batch, segment, position }: SelectedBatch): void {
-    const { baseOffset, lastOffset } = batch
+    const [baseOffset, lastOffset] = [knownBaseOffset(batch), batch.lastOffset]
     const header = Buffer.from(batch.buffer.subarray(0, RECORD_BATCH_OVERHEAD))
     this.#seen.push({ segment, position, header, baseOffset, lastOffset })
     this.nextOffset = lastOffset + 1n
