@@ -12,8 +12,8 @@ import type { RepairTarget, TransactionLeftOpen } from './result.ts'
 
 /** What the part of a log that goes has of the transactions that are open before it. */
 interface Remainder {
-  /** By producer id. */
-  readonly outcomes: Map<bigint, LostMarker['outcome']>
+  /** By producer id. Null if damage may have taken the marker. */
+  readonly outcomes: Map<bigint, TransactionLeftOpen['outcome']>
   /** The producers whose transactions have records there. */
   readonly shortened: Set<bigint>
 }
@@ -33,38 +33,35 @@ export function transactionsLeftOpen(
   const open = ongoingIn(producers).sort((a, b) => Number(a.firstOffset - b.firstOffset))
   if (open.length === 0) return []
   const start = { from: logEndOffset, producers }
-  const remainder = ifReadable(() => readRemainder(before, target, start, isIntact))
+  const remainder = ifReadable(() => readRemainder(before, target, start))
   return open.flatMap(({ producerId, producerEpoch, firstOffset }) => {
+    if (isIntact && remainder !== undefined && !remainder.outcomes.has(producerId)) return []
     const outcome = remainder?.outcomes.get(producerId) ?? null
-    if (outcome === null && isIntact && remainder !== undefined) return []
     const losesRecords = remainder?.shortened.has(producerId) === true
     return { producerId, producerEpoch, firstOffset, outcome, losesRecords }
   })
 }
 
-function readRemainder(
-  fs: FileSystem,
-  { dir, node }: RepairTarget,
-  start: ProducersAt,
-  isIntact: boolean,
-): Remainder {
+function readRemainder(fs: FileSystem, { dir, node }: RepairTarget, start: ProducersAt): Remainder {
   const transactions = new TransactionOutcomes({ fs, dir, node }, { start })
   const waiting = new Set(transactions.open.byProducer.keys())
   const { outcomes, shortened }: Remainder = { outcomes: new Map(), shortened: new Set() }
   const end = (
     ended: Pick<LostMarker, 'producerId' | 'outcome'> & { isInDoubt?: boolean },
   ): void => {
-    if (waiting.delete(ended.producerId) && ended.isInDoubt !== true)
-      outcomes.set(ended.producerId, ended.outcome)
+    if (waiting.delete(ended.producerId))
+      outcomes.set(ended.producerId, ended.isInDoubt === true ? null : ended.outcome)
   }
+  // Loading has not checked these batches, and one bit tells a commit from an abort.
   const walk = new PartitionWalk(readOnlyContext(fs, dir), {
-    read: isIntact ? 'headers' : 'whole',
+    read: 'whole',
     startOffset: start.from,
+    corrects: true,
   })
   for (const event of walk) {
     if (event.kind === 'damage') transactions.damaged()
     if (event.kind !== 'batch') continue
-    const batch = event.batch.isControl ? walk.whole(event.batch) : event.batch
+    const { batch } = event
     transactions.lostBefore(batch).forEach(end)
     const ended = transactions.observe(batch)
     if (ended !== undefined) end(ended)
@@ -72,5 +69,7 @@ function readRemainder(
     if (waiting.size === 0) return { outcomes, shortened }
   }
   transactions.lostAtEnd().forEach(end)
+  for (const { producerId } of transactions.doubts)
+    if (waiting.has(producerId)) outcomes.set(producerId, null)
   return { outcomes, shortened }
 }

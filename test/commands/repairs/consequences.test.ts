@@ -1,12 +1,22 @@
 import { cpSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { groups, recover } from '../../../src/operations/index.ts'
 import type { RepairResult } from '../../../src/operations/repair/result.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { logsOf, nth, storedBatches } from '../../support/folders/written-replicas.ts'
+import {
+  alter,
+  flip,
+  logsOf,
+  nth,
+  type StoredBatch,
+  storedBatches,
+  writeReplica,
+} from '../../support/folders/written-replicas.ts'
+import { part } from '../../support/part.ts'
 import { runLine } from '../../support/readers.ts'
 
 async function succeeds(line: string): Promise<string> {
@@ -135,4 +145,55 @@ it('names a group beyond the end that undoing a repair brings back', async () =>
   const text = await succeeds(`recover ${shellQuoted(dir)} --from ${from} --json`)
   const { backup } = JSON.parse(text) as { backup: string }
   expect(await succeeds(`restore ${shellQuoted(backup)}`)).toContain('is at offset 2000, beyond')
+})
+
+describe('a truncation that removes a damaged marker', () => {
+  const model = writeReplica(join(temporaryFolder(), 'events-0'), {
+    segmentBytes: 2000,
+    batches: 40,
+  })
+  const MARKER_BYTES = 78
+
+  /** Harms the marker that is the `n`th batch, and truncates between it and its records. */
+  async function leftOpen(n: number, harm: (marker: StoredBatch) => void) {
+    const dir = join(copyFixture(dirname(model)), 'events-0')
+    const batches = storedBatches(dir)
+    harm(nth(batches, n))
+    const { offset } = nth(batches, n - 2)
+    const text = await succeeds(`truncate ${shellQuoted(dir)} --to-offset ${offset} --json`)
+    return (JSON.parse(text) as RepairResult).transactionsLeftOpen
+  }
+
+  it.each([
+    [7, 'abort'],
+    [17, 'commit'],
+  ])('tells that batch %i was a marker to %s, whichever byte is wrong', async (n, outcome) => {
+    const [offset, size, type] = [7, 8, 69]
+    const all = Array.from({ length: MARKER_BYTES }, (_, at) => at)
+    for (const at of new Set([offset, size, type, ...part(all, 10)])) {
+      expect(await leftOpen(n, (marker) => flip(marker, at)), `byte ${at}`).toMatchObject([
+        { outcome, losesRecords: false },
+      ])
+    }
+  })
+
+  it('names the transaction if the marker has a right checksum and cannot be read', async () => {
+    const withoutVersion = (bytes: Buffer): void => {
+      bytes.writeInt16BE(-1, 66)
+      bytes.writeUInt32BE(crc32c(bytes.subarray(21, MARKER_BYTES)), 17)
+    }
+    expect(await leftOpen(17, (marker) => alter(marker, withoutVersion))).toMatchObject([
+      { producerId: 7, outcome: null },
+    ])
+  })
+
+  it('names the transaction if nothing tells whether it had ended', async () => {
+    const found = await leftOpen(37, (marker) => {
+      const dir = dirname(marker.path)
+      for (const name of readdirSync(dir).filter((each) => each.endsWith('.snapshot')))
+        rmSync(join(dir, name))
+      alter(marker, (bytes) => bytes.fill(0, 17, MARKER_BYTES))
+    })
+    expect(found).toMatchObject([{ producerId: 7, outcome: null }])
+  })
 })
