@@ -15,7 +15,21 @@ async function commandOf(id: string): Promise<CommandClass> {
 }
 
 /** `test/campaigns/fuzz-commands.ts` gives many more such directories to the program, and measures it. */
-describe.each(Object.entries(HOSTILE))('%s', (_, make) => {
+describe.each(Object.entries(HOSTILE))('%s', (name, make) => {
+  const hasBadRecords = /^a (batch|record|payload) /.test(name)
+  const isDamaged = hasBadRecords || name.startsWith('side files')
+
+  /** The other commands may or may not look at the damaged part. */
+  function rightStatuses(id: string, argv: readonly string[]): number[] {
+    if (id === 'diff') return [4]
+    // No directory has right indexes.
+    if (['dump-index', 'reindex'].includes(id)) return [3]
+    if (id === 'recover') return [argv.includes('--salvage') ? 0 : 3]
+    if (['read', 'export', 'stats'].includes(id)) return [hasBadRecords ? 3 : 0]
+    if (!isDamaged) return [0]
+    return argv.some((word) => word.startsWith('--deep')) ? [3] : [0, 3]
+  }
+
   it('ends every command with an answer or an error that was raised on purpose', async () => {
     const dir = join(temporaryFolder(), 'orders-0')
     makeHostile(dir, make())
@@ -24,7 +38,7 @@ describe.each(Object.entries(HOSTILE))('%s', (_, make) => {
       const line = [id, ...argv].join(' ')
       const isUnexpected = output.includes('This is unexpected')
       expect({ line, isUnexpected }).toEqual({ line, isUnexpected: false })
-      expect([0, 1, 2, 3, 4]).toContain(exitStatus)
+      expect(rightStatuses(id, argv), line).toContain(exitStatus)
       // Of some kilobytes of input. Some lines name the file, and the length of its path is chance.
       const tooLong = output.replaceAll(dir, '').length > 500_000
       expect({ line, tooLong }).toEqual({ line, tooLong: false })

@@ -20,16 +20,25 @@ describe('recover leaves the files that Kafka left', () => {
   it.each(DAMAGES)('$name', async ({ before, after, config, recovered }) => {
     const dir = copyFixture(before)
     const run = await runCommand(Recover, [dir, '--no-backup', ...flagsFor(config)])
-    if (recovered['ok'] === true) {
-      expect(run.stderr).toBe('')
-      expect(run.exitStatus).toBe(0)
-      expect(folderBytes(dir)).toEqual(folderBytes(after))
-    } else {
-      expect(run.exitStatus).toBe(3)
-      expect(run.stderr).toContain('--salvage')
-      expect(folderBytes(dir)).toEqual(folderBytes(before))
-    }
+    expect(recovered).toMatchObject({ ok: true })
+    expect(run.stderr).toBe('')
+    expect(run.exitStatus).toBe(0)
+    expect(folderBytes(dir)).toEqual(folderBytes(after))
   })
+})
+
+it('a log that Kafka cannot load is refused with and without a dry run, and stays as it is', async () => {
+  const root = copyFixture('cases/first-batch-below-its-segment')
+  const dir = join(root, 't-0')
+  const [names, bytes] = [readdirSync(dir), folderBytes(dir)]
+  for (const flags of [[], ['--json']]) {
+    const dry = await runCommand(Recover, [dir, '--dry-run', ...flags])
+    const real = await runCommand(Recover, [dir, ...flags])
+    expect([dry.exitStatus, real.exitStatus]).toEqual([3, 3])
+    expect(real.output).toContain('--salvage')
+    expect(dry.output).toBe(real.output)
+  }
+  expect([readdirSync(dir), folderBytes(dir)]).toEqual([names, bytes])
 })
 
 describe('a dry run touches nothing and foretells every file and size', () => {
@@ -41,11 +50,6 @@ describe('a dry run touches nothing and foretells every file and size', () => {
     const real = await runCommand(Recover, [dir, '--no-backup', ...flags])
     const foretold = parseJsonExact(dry.stdout) as RepairResult
     const done = parseJsonExact(real.stdout) as RepairResult
-    if (real.exitStatus === 3) {
-      expect(dry.exitStatus).toBe(3)
-      expect(dry.stdout).toBe(real.stdout)
-      return
-    }
     const isRepair = done.filesChanged.some((change) => change.isRoutine !== true)
     expect(dry.exitStatus).toBe(isRepair ? 3 : 0)
     expect({ ...foretold, dryRun: undefined }).toEqual({ ...done, dryRun: undefined })
@@ -73,13 +77,9 @@ function sizesOf(dir: string): Record<string, number> {
 }
 
 describe('what recovery takes away can be put back', () => {
-  it.each(DAMAGES)('$name', async ({ before, after, config, recovered }) => {
+  it.each(DAMAGES)('$name', async ({ before, after, config }) => {
     const dir = copyFixture(before)
     const run = await runCommand(Recover, [dir, '--json', ...flagsFor(config)])
-    if (recovered['ok'] !== true) {
-      expect(readdirSync(dir).filter((name) => name.startsWith('kafkats'))).toEqual([])
-      return
-    }
     const { backup } = parseJsonExact(run.stdout) as RepairResult
     const files = folderBytes(dir)
     expect(files).toEqual(folderBytes(after))

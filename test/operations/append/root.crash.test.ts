@@ -23,15 +23,19 @@ const ENDS_BEFORE = [1n, 1n, 0n]
 const ENDS_AFTER = [1n, 2n, 1n]
 const OPTIONS = { config: INDEX_CONFIG, now: () => NOW }
 
-/** Appends a record to each partition, and tells whether that has succeeded. */
-async function append(fs: FaultFileSystem, root: string, names = NAMES.slice(1)): Promise<boolean> {
+/** Appends a record to each partition, and returns those that are reported as appended. */
+async function append(
+  fs: FaultFileSystem,
+  root: string,
+  names = NAMES.slice(1),
+): Promise<{ reported?: string[]; failure?: unknown }> {
   // Only a single replica gets its high watermark checkpointed.
   const partitions = new Map(NAMES.map((_, n) => [n, { replicas: [1] }]))
   const topic = vi
     .spyOn(NodeLayout.prototype, 'topic')
     .mockReturnValue({ partitions } as unknown as TopicState)
   try {
-    const { failure } = await appendToRoot(
+    const { totals, failure } = await appendToRoot(
       root,
       'as-exported',
       {
@@ -49,9 +53,9 @@ async function append(fs: FaultFileSystem, root: string, names = NAMES.slice(1))
         await sink.flush()
       },
     )
-    return failure === undefined
+    return { reported: totals.map(({ partition }) => partition), failure }
   } catch (error) {
-    if (error instanceof StorageIoError) return false
+    if (error instanceof StorageIoError) return { failure: error }
     throw error
   } finally {
     topic.mockRestore()
@@ -67,7 +71,7 @@ async function closedRoot(): Promise<[FaultFileSystem, string]> {
     replaceFile(each, join(root, CLEAN_SHUTDOWN_NAME), Buffer.alloc(0))
   // This keeps it a log directory while the append has removed the marker.
   replaceFile(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME), Buffer.from('0\n0\n'))
-  expect(await append(fs, root, NAMES.slice(0, 2))).toBe(true)
+  expect(await append(fs, root, NAMES.slice(0, 2))).toEqual({ reported: ['t-0', 't-1'] })
   return [fs.processDeath(), root]
 }
 
@@ -108,23 +112,33 @@ test('no power loss leaves a checkpoint or a clean marker that the logs contradi
     ] as const)
       crashes.push([fs.powerLoss({ ...loss, seed }), `${operation} of ${path}, ${loss.names}`])
   }
-  expect(await append(fs, root)).toBe(true)
+  expect(await append(fs, root)).toEqual({ reported: ['t-1', 't-2'] })
   for (const [after, when] of crashes) started(after, root, when)
   const durable = fs.powerLoss({ data: 'none', names: 'removals', seed: 0 })
   expect(durable.exists(join(root, CLEAN_SHUTDOWN_NAME))).toBe(true)
   expect(started(durable, root, 'the end')).toEqual(ENDS_AFTER)
 })
 
-test('a power loss after any failed operation keeps what was reported as appended', async () => {
+test('any failed operation is reported, and a power loss keeps what the other partitions have appended', async () => {
   const [closed, root] = await closedRoot()
   const counted = closed.processDeath()
   await append(counted, root)
+  let keptCount = 0
   for (let failing = 1; failing <= counted.operations; failing++) {
     const fs = closed.processDeath()
     fs.failWhen((_, n) => n === failing)
-    const isDone = await append(fs, root)
+    const { reported, failure } = await append(fs, root)
     const when = `operation ${failing}`
+    expect(failure, when).toBeInstanceOf(StorageIoError)
     const ends = started(fs.powerLoss({ data: 'none', names: 'all', seed: 0 }), root, when)
-    if (isDone) expect(ends, when).toEqual(ENDS_AFTER)
+    for (const [n, name] of NAMES.entries()) {
+      // The last steps throw instead of reporting, and by then all partitions are closed.
+      const isAppended = reported?.includes(name) ?? true
+      // The error names the partition that could not be flushed.
+      if (isAppended && String(failure).includes(join(root, name))) continue
+      expect(ends[n], `${name}, ${when}`).toBe((isAppended ? ENDS_AFTER : ENDS_BEFORE)[n])
+      if (reported?.includes(name) === true) keptCount++
+    }
   }
+  expect(keptCount).toBeGreaterThan(0)
 })

@@ -121,6 +121,7 @@ it('checks any index with the findings of verify, and draws it', () => {
     }),
     {
       examples: [
+        [{ writes: [], cut: null }, 'log'],
         [{ writes: [[0, Uint8Array.of(1)]], cut: null }, 'txnIndex'],
         [{ writes: [[8, Uint8Array.of(0, 0, 128, 0)]], cut: null }, 'txnIndex'],
       ],

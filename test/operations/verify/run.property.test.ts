@@ -2,7 +2,6 @@ import fc from 'fast-check'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { KafkatsError } from '../../../src/base/errors.ts'
 import { FlippedFolder, unknowable } from '../../support/folders/bit-flips.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -66,7 +65,7 @@ const content = fc.oneof(
     .map((lines) => Buffer.from(`0\n2\n${lines.join(' ')}\n`)),
 )
 
-it('ends with findings or a KafkatsError whatever the files hold', () => {
+it('finds each log of random bytes, whatever the other files hold', () => {
   const good = join(FIXTURES, 'crash/ledger-0')
   const originals = new Map(
     readdirSync(good).map((name) => [name, readFileSync(join(good, name))] as const),
@@ -84,12 +83,12 @@ it('ends with findings or a KafkatsError whatever the files hold', () => {
         for (const [name, bytes] of Object.entries(files)) writeFileSync(join(dir, name), bytes)
         for (const [name, bytes] of Object.entries(rootFiles))
           writeFileSync(join(root, name), bytes)
+        const logs = Object.entries(files)
+          .filter(([name, bytes]) => name.endsWith('.log') && bytes.length > 0)
+          .map(([name]) => join(dir, name))
         for (const paths of [[root], [dir], Object.keys(files).map((name) => join(dir, name))]) {
-          try {
-            verified(paths, { deep: true })
-          } catch (error) {
-            expect(error).toBeInstanceOf(KafkatsError)
-          }
+          const { findings } = verified(paths, { deep: true })
+          expect(findings.map(({ file }) => file)).toEqual(expect.arrayContaining(logs))
         }
       },
     ),
