@@ -154,6 +154,17 @@ describe.each(['linux', 'darwin'])('on a disk of %s that ignores letter case', (
       expect(await succeeds(command, [typed, '--json'])).not.toMatch(/^\[|Orders/)
   })
 
+  test('a topic in lower case is not appended to one with a capital', async () => {
+    const root = temporaryFolder()
+    await succeeds(Append, [join(root, 'Orders-0')], { stdin: 'a\n' })
+    ignoreLetterCase(root, platform)
+    const run = await runCommand(Append, [root, '--topic', 'orders', '--partitions', '1'], {
+      stdin: 'b\n',
+    })
+    expect(run.stderr).toContain('orders-0 and Orders-0 differ only in letter case')
+    expect(await values(join(root, 'Orders-0'))).toBe('a')
+  })
+
   test('salvage copies an intact partition that was named', async () => {
     const copy = temporaryFolder()
     await succeeds(Recover, [join(await logDirectory(), 'Orders-0'), '--salvage', copy])

@@ -115,3 +115,14 @@ it('truncate says why a log ends before an erased range', async () => {
     'ends at 5, because compaction or an erasure',
   )
 })
+
+it('drops an empty batch that is no longer needed, and leaves no gap in its place', async () => {
+  const dir = await partition()
+  await succeeds(Erase, dir, '--offset=11')
+  await runCommand(Append, [dir, `--now=${START}`, '--config=internal.segment.bytes=300'], {
+    stdin: 'next\n',
+  })
+  expect(layoutOf(dir)).toEqual({ segments: [0, 4, 8, 12], empty: [11] })
+  await succeeds(Erase, dir, '--offset=9')
+  expect(layoutOf(dir)).toEqual({ segments: [0, 4, 8, 11], empty: [] })
+})

@@ -1,4 +1,4 @@
-import { appendFileSync, rmSync } from 'node:fs'
+import { appendFileSync, readdirSync, rmSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import {
   BatchBuilder,
@@ -7,6 +7,7 @@ import {
   Log,
   StorageIoError,
 } from '../../../src/index.ts'
+import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const PRODUCER = { producerId: 7n, producerEpoch: 0 }
@@ -78,4 +79,16 @@ it('damage behind an open transaction does not hide it', () => {
   const reader = opened(writer.dir, { readOnly: true })
   expect(() => [...reader.loadProducerState()]).toThrow(CorruptBatchError)
   expect(reader.lastStableOffset).toBe(0n)
+})
+
+it('a reader of a finished compaction keeps its records when a start renames the .swap files', () => {
+  const dir = copyFixture('damaged/leftover-swap/before/ledger-0')
+  const reader = opened(dir, { readOnly: true })
+  Log.open(dir).close()
+  expect(readdirSync(dir).filter((name) => name.endsWith('.swap'))).toEqual([])
+  const contentOf = (log: Log) => [
+    Array.from(log.batches({ isolation: 'log_end' }), ({ baseOffset }) => baseOffset),
+    log.collectAbortedTransactions(0n, log.logEndOffset),
+  ]
+  expect(contentOf(reader)).toEqual(contentOf(opened(dir, { readOnly: true })))
 })

@@ -1,6 +1,7 @@
-import { mkdirSync, readdirSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
+import { StorageIoError } from '../../../src/base/errors.ts'
 import { DescriptorPool, diskFileSystem } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { DeletedFolders } from '../../../src/storage/root/deleted-folders.ts'
@@ -15,4 +16,21 @@ it('the oldest go before their time if too many wait', () => {
   }
   runToCompletion(deleted.removeDue(0n))
   expect(readdirSync(root)).toEqual(['c', 'd'])
+})
+
+it('one that could not be renamed at first is never half removed under its own name', () => {
+  const root = temporaryFolder()
+  const dir = join(root, 'orders-0')
+  mkdirSync(dir)
+  for (const name of ['a', 'b', 'c']) writeFileSync(join(dir, name), '')
+  const fs = new DescriptorPool(diskFileSystem, 10)
+  vi.spyOn(fs, 'rename').mockImplementationOnce(() => {
+    throw new StorageIoError('the disk is full')
+  })
+  const deleted = new DeletedFolders(fs, root)
+  expect(() => deleted.putAside('orders-0', 0n)).toThrow('the disk is full')
+  // After a crash, a broker would serve what is left under that name.
+  for (const steps = deleted.removeDue(0n); steps.next().done !== true;)
+    expect([0, 3]).toContain(existsSync(dir) ? readdirSync(dir).length : 0)
+  expect(readdirSync(root)).toEqual([])
 })
