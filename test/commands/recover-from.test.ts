@@ -138,6 +138,20 @@ describe('repairs', () => {
     },
   )
 
+  test.each([1n, 2n])('a lost segment with a snapshot %s offsets into a batch', async (delta) => {
+    const { a, b, original } = pair()
+    const logs = logsOf(a)
+    const lost = nth(logs, 1)
+    const { offset } = nth(
+      storedBatches(a).filter(({ path }) => path === lost),
+      1,
+    )
+    renameSync(lost.replace(/log$/, 'snapshot'), join(a, snapshotFileName(offset + delta)))
+    removeSegment(lost)
+    await expectRepaired(a, b, original)
+    expect(logsOf(a)).toEqual(logs)
+  })
+
   test('a partition that has lost every log', async () => {
     const { a, b, original } = pair()
     for (const path of logsOf(a)) rmSync(path)

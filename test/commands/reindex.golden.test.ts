@@ -1,9 +1,11 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { crc32c } from '../../src/base/bytes/checksum.ts'
 import { parseJsonExact } from '../../src/render/json.ts'
 import Reindex from '../../src/commands/reindex.ts'
 import type { RepairResult } from '../../src/operations/repair/result.ts'
+import { SNAPSHOT_ENTRY_BYTES } from '../../src/storage/index.ts'
 import { copyFixture, DAMAGES, PARTITIONS, RECOVERY_NOW } from '../support/fixtures.ts'
 import { folderBytes, restored } from '../support/folders/repaired.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -91,4 +93,53 @@ it('rebuilds a wrong time index, and reports it', async () => {
   expect(run.stdout).toContain('00000000000000000000.index: it is missing')
   expect(run.stdout).toContain('00000000000000000000.timeindex: it differs from the log')
   expect(folderBytes(dir)).toEqual(good)
+})
+
+describe('a snapshot with a right checksum', () => {
+  const HEADER_BYTES = 10
+  const NAME = '00000000000000000160.snapshot'
+  const { after, config } = DAMAGES.find(({ name }) => name === 'as-is') ?? expect.fail('no log')
+
+  function withSnapshot(change: (bytes: Buffer) => Buffer): string {
+    const dir = copyFixture(after)
+    const bytes = change(readFileSync(join(dir, NAME)))
+    bytes.writeUInt32BE(crc32c(bytes.subarray(6)), 2)
+    writeFileSync(join(dir, NAME), bytes)
+    return dir
+  }
+
+  // Each number is the position of the field's last byte in an entry.
+  it.each([
+    ['producerId', 7],
+    ['producerEpoch', 9],
+    ['lastSequence', 13],
+    ['lastOffset', 21],
+    ['offsetDelta', 25],
+    ['timestamp', 33],
+    ['coordinatorEpoch', 37],
+    ['currentTxnFirstOffset', 45],
+  ])('is rebuilt if its entries have a wrong %s', async (_, position) => {
+    const dir = withSnapshot((bytes) => {
+      for (let at = HEADER_BYTES + position; at < bytes.length; at += SNAPSHOT_ENTRY_BYTES)
+        bytes.writeUInt8(bytes.readUInt8(at) ^ 4, at)
+      return bytes
+    })
+    const run = await runCommand(Reindex, [dir, '--no-backup', ...flagsFor(config)])
+    expect(run.stdout).toContain(NAME)
+    expect(folderBytes(dir)).toEqual(folderBytes(after))
+  })
+
+  it('is kept if it has its entries in another order', async () => {
+    const second = HEADER_BYTES + SNAPSHOT_ENTRY_BYTES
+    const dir = withSnapshot((bytes) =>
+      Buffer.concat([
+        bytes.subarray(0, HEADER_BYTES),
+        bytes.subarray(second),
+        bytes.subarray(HEADER_BYTES, second),
+      ]),
+    )
+    const before = folderBytes(dir)
+    await runCommand(Reindex, [dir, '--no-backup', ...flagsFor(config)])
+    expect(folderBytes(dir)).toEqual(before)
+  })
 })

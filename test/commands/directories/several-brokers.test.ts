@@ -62,6 +62,19 @@ describe('verify', () => {
     expect(await fatalIn(other, first, second)).toContain(message)
   })
 
+  it('takes two directories without a node id for two nodes', async () => {
+    const top = cluster()
+    for (const id of [4, 5])
+      rmSync(join(copyAsBroker(model, join(top, `b${id}`), id), 'meta.properties'))
+    const { findings } = await verify(top)
+    expect(findings.filter(({ severity }) => severity === 'fatal')).toMatchObject(
+      ['b4', 'b5'].map((name) => ({
+        code: 'K10-meta-properties',
+        file: join(top, name, 'meta.properties'),
+      })),
+    )
+  })
+
   it.each([undefined, 'keyed'])('compares topic ids only within a node (%s)', async (topic) => {
     const top = cluster()
     for (const name of ['keyed-0', 'keyed-1'])

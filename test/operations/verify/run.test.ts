@@ -426,6 +426,45 @@ describe('a segment that is not the last, and ends where a batch ended', () => {
   })
 })
 
+describe('an index entry with a false offset', () => {
+  it.each([INDEX_0, TIME_0])('in %s is no loss if a later segment has that offset', (name) => {
+    for (const offset of [160, 161, 322]) {
+      const dir = ledger()
+      edit(dir, name, (b) => void b.writeInt32BE(offset, b.length - (name === INDEX_0 ? 8 : 4)))
+      const files = verified([dir], { load: false }).findings.map(({ file }) => file)
+      expect(new Set(files), `offset ${offset}`).toEqual(new Set([join(dir, name)]))
+    }
+  })
+
+  it('is out of order in a time index if it is below the offsets before it', () => {
+    const dir = ledger()
+    const index = readFileSync(join(dir, TIME_0))
+    for (let position = 24; position < index.length; position += 12) {
+      writeFileSync(join(dir, TIME_0), Buffer.from(index).fill(0, position + 8, position + 12))
+      const { findings } = verified([dir], { load: false })
+      expect(findings.filter(({ code }) => code !== 'I10-largest-timestamp')).toMatchObject([
+        { code: 'I8-time-order', position },
+      ])
+    }
+  })
+})
+
+it.each([
+  ['a negative count', 0, -1],
+  ['a negative offset delta', -1, 0],
+  ['more records than offsets', 0, 2],
+])('a lost range does not end at a header with %s', (_, lastOffsetDelta, count) => {
+  const dir = ledger()
+  const [first, , next] = batchesOf(readFileSync(join(dir, LOG_0))).slice(3)
+  editBatch(dir, LOG_0, 4, (batch) => {
+    batch.writeInt32BE(lastOffsetDelta, 23)
+    batch.writeInt32BE(count, 57)
+  })
+  editBatch(dir, LOG_0, 3, (batch) => void batch.fill(0xff), false)
+  const lost = verified([dir]).findings.find(({ code }) => code === 'L1-lost-range')
+  expect(lost?.message).toContain(`(${first?.start} to ${(next?.start ?? 0) - 1})`)
+})
+
 describe('a change that no checksum covers', () => {
   it('is found once, at its place', () => {
     const dir = ledger()

@@ -33,6 +33,16 @@ function appendSegment(log: Log, ...keys: string[]): void {
   log.roll()
 }
 
+/** A segment of two batches of one size, whose time index names the second. */
+function appendTwoBatches(log: Log): void {
+  for (const time of [1n, 2n]) {
+    const builder = new BatchBuilder()
+    builder.append(time, { key: Buffer.from(`${time}`), value: Buffer.of(1) })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  }
+  log.roll()
+}
+
 function damage(log: Log, segment: number, from: string, to: string): void {
   const path = log.segments[segment]?.logPath ?? ''
   writeFileSync(path, readFileSync(path, 'latin1').replace(from, to), 'latin1')
@@ -78,12 +88,7 @@ it.each([
   const root = temporaryFolder()
   const first = broker(root, '1000')
   const log = first.create('orders')
-  for (const time of [1n, 2n]) {
-    const builder = new BatchBuilder()
-    builder.append(time, { key: Buffer.from(`${time}`), value: Buffer.of(1) })
-    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
-  }
-  log.roll()
+  appendTwoBatches(log)
   if (isClean) first.clean()
   appendSegment(log, 'ada', 'ada')
   const { logPath, size } = log.segments[0] ?? expect.fail('no segment')
@@ -95,4 +100,26 @@ it.each([
   expect(clean).toThrow('its index names offset 1')
   expect(clean()).toEqual([])
   expect(paths.map((path) => readFileSync(path))).toEqual(before)
+})
+
+it.each([
+  [1n, 'refused'],
+  [2n, 'compacted'],
+  [3n, 'compacted'],
+])('a log that has lost offset 1 and starts at offset %s is %s', (logStartOffset, expected) => {
+  const root = temporaryFolder()
+  const first = broker(root, '1000')
+  const written = first.create('orders')
+  appendTwoBatches(written)
+  appendSegment(written, 'ada', 'ada', 'ada')
+  const { logPath, size } = written.segments[0] ?? expect.fail('no segment')
+  first.manager.close()
+  truncateSync(logPath, size / 2)
+  const { manager, clean } = broker(root, '1000')
+  const { log } = manager.logs.get('orders-0') ?? expect.fail('no log')
+  log.updateHighWatermark(log.logEndOffset)
+  log.incrementLogStartOffset(logStartOffset)
+  if (expected === 'refused') return expect(clean).toThrow('its index names offset 1')
+  clean()
+  expect([...log.batches({ startOffset: 3n })].map(({ count }) => count)).toEqual([1])
 })

@@ -3,16 +3,22 @@ import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { afterEach, expect, test, vi } from 'vitest'
 import { workerFiles } from '../../../../src/base/platform/worker-entry.ts'
+import { shellQuoted } from '../../../../src/base/text/shell-quoted.ts'
 import { Output } from '../../../../src/cli/output.ts'
 import Export from '../../../../src/commands/export.ts'
 import Read from '../../../../src/commands/read.ts'
 import { PartialFile } from '../../../../src/formats/output/partial-file.ts'
 import { exportRecords } from '../../../../src/operations/index.ts'
+import { PIECE_MAKERS } from '../../../../src/render/printed-pieces.ts'
 import { pieceSize } from '../../../../src/sources/read/pieces/cut.ts'
+import { claim } from '../../../../src/sources/read/pieces/job.ts'
+import { PieceMaker } from '../../../../src/sources/read/pieces/maker.ts'
 import { type Order, PiecePool } from '../../../../src/sources/read/pieces/pool.ts'
+import { atEndOfTest } from '../../../support/cleanup.ts'
 import { seededTopic } from '../../../support/folders/seeded-topic.ts'
 import { temporaryFolder } from '../../../support/folders/temporary.ts'
 import { withPieces } from '../../../support/pieces.ts'
+import { runLine } from '../../../support/readers.ts'
 import { runCommand } from '../../../support/run-command.ts'
 
 const root = seededTopic(1)
@@ -65,6 +71,34 @@ test('the command and its workers share the pieces in any way', async () => {
   expect(await runCommand(Read, [root, '--threads', '2'])).toEqual(expected)
   expect(made.filter(Boolean).length).toBeGreaterThan(0)
 })
+
+test.each(['read --until-offset 300', 'read --value-decoder json', 'read'])(
+  '%s is right if workers still write pieces that are no longer wanted',
+  async (words) => {
+    const line = `${words} ${shellQuoted(root)}`
+    const expected = await runLine(line)
+    const maker = new PieceMaker(PIECE_MAKERS)
+    atEndOfTest(() => maker.close())
+    const begun = new Set<Order>()
+    let lateCount = 0
+    const finish = async (order: Order): Promise<void> => {
+      if (begun.delete(order)) order.settle(await maker.make(order.message))
+    }
+    const { result } = await withPieces(PIECE_BYTES, 'ahead', () => {
+      vi.spyOn(PiecePool.prototype, 'resultOf').mockImplementation(async (order, later) => {
+        const wanted = [order, ...later]
+        const late = [...begun].filter((each) => !wanted.includes(each))
+        for (const each of wanted) if (claim(each.message, 1)) begun.add(each)
+        for (const each of [...(late.length > 0 ? wanted : [order]), ...late]) await finish(each)
+        lateCount += late.length
+        return order.result
+      })
+      return runLine(line)
+    })
+    expect(lateCount).toBeGreaterThan(0)
+    expect(result).toEqual(expected)
+  },
+)
 
 test('a small job starts no worker', async () => {
   const locate = vi.spyOn(workerFiles, 'locate')
