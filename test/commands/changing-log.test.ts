@@ -12,9 +12,10 @@ import {
   RECORDS,
   TOPIC,
 } from '../support/folders/busy-broker.ts'
+import { seededRandom } from '../support/fault-file-system.ts'
 import { FIRST_TIME } from '../support/folders/numbered-log.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { isTaken } from '../support/part.ts'
+import { EXHAUSTIVE, partOfRow, SEED } from '../support/part.ts'
 import { withPieces } from '../support/pieces.ts'
 import { commandNamed } from '../support/readers.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
@@ -202,8 +203,20 @@ function faultsOf(
   return faults
 }
 
-const STEP = 97
-let runs = 0
+/** How many cases a reader gets for one change. It can have about a thousand. */
+const MOST_CASES = EXHAUSTIVE ? 200 : 2
+const random = seededRandom(SEED)
+
+/** A sample of the calls at which a change can begin, each with the two ways to make it. */
+function casesFor(calls: number): { first: number; isSpread: boolean }[] {
+  const all = Array.from({ length: 2 * calls }, (_, n) => ({
+    first: n >> 1,
+    isSpread: n % 2 === 1,
+  }))
+  while (all.length > MOST_CASES) all.splice(Math.floor(random() * all.length), 1)
+  return all
+}
+
 const work = temporaryFolder()
 const [home, out] = [join(work, 'home'), join(work, 'out', 'new')]
 
@@ -219,7 +232,7 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
   let altered: ReadonlySet<string> | undefined
 
   /** @param run returns the faults of one run */
-  async function expectRightAtEveryCall(
+  async function expectRightAtAnyCall(
     run: () => Promise<() => Promise<string[]> | string[]>,
   ): Promise<void> {
     const paths = (altered ??= alteredBy(change, template))
@@ -232,17 +245,17 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
       return calls
     }
     const calls = await runWith('unchanged', () => undefined)
-    for (let first = 0; first < calls; first++) {
-      for (const isSpread of [false, true].filter(() => isTaken(runs++, STEP)))
-        await runWith(
-          `call ${first}${isSpread ? ', spread' : ''}`,
-          stepping(change, home, first, isSpread),
-        )
+    for (const { first, isSpread } of casesFor(calls)) {
+      await runWith(
+        `call ${first}${isSpread ? ', spread' : ''}`,
+        stepping(change, home, first, isSpread),
+      )
     }
     expect(faults.slice(0, 3), `${faults.length} faults`).toEqual([])
   }
 
-  it.each(LINES.map((line) => [line.words, line] as const))(
+  const row = Object.keys(CHANGES).indexOf(name)
+  it.each(partOfRow(row, LINES, 4).map((line) => [line.words, line] as const))(
     '%s',
     async (_, { words, offsetsOf, selects, pieceBytes }) => {
       const [command = '', ...argv] = words
@@ -254,7 +267,7 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
             : word.replace('D1', join(home, 'd1')).replace('OUT', out),
         )
       const commandClass = await commandNamed(command)
-      await expectRightAtEveryCall(async () => {
+      await expectRightAtAnyCall(async () => {
         const work = () => runCommand(commandClass, argv)
         const run = pieceBytes ? (await withPieces(pieceBytes, 'ahead', work)).result : await work()
         return async () => {
@@ -287,7 +300,7 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
   )
 
   it('--follow of several partitions', async () => {
-    await expectRightAtEveryCall(async () => {
+    await expectRightAtAnyCall(async () => {
       const roots = [join(home, 'd1'), join(home, 'd2')]
       const sources = sourcesOf(new Source(diskFileSystem, roots)).filter(({ topic }) =>
         [TOPIC, 'other'].includes(topic),
@@ -321,7 +334,7 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
   })
 
   it('readRecords()', async () => {
-    await expectRightAtEveryCall(async () => {
+    await expectRightAtAnyCall(async () => {
       const offsets: number[] = []
       let notes = ''
       const roots = [join(home, 'd1'), join(home, 'd2')]

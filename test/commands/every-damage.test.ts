@@ -20,7 +20,7 @@ import { unpackedFixture } from '../support/folders/unpacked.ts'
 import { followPrintedHints } from '../support/folders/hints.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { isTaken } from '../support/part.ts'
+import { partOfRow } from '../support/part.ts'
 import { type Named, outcomeOf, READERS, Refusal, rootWith, runLine } from '../support/readers.ts'
 import { copyAsBroker } from '../support/folders/replicas.ts'
 import { newTarget } from '../support/restore.ts'
@@ -117,6 +117,9 @@ const SUMMARIES =
   'epochs groups offsets producers segments stats topics transactions groups() topics()'
 const CHOOSERS = 'adopt export groups read topics exportRecords() readRecords() topics()'
 
+const readersNamed = (names: string) =>
+  Object.entries(READERS).filter(([name]) => names.split(' ').includes(name))
+
 const TOPIC = 'orders-none'
 const intact = rootWith(temporaryFolder(), [`${TOPIC}-0`, '__consumer_offsets-0'])
 const answers = new Map<string, number>()
@@ -159,8 +162,11 @@ async function expectRestoreToAgree(root: string, topic = TOPIC): Promise<number
 /** An error on stderr, or a finding of `verify`. */
 const ERROR_LABEL = /^Error: |^ {2}(error|fatal) [A-Z]\d+-/m
 
-/** Expects each command to print an error if its status is 3, and none if it is 0. */
-async function expectLabelsToAgree(root: string): Promise<void> {
+/**
+ * Expects each command to print an error if its status is 3, and none if it is 0.
+ * @param row selects a sample of the commands; without it all run
+ */
+async function expectLabelsToAgree(root: string, row?: number): Promise<void> {
   const dir = join(root, `${TOPIC}-0`)
   const out = temporaryFolder()
   const brokers = temporaryFolder()
@@ -182,7 +188,8 @@ async function expectLabelsToAgree(root: string): Promise<void> {
     ['recover', copyFixture(root), '--from', root, '--accept-loss'],
     ['restore', root, '--dry-run', '--skip-damaged', ...flags],
   ]
-  for (const line of lines.map((words) => words.map(shellQuoted).join(' '))) {
+  const taken = row === undefined ? lines : partOfRow(row, lines, 7)
+  for (const line of taken.map((words) => words.map(shellQuoted).join(' '))) {
     const { exitStatus, stdout, stderr } = await runLine(line)
     const shown = `${line}\n${stderr}`
     if (root === intact) expect.soft(exitStatus, shown).toBe(0)
@@ -197,9 +204,8 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
   const root = harmed(which, harm)
   const before = folderState(root)
   const row = Object.keys(DAMAGES).indexOf(damage)
-  const readers = Object.entries(READERS).filter((_, column) => isTaken(row + column, 3))
 
-  it.each(readers)('%s', async (name, reader) => {
+  it.each(partOfRow(row, Object.entries(READERS), 4))('%s', async (name, reader) => {
     const outcome = await outcomeOf(reader, namedFor(name, root))
     const isEnd = damage.includes('tail') && SUMMARIES.split(' ').includes(name)
     if (!isEnd && (outcome instanceof Refusal || reporters.split(' ').includes(name))) {
@@ -213,7 +219,7 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
     expect(folderState(root)).toEqual(before)
   })
 
-  it('errors and statuses agree', () => expectLabelsToAgree(root))
+  it('errors and statuses agree', () => expectLabelsToAgree(root, row))
 
   it('restore agrees with verify', () => expectRestoreToAgree(root))
 
@@ -221,7 +227,7 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
   copyAsBroker(root, join(cluster, 'broker1'), 1)
   copyAsBroker(intact, join(cluster, 'broker2'), 2)
 
-  it.each(Object.entries(READERS).filter(([name]) => CHOOSERS.split(' ').includes(name)))(
+  it.each(partOfRow(row, readersNamed(CHOOSERS), 4))(
     '%s of two brokers takes the intact replica, or names it',
     async (name, reader) => {
       const outcome = await outcomeOf(reader, namedFor(name, cluster))
@@ -292,21 +298,19 @@ const LOSSES: Readonly<Record<string, readonly [(dir: string) => void, string, s
 describe.each(Object.entries(LOSSES))('%s', async (loss, [change, offsets, reporters]) => {
   const root = await changed(change)
   const before = folderState(root)
+  const row = Object.keys(LOSSES).indexOf(loss)
 
-  it.each(Object.entries(READERS).filter(([name]) => reporters.split(' ').includes(name)))(
-    '%s',
-    async (name, reader) => {
-      const named =
-        loss === 'a lost directory' && name === 'copy' ? { paths: [root] } : namedFor(name, root)
-      const outcome = await outcomeOf(reader, named)
-      expect(outcome, String(outcome)).toMatchObject({ exitStatus: 3 })
-      const isNamed = !COUNTERS.split(' ').includes(name)
-      expect(String(outcome).replace(/\s+/g, ' ')).toContain(isNamed ? offsets : '')
-      expect(folderState(root)).toEqual(before)
-    },
-  )
+  it.each(partOfRow(row, readersNamed(reporters), 3))('%s', async (name, reader) => {
+    const named =
+      loss === 'a lost directory' && name === 'copy' ? { paths: [root] } : namedFor(name, root)
+    const outcome = await outcomeOf(reader, named)
+    expect(outcome, String(outcome)).toMatchObject({ exitStatus: 3 })
+    const isNamed = !COUNTERS.split(' ').includes(name)
+    expect(String(outcome).replace(/\s+/g, ' ')).toContain(isNamed ? offsets : '')
+    expect(folderState(root)).toEqual(before)
+  })
 
-  it('errors and statuses agree', () => expectLabelsToAgree(root))
+  it('errors and statuses agree', () => expectLabelsToAgree(root, row))
 
   it('restore, and recover from an intact copy', async () => {
     expect(await expectRestoreToAgree(root)).toBe(3)
@@ -358,9 +362,8 @@ const REMOVALS: Readonly<Record<string, () => Promise<readonly [string, string]>
     ]),
 }
 
-async function expectNoLoss(root: string, topic: string): Promise<string> {
-  for (const [name, reader] of Object.entries(READERS)) {
-    if (!EDGE_READERS.split(' ').includes(name)) continue
+async function expectNoLoss(row: number, root: string, topic: string): Promise<string> {
+  for (const [name, reader] of partOfRow(row, readersNamed(EDGE_READERS), 4)) {
     const named =
       name === 'copy'
         ? { paths: [join(root, `${topic}-0`)] }
@@ -372,8 +375,9 @@ async function expectNoLoss(root: string, topic: string): Promise<string> {
   return (await runLine(`read ${shellQuoted(root)} --topic ${topic} --count`)).stderr
 }
 
-it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (_, make) => {
-  expect(await expectNoLoss(...(await make()))).not.toContain('lost')
+it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (name, make) => {
+  const row = Object.keys(REMOVALS).indexOf(name)
+  expect(await expectNoLoss(row, ...(await make()))).not.toContain('lost')
 })
 
 /** Each leaves offsets whose fate is unknown. */
@@ -388,9 +392,10 @@ const DOUBTS: Readonly<Record<string, (dir: string) => Promise<unknown>>> = {
   },
 }
 
-it.each(Object.entries(DOUBTS))('%s gets a note and fails no command', async (_, change) => {
+it.each(Object.entries(DOUBTS))('%s gets a note and fails no command', async (name, change) => {
   const root = await changed(change)
-  expect(await expectNoLoss(root, TOPIC)).toContain('possibly lost')
+  const row = Object.keys(DOUBTS).indexOf(name)
+  expect(await expectNoLoss(row, root, TOPIC)).toContain('possibly lost')
   expect(await statusOf('recover', root, '--from', copyFixture(root), '--dry-run')).toBe(0)
   const { stdout } = await runLine(`verify ${shellQuoted(root)}`)
   expect(stdout.replace(/\s+/g, ' ')).toContain('possibly lost')

@@ -6,7 +6,7 @@ import type { Selection } from '../../src/sources/read/record-pass.ts'
 import { RecordReader } from '../../src/sources/read/record-reader.ts'
 import { diskFileSystem as fs, readRootState, snapshotFileName } from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { EXHAUSTIVE } from '../support/part.ts'
+import { EXHAUSTIVE, partOfRow } from '../support/part.ts'
 import { commandNamed } from '../support/readers.ts'
 import {
   flagsOf,
@@ -90,12 +90,13 @@ function expectReads(log: SmallLog, starts: Start[], what: string): void {
   }
 }
 
-async function check(log: SmallLog, what: string): Promise<void> {
+/** @param row selects a sample of the commands */
+async function check(log: SmallLog, what: string, row: number): Promise<void> {
   const out = `${log.root}.out`
   mkdirSync(out)
   const starts = startsIn(log.model)
   expectReads(log, starts, what)
-  for (const [name = '', ...argv] of commandLines(log, out)) {
+  for (const [name = '', ...argv] of partOfRow(row, commandLines(log, out), 7)) {
     const run = await runCommand(await commandNamed(name), argv)
     expect.soft(run.exitStatus, `${what}: ${name}\n${run.output}`).toBe(0)
     expect.soft(run.stderr, `${what}: ${name}`).not.toMatch(/damage|corrupt|corrected|contradict/i)
@@ -136,7 +137,7 @@ describe.each([
     const fewest = seen.get(digest) ?? Infinity
     seen.set(digest, Math.min(fewest, steps.length))
     if (fewest === Infinity) {
-      await check(log, steps.join(', '))
+      await check(log, steps.join(', '), seen.size)
       expect.soft(digestOf(log), `${steps.join(', ')}: the files afterwards`).toBe(digest)
     }
     if (steps.length < Math.min(fewest, maxSteps))

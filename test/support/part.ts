@@ -16,6 +16,11 @@ export function part<T>(cases: readonly T[], step: number): readonly T[] {
     .flatMap((index) => cases.slice(index, index + 1))
 }
 
+/** One of `step` cases in a row of a table. Any `step` rows in sequence take each case once. */
+export function partOfRow<T>(row: number, cases: readonly T[], step: number): T[] {
+  return cases.filter((_, column) => isTaken(row + column, step))
+}
+
 /** How often a slow property runs: ten times as often if all is asked for. */
 export function runs(count: number): number {
   return EXHAUSTIVE ? 10 * count : count

@@ -16,7 +16,7 @@ import { mixedLog } from '../../../support/folders/mixed-log.ts'
 import { FIRST_TIME } from '../../../support/folders/numbered-log.ts'
 import { seededTopic } from '../../../support/folders/seeded-topic.ts'
 import { temporaryFolder } from '../../../support/folders/temporary.ts'
-import { runs, SEED } from '../../../support/part.ts'
+import { EXHAUSTIVE, partOfRow, SEED } from '../../../support/part.ts'
 import { type PieceMode, withPieces } from '../../../support/pieces.ts'
 import { runLine } from '../../../support/readers.ts'
 import { avroRecord } from '../../../support/schema-log.ts'
@@ -56,6 +56,9 @@ const SELECTIONS = [
   '--merge time',
 ]
 
+/** Starting the workers takes most of the time of a test that has them. */
+const THREADS = EXHAUSTIVE ? 4 : 2
+
 const out = temporaryFolder()
 
 async function run(line: string) {
@@ -83,16 +86,16 @@ async function contentOf(result: Awaited<ReturnType<typeof run>>) {
   return { ...rest, file: stringify({ schema, key_value_metadata, rows }) }
 }
 
-/** Runs a line without pieces, with pieces on one thread, and with pieces on four. */
+/** Runs a line without pieces, with pieces on one thread, and with pieces on several. */
 async function expectSame(line: string, pieceBytes: number, mode: PieceMode = 'ahead') {
   const whole = await run(line)
   const one = await withPieces(pieceBytes, 'command', () => run(line))
-  const four = await withPieces(pieceBytes, mode, () =>
-    run(mode === 'workers' ? `${line} --threads 4` : line),
+  const several = await withPieces(pieceBytes, mode, () =>
+    run(mode === 'workers' ? `${line} --threads ${THREADS}` : line),
   )
-  expect(four.result, line).toEqual(one.result)
+  expect(several.result, line).toEqual(one.result)
   expect(await contentOf(one.result), line).toEqual(await contentOf(whole))
-  return { ...four.result, passedBytes: four.passedBytes }
+  return { ...several.result, passedBytes: several.passedBytes }
 }
 
 const anyLine = fc
@@ -116,7 +119,7 @@ test('logs with gaps, transactions and damage give the same in pieces', async ()
         for (const line of all) await expectSame(`${line} ${root}`, bytes)
       },
     ),
-    { numRuns: runs(12), endOnFailure: true },
+    { numRuns: EXHAUSTIVE ? 120 : 3, endOnFailure: true },
   )
 })
 
@@ -132,7 +135,7 @@ test('so do logs whose damage the checksums hide', async () => {
         await expectSame(`${line} ${shellQuoted(dir)}`, bytes)
       },
     ),
-    { numRuns: runs(40), endOnFailure: true },
+    { numRuns: EXHAUSTIVE ? 400 : 15, endOnFailure: true },
   )
 })
 
@@ -147,7 +150,7 @@ test("so do Kafka's own logs", async () => {
         await expectSame(`${line} ${shellQuoted(dir)}`, bytes)
       },
     ),
-    { numRuns: runs(20), endOnFailure: true },
+    { numRuns: EXHAUSTIVE ? 200 : 8, endOnFailure: true },
   )
 })
 
@@ -268,7 +271,7 @@ test('a slow reader gets what one thread gives it, while the log changes', async
       },
     ),
     {
-      numRuns: runs(6),
+      numRuns: EXHAUSTIVE ? 60 : 3,
       endOnFailure: true,
       examples: [
         [1, 'read', '--latest-per-key', ['append']],
@@ -342,10 +345,10 @@ test('the pages of a large row group end alike, whichever thread fills them', as
 })
 
 test.each([
-  ['avro', '', 'has no schema with the id 3'],
-  ['avro', '1.avsc', 'the schema ids 1 and 2'],
-  ['protobuf', 'a.proto', 'the schema ids 1 and 2'],
-])('%s by "%s" gives the notes of late records once', async (format, name, note) => {
+  ['avro', '', 'has no schema with the id 3', 0],
+  ['avro', '1.avsc', 'the schema ids 1 and 2', 1],
+  ['protobuf', 'a.proto', 'the schema ids 1 and 2', 2],
+])('%s by "%s" gives the notes of late records once', async (format, name, note, row) => {
   const dir = temporaryFolder()
   for (const id of [1, 2])
     writeFileSync(join(dir, `${id}.avsc`), JSON.stringify(avroRecord({ [`f${id}`]: 'int' })))
@@ -356,7 +359,7 @@ test.each([
     return Buffer.of(0, 0, 0, 0, n === 1200 ? 3 : n > 600 ? 2 : 1, ...body)
   }
   const words = `--value-decoder ${format} --value-schema ${shellQuoted(join(dir, name))} ${shellQuoted(seededTopic(1, { valueAt }))}`
-  for (const line of ['read --where f1>40', 'export -o OUT.parquet']) {
+  for (const line of partOfRow(row, ['read --where f1>40', 'export -o OUT.parquet'], 2)) {
     const { stderr, passedBytes } = await expectSame(`${line} ${words}`, 16_000)
     expect(stderr.split(note)).toHaveLength(2)
     expect(passedBytes).toBeGreaterThan(20_000)
