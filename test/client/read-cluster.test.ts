@@ -79,8 +79,7 @@ describe('a topic is read as its directory is', () => {
     ['trimmed-0', ['--timestamp', '2026-01-01T00:00Z', '--format', 'ndjson']],
     ['disorder-0', ['--until-timestamp', '2026-01-01T00:02Z', '--last', '3']],
   ])('%s with %j', async (name, argv) => {
-    if (PARTITIONS.includes(name)) await compare(name, argv)
-    else expect(PARTITIONS).toContain(name)
+    await compare(name, argv)
   })
 
   it('has its partitions one after the other, each named', async () => {

@@ -173,7 +173,7 @@ describe('a checkpoint of the log directory', () => {
         const kept = readdirSync(root).filter((each) => each.startsWith(`${name}.kafkats-cut-`))
         expect(kept.some((each) => readFileSync(join(root, each)).equals(bytes))).toBe(true)
       }),
-      { numRuns: runs(8) },
+      { numRuns: runs(8) + 1, examples: [[original]] },
     )
   })
 

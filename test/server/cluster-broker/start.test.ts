@@ -110,7 +110,7 @@ test('acknowledges a record when its followers have it, and drops one that does 
     .send({ topic: 'orders', acks: -1, messages: [{ value: 'a' }] })
     .then(() => (isAnswered = true))
   const ask = await followerOf(broker, topicId)
-  while ((await ask(0n)).length === 0) expect(isAnswered).toBe(false)
+  await expect.poll(async () => (await ask(0n)).length).toBeGreaterThan(0)
   expect(isAnswered).toBe(false)
   await ask(1n)
   await sending

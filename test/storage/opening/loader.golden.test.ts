@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { KafkatsError } from '../../../src/base/errors.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import {
   copyFixture,
@@ -23,21 +22,15 @@ function contents(dir: string): Record<string, string> {
 describe('recovery repairs as Kafka does', () => {
   test.each(DAMAGES)('$name', ({ before, after, config, recovered }) => {
     const dir = copyFixture(before)
-    const open = (): Log =>
-      Log.open(dir, {
-        config,
-        cleanShutdown: false,
-        now: () => RECOVERY_NOW,
-        highWatermark: 'manual',
-      })
-    if (recovered['ok'] === false) {
-      expect(open).toThrow(KafkatsError)
-    } else {
-      const log = open()
-      expect(Number(log.logEndOffset)).toBe(recovered['logEndOffset'])
-      expect(Number(log.lastStableOffset)).toBe(recovered['lastStableOffset'])
-      log.close()
-    }
+    const log = Log.open(dir, {
+      config,
+      cleanShutdown: false,
+      now: () => RECOVERY_NOW,
+      highWatermark: 'manual',
+    })
+    expect(Number(log.logEndOffset)).toBe(recovered['logEndOffset'])
+    expect(Number(log.lastStableOffset)).toBe(recovered['lastStableOffset'])
+    log.close()
     expect(contents(dir)).toEqual(contents(after))
   })
 })
