@@ -83,8 +83,11 @@ it('finds each log of random bytes, whatever the other files hold', () => {
         for (const [name, bytes] of Object.entries(files)) writeFileSync(join(dir, name), bytes)
         for (const [name, bytes] of Object.entries(rootFiles))
           writeFileSync(join(root, name), bytes)
+        // A .swap file may replace the segments from its base offset on.
+        const swaps = Object.keys(files).filter((name) => name.endsWith('.swap'))
         const logs = Object.entries(files)
           .filter(([name, bytes]) => name.endsWith('.log') && bytes.length > 0)
+          .filter(([name]) => swaps.every((swap) => parseInt(name) < parseInt(swap)))
           .map(([name]) => join(dir, name))
         for (const paths of [[root], [dir], Object.keys(files).map((name) => join(dir, name))]) {
           const { findings } = verified(paths, { deep: true })
