@@ -121,15 +121,31 @@ it('tagged fields that are not known are passed over', () => {
 })
 
 it('the start of a request ends with a header or a KafkatsError', () => {
+  // Random bytes would hardly ever begin with the key of an API, or have a short client id.
+  const requestLike = fc
+    .tuple(
+      fc.nat(90),
+      fc.nat(15),
+      fc.uint8Array({ minLength: 4, maxLength: 4 }),
+      fc.nat(20),
+      fc.uint8Array({ maxLength: 30 }),
+    )
+    .map(([key, version, id, length, rest]) =>
+      Uint8Array.of(0, key, 0, version, ...id, 0, length, ...rest),
+    )
+  let headerCount = 0
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+    fc.property(fc.oneof(fc.uint8Array({ maxLength: 40 }), requestLike), (bytes) => {
       try {
         const { header, reader } = readRequestStart(Buffer.from(bytes))
+        headerCount++
         expect(reader.consumed).toBeLessThanOrEqual(bytes.length)
         expect(header.correlationId).toBe(Buffer.from(bytes).readInt32BE(4))
       } catch (error) {
         if (!(error instanceof KafkatsError)) throw error
       }
     }),
+    { examples: [[Uint8Array.of(0, 3, 0, 1, 1, 2, 3, 4, 0, 0)]], numRuns: runs(200) },
   )
+  expect(headerCount).toBeGreaterThan(0)
 })

@@ -80,6 +80,14 @@ const OPENING: readonly Step[] = [
   })),
 ]
 
+/** A record arrives after the decision to commit, and before the marker. */
+const BEFORE_MARKER: Step[] = [
+  { kind: 'die', after: 1 },
+  { kind: 'end', id: 'a', who: 0, outcome: 'COMMIT', isOld: true },
+  { kind: 'die', after: 4 },
+  { kind: 'produce', id: 'a', who: 0, partition: 0, isOld: true },
+]
+
 /** Steps that are tried while nothing can be written any more. */
 const STEPS_WHILE_DEAD = 2
 
@@ -132,9 +140,8 @@ class Run {
     const last = IDS.map((id) => [id, historyOf(harness, id).at(-1)] as const)
     harness.restart()
     for (const [id, transaction] of last) {
-      const found = harness.coordinator.describe(id)
-      if (transaction === undefined) expect(found).toBeUndefined()
-      else expect(found).toMatchObject(resumed(transaction))
+      const expected = resumed(transaction ?? expect.fail(`${id} has no history`))
+      expect(harness.coordinator.describe(id)).toMatchObject(expected)
     }
   }
 
@@ -226,6 +233,6 @@ it('whatever producers, clocks and crashes do, exactly what was committed is rea
         run.harness.close()
       }
     }),
-    { numRuns: runs(15) },
+    { numRuns: runs(15) + 1, examples: [[BEFORE_MARKER]] },
   )
 })
