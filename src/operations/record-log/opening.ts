@@ -47,9 +47,6 @@ export function openDurably(
       { fs, config },
       'retention and compaction would not see its remote segments',
     )
-  const newFolders: string[] = []
-  for (let folder = dirname(dir); !fs.exists(folder); folder = dirname(folder))
-    newFolders.push(folder)
   const leader = openAsLeader(dir, {
     ...options,
     fs: poolOn(fs),
@@ -65,8 +62,7 @@ export function openDurably(
     // A process that was killed may have left records and names that are not on the disk yet.
     log.flush()
     fs.syncDirectory(dir)
-    if (log.logEndOffset === 0n)
-      for (const folder of [dir, ...newFolders]) fs.syncDirectory(dirname(folder))
+    if (log.logEndOffset === 0n) fs.syncDirectory(dirname(dir))
     if (cut !== undefined) {
       const what =
         cut.validRecords > 0

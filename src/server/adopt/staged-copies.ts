@@ -6,6 +6,7 @@ import {
   diskFileSystem,
   type FileSystem,
   lockDataRoot,
+  makeDurableDirectory,
   removeTree,
   STRAY_FOLDER_SUFFIX,
   tryRemoveTree,
@@ -33,7 +34,7 @@ export class StagedCopies {
   }
 
   *write(link: boolean): Steps<void> {
-    diskFileSystem.makeDirectory(this.#root)
+    makeDurableDirectory(diskFileSystem, this.#root)
     const lock = lockDataRoot(diskFileSystem, this.#root, {})
     try {
       for (const { fs, dir, name, topicId } of this.#copies) {

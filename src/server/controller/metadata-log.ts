@@ -20,6 +20,7 @@ import { writeOf } from '../metadata/write.ts'
 import {
   type FileSystem,
   type Log,
+  makeDurableDirectory,
   META_PROPERTIES_NAME,
   readMetaProperties,
   writeMetaProperties,
@@ -58,7 +59,7 @@ export class ControllerLog {
    * @throws PartitionLockedError if another controller has the directory
    */
   constructor(disk: FileSystem, dir: string, onChange: (text: string) => void) {
-    disk.makeDirectory(dir)
+    makeDurableDirectory(disk, dir)
     const found = readMetadataLog(disk, dir)
     this.#onChange = onChange
     this.state = found?.state ?? new MetadataState()

@@ -9,6 +9,7 @@ import {
   isDataRoot,
   isFolder,
   isInEmptyFolder,
+  makeDurableDirectory,
   MANY_PARTITIONS,
   removeTree,
   tryRemoveTree,
@@ -78,6 +79,7 @@ export class NewPartitions {
     assert(staged !== undefined, `${dir} was not named`)
     refuseOtherCase(staged)
     removeTree(this.#fs, staged)
+    makeDurableDirectory(this.#fs, dirname(dirname(staged)))
     this.#fs.makeDirectory(staged)
     return staged
   }

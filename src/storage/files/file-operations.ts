@@ -4,6 +4,7 @@ import { StorageIoError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
 import { nextTurn } from '../../base/platform/timers.ts'
+import { isPermissionDenied } from './io-errors.ts'
 import { TMP_SUFFIX } from './names.ts'
 import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
 
@@ -101,7 +102,14 @@ export function makeDurableDirectory(fileSystem: FileSystem, dir: string): void 
   )
     parents.push(dirname(path))
   fileSystem.makeDirectory(dir)
-  for (const parent of parents) fileSystem.syncDirectory(parent)
+  for (const parent of parents) {
+    try {
+      fileSystem.syncDirectory(parent)
+    } catch (error) {
+      // A user may be allowed to write to a directory without reading it, which a sync needs.
+      if (!isPermissionDenied(error)) throw error
+    }
+  }
 }
 
 /** For reading; undefined if that fails. */

@@ -18,6 +18,7 @@ import {
 import { pathIn } from '../files/path-in.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
+import { makeDurableDirectory } from '../files/file-operations.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
 import { OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { damageOf, topicIdIn } from '../checkpoints/damaged-files.ts'
@@ -126,7 +127,11 @@ function* open(
   if (stat === undefined && (readOnly || options.create === false)) {
     throw new NotAPartitionError(`${dir} does not exist`, { file: dir })
   }
-  if (stat === undefined) fs.makeDirectory(dir)
+  if (stat === undefined) {
+    // As in Kafka, a broker does not wait for the name. Its next checkpoint syncs the log directory.
+    if (options.rootIsLocked === true) fs.makeDirectory(dir)
+    else makeDurableDirectory(fs, dir)
+  }
   return readOnly
     ? openReadOnly({ ...context, fs: SwapView.over(fs, dir) }, options)
     : yield* openForWriting(context, options, losses)
@@ -190,7 +195,9 @@ function* openForWriting(
       options.knownTopicId ??
       initializeTopicId(fs, pathIn(dir, PARTITION_METADATA_NAME), options.topicId)
     const state = { leaderEpochs, producerState, producerStateIsLoaded: true }
-    const isAsClosed = hadCleanShutdown && loaded.findings.length === 0
+    // An empty log may have just got its files. A broker syncs their names with `partition.metadata`.
+    const mayBeNew = loaded.logEndOffset === 0n && options.rootIsLocked !== true
+    const isAsClosed = hadCleanShutdown && loaded.findings.length === 0 && !mayBeNew
     return { context, segments, ...state, lock, ...loaded, topicId, isAsClosed }
   } catch (error) {
     lock?.abandon()

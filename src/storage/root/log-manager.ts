@@ -11,7 +11,7 @@ import {
 } from '../files/names.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import { diskFileSystem } from '../files/disk.ts'
-import { syncFolderAside } from '../files/file-operations.ts'
+import { makeDurableDirectory, syncFolderAside } from '../files/file-operations.ts'
 import { currentManagerOptions } from '../former-names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
@@ -128,7 +128,7 @@ export class LogManager extends MaintainedLogs {
   static open(root: string, options: LogManagerOptions): LogManager {
     const fs = options.fs ?? diskFileSystem
     const path = resolve(root)
-    if (options.readOnly !== true) fs.makeDirectory(path)
+    if (options.readOnly !== true) makeDurableDirectory(fs, path)
     // The lock is an open file, which must never be closed to make room.
     const pooled = { ...options, fs: poolOf(fs, path, options.maxOpenFiles) }
     if (options.readOnly === true) {
