@@ -115,6 +115,7 @@ export type {
 export {
   isFolder,
   readWhole,
+  copyAndSync,
   copyInto,
   makeDurableDirectory,
   replaceFile,

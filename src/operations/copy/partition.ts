@@ -7,6 +7,7 @@ import { rewriteBatch, withRecords } from '../../records/rewrite.ts'
 import {
   batchFrom,
   type ConfigProperties,
+  copyAndSync,
   DescriptorPool,
   Log,
   logFileName,
@@ -214,5 +215,7 @@ function recompressed(batch: Batch, type: CompressionType | undefined): Buffer {
 /** So that a broker takes the directory for its own. */
 function copyTopicId({ fs, dir }: PartitionPath, to: string): void {
   const path = join(dir, PARTITION_METADATA_NAME)
-  if (fs.exists(path)) fs.copy(path, join(to, PARTITION_METADATA_NAME))
+  if (!fs.exists(path)) return
+  copyAndSync(fs, path, join(to, PARTITION_METADATA_NAME))
+  fs.syncDirectory(to)
 }

@@ -6,6 +6,7 @@ import {
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
 import {
+  copyAndSync,
   type FileSystem,
   LOG_SUFFIX,
   OFFSET_INDEX_ENTRY_BYTES,
@@ -95,9 +96,10 @@ export function* redactPartition(
     const to = join(target, name)
     const kind = parseFileName(name)?.kind
     if (kind === undefined) leftOut.push(name)
-    else if (kind !== 'offset-index') fs.copy(from, to)
+    else if (kind !== 'offset-index') copyAndSync(fs, from, to)
     else copyIndex(fs, from, to, moves.get(name.replace(OFFSET_INDEX_SUFFIX, LOG_SUFFIX)))
   }
+  fs.syncDirectory(target)
   return { partition: source.name, copy: shown, ...totals, leftOut }
 }
 
@@ -138,6 +140,7 @@ function* redactLog(
         if (findUnusedSpace(log, event.problem.error) === undefined) totals.damaged++
       }
     }
+    target.sync()
   } finally {
     walk.close()
     source.close()
@@ -191,6 +194,7 @@ function copyIndex(
   const file = fs.open(to, 'create-new')
   try {
     file.write(bytes, 0)
+    file.sync()
   } finally {
     file.close()
   }

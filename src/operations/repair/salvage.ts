@@ -5,6 +5,7 @@ import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
 import {
+  copyAndSync,
   type FileSystem,
   Log,
   LOG_SUFFIX,
@@ -181,8 +182,9 @@ function copySideFiles(fs: FileSystem, from: string, to: string): void {
   const files = [PARTITION_METADATA_NAME, QUORUM_STATE_NAME].map((name) => join(from, name))
   const snapshots = soundSnapshots(fs, from).map(({ file }) => file)
   for (const path of [...files, ...snapshots]) {
-    if (fs.stat(path)?.isFile === true) fs.copy(path, join(to, basename(path)))
+    if (fs.stat(path)?.isFile === true) copyAndSync(fs, path, join(to, basename(path)))
   }
+  fs.syncDirectory(to)
 }
 
 interface SourcePlace extends BatchPlace {

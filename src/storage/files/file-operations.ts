@@ -92,6 +92,17 @@ export function copyInto(fs: FileSystem, path: string, target: OpenFile, positio
   }
 }
 
+/** Copies a file to a new one, and syncs that. The caller syncs its directory. */
+export function copyAndSync(fs: FileSystem, from: string, to: string): void {
+  const file = fs.open(to, 'create-new')
+  try {
+    copyInto(fs, from, file, 0)
+    file.sync()
+  } finally {
+    file.close()
+  }
+}
+
 /** Creates a directory and those above it that are missing, so that all their names outlive a power loss. */
 export function makeDurableDirectory(fileSystem: FileSystem, dir: string): void {
   const parents: string[] = []
