@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import {
   diskFileSystem as fs,
   isMirrorHoldName,
@@ -81,8 +81,10 @@ export function hasLapsed({ stage, owner, path }: MirrorHold): boolean {
 
 /** A hold without topics is removed. */
 export function writeHold({ path, ...hold }: MirrorHold): void {
-  if (hold.topics.length === 0) fs.remove(path)
-  else replaceFile(fs, path, Buffer.from(`${JSON.stringify(hold)}\n`))
+  if (hold.topics.length === 0) {
+    fs.remove(path)
+    fs.syncDirectory(dirname(path))
+  } else replaceFile(fs, path, Buffer.from(`${JSON.stringify(hold)}\n`))
 }
 
 /** Takes topics out of a hold. */

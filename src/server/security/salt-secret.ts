@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { diskFileSystem, leaveToFolderOwner, SALT_SECRET_NAME } from '../../storage/index.ts'
+import { StorageIoError } from '../../base/errors.ts'
 import { isSystemError } from '../../base/platform/system-errors.ts'
 
 const SECRET_BYTES = 32
@@ -20,11 +21,12 @@ export function saltSecret(root: string, { readOnly }: { readonly readOnly: bool
   if (readOnly) return secret
   try {
     rmSync(path, { force: true })
-    writeFileSync(path, secret, { flag: 'wx', mode: 0o600 })
+    writeFileSync(path, secret, { flag: 'wx', mode: 0o600, flush: true })
     leaveToFolderOwner(path)
+    diskFileSystem.syncDirectory(root)
   } catch (error) {
     // A full disk does not keep a broker from starting.
-    if (!isSystemError(error)) throw error
+    if (!isSystemError(error) && !(error instanceof StorageIoError)) throw error
   }
   return secret
 }
