@@ -9,6 +9,7 @@ export const LINUX_TESTS = [
   'client/connecting.test.ts',
   'client/trust.test.ts',
   'server/cluster-broker/security.test.ts',
+  'commands/every-writer.test.ts',
   'commands/examples.test.ts',
   'docs/blocks.test.ts',
   'docs/cluster.test.ts',
@@ -22,6 +23,7 @@ export const LINUX_TESTS = [
   'storage/locks/posix-lock.test.ts',
   'storage/transfer/sendfile-thread.test.ts',
   'sources/objects/s3-settings.test.ts',
+  'support/durability/watch.test.ts',
   'support/kafka/guard.test.ts',
   'support/kafka/network.test.ts',
 ].map((pattern) => `test/${pattern}`)

@@ -2,6 +2,7 @@
 import fc from 'fast-check'
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
+import { promisify } from 'node:util'
 import { afterAll, afterEach } from 'vitest'
 import { endFile, endTest } from './cleanup.ts'
 import './equal-buffers.ts'
@@ -32,13 +33,23 @@ const seed = process.env['SEED']
 if (seed !== undefined) fc.configureGlobal({ ...fc.readConfigureGlobal(), seed: Number(seed) })
 
 /**
- * The power stays on, and no test can see what a flush did: a quarter of the time would go into waiting for the disk.
- * Whether the right files are flushed is tested with `FaultFileSystem`. Processes that tests start do flush.
+ * The power stays on, and a quarter of the time would go into waiting for the disk. Whether the
+ * right files are synced is tested with `FaultFileSystem` and `durability/watch.ts`. Processes
+ * that tests start do sync.
  */
 if (!EXHAUSTIVE) {
   fs.fsyncSync = (fd) => void fs.fstatSync(fd)
   syncBuiltinESMExports()
 }
+
+// The sources promisify `fs.fsync` when they are loaded, and must reach a later recorder too.
+Object.defineProperty(fs.fsync, promisify.custom, {
+  configurable: true,
+  value: (fd: number) =>
+    new Promise<void>((resolve, reject) => {
+      fs.fsync(fd, (error) => (error ? reject(error) : resolve()))
+    }),
+})
 
 afterEach(endTest)
 afterAll(endFile)
