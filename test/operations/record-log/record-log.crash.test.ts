@@ -57,9 +57,13 @@ async function expectKept(
   const found = await valuesOf(log.read())
   expect(found, what).toEqual(values.slice(0, Math.max(certain, found.length)))
   expect(found.length % 2, what).toBe(0)
-  // An index may name the records of appends that have not resolved.
-  const isOfUnresolved = (text: string) =>
-    /^offsets? (\d+) .*possibly lost.*an index names/.exec(text)?.[1] === `${found.length}`
+  // An index may name the records of appends that have not resolved. They follow the last intact
+  // batch, which lies beyond the new log end if recovery has removed batches behind a hole.
+  const isOfUnresolved = (text: string) => {
+    const first = Number(/^offsets? (\d+) .*possibly lost.*an index names/.exec(text)?.[1])
+    const hasHole = notes.some((each) => each.includes('valid records after it'))
+    return hasHole ? first > found.length && first < values.length : first === found.length
+  }
   expect(
     notes.filter((text) => !text.startsWith('recovery has removed') && !isOfUnresolved(text)),
     what,
