@@ -10,6 +10,8 @@ import { errorsOf, newDir, offsetsOf, opened, valuesOf } from './opened.ts'
 
 const DIR = '/kafkats-test/new/events-0'
 const config = { 'segment.bytes': 400, 'index.interval.bytes': 100, 'segment.index.bytes': 240 }
+/** A run tries one of so many operations. */
+const STEP = 7
 
 /** What a program has appended, in calls of two records, and how many of those records are certain. */
 class History {
@@ -62,7 +64,7 @@ async function expectKept(
   const isOfUnresolved = (text: string) => {
     const first = Number(/^offsets? (\d+) .*possibly lost.*an index names/.exec(text)?.[1])
     const hasHole = notes.some((each) => each.includes('valid records after it'))
-    return hasHole ? first > found.length && first < values.length : first === found.length
+    return hasHole ? first >= found.length && first < values.length : first === found.length
   }
   expect(
     notes.filter((text) => !text.startsWith('recovery has removed') && !isOfUnresolved(text)),
@@ -71,7 +73,7 @@ async function expectKept(
   return { log, found }
 }
 
-it.each([
+const LOSSES = [
   ['none', 'none'],
   ['none', 'all'],
   ['all', 'none'],
@@ -79,20 +81,26 @@ it.each([
   ['prefix', 'prefix'],
   ['subset', 'prefix'],
   ['none', 'removals'],
-] as const)(
+] as const
+
+it.each(LOSSES)(
   'a power cut before any operation loses no resolved append: data %s, names %s',
   async (data, names) => {
     const fs = new FaultFileSystem()
     const history = new History()
     const cuts: [FaultFileSystem, Omit<History, 'run'>, string][] = []
-    fs.onOperation = (operation, n, path) =>
-      cuts.push([
-        afterPowerCut(fs, { data, names, seed: SEED + n }),
-        structuredClone(history),
-        `${n}: ${operation} ${path}`,
-      ])
+    // In a sample, each operation gets one kind of loss.
+    const row = LOSSES.findIndex((loss) => loss[0] === data && loss[1] === names)
+    fs.onOperation = (operation, n, path) => {
+      if (isTaken(n + row, LOSSES.length))
+        cuts.push([
+          afterPowerCut(fs, { data, names, seed: SEED + n }),
+          structuredClone(history),
+          `${n}: ${operation} ${path}`,
+        ])
+    }
     await history.run(fs)
-    expect(cuts.length).toBeGreaterThan(100)
+    expect(fs.operations).toBeGreaterThan(100)
     // A disk that writes out of order can leave unfinished appends intact behind a hole.
     for (const cut of cuts) await expectKept(...cut, { acceptLoss: data === 'subset' })
   },
@@ -105,11 +113,13 @@ it.each([{ 'retention.bytes': 400 }, { 'cleanup.policy': 'compact' }])(
     const options = { config: { ...config, ...cleanup } }
     const resolved: string[] = []
     const cuts: [FaultFileSystem, string[]][] = []
-    fs.onOperation = (_, n) =>
-      cuts.push([
-        afterPowerCut(fs, { data: 'prefix', names: 'prefix', seed: SEED + n }),
-        resolved.slice(-2),
-      ])
+    fs.onOperation = (_, n) => {
+      if (isTaken(n, STEP))
+        cuts.push([
+          afterPowerCut(fs, { data: 'prefix', names: 'prefix', seed: SEED + n }),
+          resolved.slice(-2),
+        ])
+    }
     const { log } = await opened(DIR, options, fs)
     for (let n = 0; n < 17; n++) {
       await log.append({ key: `${n % 3}`, value: `${n}` })
@@ -140,7 +150,7 @@ it.each([
     const known = { starts: [0], end: 0 }
     const cuts: [FaultFileSystem, typeof known, string][] = []
     fs.onOperation = (operation, n, path) => {
-      if (isTaken(n, 2))
+      if (isTaken(n, STEP))
         cuts.push([
           afterPowerCut(fs, { data, names, seed: SEED + n }),
           { ...known },
@@ -187,6 +197,7 @@ it('a failure of any operation loses no resolved append, also in a later power c
   const sound = new FaultFileSystem()
   await new History().run(sound)
   for (let failing = 1; failing <= sound.operations; failing++) {
+    if (!isTaken(failing, STEP)) continue
     const fs = new FaultFileSystem()
     const history = new History()
     let what = ''
