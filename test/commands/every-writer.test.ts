@@ -19,6 +19,7 @@ import { Log, logFileName } from '../../src/storage/index.ts'
 import { commandClasses } from '../support/command-classes.ts'
 import { type Unsynced, unsyncedBy } from '../support/durability/watch.ts'
 import { FIXTURES } from '../support/fixtures.ts'
+import { smallRoot } from '../support/folders/small-root.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import {
@@ -31,7 +32,6 @@ import {
 import { adminOf } from '../support/follower.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { addressOf, commit, produce, source } from '../support/mirrored.ts'
-import { rootWith } from '../support/readers.ts'
 import { newStateDirectory, newTarget, smallBackup } from '../support/restore.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
@@ -120,8 +120,7 @@ const lostSegment =
   (dir) =>
     removeSegment(nth(logsOf(join(dir, name)), index))
 
-const ORIGINAL = rootWith(temporaryFolder(), ['payments-0'])
-/** A log directory that was shut down cleanly. `payments-0` has transactions in several segments. */
+const ORIGINAL = smallRoot()
 const DATA = copied(ORIGINAL, 'data')
 const REPLICA = copied(ORIGINAL, 'replica')
 /** A partition directory outside any log directory. */
@@ -148,7 +147,7 @@ const UNDO: Step = (dir) => {
   const parent = join(dir, 'backup/payments-0')
   renameSync(join(parent, nth(readdirSync(parent), 0)), join(dir, 'undo'))
 }
-const COMPACT = '--config=cleanup.policy=compact --config=segment.bytes=40000 --yes'
+const COMPACT = '--config=cleanup.policy=compact --config=segment.bytes=1500 --yes'
 
 /** A command line, and the steps before it. */
 const LINES: readonly (readonly [string, ...Step[]])[] = [
@@ -162,6 +161,7 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
   ['append @/data/payments-0 --value=v --fsync=never', DATA],
   [`append @/payments-0 @/rows.csv ${SMALL_SEGMENTS}`, ALONE, ROWS],
   [`append @/t-0 @/rows.csv --fsync=batch ${SMALL_SEGMENTS}`, ROWS],
+  ['append @/linked/payments-0 --value=v', ALONE, 'adopt @/payments-0 --into @/linked --link'],
   ['append @/ledger-0 --value=v', damaged('torn-tail')],
   [`compact @/data/payments-0 ${COMPACT}`, DATA],
   [`compact @/payments-0 ${COMPACT} --no-backup`, ALONE],
@@ -170,7 +170,7 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
   ['copy @/many @/new', ...DOZEN],
   ['copy @/many @/empty', ...DOZEN, (dir) => mkdirSync(join(dir, 'empty'))],
   ['copy @/many @/new --topic=t --partitions=12', ...DOZEN],
-  ['erase @/data/payments-0 --offset=17 --offset=1000 --yes', DATA],
+  ['erase @/data/payments-0 --offset=17 --offset=45 --yes', DATA],
   ['erase @/payments-0 --offset=17 --no-backup --yes', ALONE],
   ['export @/payments-0 --output=@/out.ndjson', ALONE],
   ['export @/payments-0 --output=@/out.parquet --force', ALONE, written('out.parquet', '')],
@@ -196,14 +196,14 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
   [
     'recover @/data --recovery-point=0 --accept-loss --no-backup --yes',
     DATA,
-    flipped('data/payments-0', 40),
+    flipped('data/payments-0', 7),
   ],
-  ['recover @/data/payments-0 --salvage=@/saved', DATA, flipped('data/payments-0', 40)],
+  ['recover @/data/payments-0 --salvage=@/saved', DATA, flipped('data/payments-0', 7)],
   [
     'recover @/data/payments-0 --from=@/replica # a batch',
     DATA,
     REPLICA,
-    flipped('data/payments-0', 40),
+    flipped('data/payments-0', 7),
   ],
   [
     'recover @/data/payments-0 --from=@/replica # a segment',
@@ -219,7 +219,7 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
   ['recover @/many --yes', ...DOZEN, TORN],
   ['recover @/many --yes --no-backup', ...DOZEN, TORN],
   ['redact @/data --output=@/new/redacted', DATA],
-  ['reindex @/data/payments-0 --config=index.interval.bytes=100', DATA],
+  ['reindex @/data/payments-0 --config=index.interval.bytes=50', DATA],
   ['reindex @/ledger-0', damaged('no-epochs')],
   [
     'reindex @/data',
@@ -227,18 +227,23 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
     written('data/recovery-point-offset-checkpoint', 'garbage'),
     removed('data/payments-0/partition.metadata'),
   ],
+  [
+    'reindex @/payments-0 # an index of no segment',
+    ALONE,
+    written(`payments-0/${'5'.padStart(20, '0')}.timeindex`, ''),
+  ],
   ['reindex @/many', ...DOZEN, NO_INDEXES],
   ['report @/payments-0 --html=@/report.html', ALONE],
   [
     'restore @/undo # of truncate',
     DATA,
-    'truncate @/data/payments-0 --to-offset=300 --yes --backup-dir=@/backup',
+    'truncate @/data/payments-0 --to-offset=24 --yes --backup-dir=@/backup',
     UNDO,
   ],
   [
     'restore @/undo # of retain',
     ALONE,
-    'retain @/payments-0 --config=retention.bytes=50000 --yes --backup-dir=@/backup',
+    'retain @/payments-0 --config=retention.bytes=1000 --yes --backup-dir=@/backup',
     UNDO,
   ],
   [
@@ -247,12 +252,20 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
     'erase @/data/payments-0 --offset=17 --yes --backup-dir=@/backup',
     UNDO,
   ],
-  ['retain @/data --config=retention.bytes=50000 --yes', DATA],
+  [
+    'restore @/undo # of a new directory',
+    DATA,
+    REPLICA,
+    removed('data/payments-0'),
+    'recover @/data --from=@/replica --backup-dir=@/backup',
+    UNDO,
+  ],
+  ['retain @/data --config=retention.bytes=1000 --yes', DATA],
   ['retain @/payments-0 --config=retention.ms=1 --no-backup --yes', ALONE],
-  ['truncate @/data/payments-0 --to-offset=300 --yes', DATA],
-  ['truncate @/payments-0 --to-offset=300 --yes --no-backup', ALONE],
-  ['truncate @/data/payments-0 --before-offset=1000 --yes --backup-dir=@/new/backup', DATA],
-  ['truncate @/payments-0 --before-offset=1000 --yes', ALONE],
+  ['truncate @/data/payments-0 --to-offset=24 --yes', DATA],
+  ['truncate @/payments-0 --to-offset=24 --yes --no-backup', ALONE],
+  ['truncate @/data/payments-0 --before-offset=45 --yes --backup-dir=@/new/backup', DATA],
+  ['truncate @/payments-0 --before-offset=45 --yes', ALONE],
 ]
 
 it.each(LINES)('%s', async (line, ...steps) => {
@@ -265,7 +278,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
   mirror: {
     async 'into a new directory'() {
       const broker = await source({ dir: join(await prepared([DATA]), 'data') })
-      broker.services.topics.create('orders', 12, new Map())
+      broker.services.topics.create('orders', 2, new Map())
       produce(broker, 'orders', 2)
       await commit(broker, 'billing', 4n)
       const dir = temporaryFolder()
@@ -275,7 +288,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
     },
     async 'after it has lost a segment'() {
       const { dir, line } = await mirrored()
-      await lostSegment('backup/payments-0', 2)(dir)
+      await lostSegment('backup/payments-0', 1)(dir)
       await expectDurable(dir, () => run(dir, line))
     },
     async 'after records were appended and deleted'() {
@@ -285,7 +298,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
       await admin.fetchTopicOffsets('payments')
       await admin.deleteTopicRecords({
         topic: 'payments',
-        partitions: [{ partition: 0, offset: '1000' }],
+        partitions: [{ partition: 0, offset: '45' }],
       })
       await expectDurable(dir, () => run(dir, line))
     },
@@ -294,7 +307,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
       const admin = await adminOf(addressOf(broker))
       await admin.deleteTopics({ topics: ['payments'] })
       await admin.createTopics({ topics: [{ topic: 'payments' }] })
-      await expectDurable(dir, () => run(dir, line))
+      await expectDurable(dir, () => run(dir, `${line} --keep=forever`))
     },
     async 'until it is stopped'() {
       const broker = await source({ dir: join(await prepared([DATA]), 'data') })
@@ -332,12 +345,19 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
       const dir = temporaryFolder()
       await expectDurable(dir, () => serve(dir, '@/new --brokers=3 --topic=t:2'))
     },
+    async 'with a directory of no topic'() {
+      const dir = await prepared([
+        DATA,
+        copied(join(FIXTURES, 'broker-4.1.0/keyed-0'), 'data/keyed-0'),
+      ])
+      await expectDurable(dir, () => serve(dir, '@/data --accept-loss'))
+    },
     async 'after a crash'() {
       const dir = await prepared([
         DATA,
         removed('data/.kafka_cleanshutdown'),
         removed('data/recovery-point-offset-checkpoint'),
-        flipped('data/payments-0', 40),
+        flipped('data/payments-0', 7),
       ])
       await expectDurable(dir, () => serve(dir, '@/data --accept-loss'))
     },
@@ -345,7 +365,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
 }
 
 async function mirrored() {
-  const dir = await prepared([DATA])
+  const dir = temporaryFolder()
   const broker = await source({ dir: join(await prepared([DATA]), 'data') })
   const line = `mirror @/backup --once --bootstrap-server=${addressOf(broker)}`
   await run(dir, line)
@@ -408,6 +428,21 @@ describe('openLog', () => {
           'An old segment that comes back is deleted again.',
         ],
       ],
+    )
+  })
+
+  it('the opening, after a writer that was killed', async () => {
+    const dir = temporaryFolder()
+    await expectDurable(
+      dir,
+      async (report) => {
+        mkdirSync(join(dir, 't-0'))
+        writeFileSync(join(dir, 't-0', logFileName(0n)), '')
+        const log = await openLog(join(dir, 't-0'))
+        report('after the opening')
+        await log.close()
+      },
+      WHILE_OPEN,
     )
   })
 

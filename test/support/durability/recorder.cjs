@@ -2,12 +2,12 @@
  * Records the syncs and renames of one thread, below `node:fs`. It is JavaScript, because workers
  * load it before their own code.
  *
- * It records no writes. Each event has what the files hold at that moment, so a change is seen
+ * Each event has what the files hold at that moment, so an unsynced change is seen
  * whichever thread, process or native call has made it.
  */
 const fs = require('node:fs')
 const { syncBuiltinESMExports } = require('node:module')
-const { join, resolve } = require('node:path')
+const { dirname, join, resolve } = require('node:path')
 const threads = require('node:worker_threads')
 const { crc32 } = require('node:zlib')
 
@@ -17,6 +17,8 @@ const piece = Buffer.allocUnsafe(1024 * 1024)
 
 /** A descriptor for each inode that was seen, so that no other file gets its number. */
 const held = new Map()
+
+const pathOf = (fd) => readlinkSync(`/proc/self/fd/${fd}`)
 
 /** The size and checksum of a file. */
 function contentOf(path) {
@@ -31,6 +33,8 @@ function contentOf(path) {
 /** Undefined if another thread has just removed it. */
 function inodeOf(path) {
   try {
+    const seen = lstatSync(path, { bigint: true }).ino
+    if (held.has(seen)) return seen
     const fd = openSync(path, O_PATH | fs.constants.O_NOFOLLOW)
     const { ino } = fs.fstatSync(fd, { bigint: true })
     if (held.has(ino)) closeSync(fd)
@@ -72,7 +76,8 @@ function record({ root, journal, native, claims }) {
     object[name] = wrapper(original)
     undo.push(() => (object[name] = original))
   }
-  const isWatched = (path) => `${path}/`.startsWith(`${root}/`)
+  // Node keeps the functions that it finds at the first `rmSync`, so a wrapper may outlive `stop`.
+  const isWatched = (path) => undo.length > 0 && `${path}/`.startsWith(`${root}/`)
   const write = (event) => appendFileSync(journal, `${JSON.stringify(event)}\n`)
 
   /** A sync covers what was written before it began, and counts once it has ended. */
@@ -84,7 +89,7 @@ function record({ root, journal, native, claims }) {
     }
   }
   const ofDescriptor = (fd) => () => {
-    const path = readlinkSync(`/proc/self/fd/${fd}`)
+    const path = pathOf(fd)
     return isWatched(path) && fs.fstatSync(fd).nlink > 0 ? [nodeOf(path)] : []
   }
   const syncing = (find) => (sync) => (fd) => {
@@ -110,13 +115,33 @@ function record({ root, journal, native, claims }) {
     syncing((fd) => () => (fs.fstatSync(fd).dev === lstatSync(root).dev ? treeOf(root) : [])),
   )
 
+  /** Before the first change of each kind to a segment, records its directories and their backups. */
+  const changed = new Set()
+  function beforeChange(how, path) {
+    if (!path.endsWith('.log') || !isWatched(path) || changed.has(how + path)) return
+    changed.add(how + path)
+    const folders = [dirname(path), dirname(dirname(path))]
+      .filter(isWatched)
+      .map((dir) => nodeOf(dir))
+    const backups = Object.keys(folders[0].names).filter((name) => name.startsWith('kafkats-cut-'))
+    const kept = backups.flatMap((name) => treeOf(join(dirname(path), name)))
+    write({ kind: 'change', path, nodes: [...folders, ...kept] })
+  }
+  for (const name of ['writeSync', 'writevSync', 'ftruncateSync', 'unlinkSync']) {
+    wrap(fs, name, (call) => (file, ...rest) => {
+      beforeChange(name, typeof file === 'number' ? pathOf(file) : resolve(String(file)))
+      return call(file, ...rest)
+    })
+  }
+
   const renaming =
     (rename) =>
     (from, to, ...rest) => {
       const [source, target] = [resolve(String(from)), resolve(String(to))]
+      for (const path of [source, target]) beforeChange('rename', path)
       if (isWatched(target)) {
         const all = claims.some((name) => target.endsWith(`/${name}`)) ? treeOf(root) : undefined
-        write({ kind: 'rename', from: source, to: target, nodes: treeOf(source), all })
+        write({ kind: 'rename', to: target, nodes: treeOf(source), all })
       }
       return rename(from, to, ...rest)
     }

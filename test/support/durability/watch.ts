@@ -21,7 +21,8 @@ interface Node {
 
 type Event = { readonly nodes: readonly Node[] } & (
   | { readonly kind: 'sync'; readonly begun: number }
-  | { readonly kind: 'rename'; readonly from: string; readonly to: string; readonly all?: Node[] }
+  | { readonly kind: 'rename'; readonly to: string; readonly all?: Node[] }
+  | { readonly kind: 'change'; readonly path: string }
   | { readonly kind: 'report'; readonly moment: string }
 )
 
@@ -36,6 +37,9 @@ const CLAIMS: Readonly<Record<string, RegExp>> = {
   [OWN_CHECKPOINT_NAME]: /\.log$/,
   [RECOVERY_POINT_CHECKPOINT_NAME]: /\.log$/,
 }
+
+/** A backup, a writer's lock, and the removal of the marker of a clean shutdown. */
+const SAFEGUARDS = /kafkats-cut-|^name .*\d\/\.lock$|^removal .*\.kafka_cleanshutdown$/
 
 /** Something that a power loss could take, although it must not. */
 export interface Unsynced {
@@ -54,6 +58,7 @@ export interface Unsynced {
  * 2. When work is reported as durable, each changed file and each changed directory is synced.
  *    The end of `work` is such a report, and so is each call of `report`.
  * 3. Each of the {@link CLAIMS} is such a report too, when it gets its name.
+ * 4. The {@link SAFEGUARDS} are synced before a segment is changed.
  *
  * What is in `root` at the start counts as durable. A syncfs counts as a sync of everything.
  */
@@ -86,11 +91,13 @@ function judged(events: readonly Event[], root: string): Unsynced[] {
   const check = (moment: string, nodes: readonly Node[], paths = /./): void => {
     for (const node of nodes) {
       for (const [what, path] of differences(node, durable.get(node.inode)))
-        if (paths.test(path)) found.push({ moment, what, path: relative(root, path) })
+        if (paths.test(`${what} ${path}`)) found.push({ moment, what, path: relative(root, path) })
     }
   }
   for (const event of events) {
     if (event.kind === 'report') check(event.moment, event.nodes)
+    else if (event.kind === 'change')
+      check(`before a change of ${basename(event.path)}`, event.nodes, SAFEGUARDS)
     else if (event.kind === 'rename') {
       const moment = `before the rename to ${basename(event.to)}`
       const isBeside = ({ path }: Node): boolean => `${path}/`.startsWith(`${dirname(event.to)}/`)
