@@ -9,7 +9,7 @@ const LONG_TESTS = [
   '**/*.property.test.ts',
   'commands/{damaged-side-files,every-damage,every-source,every-writer,hostile-folders}.test.ts',
   'commands/{backup-histories,cluster-histories,healthy-histories,small-logs}.test.ts',
-  'commands/changing-log.test.ts',
+  'commands/{changing-log,wrong-checksums}.test.ts',
   'sources/read/every-byte.test.ts',
   'sources/read/moved-batches.test.ts',
   'operations/verify/{chunks,workers}.test.ts',
