@@ -2,13 +2,14 @@
 import {
   cpSync,
   existsSync,
+  linkSync,
   mkdirSync,
   readdirSync,
   renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { type OpenLogOptions, openLog } from '../../src/index.ts'
 import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
@@ -125,6 +126,9 @@ const DATA = copied(ORIGINAL, 'data')
 const REPLICA = copied(ORIGINAL, 'replica')
 /** A partition directory outside any log directory. */
 const ALONE = copied(join(ORIGINAL, 'payments-0'), 'payments-0')
+const LINKED: Step = (dir) => {
+  for (const path of logsOf(join(dir, 'payments-0'))) linkSync(path, join(dir, basename(path)))
+}
 const ROWS = written(
   'rows.csv',
   `key,value\n${Array.from({ length: 60 }, (_, n) => `k${n},${'v'.repeat(200)}\n`).join('')}`,
@@ -161,7 +165,7 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
   ['append @/data/payments-0 --value=v --fsync=never', DATA],
   [`append @/payments-0 @/rows.csv ${SMALL_SEGMENTS}`, ALONE, ROWS],
   [`append @/t-0 @/rows.csv --fsync=batch ${SMALL_SEGMENTS}`, ROWS],
-  ['append @/linked/payments-0 --value=v', ALONE, 'adopt @/payments-0 --into @/linked --link'],
+  ['append @/payments-0 --value=v # hard links', ALONE, LINKED],
   ['append @/ledger-0 --value=v', damaged('torn-tail')],
   [`compact @/data/payments-0 ${COMPACT}`, DATA],
   [`compact @/payments-0 ${COMPACT} --no-backup`, ALONE],
@@ -265,6 +269,7 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
   ['truncate @/data/payments-0 --to-offset=24 --yes', DATA],
   ['truncate @/payments-0 --to-offset=24 --yes --no-backup', ALONE],
   ['truncate @/data/payments-0 --before-offset=45 --yes --backup-dir=@/new/backup', DATA],
+  ['truncate @/payments-0 --to-offset=24 --yes # hard links', ALONE, LINKED],
   ['truncate @/payments-0 --before-offset=45 --yes', ALONE],
 ]
 
