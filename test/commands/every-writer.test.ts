@@ -13,13 +13,12 @@ import { basename, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { type OpenLogOptions, openLog } from '../../src/index.ts'
 import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
-import { type BrokerOptions, startBroker } from '../../src/server/index.ts'
 import { mirror } from '../../src/mirror/mirror.ts'
-import { numberedBatch } from '../support/folders/numbered-log.ts'
 import { Log, logFileName } from '../../src/storage/index.ts'
 import { commandClasses } from '../support/command-classes.ts'
 import { type Unsynced, unsyncedBy } from '../support/durability/watch.ts'
 import { FIXTURES } from '../support/fixtures.ts'
+import { numberedBatch } from '../support/folders/numbered-log.ts'
 import { smallRoot } from '../support/folders/small-root.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
@@ -79,14 +78,10 @@ async function expectDurable(
 }
 
 /** Runs a line in which `@` stands for a directory. */
-async function run(dir: string, line: string, status = 0): Promise<string> {
+async function run(dir: string, line: string): Promise<void> {
   const [id = '', ...argv] = shellWords(line).map((word) => word.replace('@', dir))
-  const { exitStatus, stdout, output } = await runCommand(
-    COMMANDS.get(id) ?? expect.unreachable(),
-    argv,
-  )
-  expect(exitStatus, output).toBe(status)
-  return stdout
+  const { exitStatus, output } = await runCommand(COMMANDS.get(id) ?? expect.unreachable(), argv)
+  expect(exitStatus, output).toBe(0)
 }
 
 /** Each step prepares the directory, as a function or as a command line. */
@@ -153,7 +148,7 @@ const UNDO: Step = (dir) => {
 }
 const COMPACT = '--config=cleanup.policy=compact --config=segment.bytes=1500 --yes'
 
-/** A command line, and the steps before it. */
+/** A command line, which may end in a comment, and the steps before it. */
 const LINES: readonly (readonly [string, ...Step[]])[] = [
   ['adopt @/data --into @/new/root', DATA],
   ['adopt @/payments-0 --into @/new --link', ALONE],
@@ -273,7 +268,7 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
   ['truncate @/payments-0 --before-offset=45 --yes', ALONE],
 ]
 
-it.each(LINES)('%s', async (line, ...steps) => {
+it.each(LINES.map(([line, ...steps]) => [line, steps] as const))('%s', async (line, steps) => {
   const dir = await prepared(steps)
   await expectDurable(dir, () => run(dir, line.replace(/ #.*/, '')))
 })
@@ -317,7 +312,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
     async 'until it is stopped'() {
       const broker = await source({ dir: join(await prepared([DATA]), 'data') })
       const dir = temporaryFolder()
-      await expectDurable(dir, async (report) => {
+      await expectDurable(dir, async () => {
         const stop = new AbortController()
         const running = mirror({ bootstrap: addressOf(broker) }, dir, { signal: stop.signal })
         await vi.waitUntil(() => existsSync(join(dir, 'kafkats-mirror-state.json')), {

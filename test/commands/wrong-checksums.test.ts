@@ -269,6 +269,11 @@ describe.each(Object.entries(PLACES))('%s', (place, offset) => {
 
   if (place !== 'a middle batch') return
 
+  it("get of a log's writer, which goes through the index", async () => {
+    await using log = await openLog(copyFixture(dir))
+    await expect(log.get(offset)).rejects.toMatchObject({ code: 'KAFKATS_CORRUPT_BATCH' })
+  })
+
   it.each(REWRITING)('%s', async (line) => {
     const copy = copyFixture(dir)
     await run(line, at(copy))
