@@ -509,6 +509,15 @@ describe('the broker', () => {
     )
   })
 
+  it('the close of so many logs that it syncs the whole disk', async () => {
+    const dir = temporaryFolder()
+    await expectDurable(dir, async () => {
+      const broker = await source({ dir, topics: { t: { partitions: 24 } } })
+      for (let partition = 0; partition < 24; partition++) produce(broker, 't', 1, partition)
+      await broker.close()
+    })
+  })
+
   it('a snapshot of the metadata, which another thread writes', async () => {
     const dir = temporaryFolder()
     await expectDurable(dir, async () => {
