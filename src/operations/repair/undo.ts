@@ -470,13 +470,10 @@ function markRestored(fs: FileSystem, backupDir: string): void {
 
 function removeBackup(fs: FileSystem, backupDir: string, { files }: BackupManifest): void {
   // The manifest goes first, so that a backup which has one is complete.
-  for (const name of [
-    BACKUP_MANIFEST_NAME,
-    BACKUP_UNFINISHED_NAME,
-    RESTORED_NAME,
-    ...files.flatMap(({ kept }) => kept ?? []),
-  ])
+  for (const name of [BACKUP_MANIFEST_NAME, BACKUP_UNFINISHED_NAME, RESTORED_NAME])
     fs.remove(join(backupDir, name))
+  fs.syncDirectory(backupDir)
+  for (const name of files.flatMap(({ kept }) => kept ?? [])) fs.remove(join(backupDir, name))
   if (fs.list(backupDir).length === 0) fs.removeDirectory(backupDir)
   fs.syncDirectory(dirname(backupDir))
 }
