@@ -11,10 +11,11 @@ import {
 } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
+import { StorageIoError } from '../../src/base/errors.ts'
 import { type OpenLogOptions, openLog } from '../../src/index.ts'
 import { METADATA_FOLDER } from '../../src/internal-topics/metadata/log.ts'
 import { mirror } from '../../src/mirror/mirror.ts'
-import { Log, logFileName } from '../../src/storage/index.ts'
+import { diskFileSystem, Log, logFileName } from '../../src/storage/index.ts'
 import { commandClasses } from '../support/command-classes.ts'
 import { type Unsynced, unsyncedBy } from '../support/durability/watch.ts'
 import { FIXTURES } from '../support/fixtures.ts'
@@ -273,7 +274,7 @@ it.each(LINES.map(([line, ...steps]) => [line, steps] as const))('%s', async (li
   await expectDurable(dir, () => run(dir, line.replace(/ #.*/, '')))
 })
 
-/** The commands that need a cluster or a signal. */
+/** The cases that need more than a command line. */
 const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
   mirror: {
     async 'into a new directory'() {
@@ -325,6 +326,19 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
     },
   },
   restore: {
+    async 'of a repair, and that repair, on a disk without hard links'() {
+      const dir = await prepared([DATA])
+      using link = vi.spyOn(diskFileSystem, 'link')
+      link.mockImplementation((from) => {
+        throw new StorageIoError(`cannot link ${from}`, { cause: { code: 'EPERM' } })
+      })
+      await expectDurable(dir, async (report) => {
+        await run(dir, 'erase @/data/payments-0 --offset=17 --yes --backup-dir=@/backup')
+        report('after the repair')
+        const parent = join(dir, 'backup/payments-0')
+        await run(dir, `restore '${join(parent, nth(readdirSync(parent), 0))}'`)
+      })
+    },
     async 'of a mirror to a cluster, with its journal and its hold'() {
       const { dir } = await mirrored()
       newStateDirectory(join(dir, 'state'))

@@ -127,9 +127,16 @@ function record({ root, journal, native, claims }) {
     const kept = backups.flatMap((name) => treeOf(join(dirname(path), name)))
     write({ kind: 'change', path, nodes: [...folders, ...kept] })
   }
+  const truncated = new Set()
   for (const name of ['writeSync', 'writevSync', 'ftruncateSync', 'unlinkSync']) {
     wrap(fs, name, (call) => (file, ...rest) => {
-      beforeChange(name, typeof file === 'number' ? pathOf(file) : resolve(String(file)))
+      const path = typeof file === 'number' ? pathOf(file) : resolve(String(file))
+      if (path.endsWith('.log') && isWatched(path)) {
+        beforeChange(name, path)
+        if (name === 'ftruncateSync' && rest[0] < fs.fstatSync(file).size) truncated.add(path)
+        else if (name.startsWith('write') && truncated.delete(path))
+          write({ kind: 'report', moment: 'before it is written again', nodes: [nodeOf(path)] })
+      }
       return call(file, ...rest)
     })
   }

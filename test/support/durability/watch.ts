@@ -59,6 +59,7 @@ export interface Unsynced {
  *    The end of `work` is such a report, and so is each call of `report`.
  * 3. Each of the {@link CLAIMS} is such a report too, when it gets its name.
  * 4. The {@link SAFEGUARDS} are synced before a segment is changed.
+ * 5. A truncated segment is synced before it is written again, so that the versions cannot mix.
  *
  * What is in `root` at the start counts as durable. A syncfs counts as a sync of everything.
  */
