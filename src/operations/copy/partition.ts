@@ -9,6 +9,7 @@ import {
   type ConfigProperties,
   copyAndSync,
   DescriptorPool,
+  type FileSystem,
   Log,
   logFileName,
   offsetOfFileName,
@@ -167,7 +168,7 @@ export async function copyPartition(
     pass.close()
     log.abandon()
   }
-  copyTopicId(folder, dir)
+  copyTopicId(folder, dir, disk)
   return {
     partition: source.name,
     copy: shown,
@@ -213,9 +214,9 @@ function recompressed(batch: Batch, type: CompressionType | undefined): Buffer {
 }
 
 /** So that a broker takes the directory for its own. */
-function copyTopicId({ fs, dir }: PartitionPath, to: string): void {
+function copyTopicId({ fs, dir }: PartitionPath, to: string, disk: FileSystem): void {
   const path = join(dir, PARTITION_METADATA_NAME)
   if (!fs.exists(path)) return
-  copyAndSync(fs, path, join(to, PARTITION_METADATA_NAME))
-  fs.syncDirectory(to)
+  copyAndSync(fs, path, join(to, PARTITION_METADATA_NAME), disk)
+  disk.syncDirectory(to)
 }

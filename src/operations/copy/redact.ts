@@ -72,7 +72,7 @@ export function redactSource(
  */
 export function* redactPartition(
   source: Pick<PartitionPath, 'fs' | 'name' | 'dir'>,
-  { dir: target, shown }: CopyPlace,
+  { dir: target, shown, fs: disk }: CopyPlace,
   redaction: Redaction,
 ): Generator<number, RedactedPartition, void> {
   const { fs } = source
@@ -87,7 +87,7 @@ export function* redactPartition(
   for (const name of names.filter((each) => OF_RECORDS.test(each))) {
     moves.set(
       name,
-      yield* redactLog(fs, join(source.dir, name), join(target, name), redaction, totals),
+      yield* redactLog({ fs, disk }, join(source.dir, name), join(target, name), redaction, totals),
     )
   }
   for (const name of names) {
@@ -96,23 +96,29 @@ export function* redactPartition(
     const to = join(target, name)
     const kind = parseFileName(name)?.kind
     if (kind === undefined) leftOut.push(name)
-    else if (kind !== 'offset-index') copyAndSync(fs, from, to)
-    else copyIndex(fs, from, to, moves.get(name.replace(OFFSET_INDEX_SUFFIX, LOG_SUFFIX)))
+    else if (kind !== 'offset-index') copyAndSync(fs, from, to, disk)
+    else copyIndex({ fs, disk }, from, to, moves.get(name.replace(OFFSET_INDEX_SUFFIX, LOG_SUFFIX)))
   }
-  fs.syncDirectory(target)
+  disk.syncDirectory(target)
   return { partition: source.name, copy: shown, ...totals, leftOut }
+}
+
+/** That of the source, and that of the copy. */
+interface FileSystems {
+  readonly fs: FileSystem
+  readonly disk: FileSystem
 }
 
 /** @returns where each batch that moved is now, by where it was */
 function* redactLog(
-  fs: FileSystem,
+  { fs, disk }: FileSystems,
   from: string,
   to: string,
   redaction: Redaction,
   totals: { batches: number; bytes: number; damaged: number },
 ): Generator<number, ReadonlyMap<number, number>, void> {
   const source = fs.open(from, 'read')
-  const target = fs.open(to, 'create-new')
+  const target = disk.open(to, 'create-new')
   const base = offsetOfFileName(basename(from)) ?? 0n
   let first = base
   const walk = new LogWalk(source, {
@@ -181,7 +187,7 @@ function coverRange(
 }
 
 function copyIndex(
-  fs: FileSystem,
+  { fs, disk }: FileSystems,
   from: string,
   to: string,
   moved: ReadonlyMap<number, number> | undefined,
@@ -191,7 +197,7 @@ function copyIndex(
     const position = moved?.get(bytes.readInt32BE(at))
     if (position !== undefined) bytes.writeInt32BE(position, at)
   }
-  const file = fs.open(to, 'create-new')
+  const file = disk.open(to, 'create-new')
   try {
     file.write(bytes, 0)
     file.sync()

@@ -92,9 +92,12 @@ export function copyInto(fs: FileSystem, path: string, target: OpenFile, positio
   }
 }
 
-/** Copies a file to a new one, and syncs that. The caller syncs its directory. */
-export function copyAndSync(fs: FileSystem, from: string, to: string): void {
-  const file = fs.open(to, 'create-new')
+/**
+ * Copies a file to a new one, and syncs that. The caller syncs its directory.
+ * @param target the file system of the copy
+ */
+export function copyAndSync(fs: FileSystem, from: string, to: string, target = fs): void {
+  const file = target.open(to, 'create-new')
   try {
     copyInto(fs, from, file, 0)
     file.sync()
