@@ -56,6 +56,10 @@ type Exception = readonly [pattern: RegExp, reason: string]
 const EXCEPTIONS: readonly Exception[] = [
   [/^removal of \S*\.lock(\.\d+\.\w+)? /, 'The lock of a dead writer is taken over.'],
   [/^removal of \S*kafkats-unfinished /, 'It is empty, and counts as nothing.'],
+  [
+    /kafkats-unfinished\/\S+(\.tmp before the rename|\.lock before a change)/,
+    'Nothing in there counts until it is moved out, and rule 1 holds then.',
+  ],
   [/\.deleted$|-delete($|\/)/, 'Nobody reads what is being deleted.'],
 ]
 
@@ -219,6 +223,7 @@ const LINES: readonly (readonly [string, ...Step[]])[] = [
   ['recover @/many --yes', ...DOZEN, TORN],
   ['recover @/many --yes --no-backup', ...DOZEN, TORN],
   ['redact @/data --output=@/new/redacted', DATA],
+  ['redact @/many --output=@/new', ...DOZEN],
   ['reindex @/data/payments-0 --config=index.interval.bytes=50', DATA],
   ['reindex @/ledger-0', damaged('no-epochs')],
   [
