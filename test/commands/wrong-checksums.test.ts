@@ -247,6 +247,8 @@ describe.each(Object.entries(PLACES))('%s', (place, offset) => {
       const out = temporaryFolder()
       const { exitStatus, output, stdoutBytes } = await run(line, await sourceOf(kind), out)
       expect(exitStatus, output).toBe(0)
+      // `stream` hands the bytes to the kernel unread, and its receiver checks them.
+      if (!line.startsWith('stream')) expect(output).toMatch(/is damaged in|1 damaged/)
       const copy = line.includes('@')
         ? at(partitionIn(join(out, 'copy')))
         : { words: '-', stdin: stdoutBytes }

@@ -39,6 +39,7 @@ import {
 } from '../../internal-topics/placement/topic-configs.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { StagedCopies } from './staged-copies.ts'
+import { wrongChecksumNotes } from './wrong-checksums.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { olderSourceNotes, plannedLevel, wantedNode } from './node.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
@@ -176,6 +177,9 @@ export function* adoptInSteps(
     })
     const [failure] = logs.offline.values()
     if (failure !== undefined) throw failure.error
+    // Links are made without reading the segments, which is what they are for.
+    const names = link ? [] : sources.map(({ name }) => name)
+    const damageNotes = yield* wrongChecksumNotes(root, names)
     store = KraftMetadataStore.open(root, wanted)
     store.apply(changesFor(topics, logs, store.image))
     const partitions = sources.map(({ name, dir }) => ({
@@ -187,6 +191,7 @@ export function* adoptInSteps(
     const { nodeId, clusterId } = store.image
     const node = { nodeId, clusterId, releaseVersion: releaseOfLevel(level) ?? String(level) }
     const notes = [
+      ...damageNotes,
       ...guessedCountNotes(topics, store.image),
       ...(namesBefore?.has(META_PROPERTIES_NAME) === true || wanted.level !== undefined
         ? []
