@@ -5,15 +5,20 @@ import { countedAfter, type OperationOptions, type Progress } from '../../source
 import type { FileSystem } from '../../storage/index.ts'
 import {
   endOf,
-  type NamedSegments,
   segmentsOfSource,
   type SegmentsSum,
   type SegmentSummaries,
   type SizedSegment,
   sumEach,
 } from './named-segments.ts'
-import { type PartitionSums, StatsThreads } from './stats-threads.ts'
-import { type PartitionStats, segmentSums, StatsSums, type SummedStats } from './stats.ts'
+import { StatsThreads } from './stats-threads.ts'
+import {
+  type PartitionStats,
+  segmentSums,
+  StatsSums,
+  type StatsState,
+  type SummedStats,
+} from './stats.ts'
 
 /** For fewer bytes of logs, starting threads costs more than it saves. */
 const THREADS_FROM_BYTES = 64 * 1024 * 1024
@@ -34,57 +39,51 @@ export async function statsOf(
   const isLarge = all.totalBytes >= THREADS_FROM_BYTES
   const wantsThreads = source.allowsThreads && (isLarge || options.threads !== undefined)
   const threads = wantsThreads ? allowedThreads('stats', options.threads) : 1
-  const ahead = threads > 1 ? new StatsThreads(all.named, { threads, countsKeys }) : undefined
+  const logs = all.named.flatMap(({ segments }) => segments.map(({ log }) => log))
+  const ahead = threads > 1 ? new StatsThreads(logs, { threads, countsKeys }) : undefined
   const onProgress = ({ doneBytes, totalBytes }: Progress): void =>
     options.onProgress?.({ doneBytes: Math.max(doneBytes, ahead?.doneBytes ?? 0), totalBytes })
-  function* sum(
-    fs: FileSystem,
-    segments: readonly SizedSegment[],
-    planned: NamedSegments | undefined,
-  ): Generator<number, SegmentsSum<SummedStats>, void> {
-    const begun = ahead && planned && (yield* taken(ahead, planned))
-    return yield* sumRest(
-      fs,
-      segments,
-      begun ?? { sums: new StatsSums(countsKeys), ends: new Map() },
-    )
-  }
   try {
     const walkOptions = { ...options, onProgress, ready: ahead?.ready }
-    const { results, ...rest } = await sumEach(source, all, walkOptions, sum)
+    const { results, ...rest } = await sumEach(source, all, walkOptions, (fs, segments, planned) =>
+      sumPartition(fs, segments, new StatsSums(countsKeys), planned && ahead),
+    )
     return { ...rest, results: results.map(({ result, ...name }) => ({ ...name, ...result })) }
   } finally {
     await ahead?.close()
   }
 }
 
-function* taken(
-  ahead: StatsThreads,
-  planned: NamedSegments,
-): Generator<number, PartitionSums | undefined, void> {
-  let begun = ahead.take(planned)
-  for (; begun === 'pending'; begun = ahead.take(planned)) yield 0
-  // The listing notices here if a worker may have read another file of the same name.
-  for (const { log } of planned.segments) planned.partition.fs.stat(log)
-  return begun
-}
-
-function* sumRest(
+/** Adds the segments in their order, each from a worker or else by reading it. */
+function* sumPartition(
   fs: FileSystem,
   segments: readonly SizedSegment[],
-  { sums, ends }: PartitionSums,
+  sums: StatsSums,
+  ahead: StatsThreads | undefined,
 ): Generator<number, SegmentsSum<SummedStats>, void> {
   const errors: KafkatsError[] = []
-  if (!(sums instanceof StatsSums)) return { result: sums, errors, ends }
-  const left = segments.filter(({ baseOffset }) => !ends.has(baseOffset))
-  const bytesOf = (some: readonly SizedSegment[]): number =>
-    some.reduce((sum, { size }) => sum + size, 0)
-  let bytes = bytesOf(segments) - bytesOf(left)
-  for (const segment of new Map(left.map((each) => [each.log, each])).values()) {
-    const error = yield* countedAfter(bytes, segmentSums(fs, segment.log, sums))
+  const ends = new Map<bigint, bigint>()
+  let bytes = 0
+  for (const segment of new Map(segments.map((each) => [each.log, each])).values()) {
+    const state = ahead && (yield* countedAfter(bytes, taken(ahead, fs, segment.log)))
+    let error: KafkatsError | undefined
+    if (state !== undefined) sums.merge(state)
+    else error = yield* countedAfter(bytes, segmentSums(fs, segment.log, sums))
     if (error !== undefined) errors.push(error)
     else ends.set(segment.baseOffset, endOf(segment, sums.lastOffset))
     yield (bytes += segment.size)
   }
   return { result: sums.result(), errors, ends }
+}
+
+function* taken(
+  ahead: StatsThreads,
+  fs: FileSystem,
+  log: string,
+): Generator<number, StatsState | undefined, void> {
+  let state = ahead.take(log)
+  for (; state === 'pending'; state = ahead.take(log)) yield 0
+  // The listing notices here if a worker may have read another file of the same name.
+  fs.stat(log)
+  return state
 }

@@ -1,10 +1,11 @@
 import type { Worker } from 'node:worker_threads'
 import { OptionalWorkers } from '../../base/platform/optional-workers.ts'
-import { endOf, type NamedSegments, type SizedSegment } from './named-segments.ts'
-import { type StatsState, StatsSums, type SummedStats } from './stats.ts'
+import type { StatsState } from './stats.ts'
 
-/** No further log is handed out while so many partitions wait, with their keys, for the command. */
-const MAX_UNFINISHED = 8
+/** No further log is handed out while the sums that wait for the command hold so many keys. */
+const MAX_WAITING_KEYS = 1_000_000
+/** Apart from their keys, the sums of a log take the memory of about so many. */
+const KEYS_PER_LOG = 200
 
 /** A log for a worker. */
 export interface StatsTask {
@@ -19,50 +20,38 @@ export type StatsAnswer =
   /** It is damaged or cannot be read; a walk in place finds out why. */
   | { readonly kind: 'failed' }
 
-/** What has been summed up of one partition. */
-export interface PartitionSums {
-  /** Only the result is kept once every segment is in it. */
-  sums: StatsSums | SummedStats
-  /** Where the segments end that are in the sums. */
-  readonly ends: Map<bigint, bigint>
-}
-
-/** A partition of which logs have been handed out. */
-interface Begun extends PartitionSums {
-  unansweredCount: number
-  hasFailed: boolean
-}
-
-interface Unit {
-  readonly named: NamedSegments
-  readonly segment: SizedSegment
-}
-
 export interface StatsThreadsOptions {
   readonly threads: number
   readonly countsKeys: boolean
 }
 
-/** Workers that sum up the undamaged logs, in the order of their partitions. Close it. */
+/**
+ * Workers that sum up single logs ahead of the command. The command takes the sums in the order of
+ * the logs, because the frequent keys depend on the order in which they are merged. Close it.
+ */
 export class StatsThreads {
   /** Of all logs. */
   doneBytes = 0
   readonly #countsKeys: boolean
   readonly #workers: OptionalWorkers
   readonly #idle = new Set<Worker>()
-  readonly #units: Iterator<Unit, void>
-  readonly #begun = new Map<NamedSegments, Begun>()
-  /** The partitions whose logs are all answered, and of which the command has to read some. */
-  readonly #unfinished = new Set<NamedSegments>()
+  readonly #paths: readonly string[]
+  readonly #indexes: ReadonlyMap<string, number>
+  /** By the index of the log; undefined if its worker has failed. */
+  readonly #waiting = new Map<number, StatsState | undefined>()
+  #waitingKeys = 0
+  #nextToGive = 0
+  #nextToTake = 0
   #news: Promise<void> | undefined
   #wake: (() => void) | undefined
 
-  constructor(all: readonly NamedSegments[], options: StatsThreadsOptions) {
+  /** @param paths of the logs, in the order in which the command needs them */
+  constructor(paths: readonly string[], options: StatsThreadsOptions) {
     this.#countsKeys = options.countsKeys
-    this.#units = this.#unitsOf(all)
+    this.#paths = [...new Set(paths)]
+    this.#indexes = new Map(this.#paths.map((path, index) => [path, index]))
     this.#workers = new OptionalWorkers('stats')
-    const logCount = all.reduce((sum, { segments }) => sum + segments.length, 0)
-    for (const worker of this.#workers.start(Math.min(options.threads, logCount))) {
+    for (const worker of this.#workers.start(Math.min(options.threads, this.#paths.length))) {
       worker.on('exit', () => {
         this.#idle.delete(worker)
         this.#wake?.()
@@ -72,23 +61,21 @@ export class StatsThreads {
   }
 
   /**
-   * What the workers have made of a partition; undefined if nothing. Ask in the order of the
-   * partitions, and after `pending` wait for {@link ready} and ask again.
+   * The sums of a log; undefined if the command has to read it itself. After `pending`, wait for
+   * {@link ready} and ask again.
    */
-  take(named: NamedSegments): PartitionSums | 'pending' | undefined {
-    // The command does not ask for a partition that a broker has changed.
-    for (const earlier of this.#begun.keys()) {
-      if (earlier === named) break
-      this.#forget(earlier)
-    }
-    const begun = this.#begun.get(named)
-    const isAnswered = (begun?.unansweredCount ?? named.segments.length) === 0
-    if (!isAnswered && this.#workers.running.length > 0) {
+  take(path: string): StatsState | 'pending' | undefined {
+    const index = this.#indexes.get(path) ?? -1
+    if (index < this.#nextToTake) return undefined
+    // The command does not ask for the logs of a partition that a broker has changed.
+    this.#dropBelow(index)
+    if (!this.#waiting.has(index) && this.#workers.running.length > 0) {
       this.#news = new Promise((resolve) => (this.#wake = resolve))
       return 'pending'
     }
-    this.#forget(named)
-    return begun
+    const state = this.#waiting.get(index)
+    this.#dropBelow(index + 1)
+    return state
   }
 
   /** Resolves when there is something new since the last answer `pending`. */
@@ -98,54 +85,47 @@ export class StatsThreads {
     return this.#workers.stop()
   }
 
-  #forget(named: NamedSegments): void {
-    this.#begun.delete(named)
-    if (this.#unfinished.delete(named)) for (const worker of [...this.#idle]) this.#give(worker)
-  }
-
-  *#unitsOf(all: readonly NamedSegments[]): Generator<Unit, void, void> {
-    for (const named of all) {
-      const segments = new Map(named.segments.map((each) => [each.log, each]))
-      const sums = new StatsSums(this.#countsKeys)
-      const begun = { sums, ends: new Map(), unansweredCount: segments.size, hasFailed: false }
-      this.#begun.set(named, begun)
-      for (const segment of segments.values()) yield { named, segment }
+  #dropBelow(end: number): void {
+    for (; this.#nextToTake < end; this.#nextToTake++) {
+      this.#waitingKeys -= keysHeldBy(this.#waiting.get(this.#nextToTake))
+      this.#waiting.delete(this.#nextToTake)
     }
+    this.#nextToGive = Math.max(this.#nextToGive, end)
+    for (const worker of [...this.#idle]) this.#give(worker)
   }
 
   #give(worker: Worker): void {
     this.#idle.add(worker)
-    const unit = this.#unfinished.size < MAX_UNFINISHED ? this.#units.next().value : undefined
-    if (unit === undefined) return
+    const path = this.#paths[this.#nextToGive]
+    if (path === undefined || this.#waitingKeys >= MAX_WAITING_KEYS) return
     this.#idle.delete(worker)
+    const index = this.#nextToGive++
     let doneBytes = 0
-    const onExit = (): void => this.#add(unit, undefined)
+    const onExit = (): void => this.#keep(index, undefined)
     const onAnswer = (answer: StatsAnswer): void => {
       if (answer.kind === 'progress') {
         this.doneBytes += answer.doneBytes - doneBytes
         doneBytes = answer.doneBytes
       } else {
         worker.off('message', onAnswer).off('exit', onExit)
-        this.#add(unit, answer.kind === 'done' ? answer.state : undefined)
+        this.#keep(index, answer.kind === 'done' ? answer.state : undefined)
         this.#give(worker)
       }
       this.#wake?.()
     }
     worker.on('message', onAnswer).on('exit', onExit)
-    worker.postMessage({ path: unit.segment.log, countsKeys: this.#countsKeys } satisfies StatsTask)
+    worker.postMessage({ path, countsKeys: this.#countsKeys } satisfies StatsTask)
   }
 
-  #add({ named, segment }: Unit, state: StatsState | undefined): void {
-    const begun = this.#begun.get(named)
-    const sums = begun?.sums
-    if (begun === undefined || !(sums instanceof StatsSums)) return
-    if (state === undefined) begun.hasFailed = true
-    else {
-      sums.merge(state)
-      begun.ends.set(segment.baseOffset, endOf(segment, state.lastOffset))
-    }
-    if (--begun.unansweredCount > 0) return
-    if (begun.hasFailed) this.#unfinished.add(named)
-    else begun.sums = sums.result()
+  #keep(index: number, state: StatsState | undefined): void {
+    if (index < this.#nextToTake) return
+    this.#waiting.set(index, state)
+    this.#waitingKeys += keysHeldBy(state)
   }
+}
+
+function keysHeldBy(state: StatsState | undefined): number {
+  if (state === undefined) return 0
+  const { keys, frequentKeys } = state
+  return KEYS_PER_LOG + frequentKeys.counted.size + (keys.kind === 'exact' ? keys.hashes.size : 0)
 }

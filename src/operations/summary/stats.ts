@@ -111,6 +111,11 @@ export class StatsSums {
   readonly producers = new DistinctCounter()
   readonly codecs = new Map<CompressionType, CodecSums>()
   readonly #countsKeys: boolean
+  /**
+   * A worker counts the keys of each segment by themselves. So does every walk, because the
+   * frequent keys would otherwise depend on who has read the segment.
+   */
+  #segmentKeys = new FrequentKeys()
 
   constructor(countsKeys: boolean) {
     this.#countsKeys = countsKeys
@@ -118,7 +123,14 @@ export class StatsSums {
 
   addKey(bytes: Buffer, start: number, end: number): void {
     addSize(this.keyBytes, end - start)
-    if (this.#countsKeys) this.frequentKeys.add(this.keys.add(bytes, start, end), bytes, start, end)
+    if (this.#countsKeys) this.#segmentKeys.add(this.keys.add(bytes, start, end), bytes, start, end)
+  }
+
+  endSegment(bytes: number): void {
+    this.segments++
+    this.bytes += bytes
+    this.frequentKeys.merge(this.#segmentKeys.state())
+    this.#segmentKeys = new FrequentKeys()
   }
 
   codec(type: CompressionType): CodecSums {
@@ -148,6 +160,7 @@ export class StatsSums {
     this.headerBytes += other.headerBytes
     this.nullKeys += counts.nullKeys
     this.nullValues += counts.nullValues
+    this.lastOffset = other.lastOffset
     this.timestamps(other.firstTimestamp ?? -1n, other.lastTimestamp ?? -1n)
     mergeRate(this.rate, other.rate)
     mergeSizes(this.batchBytes, sizes.batchBytes)
@@ -260,8 +273,7 @@ export function* segmentSums(
   const { size, damage } = yield* walkSegmentAt(fileSystem, path, 'checked', (at) =>
     addBatch(sums, at.whole(at.batch)),
   )
-  sums.segments++
-  sums.bytes += size
+  sums.endSegment(size)
   return damage
 }
 
