@@ -1,6 +1,7 @@
 import type { KafkatsError } from '../../base/errors.ts'
 import { COMPRESSION_TYPES, type CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
+import { PayloadBuffer } from '../../records/payload-buffer.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import {
   LEGACY_HEADER_V0_BYTES,
@@ -34,6 +35,7 @@ import type { RowName } from './row-names.ts'
 
 /** Of a key and a value of magic 0 and 1. */
 const LEGACY_LENGTHS_BYTES = 8
+const SMALL_PAYLOAD_BYTES = 256 * 1024
 
 /** The batches of one codec. */
 export interface CodecShare {
@@ -281,8 +283,7 @@ function addBatch(sums: StatsSums, batch: Batch): void {
   const before = sums.records
   const codec = sums.codec(batch.compressionType)
   if (batch instanceof RecordBatch) {
-    // An empty batch has nothing to decompress, whatever codec it names.
-    const payload = batch.count === 0 ? Buffer.alloc(0) : batch.payload()
+    const payload = payloadOf(batch)
     addRecords(sums, batch, payload)
     codec.bytes += batch.sizeInBytes - RECORD_BATCH_OVERHEAD
     codec.uncompressedBytes += payload.length
@@ -301,6 +302,20 @@ function addBatch(sums: StatsSums, batch: Batch): void {
   addSize(sums.batchBytes, batch.sizeInBytes)
   codec.batches++
   codec.records += sums.records - before
+}
+
+let smallPayloads: PayloadBuffer | undefined
+
+/** The uncompressed records, which are valid until the next call. */
+function payloadOf(batch: RecordBatch): Buffer {
+  // An empty batch has nothing to decompress, whatever codec it names.
+  if (batch.count === 0) return Buffer.alloc(0)
+  const type = batch.compressionType
+  // With these codecs, setting up the general decoder costs more than a small batch itself.
+  if (type !== 'lz4' && type !== 'zstd') return batch.payload()
+  const buffer = (smallPayloads ??= new PayloadBuffer(SMALL_PAYLOAD_BYTES))
+  buffer.clear()
+  return buffer.add(batch) ? buffer.bytes.subarray(0, buffer.length) : batch.payload()
 }
 
 function addRecords(sums: StatsSums, batch: RecordBatch, payload: Buffer): void {
