@@ -2,6 +2,7 @@ import { Args } from '@oclif/core'
 import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import {
+  type IsShownInFull,
   refuseTieredRetention,
   retainPartition,
   type RetentionPass,
@@ -22,7 +23,7 @@ import { eachPartition } from '../operations/repair/each.ts'
 import { type PlannedRetention, retentionOutlook } from '../operations/repair/retention-outlook.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import type { TextLength } from '../render/repair/result.ts'
-import { retentionText } from '../render/repair/retention.ts'
+import { isPrintedInFull, retentionText } from '../render/repair/retention.ts'
 import { heldSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'
 import type { PartitionError } from '../sources/error-json.ts'
 import type { Source } from '../sources/locate/source.ts'
@@ -110,8 +111,14 @@ log-start-offset-checkpoint.`
         list.flatMap((each) => ('error' in each ? [] : each)),
         { ...length, tableWidth: this.tableWidth, isQuestion, keepsSpace: keepsSpace(options) },
       )
+    const isShownInFull =
+      (target: RetentionTarget): IsShownInFull =>
+      (pass) =>
+        this.jsonEnabled() || isPrintedInFull(this.consequences.addTo(pass, target), length)
     const targets = retentionTargets(source, options)
-    const results = await this.#each(source, targets, (target) => planRetention(target, options))
+    const results = await this.#each(source, targets, (target) =>
+      planRetention(target, options, isShownInFull(target)),
+    )
     const planned = targets.flatMap((target) => {
       const plan = results.get(target.shown)
       return plan === undefined || 'error' in plan ? [] : { target, plan }
@@ -123,7 +130,7 @@ log-start-offset-checkpoint.`
       const plans = [...results.values()]
       if (options.acceptLoss !== true && !(await this.confirms(text(plans, true)))) return plans
       const done = await this.#each(source, due, (target) =>
-        retainTarget(target, { ...options, acceptLoss: true }),
+        retainTarget(target, { ...options, acceptLoss: true }, isShownInFull(target)),
       )
       for (const [partition, result] of done) results.set(partition, result)
     }

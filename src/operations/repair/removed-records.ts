@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
-import type { RemovedRecords } from './result.ts'
+import type { RemovedRecords, RepairResult } from './result.ts'
 
 /** Removing segments takes no time, and an operator whose disk is full should not wait until they have been read. */
 const MAX_COUNTED_BYTES = 1024 ** 3
@@ -12,13 +12,8 @@ export interface LogRange {
   readonly logEndOffset: bigint
 }
 
-/** What a log that is still as `before` on the disk loses at its start, or else at its end. Undefined if nothing. */
-export function removedRecords(
-  fs: FileSystem,
-  dir: string,
-  before: LogRange,
-  after: LogRange,
-): RemovedRecords | undefined {
+/** The offsets that a log loses at its start, or else at its end. Undefined if none. */
+export function removedOffsets(before: LogRange, after: LogRange): RemovedRecords | undefined {
   const losesEnd = after.logStartOffset <= before.logStartOffset
   const start =
     losesEnd && after.logEndOffset > before.logStartOffset
@@ -26,7 +21,15 @@ export function removedRecords(
       : before.logStartOffset
   const end = losesEnd ? before.logEndOffset : after.logStartOffset
   if (end <= start) return undefined
-  return { firstOffset: start, lastOffset: end - 1n, records: countRecords(fs, dir, start, end) }
+  return { firstOffset: start, lastOffset: end - 1n, records: null }
+}
+
+/** A plan with the number of records that it removes. They must still be on the disk. */
+export function withRecordCount(fs: FileSystem, dir: string, plan: RepairResult): RepairResult {
+  const { removed } = plan
+  if (removed === undefined) return plan
+  const records = countRecords(fs, dir, removed.firstOffset, removed.lastOffset + 1n)
+  return { ...plan, removed: { ...removed, records } }
 }
 
 function countRecords(

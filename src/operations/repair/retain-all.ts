@@ -18,6 +18,7 @@ import {
 } from '../../storage/index.ts'
 import { excessOf } from './held-space.ts'
 import {
+  type IsShownInFull,
   knowsRetention,
   ownCompaction,
   retainPartition,
@@ -133,7 +134,11 @@ function withheldNotes(targets: readonly RetentionTarget[]): ReadonlySet<string>
  * Plans the pass of a partition. One that loses no segment is spared, so that its log is not even
  * recovered. It counts as protected only if the given configs would have removed a segment.
  */
-export function planRetention(target: RetentionTarget, options: RepairOptions): RetentionOutcome {
+export function planRetention(
+  target: RetentionTarget,
+  options: RepairOptions,
+  isShownInFull: IsShownInFull,
+): RetentionOutcome {
   const { shown: partition, rule, settings } = target
   const sparedAs = (spared: SparedPartition['spared']): SparedPartition => ({
     partition,
@@ -142,10 +147,14 @@ export function planRetention(target: RetentionTarget, options: RepairOptions): 
     bytesRemoved: 0,
   })
   if (target.spared !== undefined) return sparedAs(target.spared)
-  const plan = retainPartition(target, { ...options, config: settings.applied, dryRun: true })
+  const plan = retainPartition(
+    target,
+    { ...options, config: settings.applied, dryRun: true },
+    (pass) => rule.protection === undefined && isShownInFull(pass),
+  )
   if (plan.segmentsRemoved > 0) {
     if (rule.protection === undefined) return plan
-    const allowed = retainTarget(target, { ...options, dryRun: true })
+    const allowed = retainTarget(target, { ...options, dryRun: true }, isShownInFull)
     return allowed.segmentsRemoved > 0 ? allowed : sparedAs(rule.protection)
   }
   const config = parseLogConfig(plan.settings)
@@ -170,10 +179,14 @@ export function dueTargets(
     .map(({ target }) => target)
 }
 
-export function retainTarget(target: RetentionTarget, options: RepairOptions): RetentionPass {
+export function retainTarget(
+  target: RetentionTarget,
+  options: RepairOptions,
+  isShownInFull: IsShownInFull,
+): RetentionPass {
   const { settings, rule } = target
   const config = { ...settings.applied, ...(rule.protection && rule.settings) }
-  return retainPartition(target, { ...options, config })
+  return retainPartition(target, { ...options, config }, isShownInFull)
 }
 
 /** Whether the backups stay on the disks of their partitions, so that no space is freed. */

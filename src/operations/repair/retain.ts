@@ -1,25 +1,19 @@
-import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type ConfigProperties,
-  deletableByLogStart,
-  deletableBySize,
   type FileSystem,
   isDiskFull,
-  type Log,
-  logFileName,
-  type LogSegment,
   parseLogConfig,
   type PartitionWriter,
 } from '../../storage/index.ts'
-import { type NewestRecord, newestRecord, timestampText } from '../../sources/scan/segment-age.ts'
-import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
+import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { restoreHighWatermark, withWriterKeepingProof } from './writer-pass.ts'
 import { keptMirrorFindings } from './kept-mirror.ts'
 import { refuseTiered } from './tiered.ts'
 import { topicOf } from '../../sources/locate/losses/replica-facts.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import { retentionReasons } from './retention-reasons.ts'
 import { retentionRule } from './retention-rules.ts'
 import type { Compaction } from '../../internal-topics/placement/compaction.ts'
 import { targetCompaction } from './compacted.ts'
@@ -34,6 +28,12 @@ export interface RetentionPass extends RepairResult {
   /** A time index by which `retention.ms` removes or keeps a segment contradicts its records. */
   readonly hasWrongTimeIndex?: true
 }
+
+/**
+ * Whether a pass is shown with the number of its removed records. Counting them means reading
+ * them, so the others have only their offsets. It is asked before any file changes.
+ */
+export type IsShownInFull = (pass: RetentionPass) => boolean
 
 export function knowsRetention(config: ConfigProperties): boolean {
   return LIMITS.some((name) => config[name] !== undefined)
@@ -85,7 +85,11 @@ export function refuseTieredRetention(target: RepairTarget, options: RepairOptio
 }
 
 /** One retention pass: removes the segments that are wholly below the log start, too old, or too many. */
-export function retainPartition(target: RepairTarget, options: RepairOptions): RetentionPass {
+export function retainPartition(
+  target: RepairTarget,
+  options: RepairOptions,
+  isShownInFull: IsShownInFull = () => true,
+): RetentionPass {
   refuseTieredRetention(target, options)
   const settings = retentionSettings(target, options)
   const reason = guessOf(target, options)
@@ -101,36 +105,41 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
   const config = { ...options.config, ...settings }
   let segmentsRemoved = 0
   let isMisdated = false
-  const retain = (fs: FileSystem): RepairOutcome =>
+  const withLog = <T>(fs: FileSystem, work: (writer: PartitionWriter) => T): T =>
     withWriterKeepingProof(fs, target, { ...options, config }, (writer) => {
-      const { log } = writer
-      restoreHighWatermark(fs, target, log)
-      const before = log.logStartOffset
-      const removed = reasonsToRemove(target, log)
-      const kept = options.dryRun ? reasonsToStay(target, log, options.now) : []
-      const { loadFindings: loaded } = log
-      segmentsRemoved = log.deleteOldSegments()
-      const left = new Set(log.segments.map(({ baseOffset }) => baseOffset))
-      isMisdated = removed.slice(0, segmentsRemoved + 1).some((each) => each.isMisdated)
-      if (log.logStartOffset > before) {
-        writer.offsets.set({ logStartOffset: log.logStartOffset })
-      }
-      return {
-        logStartOffset: log.logStartOffset,
-        logStartOffsetBefore: before,
-        loaded,
-        findings: [
-          ...(segmentsRemoved > 0 ? keptMirrorFindings(options.fs, target) : []),
-          ...spared,
-          ...removed
-            .filter(({ baseOffset }) => !left.has(baseOffset))
-            .map(({ finding }) => finding),
-          ...kept
-            .filter(({ baseOffset }) => baseOffset === log.segments[0]?.baseOffset)
-            .map(({ finding }) => finding),
-        ],
-      }
+      restoreHighWatermark(fs, target, writer.log)
+      return work(writer)
     })
+  const removeSegments = ({ log, offsets }: PartitionWriter): void => {
+    const before = log.logStartOffset
+    segmentsRemoved = log.deleteOldSegments()
+    if (log.logStartOffset > before) offsets.set({ logStartOffset: log.logStartOffset })
+  }
+  const plan = (writer: PartitionWriter): RepairOutcome => {
+    const { log } = writer
+    const { logStartOffset: logStartOffsetBefore } = log
+    const reasons = retentionReasons(target, log, options.now)
+    const { loadFindings: loaded } = log
+    isMisdated = reasons.isMisdated
+    removeSegments(writer)
+    return {
+      logStartOffset: log.logStartOffset,
+      logStartOffsetBefore,
+      loaded,
+      findings: [
+        ...(segmentsRemoved > 0 ? keptMirrorFindings(options.fs, target) : []),
+        ...spared,
+        ...reasons.removed,
+        ...(options.dryRun ? reasons.kept : []),
+      ],
+    }
+  }
+  const passOf = (result: RepairResult): RetentionPass => ({
+    ...result,
+    settings,
+    segmentsRemoved,
+    ...(isMisdated ? { hasWrongTimeIndex: true } : {}),
+  })
   let logStartOffset = 0n
   let hasWork = false
   let wasFull: boolean | undefined
@@ -138,7 +147,7 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
   const result = runRepair(target, options, {
     command: 'retain',
     plan: (overlay) => {
-      const outcome = retain(overlay)
+      const outcome = withLog(overlay, plan)
       logStartOffset = outcome.logStartOffset
       hasWork = segmentsRemoved > 0 || (outcome.loaded?.length ?? 0) > 0
       return outcome
@@ -148,15 +157,11 @@ export function retainPartition(target: RepairTarget, options: RepairOptions): R
     act: (fs, changes) => {
       if (isFull() && removeSegmentsFirst(fs, target, { changes, logStartOffset }, options)) {
         moveStart(fs, target, { ...options, config }, logStartOffset)
-      } else retain(fs)
+      } else withLog(fs, removeSegments)
     },
+    isShownInFull: (planned) => isShownInFull(passOf(planned)),
   })
-  return {
-    ...result,
-    settings,
-    segmentsRemoved,
-    ...(isMisdated ? { hasWrongTimeIndex: true } : {}),
-  }
+  return passOf(result)
 }
 
 /** The rest of a pass whose segments are gone already. */
@@ -172,72 +177,4 @@ function moveStart(
   }
   // Like a tiered log it still starts below its first segment, and needs the producer snapshot there.
   withWriterKeepingProof(fs, target, options, move, { isTiered: true })
-}
-
-interface Reason {
-  readonly baseOffset: bigint
-  readonly finding: RepairFinding
-  /** Its age decides, and its time index is wrong. */
-  readonly isMisdated?: boolean
-}
-
-/** For each segment the record that keeps it. The first one that stays keeps all later ones. */
-function reasonsToStay(target: RepairTarget, log: Log, now: bigint): readonly Reason[] {
-  const { retentionMs } = log.config
-  if (retentionMs < 0n || !log.config.delete) return []
-  return log.segments
-    .filter(({ largestTimestamp, size }) => size > 0 && now - largestTimestamp <= retentionMs)
-    .map((segment) => {
-      const future = segment.largestTimestamp > now ? ', in the future' : ''
-      const message = `this segment and all later ones are kept: ${ageText(segment, newestRecord(segment))}${future}`
-      const file = join(target.shown, logFileName(segment.baseOffset))
-      return { baseOffset: segment.baseOffset, finding: { file, message } }
-    })
-}
-
-/** What a broker goes by when it asks how old a segment is, and if that is not its newest record, why. */
-function ageText(segment: LogSegment, newest: NewestRecord | undefined): string {
-  const { largestTimestamp } = segment
-  const used = timestampText(largestTimestamp)
-  if (newest === undefined) {
-    return `its records have no timestamps, and its file was last changed at ${used}`
-  }
-  if (newest.timestamp === largestTimestamp) {
-    return `its newest record, at offset ${newest.offset}, has timestamp ${used}`
-  }
-  const { offset, timestamp } = newest
-  return `a broker uses the last time in its time index, ${used}, although its newest record, at offset ${offset}, has timestamp ${timestampText(timestamp)} ("kafkats reindex" rebuilds the index)`
-}
-
-/** For each segment the reason to remove it, if any: the rules are checked in the order in which they are applied. */
-function reasonsToRemove(target: RepairTarget, log: Log): readonly Reason[] {
-  const { config, segments, logStartOffset, logEndOffset, highWatermark } = log
-  const below = new Set(deletableByLogStart(log))
-  const rest = segments.filter((segment) => !below.has(segment))
-  const sizeInBytes = rest.reduce((sum, { size }) => sum + size, 0)
-  const bySize = new Set(
-    deletableBySize({
-      config,
-      segments: rest,
-      sizeInBytes,
-      logStartOffset,
-      logEndOffset,
-      highWatermark,
-    }),
-  )
-  return segments.map((segment) => {
-    const newest = newestRecord(segment)
-    const goesByAge =
-      config.delete && config.retentionMs >= 0n && !below.has(segment) && !bySize.has(segment)
-    const isMisdated =
-      goesByAge && newest !== undefined && newest.timestamp !== segment.largestTimestamp
-    let message = `${ageText(segment, newest)}, older than retention.ms=${config.retentionMs}`
-    if (below.has(segment)) message = `it is below the log start offset ${logStartOffset}`
-    else if (bySize.has(segment)) {
-      message = `deleted by size: the remaining segments hold at least retention.bytes=${config.retentionBytes}`
-    }
-    const { baseOffset, size } = segment
-    const file = join(target.shown, logFileName(baseOffset))
-    return { baseOffset, finding: { file, bytes: size, message }, isMisdated }
-  })
 }

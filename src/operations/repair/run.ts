@@ -54,7 +54,7 @@ import {
 import { deferralOf } from './deferral.ts'
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { opensAsTiered } from './tiered.ts'
-import { removedRecords } from './removed-records.ts'
+import { removedOffsets, withRecordCount } from './removed-records.ts'
 import { transactionsLeftOpen } from './left-open.ts'
 import { logStartOf } from './log-start.ts'
 import { refuseLostStart } from './metadata-snapshots.ts'
@@ -146,6 +146,8 @@ export interface RepairWork {
   readonly concerns?: (change: FileChange) => boolean
   /** Whether a broker makes the change at every start; by default that is not known. */
   readonly isRoutine?: (change: FileChange, context: RoutineContext) => boolean
+  /** Whether the number of removed records is shown for this result; by default it is. */
+  readonly isShownInFull?: (plan: RepairResult) => boolean
   /** The fingerprint of the partition, if the work has read it before its plan. */
   readonly planned?: string
   /** The partition directory was created for this work, so undoing it removes the directory. */
@@ -213,9 +215,7 @@ export function runRepair(
   const removed =
     logStartOffsetBefore === undefined
       ? undefined
-      : removedRecords(
-          fs,
-          target.dir,
+      : removedOffsets(
           { logStartOffset: logStartOffsetBefore, logEndOffset: logEndOffsetBefore },
           after,
         )
@@ -235,17 +235,7 @@ export function runRepair(
     isRecovered || after.logEndOffset < logEndOffsetBefore
       ? transactionsLeftOpen(context, target, { ...after, isIntact: !isRecovered })
       : undefined
-  let backup: string | undefined
-  if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, all, overlay, fs)
-  if (!dryRun && changes.length > 0) {
-    options.beforeChange?.()
-    const why = reasons(target, findings, work.command)
-    const plan = { dir: target.dir, changes, before: fs, after: overlay }
-    const deferral = (hasBackup: boolean): Deferral =>
-      deferralOf({ ...plan, hasBackup }, work.defers?.(loadFindings) ?? 'nothing')
-    backup = act(target, options, work, { changes, why, planned, deferral })
-  }
-  return {
+  const plan: RepairResult = {
     partition: target.shown,
     logStartOffset: after.logStartOffset,
     logEndOffsetBefore,
@@ -256,11 +246,23 @@ export function runRepair(
     ...(removed !== undefined && { removed }),
     ...(leftOpen !== undefined && { transactionsLeftOpen: leftOpen }),
     filesChanged,
-    backup: backup ?? null,
+    backup: null,
     findings,
     ...(isStillDamaged && { isStillDamaged }),
     ...(dryRun && { dryRun: true }),
   }
+  const result = work.isShownInFull?.(plan) === false ? plan : withRecordCount(fs, target.dir, plan)
+  let backup: string | undefined
+  if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, all, overlay, fs)
+  if (!dryRun && changes.length > 0) {
+    options.beforeChange?.()
+    const why = reasons(target, findings, work.command)
+    const facts = { dir: target.dir, changes, before: fs, after: overlay }
+    const deferral = (hasBackup: boolean): Deferral =>
+      deferralOf({ ...facts, hasBackup }, work.defers?.(loadFindings) ?? 'nothing')
+    backup = act(target, options, work, { changes, why, planned, deferral })
+  }
+  return { ...result, backup: backup ?? null }
 }
 
 /** The next partition of a dry run finds the files of the log directory as this one would leave them. */

@@ -33,7 +33,7 @@ export function retentionText(
   outcomes: readonly RetentionOutcome[],
   layout: RetentionLayout,
 ): string {
-  const { width = 80, isVerbose = false } = layout
+  const { width = 80 } = layout
   const passes = outcomes.flatMap((each) => ('spared' in each ? [] : each))
   const byTopic = groupBy(passes, topicOf)
   const exceeding = new Set(
@@ -51,7 +51,7 @@ export function retentionText(
   )
   const parts = [
     ...passes
-      .filter((each) => isVerbose || needsAttention(each))
+      .filter((each) => isPrintedInFull(each, layout))
       .map((each) => repairText(each, { ...layout, isQuestion: true }).trimEnd()),
     passes.length === 0 ? '' : tableOf(byTopic, layout.tableWidth),
     ...[reasons, closingLines(passes, layout)].map((lines) =>
@@ -63,6 +63,11 @@ export function retentionText(
 
 function topicOf({ partition }: RetentionOutcome): string {
   return parsePartitionFolder(basename(partition))?.topic ?? basename(partition)
+}
+
+/** Whether a partition gets a text of its own, beside the row of its topic. */
+export function isPrintedInFull(pass: RetentionPass, { isVerbose }: TextLength): boolean {
+  return isVerbose === true || needsAttention(pass)
 }
 
 /** Whether more happens than that old segments go: recovery cuts the log, or a finding concerns the whole partition. */
