@@ -25,6 +25,7 @@ import {
   PAGE_BYTES,
   releaseIoBuffer,
 } from '../files/io-buffer.ts'
+import { ReadAhead } from './read-ahead.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
@@ -103,6 +104,7 @@ export class BatchScanner {
   #readBytes = FIRST_READ_BYTES
   #position: number
   #prefetchedTo = 0
+  #readAhead: ReadAhead | undefined
 
   constructor(file: OpenFile, options: BatchScannerOptions) {
     this.#owner = options.owner ?? { file }
@@ -347,7 +349,16 @@ export class BatchScanner {
     const start = hop ? position : position - (position % PAGE_BYTES)
     const most = hop ? HOP_WINDOW_BYTES : this.#nextReadBytes(position - start + length)
     const to = Math.min(this.end, Math.max(this.#readTo, position + wanted))
-    const read = this.#owner.file.read(this.#bytes(), 0, Math.min(most, to - start), start)
+    const count = Math.min(most, to - start)
+    // A read that fails may have overwritten the window.
+    this.#windowEnd = this.#windowStart
+    const { file } = this.#owner
+    const ahead = hop
+      ? (this.#readAhead ??= new ReadAhead(this.#readTo, this.#maxReadBytes))
+      : undefined
+    const read =
+      ahead?.hop(file, this.#bytes(), count, start, this.#lastSize) ??
+      file.read(this.#bytes(), 0, count, start)
     this.#windowStart = start
     this.#windowEnd = start + read
     if (position + length > this.#windowEnd) {
