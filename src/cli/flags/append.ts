@@ -60,7 +60,7 @@ export const writeFlags = {
     min: 1,
   }),
   fsync: Flags.option({
-    summary: 'Choose when data is flushed to the disk.',
+    summary: 'Choose when data is flushed to the disk; with never, closing the log still syncs it.',
     helpGroup: 'SAFETY',
     options: ['never', 'batch', 'end'] as const,
     default: 'end' as const,
