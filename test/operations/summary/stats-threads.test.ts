@@ -44,10 +44,14 @@ function skewedPartition(): { dir: string; logs: string[] } {
   for (const [segment, keyCount] of [2100, 2600, 4500].entries()) {
     if (segment > 0) log.roll()
     const keys = Array.from({ length: keyCount }, (_, n) => `${segment} ${n}`)
-    for (const batch of [keys, keys.slice(0, 700 * (3 - segment)), Array(50).fill('often')]) {
+    for (const batch of [
+      keys,
+      keys.slice(0, 700 * (3 - segment)),
+      Array<string>(50).fill('often'),
+    ]) {
       const builder = new BatchBuilder()
       for (const key of batch) builder.append(1n, { key: Buffer.from(key), value: null })
-      log.appendAsLeader(builder.build()!, { leaderEpoch: 0 })
+      log.appendAsLeader(builder.build() ?? Buffer.alloc(0), { leaderEpoch: 0 })
     }
   }
   log.close()
@@ -58,13 +62,14 @@ function skewedPartition(): { dir: string; logs: string[] } {
 const ORDERS = ['012', '021', '102', '120', '201', '210']
 
 test.each(['intact', 'damaged'])(
-  'the stats of an %s log are the same in whatever order workers end or fail',
+  'the stats of a log, %s, are the same in whatever order workers end or fail',
   async (state) => {
     useHost()
     const { dir, logs } = skewedPartition()
     if (state === 'damaged') {
-      const bytes = readFileSync(logs[0]!)
-      writeFileSync(logs[0]!, bytes.fill(7, bytes.length - 1))
+      const [first = ''] = logs
+      const bytes = readFileSync(first)
+      writeFileSync(first, bytes.fill(7, bytes.length - 1))
     }
     const stats = async (count: number) => {
       const { stdout, exitStatus } = await runCommand(Stats, [dir, '--json', `--threads=${count}`])
@@ -83,9 +88,9 @@ test.each(['intact', 'damaged'])(
         let hasEnded = false
         end = () => {
           for (const n of order) {
-            const worker = busy.get(logs[Number(n)]!)!
-            if (n === dying) worker.emit('exit')
-            else worker.emit('message', answers[Number(n)])
+            const worker = busy.get(logs[Number(n)] ?? '')
+            if (n === dying) worker?.emit('exit')
+            else worker?.emit('message', answers[Number(n)])
           }
           busy.clear()
           hasEnded = true
@@ -111,8 +116,8 @@ test('workers stop while many keys wait for a slow log, and go on when it is pas
   expect(ahead.take('0.log')).toBe('pending')
   expect(ahead.take('10.log')).toBe(state)
   expect(ahead.take('90.log')).toBe('pending')
-  busy.get('0.log')!.emit('message', { kind: 'done', state })
-  busy.get('90.log')!.emit('message', { kind: 'done', state })
+  busy.get('0.log')?.emit('message', { kind: 'done', state })
+  busy.get('90.log')?.emit('message', { kind: 'done', state })
   expect([ahead.take('0.log'), ahead.take('90.log')]).toEqual([undefined, state])
   await ahead.close()
 })

@@ -16,7 +16,7 @@ function logOf(batchCount: number, valueBytesOf: (n: number) => number): Buffer 
   const batches = Array.from({ length: batchCount }, (_, n) => {
     const builder = new BatchBuilder({ baseOffset: BigInt(n) })
     builder.append(1n, { key: null, value: Buffer.alloc(valueBytesOf(n), n) })
-    return builder.build()!
+    return builder.build() ?? Buffer.alloc(0)
   })
   return Buffer.concat(batches)
 }
@@ -58,8 +58,8 @@ function walk(log: Buffer, { cachedBytes, badPosition = -1, platform, ...options
   const scanner = new BatchScanner(file, { read: 'headers', end: log.length, ...options })
   const seen: string[] = []
   while (scanner.position < (options.readTo ?? log.length)) {
-    const batch = scanner.next()!
-    seen.push(`${batch.baseOffset} ${batch.sizeInBytes} ${batch.isComplete}`)
+    const batch = scanner.next()
+    seen.push(`${batch?.baseOffset} ${batch?.sizeInBytes} ${batch?.isComplete}`)
   }
   scanner.close()
   return { seen, ...cost }
@@ -89,7 +89,7 @@ test('a walk notices that the rest of a file is cold', () => {
 
 test.each([
   ['of one size', EVEN],
-  ['of all sizes', logOf(200, (n) => [9000, 30_000, 9000, 200_000, 20_000, 9000, 50][n % 7]!)],
+  ['of all sizes', logOf(200, (n) => [9000, 30_000, 9000, 200_000, 20_000, 9000, 50][n % 7] ?? 0)],
 ])('batches %s are the same, whatever is cached', (_, log) => {
   const { seen } = walk(log, WARM)
   for (const share of [0, 0.01, 0.1, 0.5, 0.9]) {
