@@ -13,7 +13,8 @@
  *                                    the bytes where they are; stall: accepts and never reads. Ends with its standard input.
  *   limits run drain|null -- PROGRAM ARGS...
  *                                    runs a program, reads its standard output through a pipe (or not at all), and reports its exit status,
- *                                    seconds, CPU seconds, and largest resident set (wait4)
+ *                                    seconds, CPU seconds, largest resident set, and waits (wait4)
+ *   limits forget FILE...            drops the clean pages of these files from the page cache, and prints nothing
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -257,9 +258,17 @@ static void run(int drain, char **argv) {
   struct rusage usage;
   if (wait4(pid, &status, 0, &usage) < 0) die("wait4");
   double seconds = now() - from;
-  printf("{\"status\":%d,\"seconds\":%.9f,\"cpuSeconds\":%.6f,\"maxRssBytes\":%.0f,\"stdoutBytes\":%.0f}\n",
+  printf("{\"status\":%d,\"seconds\":%.9f,\"cpuSeconds\":%.6f,\"maxRssBytes\":%.0f,\"stdoutBytes\":%.0f,\"waitCount\":%ld}\n",
          WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status), seconds, cpu_of(&usage),
-         usage.ru_maxrss * 1024.0, bytes);
+         usage.ru_maxrss * 1024.0, bytes, usage.ru_nvcsw);
+}
+
+static void forget(char **paths) {
+  for (; *paths != NULL; paths++) {
+    int fd = open_file(*paths);
+    if ((errno = posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED)) != 0) die(*paths);
+    close(fd);
+  }
 }
 
 int main(int argc, char **argv) {
@@ -271,6 +280,7 @@ int main(int argc, char **argv) {
   else if (strcmp(what, "send") == 0 && argc == 5) send_file(argv[2], atoi(argv[3]), argv[4]);
   else if (strcmp(what, "reader") == 0 && argc == 3) read_connections(argv[2]);
   else if (strcmp(what, "run") == 0 && argc > 4) run(strcmp(argv[2], "drain") == 0, argv + 4);
+  else if (strcmp(what, "forget") == 0) forget(argv + 2);
   else {
     fprintf(stderr, "limits: see the head of limits.c for what it can be asked\n");
     return 2;

@@ -124,10 +124,16 @@ def run(drain, _, *argv):
     _, status, usage = os.wait4(child.pid, 0)
     seconds = time.monotonic() - start
     told = {"status": os.waitstatus_to_exitcode(status), "seconds": seconds, "cpuSeconds": cpu_of(usage)}
-    print(json.dumps({**told, "maxRssBytes": usage.ru_maxrss * 1024, "stdoutBytes": size}))
+    print(json.dumps({**told, "maxRssBytes": usage.ru_maxrss * 1024, "stdoutBytes": size, "waitCount": usage.ru_nvcsw}))
 
 
-CALLS = {"pread": pread, "memcpy": memcpy, "write": write, "send": send, "reader": reader, "run": run}
+def forget(*paths):
+    for path in paths:
+        with open(path, "rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+CALLS = {"pread": pread, "memcpy": memcpy, "write": write, "send": send, "reader": reader, "run": run, "forget": forget}
 
 if len(sys.argv) < 2 or sys.argv[1] not in CALLS:
     sys.exit("limits.py: see the head of limits.c for what it can be asked")

@@ -9,7 +9,7 @@ import type { Machine } from './results.ts'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const HERE = fileURLToPath(new URL('.', import.meta.url))
 
-const COMPILER = process.env['CC'] ?? 'gcc'
+export const COMPILER = process.env['CC'] ?? 'gcc'
 
 /** The options that kafka-run-class.sh passes to the tools. */
 const TOOL_OPTIONS = ['-Xmx256M']

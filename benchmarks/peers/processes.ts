@@ -91,8 +91,14 @@ export class LineServer {
 }
 
 export function sampleOf(answer: Answer): Sample {
-  const { seconds, cpuSeconds = 0, bytes = 0, maxRssBytes = 0, latencyMs } = answer
+  const { seconds, cpuSeconds = 0, bytes = 0, maxRssBytes = 0, latencyMs, waitCount } = answer
   if (seconds === undefined) throw new Error('an answer has no time')
-  const sample = { seconds, cpuSeconds, bytes, maxRssBytes }
+  const sample = {
+    seconds,
+    cpuSeconds,
+    bytes,
+    maxRssBytes,
+    ...(waitCount !== undefined && { waitCount }),
+  }
   return latencyMs === undefined ? sample : { ...sample, latencyMs }
 }

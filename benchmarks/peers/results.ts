@@ -13,6 +13,14 @@ export interface Sample {
   readonly latencyMs?: readonly number[]
   /** How many single calls those were, if they are not all alike in bytes or the run ends by time. */
   readonly calls?: number
+  /** How often a whole process has waited: its voluntary context switches. */
+  readonly waitCount?: number
+  /** Calls of fsync, fdatasync and syncfs. */
+  readonly syncCount?: number
+  /** What its calls have read, from the disk or from the page cache. */
+  readonly readBytes?: number
+  /** Of a whole log directory. */
+  readonly partitionCount?: number
 }
 
 /** Where the distribution of single calls is looked at: shares of all calls that took no longer. */

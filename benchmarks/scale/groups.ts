@@ -1,16 +1,16 @@
 import type { Bench, Case, Group } from '../peers/cases.ts'
+import { directoryCases, type DirectoryOptions } from './directory.ts'
+import { DIRECTORY_JOBS } from './directory-jobs.ts'
 import { partitionCases, recordCases } from './engine.ts'
 import { producerCases, type Producers } from './producers.ts'
 import { SWEEPS, type Step, type SweepId } from './sweeps.ts'
 
 /** How much is measured. */
-export interface Extent {
+export interface Extent extends DirectoryOptions {
   /** That a run of producers lasts. */
   readonly seconds: number
   /** That a run of the engine appends or reads. */
   readonly bytes: number
-  /** A folder in memory. */
-  readonly memory: string
   /** Steps that take long are measured, too. */
   readonly isWhole: boolean
 }
@@ -54,7 +54,7 @@ const ROUNDS: Partial<Readonly<Record<SweepId, Pick<Group<Extent>, 'times' | 'wa
   'engine-partition': { warmUps: 0 },
 }
 
-export const GROUPS: readonly Group<Extent>[] = SWEEPS.map(({ id, title, steps }) => ({
+const SWEEP_GROUPS: readonly Group<Extent>[] = SWEEPS.map(({ id, title, steps }) => ({
   id,
   title,
   ...ROUNDS[id],
@@ -66,3 +66,12 @@ export const GROUPS: readonly Group<Extent>[] = SWEEPS.map(({ id, title, steps }
     )
   },
 }))
+
+const DIRECTORY_GROUPS: readonly Group<Extent>[] = DIRECTORY_JOBS.map((job) => ({
+  id: job.id,
+  title: job.title,
+  warmUps: 0,
+  cases: (bench) => directoryCases(bench, job),
+}))
+
+export const GROUPS: readonly Group<Extent>[] = [...SWEEP_GROUPS, ...DIRECTORY_GROUPS]

@@ -1,6 +1,7 @@
 /**
  * Speed from small to large, beside Kafka: the engine by the size of records and of a partition, `serve` by connections, partitions,
- * records, codecs, acks and TLS. Run by `npm run build && npm run bench:scale`; needs what `bench:peers` needs, and openssl.
+ * records, codecs, acks and TLS, and commands on a whole log directory. Run by `npm run build && npm run bench:scale`; needs what
+ * `bench:peers` needs, openssl and a C compiler.
  */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,19 +11,23 @@ import { parseArgs } from 'node:util'
 import { describeMachine, makePeers } from '../peers/machine.ts'
 import { measureAll, writeJson } from '../peers/measure.ts'
 import { inOrderOf } from '../peers/results.ts'
+import { origin } from '../peers/tables.ts'
 import { killRunning } from '../serve/brokers.ts'
 import { GROUPS } from './groups.ts'
 import { scalePlots } from './plots.ts'
 import type { ScaleResults } from './results.ts'
-import { SWEEPS } from './sweeps.ts'
 import { renderScalePage, renderScaleText } from './tables.ts'
 
 const HELP = `npm run bench:scale -- [OPTIONS]
 
-  --only NAME,NAME  only these: ${SWEEPS.map(({ id }) => id).join(', ')}
+  --only NAME,NAME  only these: ${GROUPS.map(({ id }) => id).join(', ')};
+                    "directory" names all that begin with it
   --runs N          runs of each, in turns, after one that warms up [1; with --record 3];
                     the engine's short runs come five times as often
   --dir DIR         where the data is made, and removed at the end [in the folder for temporary files]
+  --log-directory DIR
+                    the directory of a killed broker, which is only copied [one is made: 64 MiB, with --record 3 GiB]
+  --baseline BUILD  run the commands on the log directory with that build too; the page does not show it
   --record          measure longer, with the largest steps too, and write benchmarks/scale/results.json, and the tables and plots of
                     docs/performance.md from it; what --only leaves out stays as it was recorded
   --render          measure nothing: tables and plots from benchmarks/scale/results.json
@@ -34,14 +39,26 @@ const PLOTS = join(ROOT, 'docs/scale')
 /** Where holes in files cost nothing to read: elsewhere the system fills its cache with zeros. */
 const MEMORY = '/dev/shm'
 
-const TRY = { seconds: 0.2, bytes: 16 * 2 ** 20, isWhole: false, runs: 1 }
-const RECORDING = { seconds: 0.7, bytes: 128 * 2 ** 20, isWhole: true, runs: 3 }
+/** Paths of one machine are not recorded. */
+const PATH_OPTIONS = ['dir', 'log-directory', 'baseline']
 
-const { values } = parseArgs({
+const TRY = { seconds: 0.2, bytes: 16 * 2 ** 20, directoryBytes: 2 ** 26, isWhole: false, runs: 1 }
+const RECORDING = {
+  seconds: 0.7,
+  bytes: 128 * 2 ** 20,
+  directoryBytes: 3 * 2 ** 30,
+  isWhole: true,
+  runs: 3,
+}
+
+const { values, tokens } = parseArgs({
+  tokens: true,
   options: {
     only: { type: 'string' },
     runs: { type: 'string' },
     dir: { type: 'string', default: tmpdir() },
+    'log-directory': { type: 'string' },
+    baseline: { type: 'string' },
     record: { type: 'boolean', default: false },
     render: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -79,9 +96,13 @@ async function writePage(results: ScaleResults | undefined): Promise<void> {
 
 function groupsOf(only: string | undefined): typeof GROUPS {
   const wanted = only?.split(',') ?? GROUPS.map(({ id }) => id)
-  const unknown = wanted.find((name) => !GROUPS.some(({ id }) => id === name))
+  const unknown = wanted.find((name) => !GROUPS.some(({ id }) => isNamed(id, name)))
   if (unknown !== undefined) throw new Error(`there is nothing named "${unknown}": see --help`)
-  return GROUPS.filter(({ id }) => wanted.includes(id))
+  return GROUPS.filter(({ id }) => wanted.some((name) => isNamed(id, name)))
+}
+
+function isNamed(id: string, name: string): boolean {
+  return id === name || id.startsWith(`${name}-`)
 }
 
 async function measureScale(): Promise<ScaleResults> {
@@ -92,8 +113,13 @@ async function measureScale(): Promise<ScaleResults> {
   const dir = folderIn(resolve(values.dir))
   const memory = existsSync(MEMORY) ? folderIn(MEMORY) : dir
   const peers = makePeers(join(dir, 'build'))
-  const measured = await measureAll(groups, { ...extent, peers, dir, memory }, runs)
-  const args = process.argv.slice(2).filter((arg) => !arg.startsWith('--dir') && arg !== values.dir)
+  const { 'log-directory': logDirectory, baseline } = values
+  const given = { ...extent, peers, dir, memory, logDirectory, baseline }
+  const measured = await measureAll(groups, given, runs)
+  const args = tokens
+    .filter((token) => token.kind === 'option')
+    .filter(({ name }) => !PATH_OPTIONS.includes(name))
+    .flatMap(({ rawName, value }) => (value === undefined ? [rawName] : [rawName, value]))
   return {
     command: ['npm run build && npm run bench:scale --', ...args].join(' ').replace(/ --$/, ''),
     machine: describeMachine(dir, peers),
@@ -104,13 +130,13 @@ async function measureScale(): Promise<ScaleResults> {
 /** With what was recorded before of what this run has left out. */
 function merged(results: ScaleResults): ScaleResults {
   const before = recorded() ?? results
-  const isSameMachine = before.machine.processor === results.machine.processor
+  const isSameMachine = origin(before) === origin(results)
   const kept = Object.entries(before.groups).map(
     ([id, group]) => [id, isSameMachine ? group : { machine: before.machine, ...group }] as const,
   )
   return {
     ...results,
-    groups: inOrderOf(SWEEPS, { ...Object.fromEntries(kept), ...results.groups }),
+    groups: inOrderOf(GROUPS, { ...Object.fromEntries(kept), ...results.groups }),
   }
 }
 

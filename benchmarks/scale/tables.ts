@@ -1,6 +1,7 @@
 import { UNITS } from '../peers/results.ts'
 import { twoDigits } from '../peers/statistics.ts'
 import { fillPage, markdown, middle, origin, spread, text, type Cells } from '../peers/tables.ts'
+import { directorySection, directoryText } from './directory-table.ts'
 import { compareSweep, measuredSweeps, type ScaleResults } from './results.ts'
 import { SWEEPS, type Sweep } from './sweeps.ts'
 
@@ -50,6 +51,7 @@ function pageCellsOf(results: ScaleResults, sweep: Sweep): Cells {
 export function renderScaleText(results: ScaleResults, width: number): string {
   return measuredSweeps(results)
     .map((sweep) => `${sweep.title}\n\n${text(cellsOf(results, sweep), width)}`)
+    .concat(directoryText(results, width) ?? [])
     .join('\n\n')
 }
 
@@ -61,5 +63,6 @@ export function renderScalePage(page: string, results: ScaleResults | undefined)
     const machine = origin({ machine: results.groups[sweep.id]?.machine ?? results.machine })
     return [sweep.id, [plot, markdown(pageCellsOf(results, sweep)), machine].join('\n\n')]
   })
-  return fillPage(page, MARK, Object.fromEntries(shown))
+  const directory = (results && directorySection(results)) ?? NOT_MEASURED
+  return fillPage(page, MARK, { ...Object.fromEntries(shown), directory })
 }

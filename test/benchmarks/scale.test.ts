@@ -89,11 +89,33 @@ describe('plots and tables', () => {
   })
 })
 
+test('the jobs on a log directory have their peer on the page, and a baseline only in the run', async () => {
+  const sample = (seconds: number, counts = {}): CaseResult => ({
+    what: 'job',
+    samples: [{ seconds, cpuSeconds: 1, bytes: 3 * 2 ** 30, maxRssBytes: 0, ...counts }],
+  })
+  const counts = { partitionCount: 2007, syncCount: 5, readBytes: 2e9, waitCount: 300 }
+  const cases = { kafkats: sample(2, counts), baseline: sample(9), peer: sample(3) }
+  const group = { takenAt: '', loadAverage: [0, 0] as const, cases }
+  const groups = { 'directory-recover': group, 'directory-topics': group }
+  const results = { ...sampleResults([]), groups }
+  const marks = '<!-- bench:scale directory -->\n<!-- /bench:scale -->\n'
+  const page = (await renderScalePage(marks, results)).replace(/ +/g, ' ')
+  expect(page.split('\n').slice(4, 8)).toEqual([
+    "| `recover` after a kill | Kafka's start | 2.00 | 3.00 | 1.5 | 5 | 2,000 | – |",
+    '| `topics`, cold | `cat` | 2.00 | 3.00 | 1.5 | 5 | 2,000 | 300 |',
+    '',
+    expect.stringContaining('2,007 partitions with 3.0 GiB'),
+  ])
+  expect(renderScaleText(results, 200)).toMatch(/baseline +9\.00 .* s +4\.5 /)
+})
+
 describe('what was recorded', () => {
   test('docs/performance.md shows it', async () => {
     const page = read('docs/performance.md')
     expect(await renderScalePage(page, recorded)).toBe(page)
-    for (const { id } of ALL) expect(page).toContain(`<!-- bench:scale ${id} -->`)
+    for (const id of [...ALL.map((each) => each.id), 'directory'])
+      expect(page).toContain(`<!-- bench:scale ${id} -->`)
   })
 
   test('the plots show it', () => {
