@@ -127,7 +127,7 @@ async function produce(socket: Socket, topic: Topic, bytes: number): Promise<num
   const { name, partitionCount, recordsPerBatch } = topic
   const pool = poolOf(topic)
   const init = { request: INIT_PRODUCER_ID_REQUEST, response: INIT_PRODUCER_ID_RESPONSE }
-  const { producerId } = await call(socket, init, 0, {
+  const { errorCode, producerId = -1n } = await call(socket, init, 0, {
     transactionalId: null,
     transactionTimeoutMs: TIMEOUT_MS,
     producerId: -1n,
@@ -135,6 +135,7 @@ async function produce(socket: Socket, topic: Topic, bytes: number): Promise<num
     enable2Pc: false,
     keepPreparedTxn: false,
   })
+  ensureAccepted(name, [{ errorCode }])
   const meanBatchBytes = pool.reduce((sum, { length }) => sum + length, 0) / pool.length
   const rounds = Math.ceil(bytes / partitionCount / meanBatchBytes)
   const endMs = Date.now() - HOUR_MS
