@@ -10,6 +10,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { freePort } from '../../test/support/kafka/free-port.ts'
 import { type Bench, type Case, program, scratch } from '../peers/cases.ts'
 import { sizeOfLogs } from '../peers/data.ts'
 import { COMPILER } from '../peers/machine.ts'
@@ -77,14 +78,16 @@ async function killedDirectory(bench: DirectoryBench): Promise<string> {
 
 /** The same directory after a broker has started on it, and has been stopped in order. */
 function closedDirectory(bench: DirectoryBench): Promise<string> {
-  const { kafkats } = bench.peers
   return madeOnce(join(bench.dir, 'closed'), async (dir) => {
     execFileSync('cp', ['-a', await killedDirectory(bench), dir])
-    // The broker listens before it has recovered its logs, so it would be stopped too early.
-    execFileSync(process.execPath, [kafkats, 'recover', dir, '--broker-is-stopped'], {
-      stdio: ['ignore', 'ignore', 'inherit'],
-    })
-    const broker = await RunningBroker.start(await kafkatsInstallation(kafkats, SETTINGS), dir)
+    const metrics = `127.0.0.1:${await freePort()}`
+    const plain = await kafkatsInstallation(bench.peers.kafkats, SETTINGS)
+    const broker = await RunningBroker.start(
+      { ...plain, command: (at) => [...plain.command(at), `--metrics=${metrics}`] },
+      dir,
+    )
+    // The broker listens before it has recovered its logs, but answers this only afterwards.
+    await fetch(`http://${metrics}/metrics`).then((response) => response.text())
     await broker.end('SIGTERM')
     if (!existsSync(join(dir, '.kafka_cleanshutdown'))) throw new Error(`${dir} was not closed`)
   })
