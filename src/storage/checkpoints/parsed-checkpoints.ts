@@ -13,7 +13,7 @@ const BY_VERSION = new WeakMap<object, CheckpointContents>()
 
 /**
  * `readOffsetCheckpoint` for those who read the file again and again, as repairs must for each partition. Comparing its bytes costs
- * far less than parsing them, and cannot miss a change. An overlay knows without reading whether they have changed.
+ * far less than parsing them, and cannot miss a change. An overlay or a locked log directory knows without reading whether they have changed.
  */
 export function rereadOffsetCheckpoint(fs: FileSystem, path: string): OffsetLookup {
   return reread(fs, path)
@@ -47,7 +47,7 @@ export function setCheckpointedOffsets(
 }
 
 function reread(fs: FileSystem, path: string): CheckpointContents {
-  const version = fs instanceof OverlayFileSystem ? fs.versionOf(path) : undefined
+  const version = fs.versionOf?.(path)
   const parsed = (version && BY_VERSION.get(version)) ?? parse(readCheckpointBytes(fs, path), path)
   if (version !== undefined) BY_VERSION.set(version, parsed)
   remember(path, parsed)

@@ -110,16 +110,12 @@ export class OverlayFileSystem implements FileSystem {
       .filter((path) => this.#below.stat(path)?.isFile === true)
   }
 
-  /**
-   * An object that stays the same as long as the bytes of a file do, also in the overlays above this one.
-   * @internal
-   */
+  /** @internal */
   versionOf(path: string): object | undefined {
     const node = this.#node(resolve(path))
     if (node === undefined) return undefined
-    if (node.source !== undefined && !node.isModified && this.#below instanceof OverlayFileSystem)
-      return this.#below.versionOf(node.source)
-    return (node.version ??= {})
+    const isBelow = node.source !== undefined && !node.isModified
+    return (isBelow ? this.#below.versionOf?.(node.source) : undefined) ?? (node.version ??= {})
   }
 
   #changeOf(path: string): FileChange | undefined {

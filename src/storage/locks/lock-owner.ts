@@ -89,12 +89,20 @@ function isOpenLockFile(value: unknown): value is OpenLockFile {
   )
 }
 
+/** What never changes in a process. A repair takes thousands of locks, and each would read it from `/proc`. */
+let ownStart: Pick<LockOwner, 'startTime' | 'pidNamespace'> | undefined
+
 /** This process as a lock names it. */
 export function thisProcess(): LockOwner {
+  const start = ownStart ?? readOwnStart()
+  // A read that has failed may succeed later.
+  if (start.startTime !== '' && start.pidNamespace !== undefined) ownStart = start
+  return { pid: process.pid, host: hostname(), ...start }
+}
+
+function readOwnStart(): Pick<LockOwner, 'startTime' | 'pidNamespace'> {
   const pidNamespace = ownPidNamespace()
   return {
-    pid: process.pid,
-    host: hostname(),
     startTime: statOf(process.pid)?.startTime ?? '',
     ...(pidNamespace !== undefined && { pidNamespace }),
   }

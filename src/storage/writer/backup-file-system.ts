@@ -452,6 +452,11 @@ export class BackupFileSystem extends ForwardingFileSystem {
 
   // The file system
 
+  /** @internal */
+  versionOf(path: string): object | undefined {
+    return this.below.versionOf?.(path)
+  }
+
   override open(path: string, mode: OpenMode): OpenFile {
     if (mode === 'read') return this.below.open(path, mode)
     const isNew = !this.below.exists(path)

@@ -1,4 +1,4 @@
-import { basename, dirname, join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { RECOVERY_POINT_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import { readCheckpointBytes } from '../checkpoints/text-checkpoint.ts'
@@ -16,6 +16,8 @@ import { TMP_SUFFIX } from '../files/names.ts'
 import { OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { ROOT_LOCK_NAME } from '../locks/data-root.ts'
 import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
+
+const CHECKPOINT_SUFFIX = '-offset-checkpoint'
 
 /**
  * What the change of a partition may leave to the end of the command.
@@ -37,6 +39,7 @@ export type Deferral = 'nothing' | 'recovery-point' | 'syncs'
  */
 export class LockedRoot extends ForwardingFileSystem {
   readonly dir: string
+  readonly #lockPath: string
   readonly #recoveryPoints: string
   /** Undefined if each partition syncs its own files. */
   readonly #syncs: DeferredSyncs | undefined
@@ -55,6 +58,7 @@ export class LockedRoot extends ForwardingFileSystem {
   constructor(below: FileSystem, dir: string, options: { readonly defersSyncs: boolean }) {
     super(below)
     this.dir = dir
+    this.#lockPath = join(dir, ROOT_LOCK_NAME)
     this.#recoveryPoints = join(dir, RECOVERY_POINT_CHECKPOINT_NAME)
     this.#syncs = options.defersSyncs ? new DeferredSyncs(below) : undefined
     this.#memory = new OverlayFileSystem(below)
@@ -125,12 +129,12 @@ export class LockedRoot extends ForwardingFileSystem {
 
   #clearMemory(): void {
     this.#memory = new OverlayFileSystem(this.below)
-    this.#memory.remove(join(this.dir, ROOT_LOCK_NAME))
+    this.#memory.remove(this.#lockPath)
   }
 
   #isInMemory(path: string): boolean {
-    if (this.#lock === undefined || dirname(path) !== this.dir) return false
-    if (basename(path).startsWith(ROOT_LOCK_NAME)) return true
+    if (this.#lock === undefined) return false
+    if (path.startsWith(this.#lockPath)) return dirname(path) === this.dir
     const points = this.#recoveryPoints
     return this.#waiting.length > 0 && (path === points || path === points + TMP_SUFFIX)
   }
@@ -147,6 +151,13 @@ export class LockedRoot extends ForwardingFileSystem {
   }
 
   // The file system
+
+  /** While a change is deferred, no checkpoint of the log directory changes on the disk. */
+  versionOf(path: string): object | undefined {
+    const isKnown =
+      this.#waiting.length > 0 && dirname(path) === this.dir && path.endsWith(CHECKPOINT_SUFFIX)
+    return isKnown ? this.#memory.versionOf(path) : undefined
+  }
 
   override open(path: string, mode: OpenMode): OpenFile {
     const file = this.#of(path).open(path, mode)
