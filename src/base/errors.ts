@@ -352,11 +352,6 @@ export class InvalidTxnStateError extends KafkatsError {
   }
 }
 
-/** A producer's control batch has a type that no known Kafka writes. */
-export class UnknownMarkerError extends InvalidTxnStateError {
-  override readonly name = 'InvalidTxnStateError'
-}
-
 export class CoordinatorFencedError extends KafkatsError {
   constructor(message: string, options: KafkatsErrorOptions = {}) {
     super('KAFKATS_COORDINATOR_FENCED', message, {

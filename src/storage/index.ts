@@ -262,6 +262,7 @@ export {
 } from './opening/options.ts'
 export { wasClosedCleanly } from './opening/shutdown-state.ts'
 export type { AppendOrigin } from './producers/append-info.ts'
+export { UnknownMarkerError } from './producers/unknown-marker.ts'
 export {
   type ProducerSnapshotEntry,
   readProducerSnapshot,

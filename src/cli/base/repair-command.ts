@@ -106,7 +106,8 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     const results = await work({
       onFailure,
       signal: interruption.signal,
-      between: (_, __, isLocked) => (isLocked === true ? pendingSignals() : interruption.release()),
+      between: () => interruption.release(),
+      betweenLocked: () => pendingSignals(),
     })
     await interruption.release()
     for (const [file, count] of inRoot) {

@@ -16,13 +16,14 @@ export type OneOrList<R> = R | readonly (R | PartitionError)[]
 /** What the caller of work on several partitions learns of its course. */
 export interface EachObservers {
   readonly signal?: AbortSignal | undefined
+  /** Runs before each partition, and after the last one, with how many are done. */
+  readonly between?: ((targets: readonly RepairTarget[], done: number) => Promise<void>) | undefined
   /**
-   * Runs before each partition, and after the last one, with how many are done.
-   * @param isLocked the work holds a lock and has files to write, so the process must not end now
+   * Takes the place of `between` while the work holds a lock and has files to write, so that the
+   * process must not end.
+   * @internal
    */
-  readonly between?:
-    | ((targets: readonly RepairTarget[], done: number, isLocked?: boolean) => Promise<void>)
-    | undefined
+  readonly betweenLocked?: EachObservers['between']
   /** Takes the error of a partition in a list. */
   readonly onFailure?: ((error: unknown, target: RepairTarget) => void) | undefined
 }
@@ -53,7 +54,8 @@ export async function repairEach<O extends RepairOptions>(
 ): Promise<OneOrList<RepairResult>> {
   const { paths } = source
   const { targets = repairTargets(source), locksEach = false } = choice
-  const { around = (run) => run(options.acceptLoss), consequences, between } = observers
+  const { around = (run) => run(options.acceptLoss), consequences } = observers
+  const { between, betweenLocked = between } = observers
   const settingsOf = topicSettings(options.fs)
   if (targets.length > 1) refuseRunningBrokers(targets, options)
   source.reportLacks('partitions', targets)
@@ -73,7 +75,7 @@ export async function repairEach<O extends RepairOptions>(
   try {
     results = await eachPartition(paths, targets, work, {
       ...observers,
-      between: between && ((all, done) => between(all, done, roots.isLocked)),
+      between: async (all, done) => (roots.isLocked ? betweenLocked : between)?.(all, done),
     })
   } finally {
     roots.close()

@@ -1,4 +1,4 @@
-import { KafkatsError, UnknownMarkerError, UnsupportedCompressionError } from '../../base/errors.ts'
+import { KafkatsError, UnsupportedCompressionError } from '../../base/errors.ts'
 import { NewerMetadataError } from '../../internal-topics/metadata/newer-records.ts'
 import {
   isNewerLevel,
@@ -8,6 +8,7 @@ import {
 } from '../../internal-topics/metadata/releases.ts'
 import type { MetadataReplay } from '../../internal-topics/metadata/replay.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { UnknownMarkerError } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
 
 /** What has a right checksum and is only unknown is no damage if a newer Kafka wrote the metadata. */

@@ -4,7 +4,6 @@ import {
   InvalidTxnStateError,
   OutOfOrderSequenceError,
   ProducerFencedError,
-  UnknownMarkerError,
 } from '../../base/errors.ts'
 import { NO_PRODUCER_EPOCH, NO_SEQUENCE, type Batch } from '../../records/batch.ts'
 import {
@@ -12,6 +11,7 @@ import {
   readEndTransactionMarker,
   type EndTransactionMarker,
 } from '../../records/control-record.ts'
+import { UnknownMarkerError } from './unknown-marker.ts'
 import type { ProducerStateEntry } from './state-entry.ts'
 import type { Verifications } from './verification.ts'
 
