@@ -1,5 +1,5 @@
 /** The active segment of a topic with `preallocate` ends in zeros for as long as its broker runs. */
-import { cpSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
@@ -80,15 +80,19 @@ test('a read of a copy has all records, and says what it takes the zeros for', a
 })
 
 test.each([
-  [0, 'preallocate=true'],
-  [0, 'segment.bytes=1048577'],
-  [3, 'segment.bytes=1048579'],
+  [0, 1_048_577, 'preallocate=true', 'killed'],
+  [0, 1_048_577, 'segment.bytes=1048577', 'killed'],
+  [0, 1_048_576, 'retention.ms=-1', 'killed'],
+  [3, 1_048_576, 'segment.bytes=1048579', 'killed'],
+  [3, 1_048_576, 'preallocate=false', 'killed'],
+  [3, 1_048_576, 'preallocate=true', 'closed'],
 ])(
-  'a read exits with %i for a segment of an odd size, if the topic has %s',
-  async (status, config) => {
+  'a read exits with %i for a segment of %i bytes, if the topic has %s and its broker was %s',
+  async (status, size, config, end) => {
     const root = out('data')
     await run(['adopt', join(FIXTURES, 'broker-4.1.0/keyed-0'), '--into', root, '--config', config])
-    truncateSync(join(root, 'keyed-0', logFileName(0n)), 1_048_577)
+    truncateSync(join(root, 'keyed-0', logFileName(0n)), size)
+    if (end === 'killed') rmSync(join(root, '.kafka_cleanshutdown'))
     expect((await run(['read', root, '--count'])).exitStatus).toBe(status)
   },
 )

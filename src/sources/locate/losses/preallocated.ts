@@ -2,7 +2,13 @@
 import { basename, join, resolve } from 'node:path'
 import type { KafkatsError } from '../../../base/errors.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
-import { dataRootOf, hasLiveWriter, logFileName, segmentBases } from '../../../storage/index.ts'
+import {
+  CLEAN_SHUTDOWN_NAME,
+  dataRootOf,
+  hasLiveWriter,
+  logFileName,
+  segmentBases,
+} from '../../../storage/index.ts'
 import { ZerosError } from '../../scan/log-walk.ts'
 import type { LogPlace } from '../former-log.ts'
 import { nodeAround } from '../resolve-path.ts'
@@ -31,8 +37,8 @@ export function findUnusedSpace(log: LogPlace, error: KafkatsError): UnusedSpace
 
 /**
  * Whether a file is the active segment, and has the size that `preallocate` gives it, which is
- * `segment.bytes`. A broker's default is in no file of the log, so a round size counts too, unless
- * the segment before is larger. The zeros of a crash end wherever the last append did.
+ * `segment.bytes`. A broker's default is in no file of the log, so without a config a round size
+ * counts, unless the segment before is larger. The zeros of a crash end wherever the last append did.
  */
 export function isPreallocated(log: LogPlace, name: string): boolean {
   const { fs, dir } = log
@@ -42,11 +48,14 @@ export function isPreallocated(log: LogPlace, name: string): boolean {
   if (name !== last) return false
   const sizeOf = (each: string): number => fs.stat(join(dir, each))?.size ?? 0
   const size = sizeOf(name)
-  const isRound = size % 1024 === 0 || size % 1000 === 0
-  if (isRound && (before === undefined || sizeOf(before) <= size)) return true
+  // Closing a log trims its active segment.
+  const root = dataRootOf(fs, dir)
+  if (root !== undefined && fs.exists(join(root, CLEAN_SHUTDOWN_NAME))) return false
   const configs = (log.node ?? nodeAround(fs, dir))?.effectiveConfigsOf(topicOf(log))
-  return (
-    configs?.get('segment.bytes').value === String(size) ||
-    configs?.get('preallocate').value?.toLowerCase() === 'true'
-  )
+  const preallocate = configs?.get('preallocate').value
+  if (preallocate !== undefined) return preallocate.trim().toLowerCase() === 'true'
+  const segmentBytes = configs?.get('segment.bytes').value
+  if (segmentBytes !== undefined) return Number(segmentBytes) === size
+  const isRound = size % 1024 === 0 || size % 1000 === 0
+  return isRound && (before === undefined || sizeOf(before) <= size)
 }
