@@ -176,6 +176,9 @@ export class GapEvidence {
       this.segmentOf(base) === base &&
       formerSizeOf(base) >= Math.max(1, sizeOf(base))
     const base = this.segmentOf(gap.from)
+    // A segment stays until its cleaned copy has become a `.swap` file.
+    if (cleaned.some((each) => each > base && each < gap.to && !deleted.includes(each)))
+      return false
     const done = [...swapped, ...deleted.filter(isReplaced)]
     const hasMerged = deleted.some((each) => each > base && each < gap.to)
     if (done.includes(base) && formerSizeOf(base) > sizeOf(base)) return true

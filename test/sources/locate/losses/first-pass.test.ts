@@ -112,6 +112,16 @@ describe('a segment that is lost', () => {
     }
   })
 
+  test('stays lost while it is cleaned, after the segment before has been replaced', () => {
+    const dir = partition()
+    copy(450, 'log.deleted')(dir)
+    for (const suffix of ['log', 'index', 'timeindex']) truncateSync(at(dir, 450, suffix))
+    writeFileSync(at(dir, 900, 'log.cleaned'), '')
+    expect(fatesOf(dir)).toEqual(['unknown'])
+    for (const path of files(dir)) rmSync(path)
+    expect(fatesOf(dir)).toEqual(['lost'])
+  })
+
   test('is told from a pass by a config that rules the cleaner out', () => {
     const dir = partition()
     copy(900, 'log.deleted')(dir)
