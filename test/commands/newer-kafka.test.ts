@@ -83,6 +83,14 @@ describe('a metadata record', () => {
     expect(await codesOf(root)).toEqual(['K22'])
   })
 
+  it('that cannot concern partitions hides no lost one', async () => {
+    const root = copyFixture('broker-4.1.0')
+    raiseMetadataVersion(root)
+    makeUnknown(root, 'ProducerIdsRecord', 'version')
+    rmSync(join(root, 'keyed-3'), { recursive: true })
+    expect(await codesOf(root)).toEqual(['K26', 'K42', 'K43'])
+  })
+
   it('that contradicts the others is damage if nothing unknown comes before it', async () => {
     const root = await smallRoot()
     raiseMetadataVersion(root)

@@ -33,6 +33,8 @@ export class MetadataReplay {
   unknown: NewerMetadataError | undefined
   /** A record that was left out may have changed a config. */
   mayLackConfigs = false
+  /** One may have changed which partitions a log directory has. */
+  mayLackPartitions = false
   /** The offset of the last batch that creates a partition. */
   lastCreationOffset = -1n
   #refused: string | undefined
@@ -132,7 +134,9 @@ export class MetadataReplay {
           })
         if (!this.#skipsUnknown) throw unknown()
         this.unknown ??= unknown()
-        this.mayLackConfigs ||= !batch.isControl && mayBeConfig(record.value)
+        if (batch.isControl) continue
+        this.mayLackConfigs ||= mayBeOfType(/^ConfigRecord$/, record.value)
+        this.mayLackPartitions ||= mayBeOfType(/Topic|Partition|Broker|Transaction/, record.value)
       }
     }
   }
@@ -182,9 +186,9 @@ export class MetadataReplay {
   }
 }
 
-function mayBeConfig(value: Buffer | null): boolean {
+function mayBeOfType(types: RegExp, value: Buffer | null): boolean {
   const name = value === null ? undefined : ifReadable(() => metadataRecordName(value))
-  return name === undefined || name === 'ConfigRecord'
+  return name === undefined || types.test(name)
 }
 
 /** Why a metadata record cannot be used, with its place. */

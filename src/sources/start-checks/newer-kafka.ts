@@ -14,15 +14,16 @@ import type { FindingReporter } from '../finding.ts'
 /** What has a right checksum and is only unknown is no damage if a newer Kafka wrote the metadata. */
 
 /** What a metadata log or a snapshot has that is not known. */
-export type NewerKafka = Pick<MetadataReplay, 'level' | 'unknown' | 'newerRecords'>
+export type NewerKafka = Pick<
+  MetadataReplay,
+  'level' | 'unknown' | 'newerRecords' | 'mayLackPartitions'
+>
 
 /** Undefined if the metadata.version is known, and has been at each record that was left out. */
-export function newerKafkaOf({
-  level,
-  unknown,
-  newerRecords,
-}: MetadataReplay): NewerKafka | undefined {
-  return isNewerLevel(level) || unknown !== undefined ? { level, unknown, newerRecords } : undefined
+export function newerKafkaOf(replay: MetadataReplay): NewerKafka | undefined {
+  const { level, unknown, newerRecords, mayLackPartitions } = replay
+  const isNewer = isNewerLevel(level) || unknown !== undefined
+  return isNewer ? { level, unknown, newerRecords, mayLackPartitions } : undefined
 }
 
 /** Whether a record of an unknown type may have created a topic, so that its absence proves nothing. */
@@ -69,7 +70,7 @@ export function reportNewerKafka(
     reporter.report(
       'K43-unknown-metadata',
       { file: unknown.file ?? file, position, offset },
-      `the partitions were not compared with the metadata, because ${message}`,
+      `the partitions were not fully compared with the metadata, because ${message}`,
     )
   }
   if (!newerRecords.isEmpty) {

@@ -111,8 +111,9 @@ export function checkPlacement(
   // Only a metadata log needs the node's id to tell which partitions belong here.
   if (first === undefined || (loaded.nodeId === undefined && loaded.metadataDir !== undefined))
     return
-  const isLoaded =
-    loaded.metadataDir !== undefined && logs(loaded.metadataDir)?.failure === undefined
+  const { failure, newer } = (loaded.metadataDir && logs(loaded.metadataDir)) || {}
+  const isHarmless = failure === newer?.unknown && newer?.mayLackPartitions !== true
+  const isLoaded = loaded.metadataDir !== undefined && (failure === undefined || isHarmless)
   // What was read of a damaged metadata log may be outdated.
   const node = isLoaded ? loaded : loadedNode(fs, dirs, () => undefined)
   const named = dirs
