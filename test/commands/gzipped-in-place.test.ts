@@ -27,7 +27,7 @@ test.each([
   ['two segments with their indexes', /0(450|900)\.(log|index|timeindex)$/],
   ['the last segment', /1800\.log$/],
   ['all segments', /\.log$/],
-])('the hint for %s is gunzip, and it helps', async (_, pattern) => {
+])('the hint for %s is gunzip, and it helps', async (name, pattern) => {
   needLinux()
   const dir = gzipped(pattern)
   const hints = new Set<string>()
@@ -44,6 +44,10 @@ test.each([
     expect(output).not.toMatch(/REPLICA|--from|are lost/)
     hints.add(/"(gunzip [^"]+)"/.exec(output)?.[1] ?? expect.fail(output))
   }
+  // The hint must still help after the repair itself.
+  const { output, exitStatus } = await run(['recover', dir])
+  expect(exitStatus, output).toBe(/last|all/.test(name) ? 3 : 0)
+  expect(output).not.toMatch(/reset|--commit/)
   execSync([...hints][0] ?? '')
   expect(await run(['read', dir, '--count'])).toMatchObject({ output: '2000\n', exitStatus: 0 })
 })

@@ -12,14 +12,14 @@ import {
   type Absence,
   absenceText,
   findOwnHint,
-  reportedPart,
+  lossError,
 } from '../../sources/locate/losses/absence.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
 import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
-import { isRefusal } from '../../sources/start-checks/refusal.ts'
+import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { isRoutine } from './routine.ts'
 import { RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
@@ -50,6 +50,7 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
   const uncheckedBelow = firstChecked(options.fs, target.dir, recoveryPoint)
   try {
     const losses = lossesOf(target, options)
+    refuseGzippedEnd(target, options)
     const findings = losses.map((each) => ({
       file: target.shown,
       message: `${absenceText(each)}; ${findOwnHint(target.shown, each) ?? 'recovery does not bring records back, but --from can'}`,
@@ -73,13 +74,21 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
   }
 }
 
+/** Recovery would end the log before such a segment, and may create an empty one in its place. */
+function refuseGzippedEnd(target: RepairTarget, { fs, config }: RecoverOptions): void {
+  if (!fs.list(target.dir).some((name) => name.endsWith('.gz'))) return
+  const absence = ifReadable(() => {
+    const missing = new MissingOffsets({ ...target, fs }, { config })
+    return missing.atEnd(missing.former.bases.length > 0 ? undefined : 0n)
+  })
+  const hint = absence && findOwnHint(target.shown, absence)
+  if (absence === undefined || hint === undefined) return
+  throw new RepairRefusedError('nothing was changed', lossError({ ...target, fs }, absence), hint)
+}
+
 /** Recovery brings no lost offsets back, and removes the evidence of those at the two ends of the log. */
 function lossesOf(target: RepairTarget, { fs, config }: RecoverOptions): Absence[] {
-  const absences = ifReadable(() => {
-    const missing = new MissingOffsets({ ...target, fs }, { config })
-    if (missing.former.bases.length > 0) return missing.within()
-    return reportedPart(missing.atEnd(0n)).filter(({ gzipped }) => gzipped !== undefined)
-  })
+  const absences = ifReadable(() => new MissingOffsets({ ...target, fs }, { config }).within())
   return (
     absences?.filter(({ fate, evidence }) => fate === 'lost' || evidence === 'high-watermark') ?? []
   )
