@@ -238,7 +238,7 @@ export function segmentOf({ name, shown }: FilePath): bigint {
 export function needLog(partition: PartitionPath): PartitionPath {
   if (partition.hasLog) return partition
   const { shown } = partition
-  throw new NotAPartitionError(`${shown} holds no .log file`, {
+  throw new NotAPartitionError(`${shown} holds no segment`, {
     file: shown,
     hint: findGzipHint(partition) ?? HINT,
   })

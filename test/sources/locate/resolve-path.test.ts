@@ -150,9 +150,7 @@ test('a directory without a log is a partition by its files or by its place, and
     kind: 'partition',
     hasLog: false,
   })
-  expect(() => sourceAt([join(other, 'empty-0')]).partitions()).toThrow(
-    'empty-0 holds no .log file',
-  )
+  expect(() => sourceAt([join(other, 'empty-0')]).partitions()).toThrow('empty-0 holds no segment')
   expect(resolvePath(root, diskFileSystem)).toMatchObject({ kind: 'data-root', partitions: [] })
 })
 
