@@ -420,7 +420,7 @@ describe('recover of a log directory', () => {
     const { exitStatus, stderr } = await runCommand(Recover, [root])
     expect(exitStatus).toBe(3)
     expect(stderr.match(/Error: /g)).toHaveLength(1)
-    expect(stderr).toContain('is in the way of 16 other partitions, too')
+    expect(stderr).toContain('concerns 16 other partitions, too')
   })
 
   it('says why the records of a log go that is to begin after its end', async () => {

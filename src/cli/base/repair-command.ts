@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core'
 import { dirname } from 'node:path'
 import { pendingSignals } from '../../base/concurrency/yield-every.ts'
-import { KafkatsError } from '../../base/errors.ts'
+import { KafkatsError, LossNotAcceptedError } from '../../base/errors.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { Source, type SourceOptions } from '../../sources/locate/source.ts'
@@ -112,7 +112,7 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     await interruption.release()
     for (const [file, count] of inRoot) {
       if (count > 1 && !this.jsonEnabled())
-        this.note(`${file} is in the way of ${plural(count - 1, 'other partition')}, too`)
+        this.note(`the error for ${file} concerns ${plural(count - 1, 'other partition')}, too`)
     }
     return results
   }
@@ -210,7 +210,18 @@ export abstract class PartitionsRepairCommand<
   ): Promise<OneOrList<RepairResult>> {
     let damagedCount = 0
     const around: RepairObservers['around'] = async (repair) => {
-      const result = await withConsent(options.acceptLoss, question, repair)
+      const result = await withConsent(options.acceptLoss, question, async (acceptLoss) => {
+        try {
+          return repair(acceptLoss)
+        } catch (error) {
+          // A signal ends the process at the question, and one that came earlier replaces it.
+          if (error instanceof LossNotAcceptedError) {
+            await this.interruption.release()
+            this.interruption.signal.throwIfAborted()
+          }
+          throw error
+        }
+      })
       if (layout.isVerbose === true || !isHealthy(result)) this.print(repairText(result, layout))
       const isDamaged =
         hasWork(result) || result.isStillDamaged === true || (result.lacking ?? []).length > 0

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { LossNotAcceptedError } from '../../base/errors.ts'
 import { errorJsonOf, type PartitionError } from '../../sources/error-json.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
@@ -64,11 +65,17 @@ export async function repairEach<O extends RepairOptions>(
   const roots = new LockedRoots(options.fs, targets.length)
   const work = (given: PartitionPath): RepairResult | Promise<RepairResult> => {
     const config = settingsOf(given.dir, options.config).applied
-    const fs = locksOnce ? roots.enter(dataRootOf(options.fs, given.dir)) : carrying.fs
-    const target = locksOnce ? { ...given, fs } : given
     return around((acceptLoss) => {
-      const result = repair(target, { ...carrying, fs, config, acceptLoss })
-      return consequences?.addTo(result, target) ?? result
+      const fs = locksOnce ? roots.enter(dataRootOf(options.fs, given.dir)) : carrying.fs
+      const target = locksOnce ? { ...given, fs } : given
+      try {
+        const result = repair(target, { ...carrying, fs, config, acceptLoss })
+        return consequences?.addTo(result, target) ?? result
+      } catch (error) {
+        // A question may follow, and nothing may be left to do while it waits.
+        if (error instanceof LossNotAcceptedError) roots.close()
+        throw error
+      }
     })
   }
   let results: OneOrList<RepairResult>
@@ -109,7 +116,7 @@ export async function eachPartition<T extends RepairTarget, R>(
       only = await work(target)
       results.push(only)
     } catch (error) {
-      if (!isList(paths, targets)) throw error
+      if (!isList(paths, targets) || error === signal?.reason) throw error
       onFailure?.(error, target)
       results.push({ partition: target.shown, error: errorJsonOf(error) })
     }

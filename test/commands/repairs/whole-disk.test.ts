@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
+import { Interface } from 'node:readline/promises'
 import { describe, expect, it, vi } from 'vitest'
 import Copy from '../../../src/commands/copy.ts'
 import Recover from '../../../src/commands/recover.ts'
@@ -12,7 +13,7 @@ import {
 } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { writeReplica } from '../../support/folders/written-replicas.ts'
+import { flip, nth, storedBatches, writeReplica } from '../../support/folders/written-replicas.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 const NAMES = Array.from({ length: 12 }, (_, n) => `events-${n}`)
@@ -71,6 +72,22 @@ describe('a failed sync of the disk', () => {
       expect(existsSync(copy)).toBe(false)
     },
   )
+})
+
+it('recover holds no lock and no signal while it asks', async () => {
+  const root = killedBroker()
+  flip(nth(storedBatches(join(root, 'events-3')), 0))
+  const listenerCount = process.listenerCount('SIGTERM')
+  const states: unknown[] = []
+  const spy = vi.spyOn(Interface.prototype, 'question').mockImplementation(() => {
+    const [, lineCount] = readFileSync(join(root, POINTS), 'utf8').split('\n')
+    states.push([existsSync(join(root, '.lock')), process.listenerCount('SIGTERM'), lineCount])
+    return Promise.resolve('y')
+  })
+  atEndOfTest(() => spy.mockRestore())
+  const run = await runCommand(Recover, [root, NO_BACKUP], { terminal: true })
+  expect(states).toEqual([[false, listenerCount, '3']])
+  expect(run.stdout).toContain('12 partitions: 12 repaired')
 })
 
 it('recover takes a signal between two partitions, and stores what it has done', async () => {
