@@ -143,7 +143,7 @@ describe('copy of a dozen partitions', () => {
     copyEach(
       copiedSources(new Source(fs, [ROOT]), undefined),
       { path: '/copy', fs },
-      { signal: new AbortController().signal, onNote: expect.fail },
+      { signal: new AbortController().signal, onNote: (text) => expect.fail(text) },
       (source, _, to) =>
         copyPartition(source, to, {
           config: { 'segment.index.bytes': '1200', 'segment.bytes': '1100' },

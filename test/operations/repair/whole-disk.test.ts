@@ -89,7 +89,9 @@ describe('recover after a kill', () => {
     const fs = killedDozen()
     const openDisk = fs.openDisk.bind(fs)
     fs.openDisk = (path) =>
-      Object.assign(openDisk(path)!, { holds: (dir: string) => dir !== DIRS[5] })
+      Object.assign(openDisk(path) ?? expect.unreachable(), {
+        holds: (dir: string) => dir !== DIRS[5],
+      })
     const operations = record(fs)
     await repairAll(fs, recoverPartition)
     const synced = operations.flatMap((each) => /^sync (.*)\.log$/.exec(each)?.[1] ?? [])

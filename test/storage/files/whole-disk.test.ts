@@ -73,7 +73,9 @@ describe('a sync of the whole disk', () => {
   })
 
   it('throws if a write has failed', () => {
-    vi.spyOn(linuxCalls()!, 'syncfs').mockReturnValue(-os.constants.errno.EIO)
+    vi.spyOn(linuxCalls() ?? expect.unreachable(), 'syncfs').mockReturnValue(
+      -os.constants.errno.EIO,
+    )
     const disk = diskFileSystem.openDisk?.(temporaryFolder())
     expect(() => disk?.sync()).toThrow(StorageIoError)
     disk?.close()
