@@ -49,8 +49,10 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
   const { verifiedLogs } = threads
   const uncheckedBelow = firstChecked(options.fs, target.dir, recoveryPoint)
   try {
-    const losses = lossesOf(target, options)
-    refuseGzippedEnd(target, options)
+    const log = { ...target, fs: options.fs }
+    const missing = ifReadable(() => new MissingOffsets(log, { config: options.config }))
+    const losses = lossesOf(missing)
+    refuseGzippedEnd(log, missing)
     const findings = losses.map((each) => ({
       file: target.shown,
       message: `${absenceText(each)}; ${findOwnHint(target.shown, each) ?? 'recovery does not bring records back, but --from can'}`,
@@ -75,20 +77,22 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
 }
 
 /** Recovery would end the log before such a segment, and may create an empty one in its place. */
-function refuseGzippedEnd(target: RepairTarget, { fs, config }: RecoverOptions): void {
-  if (!fs.list(target.dir).some((name) => name.endsWith('.gz'))) return
+function refuseGzippedEnd(
+  log: Parameters<typeof lossError>[0],
+  missing: MissingOffsets | undefined,
+): void {
   const absence = ifReadable(() => {
-    const missing = new MissingOffsets({ ...target, fs }, { config })
+    if (missing?.former.names.some((name) => name.endsWith('.gz')) !== true) return undefined
     return missing.atEnd(missing.former.bases.length > 0 ? undefined : 0n)
   })
-  const hint = absence && findOwnHint(target.shown, absence)
+  const hint = absence && findOwnHint(log.shown, absence)
   if (absence === undefined || hint === undefined) return
-  throw new RepairRefusedError('nothing was changed', lossError({ ...target, fs }, absence), hint)
+  throw new RepairRefusedError('nothing was changed', lossError(log, absence), hint)
 }
 
 /** Recovery brings no lost offsets back, and removes the evidence of those at the two ends of the log. */
-function lossesOf(target: RepairTarget, { fs, config }: RecoverOptions): Absence[] {
-  const absences = ifReadable(() => new MissingOffsets({ ...target, fs }, { config }).within())
+function lossesOf(missing: MissingOffsets | undefined): Absence[] {
+  const absences = ifReadable(() => missing?.within())
   return (
     absences?.filter(({ fate, evidence }) => fate === 'lost' || evidence === 'high-watermark') ?? []
   )
