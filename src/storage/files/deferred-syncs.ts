@@ -1,7 +1,6 @@
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import type { FileSystem, OpenDisk, OpenFile, OpenMode } from './file-system.ts'
 import { ForwardingFile, ForwardingFileSystem } from './forwarding.ts'
-import { TMP_SUFFIX, UNSHARED_DRAFT_END } from './names.ts'
 
 /**
  * A command syncs fewer partitions than this one by one, because a sync of the disk also waits for
@@ -42,11 +41,6 @@ export class DeferredSyncs {
     this.#disk = undefined
     disk?.close()
   }
-}
-
-/** Such a file keeps its own sync, because a power loss could leave it empty under its new name. */
-export function replacesAnother(path: string): boolean {
-  return path.endsWith(TMP_SUFFIX) || UNSHARED_DRAFT_END.test(path)
 }
 
 /** Another file system without any sync, for paths that {@link DeferredSyncs} has taken. */

@@ -1,11 +1,12 @@
 import { StorageIoError } from '../../base/errors.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
 import { performance, setImmediate } from '../../base/platform/timers.ts'
-import { DeferredSyncs, replacesAnother } from './deferred-syncs.ts'
+import { DeferredSyncs } from './deferred-syncs.ts'
 import type { FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { replaceFileAside, syncAside, tryOpen } from './file-operations.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
 import { isOutOfDescriptors } from './io-errors.ts'
+import { replacesAnother } from './names.ts'
 import type { WriteJob, Writer } from './writer.ts'
 import { WriterThread } from './writer-thread.ts'
 

@@ -314,3 +314,11 @@ export const UNSHARED_DRAFT_END = /\.copy-\d+\.deleted$/
 export function unsharedDraftPath(path: string): string {
   return `${path}.copy-${Math.floor(Math.random() * 1e9)}${DELETED_SUFFIX}`
 }
+
+/**
+ * Whether a file is written to be renamed over another. Its sync is never deferred, because a power
+ * loss could leave it empty under its new name.
+ */
+export function replacesAnother(path: string): boolean {
+  return path.endsWith(TMP_SUFFIX) || UNSHARED_DRAFT_END.test(path)
+}

@@ -6,9 +6,8 @@ import {
   LOG_SUFFIX,
   OFFSET_INDEX_SUFFIX,
   PARTITION_LOCK_NAME,
+  replacesAnother,
   TIME_INDEX_SUFFIX,
-  TMP_SUFFIX,
-  UNSHARED_DRAFT_END,
 } from '../files/names.ts'
 import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
@@ -293,8 +292,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     if (dirname(absolute) !== this.#dir) return undefined
     if (this.#origins.has(absolute)) return this.#origins.get(absolute)
     const name = basename(absolute)
-    const isTemporary = name.endsWith(TMP_SUFFIX) || UNSHARED_DRAFT_END.test(name)
-    return name === PARTITION_LOCK_NAME || isTemporary ? undefined : name
+    return name === PARTITION_LOCK_NAME || replacesAnother(name) ? undefined : name
   }
 
   /** Keeps the bytes of `path` from `from` on, as far as that has not been done. */

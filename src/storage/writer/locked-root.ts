@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { RECOVERY_POINT_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import { readCheckpointBytes } from '../checkpoints/text-checkpoint.ts'
-import { DeferredSyncs, FileWithoutSync, replacesAnother } from '../files/deferred-syncs.ts'
+import { DeferredSyncs, FileWithoutSync } from '../files/deferred-syncs.ts'
 import { replaceFile } from '../files/file-operations.ts'
 import type {
   FileStat,
@@ -12,7 +12,7 @@ import type {
   OpenMode,
 } from '../files/file-system.ts'
 import { ForwardingFileSystem } from '../files/forwarding.ts'
-import { TMP_SUFFIX } from '../files/names.ts'
+import { replacesAnother, TMP_SUFFIX } from '../files/names.ts'
 import { OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { ROOT_LOCK_NAME } from '../locks/data-root.ts'
 import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
