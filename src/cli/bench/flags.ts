@@ -1,5 +1,4 @@
 import { Flags } from '@oclif/core'
-import { InvalidArgumentError } from '../../base/errors.ts'
 import { sizeFlag } from '../flags/common.ts'
 import { yieldToEventLoop, startProgress, type Progress } from '../progress.ts'
 
@@ -48,21 +47,6 @@ export const roundsFlag = Flags.integer({
   helpGroup: 'MEASUREMENT',
   min: 1,
 })
-
-/** A rate in records per second. As in Kafka's ThroughputThrottler, a negative one means no limit. */
-export const throughputFlag = Flags.custom<number>({
-  summary: 'Write N records per second in all, or with -1 as many as possible [default: -1].',
-  helpValue: 'N',
-  parse: (text) => {
-    const rate = Number(text)
-    if (!Number.isFinite(rate) || rate === 0) {
-      throw new InvalidArgumentError(
-        `"${text}" is not a rate: give a number of records per second above 0, or -1 for no limit`,
-      )
-    }
-    return Promise.resolve(rate)
-  },
-})()
 
 /** The values of a flag, each once; `all` means every one of them. */
 export function withAll<T extends string>(given: readonly (T | 'all')[], every: readonly T[]): T[] {

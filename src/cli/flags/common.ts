@@ -1,4 +1,5 @@
 import { Flags } from '@oclif/core'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseConfig, parseOffset, parseSize, parseTime } from './parse.ts'
 
 /** How bytes are written as text. */
@@ -109,4 +110,19 @@ export const threadsFlag = Flags.integer({
   helpValue: 'N',
   min: 1,
   max: 256,
+})
+
+/** A rate in records per second. As in Kafka's ThroughputThrottler, a negative one means no limit. */
+export const throughputFlag = Flags.custom<number>({
+  summary: 'Write N records per second in all, or with -1 as many as possible [default: -1].',
+  helpValue: 'N',
+  parse: (text) => {
+    const rate = Number(text)
+    if (!Number.isFinite(rate) || rate === 0) {
+      throw new InvalidArgumentError(
+        `"${text}" is not a rate: give a number of records per second above 0, or -1 for no limit`,
+      )
+    }
+    return Promise.resolve(rate)
+  },
 })

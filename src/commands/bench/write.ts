@@ -1,15 +1,8 @@
 import { Args, Flags } from '@oclif/core'
 import { BenchCommand } from '../../cli/bench/command.ts'
-import {
-  benchFlags,
-  benchSizesOf,
-  codecsOf,
-  roundsFlag,
-  throughputFlag,
-  withAll,
-} from '../../cli/bench/flags.ts'
+import { benchFlags, benchSizesOf, codecsOf, roundsFlag, withAll } from '../../cli/bench/flags.ts'
 import { refuseDirInLog, refuseRecordFlags } from '../../cli/bench/replay.ts'
-import { sizeFlag } from '../../cli/flags/common.ts'
+import { sizeFlag, throughputFlag } from '../../cli/flags/common.ts'
 import { yieldToEventLoop } from '../../cli/progress.ts'
 import { parseHeader } from '../../formats/input/lines.ts'
 import { type LogSample, readLogSample } from '../../operations/bench/log-sample.ts'
@@ -134,7 +127,7 @@ in every batch that it delays. A round has the records of at most two seconds, u
       multiple: true,
       multipleNonGreedy: true,
     }),
-    throughput: throughputFlag,
+    throughput: throughputFlag(),
     partitions: Flags.integer({
       summary: 'Write N partitions in turn, in one thread.',
       helpValue: 'N',
