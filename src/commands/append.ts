@@ -22,6 +22,7 @@ import { InvalidArgumentError } from '../base/errors.ts'
 import { batchFeed } from '../operations/append/batch-feed.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { refuseOwnInput } from '../operations/append/own-input.ts'
+import { ThroughputLimit } from '../operations/append/throughput.ts'
 import { Inputs } from '../sources/locate/inputs.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { decodeText } from '../formats/input/encoding.ts'
@@ -146,7 +147,13 @@ arguments are files.`
       schemas: bySchema?.schemas,
       onNote,
     })
-    const options = { text: 'Appending', totalBytes: files?.sizeInBytes, isHidden: isTyped }
+    const { throughput = -1 } = flags
+    const limit =
+      throughput > 0 ? new ThroughputLimit(throughput, this.interruption.signal) : undefined
+    // Under a limit, the bytes that have been read say little about what has been appended.
+    const isHidden = isTyped || limit !== undefined
+    const mayWait = files?.sizeInBytes === undefined || limit !== undefined
+    const options = { text: 'Appending', totalBytes: files?.sizeInBytes, isHidden }
     const outcome = await withProgress(options, async (onProgress) => {
       const lines = await recordFeed(groups, {
         headers,
@@ -155,7 +162,8 @@ arguments are files.`
         encoding: bySchema,
         signal: this.interruption.signal,
         now: () => flags.timestamp ?? nowOf(flags.now),
-        lingerMs: files?.sizeInBytes === undefined ? flags['linger-ms'] : undefined,
+        lingerMs: mayWait ? flags['linger-ms'] : undefined,
+        limit,
         onProgress: () => onProgress(files?.doneBytes ?? 0),
         onNote,
       })
@@ -173,11 +181,15 @@ arguments are files.`
       const batches = batchFeed(files, {
         as,
         allowLowerEpoch,
+        limit,
         onProgress,
         signal: this.interruption.hold(),
       })
       return this.appendToLog(target.dir, { ...folderOptions, onNote }, batches)
-    }).finally(() => files?.close())
+    }).finally(() => {
+      limit?.close()
+      files?.close()
+    })
     return this.report(outcome)
   }
 }

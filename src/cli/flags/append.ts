@@ -21,6 +21,7 @@ import {
   nowFlag,
   nowOf,
   sizeFlag,
+  throughputFlag,
   timeFlag,
 } from './common.ts'
 import { parseConfig, parseOffset } from './parse.ts'
@@ -148,6 +149,10 @@ export const appendFlags = {
     helpValue: 'MS',
     min: 0,
     default: 0,
+  }),
+  throughput: throughputFlag({
+    summary: 'Append at most N records per second; -1 is no limit.',
+    helpGroup: 'BATCHES',
   }),
   as: Flags.option({
     summary: 'Append the batches of --input batches as a leader or as a follower would.',

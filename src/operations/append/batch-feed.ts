@@ -6,6 +6,7 @@ import type { Input } from '../../formats/input/input.ts'
 import type { InputFiles } from '../../formats/input/input-files.ts'
 import { BatchSplitter } from './batches.ts'
 import type { FolderFeed } from './folder.ts'
+import type { ThroughputLimit } from './throughput.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 
 /** Appends the batches of files as they are, each as one append. */
@@ -15,11 +16,19 @@ export function batchFeed(
     readonly as: 'leader' | 'coordinator' | 'follower'
     readonly allowLowerEpoch: boolean
     readonly signal?: AbortSignal | undefined
+    /** Holds each batch back until its first record is due. */
+    readonly limit?: ThroughputLimit | undefined
     /** Called with the bytes of input that were read so far. */
     readonly onProgress?: ((doneBytes: number) => void) | undefined
   },
 ): FolderFeed {
-  const { as, allowLowerEpoch, onProgress } = options
+  const { as, allowLowerEpoch, limit, onProgress } = options
+  let dueRecords = 0
+  // Only the log knows how many records a damaged, a repeated or a compressed legacy batch adds.
+  const waitUntilDue = async (rate: ThroughputLimit, appender: BatchAppender): Promise<void> => {
+    appender.appendReady()
+    dueRecords += await rate.take(appender.totals.records + 1 - dueRecords)
+  }
   const append = async (input: Input, appender: BatchAppender, log: Log): Promise<void> => {
     const { segmentBytes, maxMessageBytes } = log.config
     const splitter = new BatchSplitter(input.name, Math.max(segmentBytes, maxMessageBytes))
@@ -29,6 +38,7 @@ export function batchFeed(
         // The splitter keeps the end of a chunk, whose memory the input uses again.
         for (const bytes of splitter.push(Buffer.from(chunk))) {
           if (as === 'follower' && !allowLowerEpoch) refuseLowerEpoch(log, bytes)
+          if (limit !== undefined) await waitUntilDue(limit, appender)
           const place = { file: input.name, position: nextPosition }
           nextPosition += bytes.length
           appender.appendBatch(bytes, as, (error) =>

@@ -5,10 +5,14 @@ import { isSlower } from '../../formats/input/is-slower.ts'
 import { type RecordGroups, withFirst } from '../../formats/input/record.ts'
 import { likelyUnit, timestampText } from '../../sources/scan/segment-age.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
+import { type ThroughputLimit, whenDue } from './throughput.ts'
+import { performance } from '../../base/platform/timers.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 
 /** Without a time to linger, input that stays away this long counts as paused. */
 const PAUSE_MS = 5
+/** Under a limit on the throughput, records that are due wait no longer than this for others. */
+const DUE_LINGER_MS = 1
 /** Appending waits for the codec pool, whose threads are then idle. So while input keeps coming, so many groups share one append. */
 const POOLED_GROUPS = 16
 /** Only a timestamp below this can be one of seconds. */
@@ -27,6 +31,8 @@ export interface FeedOptions {
   readonly encoding?: RecordEncoding | undefined
   /** How long a record waits for its batch to become full. 0: until the input pauses. By default until the input ends. */
   readonly lingerMs?: number | undefined
+  /** Holds each record back until it is due. It then waits for its batch only if `lingerMs` is above 0. */
+  readonly limit?: ThroughputLimit | undefined
   /** Ends the input, even while it waits. The records that were read are appended, and then the feed rejects with the reason. */
   readonly signal?: AbortSignal | undefined
   /** Called after each group. */
@@ -63,7 +69,7 @@ function feedOf(
   encode: EncodeRows | undefined,
   options: FeedOptions,
 ): RecordFeed {
-  const { lingerMs } = options
+  const { lingerMs, limit } = options
   const complete = completing(options)
   let isUnitNoted = false
   const add = (sink: RecordSink, rows: InputRows): void => {
@@ -78,7 +84,10 @@ function feedOf(
     sink.add({ ...rows, start: row })
   }
   return async (sink) => {
-    const { appendReady, groups: arriving } = appending(groups, sink, lingerMs)
+    const { appendReady, groups: arriving } =
+      limit === undefined
+        ? appending(groups, sink, lingerMs)
+        : appending(whenDue(groups, limit), sink, Math.max(lingerMs ?? 0, DUE_LINGER_MS))
     try {
       for await (const group of arriving) {
         // One time for a whole group: asking the clock for each line took longer than checking its batch.
