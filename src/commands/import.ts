@@ -14,7 +14,7 @@ import { importFlags, importOptionsOf, newLogOf } from '../cli/flags/import.ts'
 import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
 import { withProgress } from '../cli/progress.ts'
 import { printText } from '../cli/terminal.ts'
-import { countRecords, dryRunFileSystem } from '../operations/append/dry-run.ts'
+import { countRecords, dryRunDisk } from '../operations/append/dry-run.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { openImport } from '../formats/input/import.ts'
@@ -126,14 +126,14 @@ then sets configs of the topic, unless they could remove records that it has. If
         onNote,
       })
       if (target.kind !== 'cluster') {
-        const fs = flags['dry-run'] ? dryRunFileSystem() : undefined
+        const disk = flags['dry-run'] ? dryRunDisk() : undefined
         const log = input.isWithoutTopic ? newLogOf(target) : undefined
         const followLinks = flags['follow-links']
         const to =
           log === undefined
             ? target
             : ({ kind: 'folder', dir: destinationOf(log, { followLinks }) } as const)
-        return this.appendTo(to, flags, partitioner, { ...folderOptions, fs }, feed)
+        return this.appendTo(to, flags, partitioner, { ...folderOptions, ...disk }, feed)
       }
       if (flags['dry-run']) {
         this.note('a dry run checks only the input; it does not ask the cluster')

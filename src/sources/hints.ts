@@ -2,7 +2,13 @@ import { basename, dirname } from 'node:path'
 import type { KafkatsError } from '../base/errors.ts'
 import type { Advice } from '../base/hint-parts.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
-import { diskFileSystem, isFolder, parsePartitionFolder } from '../storage/index.ts'
+import {
+  dataRootOf,
+  diskFileSystem,
+  hasStaleLock,
+  isFolder,
+  parsePartitionFolder,
+} from '../storage/index.ts'
 import { ifReadable } from '../base/machine-failure.ts'
 import { devNull } from 'node:os'
 import { hasWindowsShell } from '../base/platform/user.ts'
@@ -55,7 +61,7 @@ export function hintFor(file: string | undefined, hint: Advice, context: HintCon
     const found = isOwn ? file : dirname(file)
     return context.shownDir?.(found) ?? found
   }
-  return hintText(partsOf(hint), { ...context, dir })
+  return hintText(partsOf(hint), { ...context, dir, hasStaleLock: isBelowStaleLock })
 }
 
 /** Gives the hint of an error its final words. An error can be shown more than once, and later calls add only a `commandHint`. */
@@ -67,6 +73,11 @@ export function finishHint(error: KafkatsError, context: ErrorContext): void {
   const hints = [own && hintFor(file, own, context), context.commandHint, replicaHint]
   const hint = hints.filter((each) => each !== undefined).join('; ')
   Object.assign(error, { hint: hint || error.hint, hintParts: undefined })
+}
+
+function isBelowStaleLock(dir: string): boolean {
+  const fs = diskFileSystem
+  return ifReadable(() => hasStaleLock(fs, dataRootOf(fs, dir) ?? dir)) === true
 }
 
 /** A copy of a partition may have any name. */

@@ -202,7 +202,9 @@ export {
   OverlayFileSystem,
 } from './files/overlay-file-system.ts'
 export {
+  dryRunProbe,
   ensureNoBroker,
+  hasStaleLock,
   hasLiveWriter,
   type LockProbe,
   rootLockState,

@@ -17,6 +17,8 @@ export interface HintPlace {
   readonly replicas?: () => readonly string[]
   /** Whether the file is in an archive or a bucket. */
   readonly isInStore?: () => boolean
+  /** Whether a crash has left the lock of this log directory, or of that of this partition. */
+  readonly hasStaleLock?: (dir: string) => boolean
   /** Of a stream or a renamed file, the name without which no repair takes it. */
   readonly kafkaName?: string
   /** The partition was joined from renamed files, which no repair takes either. */
@@ -76,9 +78,12 @@ function commandText(
 ): string {
   const isElsewhere = isRepair(name) && (place.kafkaName !== undefined || place.isJoined === true)
   const words = [name, isElsewhere ? NEW_DIRECTORY : (dirs ?? place.dir?.() ?? [])].flat()
+  const changesLog = isRepair(name) && name !== 'restore' && !flags.includes('--salvage')
+  const isStale = changesLog && words.slice(1).some((dir) => place.hasStaleLock?.(dir))
   if (needsReplica === true) {
     const replicas = place.replicas?.() ?? []
     for (const dir of replicas.length === 0 ? ['REPLICA'] : replicas) words.push('--from', dir)
   }
-  return `"kafkats ${[...words, ...flags].map(shellQuoted).join(' ')}"`
+  words.push(...flags, ...(isStale ? ['--broker-is-stopped'] : []))
+  return `"kafkats ${words.map(shellQuoted).join(' ')}"`
 }

@@ -45,21 +45,24 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
   }
 
   protected optionsOf(flags: RepairFlags): RepairOptions {
-    return onDisk({
-      config: parseConfig(flags.config ?? []),
-      now: nowOf(flags.now),
-      kafkaVersion: flags['kafka-version'],
-      dryRun: flags['dry-run'],
-      backup: !flags['no-backup'],
-      backupDir: flags['backup-dir'],
-      brokerIsStopped: flags['broker-is-stopped'],
-      acceptLoss: isLossAccepted(flags),
-      keepsProof: flags['accept-loss'] !== true,
-      followLinks: flags['follow-links'],
-      // While a repair is planned, a signal may end the process at once. After that the partition is finished first.
-      beforeChange: () => this.interruption.hold(),
-      onLoss: this.noteOnce,
-    })
+    return onDisk(
+      {
+        config: parseConfig(flags.config ?? []),
+        now: nowOf(flags.now),
+        kafkaVersion: flags['kafka-version'],
+        dryRun: flags['dry-run'],
+        backup: !flags['no-backup'],
+        backupDir: flags['backup-dir'],
+        brokerIsStopped: flags['broker-is-stopped'],
+        acceptLoss: isLossAccepted(flags),
+        keepsProof: flags['accept-loss'] !== true,
+        followLinks: flags['follow-links'],
+        // While a repair is planned, a signal may end the process at once. After that the partition is finished first.
+        beforeChange: () => this.interruption.hold(),
+        onLoss: this.noteOnce,
+      },
+      this.noteOnce,
+    )
   }
 
   /** Repairs take their paths as they are on the disk. */

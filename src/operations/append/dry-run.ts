@@ -1,8 +1,10 @@
 import {
   diskFileSystem,
+  dryRunProbe,
   type FileSystem,
   ForwardingFile,
   ForwardingFileSystem,
+  type LockProbe,
   LOG_SUFFIX,
   type OpenFile,
   type OpenMode,
@@ -14,8 +16,12 @@ import type { RecordFeed } from './sink.ts'
  * The disk for an append that changes nothing. The append itself runs on it, so it refuses what the real one would. Changes stay
  * in memory, and of the batches only their size, because they can be many gigabytes.
  */
-export function dryRunFileSystem(): FileSystem {
-  return new WithoutBatches(new OverlayFileSystem(diskFileSystem))
+export function dryRunDisk(): { readonly fs: FileSystem; readonly lockProbe: LockProbe } {
+  return {
+    fs: new WithoutBatches(new OverlayFileSystem(diskFileSystem)),
+    // The real append takes over a lock that a crash has left.
+    lockProbe: dryRunProbe(() => undefined),
+  }
 }
 
 export function isDryRun({ fs }: { readonly fs?: FileSystem | undefined }): boolean {

@@ -6,6 +6,7 @@ import {
   BatchAppender,
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
+  type LockProbe,
   type Log,
   nextSequenceOf,
   type PartitionWriter,
@@ -41,6 +42,7 @@ export interface FolderAppendOptions {
   readonly topicId?: string | undefined
   readonly maxDecompressedBytes?: number | undefined
   readonly brokerIsStopped: boolean
+  readonly lockProbe?: LockProbe | undefined
   /** Open the log even if that removes valid records, which follow damage. */
   readonly acceptLoss?: boolean | undefined
   /** See `PartitionWriterOptions`. */
@@ -121,6 +123,7 @@ export class FolderAppender {
       topicId: options.topicId,
       maxDecompressedBytes: options.maxDecompressedBytes,
       brokerIsStopped: options.brokerIsStopped,
+      lockProbe: options.lockProbe,
       keepCutsFor: options.command,
       acceptLoss: options.acceptLoss,
       isUnattended: options.isUnattended,

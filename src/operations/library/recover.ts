@@ -73,7 +73,7 @@ export async function recover(
   })
   const given = { dryRun, backup, backupDir, brokerIsStopped, acceptLoss }
   const defaults = { config: {}, now: BigInt(Date.now()) }
-  const all = { ...onDisk({ ...given, ...defaults }), recoveryPoint, ...command?.options }
+  const all = { ...onDisk({ ...given, ...defaults }, onNote), recoveryPoint, ...command?.options }
   const observers = {
     signal,
     between: progressOf(options),

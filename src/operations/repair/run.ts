@@ -14,6 +14,7 @@ import {
   corruptionOf,
   type Deferral,
   diskFileSystem,
+  dryRunProbe,
   ensureLossAccepted,
   ensureRoomToUnshare,
   type FileChange,
@@ -102,16 +103,26 @@ export function carryingDryRun<O extends RepairOptions>(options: O): O {
   return options.dryRun ? { ...options, fs: new OverlayFileSystem(options.fs) } : options
 }
 
-/** Options for work on the disk. */
+/** Options for work on the disk. @param onNote is told what only a dry run may do */
 export function onDisk(
   options: Omit<RepairOptions, 'fs' | 'kafkaVersion'> & {
     /** As on the command line: `4.4` or `4.4.0`. */
     readonly kafkaVersion?: string | undefined
   },
+  onNote?: (text: string) => void,
 ): RepairOptions {
   const { kafkaVersion: version } = options
   const kafkaVersion = version === undefined ? undefined : parseKafkaVersion(version)
-  return { fs: diskFileSystem, ...options, kafkaVersion }
+  const noted = new Set<string>()
+  const onStaleLock = (root: string): void => {
+    if (!noted.has(root))
+      onNote?.(
+        `${root} was not shut down cleanly, so without --dry-run this needs --broker-is-stopped`,
+      )
+    noted.add(root)
+  }
+  const lockProbe = options.dryRun ? dryRunProbe(onStaleLock) : undefined
+  return { fs: diskFileSystem, lockProbe, ...options, kafkaVersion }
 }
 
 /** What the work reports when it is done. */

@@ -22,6 +22,11 @@ export interface LockProbe {
   readonly inode: (path: string) => bigint
   /** Takes an OS lock on an open file, see {@link tryPosixLock}. */
   readonly lock: (fd: number) => 'acquired' | 'held' | 'unavailable'
+  /**
+   * See {@link dryRunProbe}.
+   * @internal
+   */
+  readonly onStaleLock?: (root: string) => void
 }
 
 const SYSTEM: LockProbe = {
@@ -29,6 +34,11 @@ const SYSTEM: LockProbe = {
   locks: () => readProc('locks'),
   inode: (path) => statSync(path, { bigint: true }).ino,
   lock: tryPosixLock,
+}
+
+/** For a dry run, which goes on beside a {@link hasStaleLock stale lock}, and reports it. */
+export function dryRunProbe(onStaleLock: (root: string) => void): LockProbe {
+  return { ...SYSTEM, onStaleLock }
 }
 
 /**
@@ -50,14 +60,26 @@ export function rootLockState(
   const path = join(root, ROOT_LOCK_NAME)
   // A running broker always has the file; one of ours names its writer and is examined when it is taken.
   if (!fs.exists(path)) return 'free'
-  const isLocked = probe.isLocked?.(path) ?? isListed(probe, path)
+  const isLocked = isLockedBy(probe, path)
   if (isLocked === true) return 'held'
   if (namesLivingWriter(fs, path)) return 'free'
   return isLocked === false && fs.exists(join(root, CLEAN_SHUTDOWN_NAME)) ? 'free' : 'unknown'
 }
 
+/** Whether a crash has left a `.lock` that the system shows as free. A repair then needs `brokerIsStopped`. */
+export function hasStaleLock(fs: FileSystem, root: string, probe: LockProbe = SYSTEM): boolean {
+  const path = join(root, ROOT_LOCK_NAME)
+  return rootLockState(fs, root, probe) === 'unknown' && isLockedBy(probe, path) === false
+}
+
 /**
  * Throws PartitionLockedError if a broker writes in a log directory, or might.
+ *
+ * After a crash, a writer such as `append` goes on if it can take the system's lock. A repair is
+ * stricter, and needs `brokerIsStopped`: it removes data, and a free lock proves too little, because
+ * somebody may have deleted the `.lock` that a running broker holds. A repair is known by its plan,
+ * which comes first and runs on a file system in memory.
+ *
  * @param options.brokerIsStopped the user has seen to it: only an OS lock is believed more
  */
 export function ensureNoBroker(
@@ -92,6 +114,8 @@ function refuseBroker(
           // unknown, because Kafka often runs in a virtual machine here, whose locks may not show.
           if (isUsed === false && readLockOwner(fs, file) !== undefined) return
           if (options.brokerIsStopped === true) return
+          if (options.probe?.onStaleLock !== undefined && hasStaleLock(fs, root, options.probe))
+            return options.probe.onStaleLock(root)
         }
       }
       throw new BrokerMayRunError(
@@ -140,7 +164,7 @@ function heldError(fs: FileSystem, root: string): PartitionLockedError {
   })
 }
 
-/** Tries to take the OS lock of a broker: success means that none runs. The lock is released again. */
+/** Tries to take the OS lock of a broker: success means that none runs. The lock is released again. A plan in memory never takes it. */
 function tryLock(
   fs: FileSystem,
   path: string,
@@ -212,6 +236,10 @@ export function hasLiveWriter(
   const namesLiving = locks.some((path) => namesLivingWriter(fs, path))
   if (namesLiving || root === undefined) return namesLiving
   return rootLockState(fs, root, probe) === 'held'
+}
+
+function isLockedBy(probe: LockProbe, path: string): boolean | undefined {
+  return probe.isLocked?.(path) ?? isListed(probe, path)
 }
 
 /** The last but two fields of a line of /proc/locks is `major:minor:inode`; device numbers differ on some file systems. */

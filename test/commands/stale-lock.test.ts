@@ -1,0 +1,106 @@
+import { closeSync, openSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { tryPosixLock } from '../../src/storage/locks/posix-lock.ts'
+import { commandClasses } from '../support/command-classes.ts'
+import { copyFixture, FIXTURES } from '../support/fixtures.ts'
+import { folderState } from '../support/folders/state.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { needLinux } from '../support/linux.ts'
+import { runCommand, shellWords } from '../support/run-command.ts'
+
+const classes = await commandClasses()
+const FLAG = '--broker-is-stopped'
+const REPAIRS = {
+  recover: ['@', '@/orders-lz4-0'],
+  reindex: ['@/keyed-0', '@ --topic keyed'],
+  truncate: ['@/orders-none-0 --to-offset 5 --yes'],
+  retain: ['@/orders-none-0', '@ --topic orders-none'].map(
+    (path) => `${path} --config retention.bytes=100000 --yes`,
+  ),
+  compact: ['@/keyed-0 --config cleanup.policy=compact --yes'],
+  erase: ['@/orders-none-0 --offset 3 --yes'],
+}
+const LINES = Object.entries(REPAIRS).flatMap(([id, lines]) => lines.map((it) => `${id} ${it}`))
+
+/** A log directory as a killed broker leaves it, with an incomplete batch and a missing index. */
+function crashed(): string {
+  needLinux()
+  const root = copyFixture('broker-4.1.0')
+  rmSync(join(root, '.kafka_cleanshutdown'))
+  writeFileSync(join(root, '.lock'), '')
+  rmSync(join(root, 'recovery-point-offset-checkpoint'))
+  rmSync(join(root, 'replication-offset-checkpoint'))
+  truncateSync(join(root, 'orders-lz4-0/00000000000000001875.log'), 12_948)
+  rmSync(join(root, 'payments-0/00000000000000000000.index'))
+  return root
+}
+
+function run(line: string, root: string, stdin = '') {
+  const [id, ...argv] = shellWords(line).map((word) => word.replace(/^@/, () => root))
+  return runCommand(classes.get(id), argv, { stdin })
+}
+
+test('every command with both flags is listed here', () => {
+  const ids = [...classes].flatMap(([id, { flags = {} }]) =>
+    'dry-run' in flags && 'broker-is-stopped' in flags ? id : [],
+  )
+  // These are not planned as repairs are, and take over the lock as append does.
+  const others = ['groups', 'import', 'restore']
+  expect(ids.sort()).toEqual([...Object.keys(REPAIRS), ...others].sort())
+})
+
+test.each(LINES)('after a crash, %s needs the flag, and its dry run says so', async (line) => {
+  const root = crashed()
+  const before = folderState(root)
+  const dry = await run(`${line} --dry-run`, root)
+  const flagged = await run(`${line} --dry-run ${FLAG}`, root)
+  expect([0, 3]).toContain(dry.exitStatus)
+  expect([dry.exitStatus, dry.stdout]).toEqual([flagged.exitStatus, flagged.stdout])
+  expect(dry.stderr.split(`this needs ${FLAG}`)).toHaveLength(2)
+  expect(flagged.stderr).not.toContain(`this needs ${FLAG}`)
+  const refused = await run(line, root)
+  expect([refused.exitStatus, refused.stderr]).toEqual([1, expect.stringContaining(FLAG)])
+  expect(folderState(root)).toEqual(before)
+})
+
+test.each(LINES)('beside a broker, the dry run of %s is refused', async (line) => {
+  const root = crashed()
+  const fd = openSync(join(root, '.lock'), 'r+')
+  onTestFinished(() => closeSync(fd))
+  expect(tryPosixLock(fd)).toBe('acquired')
+  const { exitStatus, stderr } = await run(`${line} --dry-run`, root)
+  expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('a broker is running')])
+  expect((await run('verify @', root)).output).not.toContain(FLAG)
+})
+
+test.each(['@/keyed-0', '@ --topic keyed'])(
+  'after a crash, import %s and its dry run both work without the flag',
+  async (target) => {
+    const root = crashed()
+    for (const flag of ['--dry-run', '']) {
+      const { exitStatus, output } = await run(
+        `import ${target} --format csv ${flag}`,
+        root,
+        'a\n1',
+      )
+      expect([exitStatus, output]).toEqual([0, expect.not.stringContaining(FLAG)])
+    }
+  },
+)
+
+test('after a crash, the repairs that verify proposes work as they are printed', async () => {
+  const hintsOf = async (root: string) =>
+    [...(await run('verify @', root)).output.matchAll(/"kafkats ([^"]+)"/g)].map(([, line]) =>
+      line.replace(root, '@'),
+    )
+  const hints = await hintsOf(crashed())
+  expect(new Set(hints.map((line) => line.split(' ')[0]))).toEqual(new Set(['recover', 'reindex']))
+  for (const hint of hints) {
+    const line = hint
+      .replace('REPLICA', () => `'${join(FIXTURES, 'broker-4.1.0')}'`)
+      .replace('DIR', () => `'${join(temporaryFolder(), 'salvaged')}'`)
+    expect((await run(line, crashed())).exitStatus, line).toBe(0)
+    expect(line.includes(FLAG)).toBe(!line.includes('--salvage'))
+  }
+})
