@@ -6,12 +6,16 @@ import { allowedThreads } from '../../../base/platform/thread-budget.ts'
 import { codecPool } from '../../../records/codec-pool.ts'
 import { type MadePiece, pieceSize } from './cut.ts'
 import {
-  claim,
+  isClaimedBy,
+  newOrderState,
   type OrderMessage,
+  type OrderState,
   type Piece,
   type PieceJob,
   type PieceResult,
   type SharedJob,
+  stateOf,
+  withdraw,
 } from './job.ts'
 import { usefulWorkers } from './job-size.ts'
 
@@ -19,8 +23,8 @@ import { usefulWorkers } from './job-size.ts'
 const MAX_OUTPUT_BYTES = 20 * 1024 * 1024
 /** The output of each order waits in memory for its turn. */
 const ORDERS_PER_THREAD = { piece: 3, parquet: 2 } as const
-/** The owner of the orders that the command has taken back. A worker has its thread id. */
-const COMMAND = -(2 ** 31)
+/** How many later pieces the command keeps for itself, by the state of the one that it needs. */
+const KEPT_PIECES = { begun: 2, withdrawn: 1, sent: 0, waiting: 0 } as const
 
 /** The memory of closed pools. V8 does not count shared memory, and so may collect it only after many more exports. */
 const leftMemory: WeakRef<SharedArrayBuffer>[] = []
@@ -85,7 +89,7 @@ export class PiecePool {
     })
     worker.on('exit', () => {
       for (const order of this.#unsettled.values())
-        if (Math.abs(ownerOf(order)) === threadId) order.settle(undefined)
+        if (isClaimedBy(order.message, threadId)) order.settle(undefined)
     })
   }
 
@@ -102,8 +106,11 @@ export class PiecePool {
     const id = ++this.#lastId
     const hasOutput = job.kind === 'print' || job.kind === 'export'
     const message: OrderMessage = {
-      ...{ id, job, piece, pieceBytes: pieceSize.bytes },
-      owner: new Int32Array(new SharedArrayBuffer(4)),
+      id,
+      job,
+      piece,
+      pieceBytes: pieceSize.bytes,
+      state: newOrderState(),
       memory: hasOutput ? (this.#spareMemory.pop() ?? this.#addMemory()) : undefined,
     }
     let resolve: Order['settle']
@@ -128,25 +135,26 @@ export class PiecePool {
    */
   resultOf(order: Order, later: readonly Order[]): Order['result'] | undefined {
     this.#withdraw(order)
-    const owner = ownerOf(order)
-    const wanted = owner > 0 ? 2 : Number(owner === COMMAND)
-    if (later.filter((it) => ownerOf(it) === COMMAND).length < wanted) {
-      const [first, second] = later.filter((it) => ownerOf(it) === 0)
+    const state = stateOf(order.message)
+    const laterThatAre = (wanted: OrderState): Order[] =>
+      later.filter(({ message }) => stateOf(message) === wanted)
+    if (laterThatAre('withdrawn').length < KEPT_PIECES[state]) {
+      const [first, second] = laterThatAre('waiting')
       if (first && second) this.#withdraw(first)
     }
-    return owner === COMMAND ? undefined : order.result
+    return state === 'withdrawn' ? undefined : order.result
   }
 
   /** Its memory is used again as soon as no thread writes to it. */
   release(order: Order): void {
     this.#withdraw(order)
-    if (ownerOf(order) === COMMAND) return
+    if (stateOf(order.message) === 'withdrawn') return
     if (this.#unsettled.has(order.message.id)) void order.result.then(() => this.#spare(order))
     else this.#spare(order)
   }
 
   #withdraw(order: Order): void {
-    if (!claim(order.message, COMMAND)) return
+    if (!withdraw(order.message)) return
     order.settle(undefined)
     this.#spare(order)
   }
@@ -172,10 +180,6 @@ export class PiecePool {
 export function endCodecThreads(): void {
   codecPool.finish()
   codecPool.close()
-}
-
-function ownerOf({ message }: Order): number {
-  return Atomics.load(message.owner, 0)
 }
 
 export function madePiece(

@@ -42,7 +42,7 @@ test.each(['process.exit(1)', 'throw new Error()'])(
   async (end) => {
     const expected = await runCommand(Read, [root])
     useWorker(
-      `parentPort.on('message', ({ owner }) => { Atomics.store(owner, 0, threadId); ${end} })`,
+      `parentPort.on('message', ({ state }) => { Atomics.store(state, 0, threadId); ${end} })`,
     )
     const { result } = await withPieces(PIECE_BYTES, 'workers', () =>
       runCommand(Read, [root, '--threads', '2']),
