@@ -7,6 +7,14 @@ import type { OpenLogOptions, RecordLog } from './operations/record-log/record-l
  *
  * Rejects with PartitionLockedError if the log has another writer, and with LossNotAcceptedError if
  * its recovery would remove valid records.
+ *
+ * @example
+ * ```ts
+ * const log = await openLog('events')
+ * await log.append({ key: 'ada', value: 'paid' })
+ * for await (const { offset, value } of log.read()) console.log(offset, String(value))
+ * await log.close()
+ * ```
  */
 export async function openLog(dir: string, options?: OpenLogOptions): Promise<RecordLog> {
   // The readers of the toolkit are loaded on first use, which keeps importing the engine quick.

@@ -63,10 +63,19 @@ const TEMPORARY_DEFAULTS = {
 }
 
 /**
- * Starts a broker, by default on a free port of 127.0.0.1, and resolves when it accepts connections and every partition can be
- * used. In a directory with more than a hundred partitions, the files of one that loses nothing are opened when it is first used, or soon after
- * the start; a partition that turns out to be damaged then is reported with {@link BrokerOptions.onOffline}.
+ * Starts a broker, by default on a free port of 127.0.0.1, and resolves when it accepts connections
+ * and every partition can be used. In a directory with more than a hundred partitions, the files of
+ * one that loses nothing are opened when it is first used, or soon after the start; a partition that
+ * turns out to be damaged then is reported with {@link BrokerOptions.onOffline}.
  * {@link Broker.close}, or `await using`, stops it cleanly.
+ *
+ * @example
+ * ```ts
+ * const broker = await startBroker({ topics: { orders: { partitions: 2 } } })
+ * // Give this address to any Kafka client.
+ * console.log(broker.bootstrapServers)
+ * await broker.close()
+ * ```
  */
 export async function startBroker(given: StartOptions = {}): Promise<Broker> {
   const options = checkedOptions(given, 'startBroker', BROKER_OPTION_TYPES, refusedNames(given))
