@@ -24,7 +24,7 @@ import { TransactionCoordinator } from './transactions/coordinator.ts'
 import type { WriteMarkers } from './transactions/markers.ts'
 import {
   type CoordinatorQuestion,
-  ownCoordinator,
+  askOwnCoordinator,
   TransactionVerification,
 } from './transactions/verification.ts'
 import { withPromptTimers } from './scheduling/test-clock.ts'
@@ -117,7 +117,7 @@ export interface OwnServices extends Pick<
 /** Adds the services that are the same in every broker. The caller starts the two coordinators. */
 export function createServices(
   options: Pick<BrokerOptions, 'clock' | 'lenientReplication' | 'onTaskFailure' | 'readOnly'>,
-  { writeMarkers, coordinatorOf = ownCoordinator, ...own }: OwnServices,
+  { writeMarkers, coordinatorOf = askOwnCoordinator, ...own }: OwnServices,
 ): BrokerServices {
   const { config, logs, metadata, producerIds, replicas } = own
   const clock = options.clock && withPromptTimers(options.clock)

@@ -19,14 +19,14 @@ export async function withPieces<T>(
   work: () => Promise<T>,
 ): Promise<{ result: T; passedBytes: number }> {
   const pool = PiecePool.prototype
-  const pass = vi.spyOn(PartitionWalk.prototype, 'pass')
+  const skip = vi.spyOn(PartitionWalk.prototype, 'skip')
   const maker = new PieceMaker(PIECE_MAKERS)
   let made = Promise.resolve()
   const make = ({ message, settle }: Order): void => {
     if (claim(message, 1)) made = made.then(() => maker.make(message)).then(settle)
   }
   const spies = [
-    pass,
+    skip,
     vi.spyOn(pool, 'resultOf').mockImplementation((order, later) => {
       if (mode === 'ahead') [order, ...later].forEach(make)
       return made.then(() => order.result)
@@ -38,7 +38,7 @@ export async function withPieces<T>(
   pieceSize.bytes = bytes
   try {
     const result = await work()
-    const passed = pass.mock.calls.filter((_, at) => pass.mock.results[at]?.value !== undefined)
+    const passed = skip.mock.calls.filter((_, at) => skip.mock.results[at]?.value !== undefined)
     return { result, passedBytes: passed.reduce((sum, [range]) => sum + range.sizeInBytes, 0) }
   } finally {
     pieceSize.bytes = before

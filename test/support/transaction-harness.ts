@@ -16,7 +16,7 @@ import { TransactionCoordinator } from '../../src/server/transactions/coordinato
 import type { ProducerIdAndEpoch } from '../../src/server/transactions/transitions.ts'
 import { TRANSACTIONS_TOPIC } from '../../src/server/transactions/log.ts'
 import {
-  ownCoordinator,
+  askOwnCoordinator,
   type TransactionalAppend,
   type TransactionalProducer,
   TransactionVerification,
@@ -104,7 +104,10 @@ export class TransactionHarness {
     }
     this.groups = this.#openGroups()
     this.coordinator = this.#open()
-    this.verification = new TransactionVerification(ownCoordinator(this.coordinator), this.config)
+    this.verification = new TransactionVerification(
+      askOwnCoordinator(this.coordinator),
+      this.config,
+    )
   }
 
   get image(): MetadataImage {
@@ -145,7 +148,10 @@ export class TransactionHarness {
     this.replicas.left = Infinity
     this.groups = this.#openGroups()
     this.coordinator = this.#open()
-    this.verification = new TransactionVerification(ownCoordinator(this.coordinator), this.config)
+    this.verification = new TransactionVerification(
+      askOwnCoordinator(this.coordinator),
+      this.config,
+    )
   }
 
   close(): void {

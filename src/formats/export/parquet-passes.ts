@@ -28,7 +28,7 @@ import {
 } from './run.ts'
 import { partitionNameOf } from './partition-name.ts'
 import { SelectionEnds } from './selection-ends.ts'
-import { hasConverted } from './time-conversion.ts'
+import { convertsTimeUnit } from './time-conversion.ts'
 import { columnNotes } from './column-notes.ts'
 
 /** The guess rests on so many records, or on fewer large ones. */
@@ -68,7 +68,7 @@ export async function exportParquet(
   }
   if (parts.length === 0 || pass.isSampleFull) await writeOnGuess()
   // A time that came before the finer unit may overflow it, as the year 9999 does in nanoseconds.
-  if (!pass.hasWritten && parts.some((part) => hasConverted(pass.types[part]))) {
+  if (!pass.hasWritten && parts.some((part) => convertsTimeUnit(pass.types[part]))) {
     if (canRewrite) file.cut(0)
     await writeOnGuess()
   }

@@ -76,10 +76,10 @@ function isInOneDay(count: bigint, { unit }: TimeType): boolean {
 }
 
 /** Whether a column gives the times of some schema another unit. */
-export const hasConverted = anyColumnTest(({ units }) => units === 'converted')
+export const convertsTimeUnit = anyColumnTest(({ units }) => units === 'converted')
 
 /** Whether a column may be too narrow for a time that its schemas allow. */
-export const mayOverflow = anyColumnTest((type) => hasConverted(type) || isTimeOfDay(type))
+export const mayOverflow = anyColumnTest((type) => convertsTimeUnit(type) || isTimeOfDay(type))
 
 /** The type `to`, except that a column keeps the stored times if this value overflows its unit, and has numbers if it overflows a day. */
 export function typeWithoutOverflow(value: unknown, from: ColumnType, to: ColumnType): ColumnType {

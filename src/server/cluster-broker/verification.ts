@@ -6,7 +6,11 @@ import type { BrokerServices } from '../services.ts'
 import { inLaterTurn } from '../../base/concurrency/run-steps.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
-import { byTopic, type CoordinatorQuestion, ownCoordinator } from '../transactions/verification.ts'
+import {
+  byTopic,
+  type CoordinatorQuestion,
+  askOwnCoordinator,
+} from '../transactions/verification.ts'
 import { areReplicated } from './coordinator-responses.ts'
 import { ADD_PARTITIONS } from './exchanges.ts'
 import type { BrokerConnections } from './broker-connections.ts'
@@ -38,7 +42,7 @@ export function clusterCoordinator(
   connections: BrokerConnections,
   { replicas, transactions }: Pick<BrokerServices, 'replicas' | 'transactions'>,
 ): CoordinatorQuestion {
-  const own = ownCoordinator(transactions)
+  const own = askOwnCoordinator(transactions)
   const remote = remoteCoordinator(connections)
   const waitingBytes = new Map<number, number>()
   return async (producer, partitions, adds) => {

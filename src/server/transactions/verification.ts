@@ -126,7 +126,7 @@ export class TransactionVerification {
 }
 
 /** For a node that coordinates all transactions. */
-export function ownCoordinator(
+export function askOwnCoordinator(
   coordinator: Pick<TransactionCoordinator, 'addPartitions' | 'verifyPartitions'>,
 ): CoordinatorQuestion {
   return (producer, partitions, adds) => {

@@ -125,8 +125,8 @@ export class FolderPass implements SourcePass {
   #cut(cut: Cut, pass: ListedPass): Cut {
     return {
       ...cut,
-      pass: (range) => {
-        if (ifReadable(() => cut.pass(range)) !== true) return false
+      skip: (range) => {
+        if (ifReadable(() => cut.skip(range)) !== true) return false
         this.#nextOffset = pass.nextOffset
         this.#isAfterDamage = false
         return true

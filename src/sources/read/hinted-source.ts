@@ -32,8 +32,8 @@ export function hintedSource(
       // The sample ends with its piece, so that it does not depend on which thread reads the next one.
       if (left < SAMPLE_RECORDS) left = 0
       else {
-        const { pass } = event
-        event.pass = (range) => !range.hasBatches && pass(range)
+        const { skip } = event
+        event.skip = (range) => !range.hasBatches && skip(range)
       }
     }
     if (event.kind !== 'batch' || event.batch.isControl) return

@@ -52,7 +52,7 @@ export class LossWatch {
         if (event?.kind === 'cut')
           return {
             ...event,
-            pass: (it) => it.gaps.flatMap(absentIn).length === 0 && event.pass(it),
+            skip: (it) => it.gaps.flatMap(absentIn).length === 0 && event.skip(it),
           }
         if (event?.kind === 'gap') report(absentIn(event))
         else if (isEndJudged || (event !== undefined && event.kind !== 'tail')) return event

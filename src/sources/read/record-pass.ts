@@ -273,7 +273,7 @@ export class RecordPass {
       endOffset: this.#decidedEnd,
       chosen: this.#selection.chosen,
       stopAt: (position) => walker.stopAt(position),
-      pass: (range) => this.#pass(range),
+      skip: (range) => this.#skipRange(range),
     }
   }
 
@@ -282,7 +282,7 @@ export class RecordPass {
     return stable === undefined ? this.#endOffset : lowest(stable, this.#endOffset)
   }
 
-  #pass(range: ReadRange): boolean {
+  #skipRange(range: ReadRange): boolean {
     const { transactions, nextOffset, sizeInBytes, hasTransaction } = range
     for (let at = 0; at < transactions.length; at += 3) {
       const [producerId, baseOffset] = [transactions[at] ?? 0n, transactions[at + 1] ?? 0n]
@@ -291,7 +291,7 @@ export class RecordPass {
       if (isAborted !== (transactions[at + 2] === 1n)) return false
     }
     if (nextOffset > (this.#decidedEnd ?? nextOffset)) return false
-    const last = this.#walker.pass(range)
+    const last = this.#walker.skip(range)
     if (last === undefined) return false
     this.#seeTime(last)
     this.#passed = { kind: 'passed', bytes: sizeInBytes, hasTransaction }

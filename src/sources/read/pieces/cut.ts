@@ -33,8 +33,8 @@ export interface Cut {
   readonly chosen: ChosenOffsets | undefined
   /** Asks for the next cut. */
   readonly stopAt: (position: LogPosition | undefined) => void
-  /** Passes a range that begins here. Each part of the pass that has to see such a range makes it return false instead. */
-  pass: (range: ReadRange) => boolean
+  /** Skips a range that begins here. Each part of the pass that has to see such a range makes it return false instead. */
+  skip: (range: ReadRange) => boolean
 }
 
 /** Says what a worker makes of the records, as plain data. */

@@ -105,7 +105,7 @@ export class PiecedPass implements SourcePass {
       return this.#passRange(cut)
     }
     const made = madePiece(order, result)
-    if (!ranges[0] || output?.accepts(made, piece.isLast) !== true || !cut.pass(ranges[0]))
+    if (!ranges[0] || output?.accepts(made, piece.isLast) !== true || !cut.skip(ranges[0]))
       return undefined
     endCodecThreads()
     return made
@@ -114,7 +114,7 @@ export class PiecedPass implements SourcePass {
   #passRange(cut: Cut): ReadEvent {
     const [range] = this.#ranges
     if (range !== undefined && comparePositions(range.from, cut.at) <= 0) {
-      if (cut.pass(range)) this.#ranges.shift()
+      if (cut.skip(range)) this.#ranges.shift()
       else this.#ranges = []
     }
     this.#askForCut(cut)

@@ -79,7 +79,7 @@ async function eventsWith(
   const events: ReadEvent[] = []
   const cut = await nextAfterNotes(pass, events)
   const [range] = result.ranges
-  if (cut?.kind !== 'cut' || range === undefined || !cut.pass(range)) return undefined
+  if (cut?.kind !== 'cut' || range === undefined || !cut.skip(range)) return undefined
   events.push(madePiece(order, result))
   return (await nextAfterNotes(pass, events)) === undefined ? events : undefined
 }
