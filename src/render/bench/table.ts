@@ -193,7 +193,7 @@ function headline(
       : [
           run.log === undefined
             ? 'values of a payload file'
-            : 'batches of a log, with these mean sizes',
+            : `batches of ${run.log.partition}; the sizes above are means`,
         ]),
     ...keysAndHeaders(run),
     ...(partitions === undefined ? [] : [plural(partitions, 'partition')]),

@@ -82,13 +82,14 @@ function shortFindings(findings: readonly RepairFinding[], width: number): strin
   const merged = [...groupBy(findings, ({ message }) => message).values()].flatMap(
     ([first, ...others]) => {
       if (first === undefined) return []
-      const file =
-        others.length === 0
-          ? first.file
-          : `${first.file} and ${plural(others.length, 'other file')}`
+      const isOne = others.length === 0
+      const file = isOne
+        ? first.file
+        : `${plural(others.length + 1, 'file')}, the first being ${basename(first.file)}`
+      const message = isOne ? first.message : first.message.replace(/^it /, 'each ')
       const bytes = sumOf([first, ...others].map((each) => each.bytes ?? 0)) ?? 0
       const isOfSegment = parseFileName(basename(first.file))?.baseOffset !== undefined
-      return { ...first, file, bytes, mayGo: isOfSegment && first.position === undefined }
+      return { ...first, file, message, bytes, mayGo: isOfSegment && first.position === undefined }
     },
   )
   const hidden = new Set(merged.filter(({ mayGo }) => mayGo).slice(2, -1))
