@@ -56,13 +56,6 @@ export interface AnyMetadataRecord {
   readonly newer: NewerMetadataRecord | undefined
 }
 
-/** @throws MalformedMessageError, UnsupportedVersionError for a record that a newer Kafka wrote */
-export function readMetadataRecord(value: Buffer): VersionedMetadataRecord {
-  const { reader, type, version, message } = startOf(value)
-  if (message === undefined) throw reader.error(`there is no metadata record of type ${type}`)
-  return readWhole(reader, message, version, version)
-}
-
 /**
  * The record in a value; undefined for a type that is not known.
  * @throws MalformedMessageError, UnsupportedVersionError for a version that is not known
@@ -144,9 +137,4 @@ export function writeMetadataRecord(record: MetadataRecord, version: number): Bu
   writer.unsignedVarint(FRAME_VERSION).unsignedVarint(message.apiKey).unsignedVarint(version)
   message.write(writer, record.value, version)
   return writer.view()
-}
-
-/** The newest version of a metadata record that is known. */
-export function latestMetadataVersion(type: MetadataRecord['type']): number {
-  return METADATA_RECORDS[type].versions[1]
 }

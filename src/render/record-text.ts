@@ -1,6 +1,6 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import { decodeInternalRecord, type DecodedRecord } from '../internal-topics/internal-records.ts'
-import { ByteEscapes, TextBuffer } from '../base/text/text-buffer.ts'
+import { ByteEscapes, type TextBuffer } from '../base/text/text-buffer.ts'
 import {
   encodedPieces,
   fixedPieces,
@@ -8,11 +8,10 @@ import {
   pieceEscaper,
   textPieces,
 } from '../base/text/text-pieces.ts'
-import type { LogRecord } from '../records/record.ts'
 import type { Encoding, Encodings } from '../sources/read/record-json.ts'
 import { escapeByte, escapeData, escapeText } from '../base/text/escape.ts'
 import { endOfVisibleUtf8 } from '../base/text/visible-utf8.ts'
-import { type ByteRange, RecordView, type RecordContext } from '../sources/read/record-view.ts'
+import type { ByteRange, RecordContext, RecordView } from '../sources/read/record-view.ts'
 
 /**
  * Records as human-readable lines: `offset  time  key  value  [header=value …]`, separated by two blanks. Null is `∅`. What could
@@ -24,18 +23,7 @@ const BETWEEN = '  '
 /** The greatest time a `Date` holds, in milliseconds. */
 const MAX_DATE_MS = 8_640_000_000_000_000
 
-/** One record as a line, without the newline. */
-export function recordToText(
-  record: LogRecord,
-  context: RecordContext,
-  encodings: Encodings,
-): string {
-  const out = new TextBuffer()
-  writeRecordText(out, RecordView.of(record, context), encodings)
-  return out.toString()
-}
-
-/** The same, written after what `out` holds. */
+/** Writes one record as a line, without the newline, after what `out` holds. */
 export function writeRecordText(out: TextBuffer, view: RecordView, encodings: Encodings): void {
   const { context } = view
   out.int64(view.offset)

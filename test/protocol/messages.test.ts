@@ -14,11 +14,8 @@ import { FETCH_RESPONSE } from '../../src/protocol/messages/fetch-response.ts'
 import { JOIN_GROUP_REQUEST } from '../../src/protocol/messages/join-group-request.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.ts'
-import {
-  latestMetadataVersion,
-  readMetadataRecord,
-  writeMetadataRecord,
-} from '../../src/protocol/metadata-record.ts'
+import { readAnyMetadataRecord, writeMetadataRecord } from '../../src/protocol/metadata-record.ts'
+import { readMetadataRecord } from '../support/one-record.ts'
 import { ProtocolReader, ZERO_UUID } from '../../src/protocol/reader.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 
@@ -168,17 +165,17 @@ it('versions that a message does not have are refused', () => {
 describe('records of the metadata log', () => {
   it('begin with a frame version, type and version', () => {
     const record = { type: 'TopicRecord', value: { name: 'orders', topicId: TOPIC_ID } } as const
-    const bytes = writeMetadataRecord(record, latestMetadataVersion('TopicRecord'))
+    const bytes = writeMetadataRecord(record, 0)
     expect(bytes.toString('hex')).toBe(
       '010200' + '07' + '6f7264657273' + '000102030405060708090a0b0c0d0e0f' + '00',
     )
     expect(readMetadataRecord(bytes)).toEqual({ ...record, version: 0 })
   })
 
-  it('are refused with another frame version, an unknown type or version, or bytes left over', () => {
-    const read = (hex: string) => () => readMetadataRecord(Buffer.from(hex, 'hex'))
+  it('are refused with another frame version, a version that cannot be read, or bytes left over', () => {
+    const read = (hex: string) => () => readAnyMetadataRecord(Buffer.from(hex, 'hex'))
     expect(read('000200')).toThrow('frame version 0, not 1')
-    expect(read('017f00')).toThrow('no metadata record of type 127')
+    expect(read('017f00')()).toMatchObject({ record: undefined, newer: { type: 127 } })
     expect(read('011401')).toThrow(UnsupportedVersionError)
     expect(read('01140000')).not.toThrow()
     expect(read('0114000000')).toThrow('1 bytes follow')

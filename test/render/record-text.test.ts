@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { bytesToText, recordToText } from '../../src/render/record-text.ts'
+import { bytesToText } from '../../src/render/record-text.ts'
+import { recordToText } from '../support/one-record.ts'
 import type { RecordContext } from '../../src/sources/read/record-view.ts'
 
 const CONTEXT: RecordContext = {

@@ -1,7 +1,7 @@
 import { type DecodedRecord, decodeInternalRecord } from '../../internal-topics/internal-records.ts'
 import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import { isUtf8 } from 'node:buffer'
-import { ByteEscapes, TextBuffer } from '../../base/text/text-buffer.ts'
+import { ByteEscapes, type TextBuffer } from '../../base/text/text-buffer.ts'
 import {
   encodedPieces,
   fixedPieces,
@@ -10,7 +10,7 @@ import {
 } from '../../base/text/text-pieces.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { parsePartitionFolder, partitionFolderName } from '../../storage/index.ts'
-import { type ByteRange, RecordView, type RecordContext } from './record-view.ts'
+import type { ByteRange, RecordView } from './record-view.ts'
 
 /**
  * Records as lines of JSON. `input/json` reads them back without loss.
@@ -66,19 +66,7 @@ export function encodeBytes(
   return isUtf8(bytes) ? bytes.toString('utf8') : { base64: bytes.toString('base64') }
 }
 
-/** One record as a line of JSON, without the newline. */
-export function recordToJsonLine(
-  record: LogRecord,
-  context: RecordContext,
-  encodings: Encodings,
-): string {
-  const out = new TextBuffer()
-  out.ascii('{')
-  writeRecordJson(out, RecordView.of(record, context), encodings)
-  return out.toString()
-}
-
-/** The same without its opening brace, written after what `out` holds. */
+/** Writes one record as a line of JSON, without its opening brace and the newline, after what `out` holds. */
 export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: Encodings): void {
   const { context, record } = view
   out.ascii('"offset":')

@@ -107,11 +107,6 @@ function readEntry(reader: Reader): ProducerSnapshotEntry {
   }
 }
 
-/** The bytes of a snapshot with the entries in the order given. */
-export function encodeProducerSnapshot(entries: readonly ProducerSnapshotEntry[]): Buffer {
-  return joinSnapshot([encodeSnapshotEntries(entries)])
-}
-
 /** The bytes of a snapshot whose entries {@link encodeSnapshotEntries} has encoded. */
 export function joinSnapshot(pieces: readonly Buffer[]): Buffer {
   return Buffer.concat([headerOf(pieces), ...pieces])

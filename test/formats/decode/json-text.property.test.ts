@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { decodedBytesOf, jsonTextOf } from '../../../src/formats/decode/json-text.ts'
-import { recordToJsonLine } from '../../../src/sources/read/record-json.ts'
+import { recordToJsonLine } from '../../support/one-record.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
 import { contextOf } from '../../../src/records/record-context.ts'

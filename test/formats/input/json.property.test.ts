@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type Encodings, recordToJsonLine } from '../../../src/sources/read/record-json.ts'
+import { type Encodings } from '../../../src/sources/read/record-json.ts'
+import { recordToJsonLine } from '../../support/one-record.ts'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import type { LogRecord } from '../../../src/records/record.ts'
 import { readText } from '../../support/input.ts'

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { readMetadataRecord } from '../../../src/protocol/metadata-record.ts'
+import { readMetadataRecord } from '../../support/one-record.ts'
 import { diskFileSystem, Log, segmentBases } from '../../../src/storage/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE_VERSION, KafkaOracle, type OracleAnswer } from '../../support/kafka/oracle.ts'

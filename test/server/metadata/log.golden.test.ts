@@ -2,7 +2,8 @@ import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { batchesIn } from '../../../src/records/batches.ts'
-import { readMetadataRecord, writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
+import { writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
+import { readMetadataRecord } from '../../support/one-record.ts'
 import { diskFileSystem, writeMetaProperties } from '../../../src/storage/index.ts'
 import {
   bootstrapAt,

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { isUtf8 } from 'node:buffer'
 import { expect, test } from 'vitest'
-import { recordToJsonLine } from '../../../src/sources/read/record-json.ts'
-import { bytesToText, recordToText } from '../../../src/render/record-text.ts'
+import { bytesToText } from '../../../src/render/record-text.ts'
+import { recordToText, recordToJsonLine } from '../../support/one-record.ts'
 import type { LogRecord } from '../../../src/records/record.ts'
 import type { RecordContext } from '../../../src/sources/read/record-view.ts'
 

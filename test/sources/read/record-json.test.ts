@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { encodeBytes, recordToJsonLine } from '../../../src/sources/read/record-json.ts'
+import { encodeBytes } from '../../../src/sources/read/record-json.ts'
+import { recordToJsonLine } from '../../support/one-record.ts'
 import type { LogRecord } from '../../../src/records/record.ts'
 import type { RecordContext } from '../../../src/sources/read/record-view.ts'
 

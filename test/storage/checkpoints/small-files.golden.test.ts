@@ -17,13 +17,13 @@ import {
   writePartitionMetadata,
 } from '../../../src/storage/checkpoints/partition-metadata.ts'
 import {
-  encodeProducerSnapshot,
   type ProducerSnapshotEntry,
   readProducerSnapshot,
   readSnapshotFile,
   encodeSnapshotEntries,
   writeSnapshotFile,
 } from '../../../src/storage/producers/snapshot.ts'
+import { encodeProducerSnapshot } from '../../support/one-record.ts'
 import {
   ABORTED_TXN_BYTES,
   TransactionIndex,

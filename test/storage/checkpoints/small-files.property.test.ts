@@ -12,10 +12,8 @@ import {
   writeOffsetCheckpoint,
 } from '../../../src/storage/checkpoints/offset-checkpoint.ts'
 import { readPartitionMetadata } from '../../../src/storage/checkpoints/partition-metadata.ts'
-import {
-  encodeProducerSnapshot,
-  readProducerSnapshot,
-} from '../../../src/storage/producers/snapshot.ts'
+import { readProducerSnapshot } from '../../../src/storage/producers/snapshot.ts'
+import { encodeProducerSnapshot } from '../../support/one-record.ts'
 import { TransactionIndex } from '../../../src/storage/segments/txn-index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

@@ -20,12 +20,12 @@ import {
   writePartitionMetadata,
 } from '../../../src/storage/checkpoints/partition-metadata.ts'
 import {
-  encodeProducerSnapshot,
   readProducerSnapshot,
   readSnapshotFile,
   encodeSnapshotEntries,
   writeSnapshotFile,
 } from '../../../src/storage/producers/snapshot.ts'
+import { encodeProducerSnapshot } from '../../support/one-record.ts'
 import { formatUuid, parseUuid, randomUuid, ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
-import { MAX_INT64, MIN_INT64 } from '../../../src/base/bytes/limits.ts'
+import { MAX_INT64 } from '../../../src/base/bytes/limits.ts'
 import { BatchBuilder, KafkatsError, Log } from '../../../src/index.ts'
 import {
   ATTRIBUTES_POSITION,
@@ -14,7 +14,7 @@ import { SLOT_BYTES } from '../../../src/storage/cleaner/offset-map.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const NOW = 1_800_000_000_000n
-const TIME = fc.constantFrom(NOW, NOW, NOW, -1n, -2n, 0n, MAX_INT64, MIN_INT64)
+const TIME = fc.constantFrom(NOW, NOW, NOW, -1n, -2n, 0n, MAX_INT64, -MAX_INT64 - 1n)
 
 /** What an append does not check. */
 interface Claims {

@@ -5,10 +5,10 @@ import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { CorruptSnapshotError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import {
-  encodeProducerSnapshot,
   type ProducerSnapshotEntry,
   readSnapshotInSteps,
 } from '../../../src/storage/producers/snapshot.ts'
+import { encodeProducerSnapshot } from '../../support/one-record.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const ENTRIES = Array.from({ length: 50_000 }, (_, i) => ({

@@ -4,7 +4,8 @@ import { walkMetadataFile } from '../../../src/internal-topics/metadata/file.ts'
 import { metadataBatch } from '../../../src/internal-topics/metadata/kraft-control.ts'
 import { METADATA_FOLDER } from '../../../src/internal-topics/metadata/log.ts'
 import type { MetadataRecord } from '../../../src/protocol/messages/metadata-records.ts'
-import { readMetadataRecord, writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
+import { writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
+import { readMetadataRecord } from '../one-record.ts'
 import { diskFileSystem, logFileName, snapshotFileName } from '../../../src/storage/index.ts'
 
 /** Appends to the metadata log of a log directory that was closed in order: the records that `copyOf` makes of others. */

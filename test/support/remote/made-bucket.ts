@@ -5,7 +5,7 @@ import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { compress } from '../../../src/records/compression.ts'
 import { encodeCheckpoint, logFileName } from '../../../src/storage/index.ts'
-import { encodeProducerSnapshot } from '../../../src/storage/producers/snapshot.ts'
+import { encodeProducerSnapshot } from '../one-record.ts'
 
 export const RECORDS_PER_BATCH = 10
 const TIMESTAMP = 1_767_225_600_000n

@@ -1,10 +1,8 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { walkMetadataFile } from '../../../../src/internal-topics/metadata/file.ts'
-import {
-  readMetadataRecord,
-  writeMetadataRecord,
-} from '../../../../src/protocol/metadata-record.ts'
+import { writeMetadataRecord } from '../../../../src/protocol/metadata-record.ts'
+import { readMetadataRecord } from '../../one-record.ts'
 import type { Batch } from '../../../../src/records/batch.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../../../src/storage/index.ts'
 import {

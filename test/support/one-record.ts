@@ -1,0 +1,33 @@
+/** Functions for one record or file, which the product does not need because it writes into buffers. */
+import assert from 'node:assert/strict'
+import { TextBuffer } from '../../src/base/text/text-buffer.ts'
+import { readAnyMetadataRecord } from '../../src/protocol/metadata-record.ts'
+import type { LogRecord } from '../../src/records/record.ts'
+import { writeRecordText } from '../../src/render/record-text.ts'
+import { type Encodings, writeRecordJson } from '../../src/sources/read/record-json.ts'
+import { type RecordContext, RecordView } from '../../src/sources/read/record-view.ts'
+import { encodeSnapshotEntries, joinSnapshot } from '../../src/storage/producers/snapshot.ts'
+
+export function recordToText(record: LogRecord, context: RecordContext, encodings: Encodings) {
+  const out = new TextBuffer()
+  writeRecordText(out, RecordView.of(record, context), encodings)
+  return out.toString()
+}
+
+export function recordToJsonLine(record: LogRecord, context: RecordContext, encodings: Encodings) {
+  const out = new TextBuffer()
+  out.ascii('{')
+  writeRecordJson(out, RecordView.of(record, context), encodings)
+  return out.toString()
+}
+
+/** Fails for a record that a newer Kafka wrote. */
+export function readMetadataRecord(value: Buffer) {
+  const { record, newer } = readAnyMetadataRecord(value)
+  assert(record !== undefined && newer === undefined, 'the metadata record is not known')
+  return record
+}
+
+export function encodeProducerSnapshot(entries: Parameters<typeof encodeSnapshotEntries>[0]) {
+  return joinSnapshot([encodeSnapshotEntries(entries)])
+}
