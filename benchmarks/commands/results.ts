@@ -1,5 +1,5 @@
 import { median, threeDigits, twoDigits } from '../peers/statistics.ts'
-import { fillPage, markdown, reached, type Cells } from '../peers/tables.ts'
+import { fillPage, markdown, otherMachine, reached, type Cells } from '../peers/tables.ts'
 import { COMMAND_ROWS } from './rows.ts'
 import type { CommandRow, Run } from './row.ts'
 
@@ -15,6 +15,7 @@ export interface RowResult {
 /** What `results.json` holds. */
 export interface CommandResults {
   readonly machine: string
+  readonly fileSystem: string
   /** ISO 8601. */
   readonly takenAt: string
   readonly results: Readonly<Record<string, RowResult>>
@@ -58,9 +59,14 @@ export function cellsOf(
   return { head: ['work', 'peer', 'time', ...figures], texts: 3, rows }
 }
 
-function originOf({ machine, results }: CommandResults, chosen: readonly CommandRow[]): string {
+function originOf(
+  page: string,
+  { machine, fileSystem, results }: CommandResults,
+  chosen: readonly CommandRow[],
+): string {
   const sizes = new Set(chosen.flatMap(({ id }) => results[id]?.rows.toLocaleString('en-US') ?? []))
-  return `Command: \`npm run bench:commands -- --record\`; medians of interleaved runs on ${[...sizes].join(' or ')} records.\nMachine: ${machine}.`
+  const load = `The runs have ${[...sizes].join(' or ')} records, in files on ${fileSystem}.`
+  return [load, ...otherMachine(page, machine)].join(' ')
 }
 
 /** The pages with tables: the manual has the rows whose peer is another program. */
@@ -70,7 +76,7 @@ export const COMMAND_PAGES = ['docs/performance.md', 'benchmarks/README.md']
 export function renderCommandsPage(page: string, results: CommandResults): Promise<string> {
   const tableOf = (name: string): string => {
     const chosen = COMMAND_ROWS.filter((row) => tableNameOf(row) === name)
-    return `${markdown(cellsOf(results, { chosen }))}\n\n${originOf(results, chosen)}`
+    return `${markdown(cellsOf(results, { chosen }))}\n\n${originOf(page, results, chosen)}`
   }
   return fillPage(page, 'bench:commands', {
     table: tableOf('table'),

@@ -2,7 +2,7 @@
  * Whole commands beside kcat with a real Kafka, DuckDB and kafka-dump-log.sh, in turn within each round. It needs GNU
  * time; and, for the rows that have these peers, kcat, Java and Python.
  */
-import { execFileSync, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import {
   closeSync,
   mkdirSync,
@@ -16,8 +16,9 @@ import { cpus, devNull, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { fileSystemOf } from '../peers/machine.ts'
 import { writeJson } from '../peers/measure.ts'
-import { text } from '../peers/tables.ts'
+import { machineText, text } from '../peers/tables.ts'
 import { Inputs } from './inputs.ts'
 import { Kafka } from './kafka.ts'
 import {
@@ -129,9 +130,9 @@ async function measure(chosen: readonly CommandRow[]): Promise<CommandResults> {
     await kafka.stop()
     rmSync(work, { recursive: true, force: true })
   }
-  const fileSystem = execFileSync('stat', ['-f', '-c', '%T', dir], { encoding: 'utf8' }).trim()
-  const machine = `${cpus().length} cores (${cpus()[0]?.model ?? 'unknown'}), files on ${fileSystem}, Node ${process.version}`
-  return { machine, takenAt: new Date().toISOString(), results }
+  const processor = cpus()[0]?.model ?? 'unknown'
+  const machine = machineText({ cores: cpus().length, processor, node: process.version })
+  return { machine, fileSystem: fileSystemOf(dir), takenAt: new Date().toISOString(), results }
 }
 
 async function writePages(results: CommandResults): Promise<void> {

@@ -111,6 +111,12 @@ function makeLimits(dir: string): Pick<Peers, 'limits' | 'native'> {
   return { limits: ['python3', join(HERE, 'limits.py')], native: 'Python' }
 }
 
+/** `stat -f` would not do, because it calls ext4 "ext2/ext3". */
+export function fileSystemOf(dir: string): string {
+  const [, type] = execFileSync('df', ['--output=fstype', dir], { encoding: 'utf8' }).split('\n')
+  return type?.trim() ?? 'unknown'
+}
+
 export function describeMachine(dir: string, { native }: Pick<Peers, 'native'>): Machine {
   const firstLine = (program: string, ...args: string[]): string =>
     execFileSync(program, args, { encoding: 'utf8' }).split('\n')[0] ?? ''
@@ -120,7 +126,7 @@ export function describeMachine(dir: string, { native }: Pick<Peers, 'native'>):
     cores: all.length,
     memoryBytes: totalmem(),
     kernel: `Linux ${release()}`,
-    fileSystem: firstLine('stat', '-f', '-c', '%T', dir),
+    fileSystem: fileSystemOf(dir),
     node: process.version,
     java: firstLine('java', '--version'),
     compiler: native === 'C' ? firstLine(COMPILER, '--version') : 'no C compiler (Python instead)',

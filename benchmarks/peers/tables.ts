@@ -2,7 +2,15 @@ import { format } from 'prettier'
 import { renderTable } from '../../src/render/table.ts'
 import { compareAll, LIMIT_MB, memoryRows, type Comparison } from './rows.ts'
 import { EMBEDDED_WORKS, PEER_PACKAGES, STORES } from './embedded.ts'
-import { caseOf, figureOf, spreadOfCase, UNITS, type GroupResult, type Results } from './results.ts'
+import {
+  caseOf,
+  figureOf,
+  spreadOfCase,
+  UNITS,
+  type GroupResult,
+  type Machine,
+  type Results,
+} from './results.ts'
 import { median, spreadOf, threeDigits, twoDigits, type Spread } from './statistics.ts'
 import { serviceRows } from './service.ts'
 
@@ -156,15 +164,18 @@ function embeddedMemory(results: Results): string[] {
   )
 }
 
-/** The start of the sentence that names the machine of a group, which can be recorded alone. */
-function measuredOn(results: Results, group: string): string {
-  const { cores, processor, node } = results.groups[group]?.machine ?? results.machine
-  return `Measured on ${cores} cores (${processor}) with Node ${node}`
+/** The sentence that names the machine of a group, which can be recorded alone. */
+function groupMachine(page: string, results: Results, group: string): string[] {
+  return otherMachine(page, machineText(results.groups[group]?.machine ?? results.machine))
 }
 
-function embeddedSection(results: Results): string {
-  const machine = `${measuredOn(results, 'embedded')}, ${PEER_PACKAGES.join(' and ').replaceAll('@', ' ')}.`
-  return [markdown(embedded(results)), ...embeddedMemory(results), machine].join('\n\n')
+function embeddedSection(page: string, results: Results): string {
+  return [
+    markdown(embedded(results)),
+    ...embeddedMemory(results),
+    `The peers are ${PEER_PACKAGES.join(' and ').replaceAll('@', ' ')}.`,
+    ...groupMachine(page, results, 'embedded'),
+  ].join('\n\n')
 }
 
 export function text({ head, rows, texts }: Cells, width: number): string {
@@ -190,24 +201,38 @@ export function renderText(results: Results, width: number): string {
   return [...parts, ...embeddedMemory(results)].join('\n\n')
 }
 
-/** The machine on which the figures were recorded. */
+export function machineText(machine: Pick<Machine, 'cores' | 'processor' | 'node'>): string {
+  return `${machine.cores} cores (${machine.processor}) with Node ${machine.node}`
+}
+
+/** The machine on which the figures were recorded, and the release of Kafka that ran on it. */
 export function origin({ machine }: Pick<Results, 'machine'>): string {
-  return `Measured on ${machine.cores} cores (${machine.processor}) with Node ${machine.node} and Kafka ${machine.kafka}.`
+  return `${machineText(machine)} and Kafka ${machine.kafka}`
+}
+
+const USUAL_MACHINE = /^Unless a table names another machine, it was measured on (.*)\.$/m
+
+/** The sentence that names the machine of a table. There is none if the page names it for all. */
+export function otherMachine(page: string, machine: string): string[] {
+  const usual = USUAL_MACHINE.exec(page)?.[1] ?? ''
+  const isUsual = usual === machine || usual.startsWith(`${machine} and Kafka `)
+  return isUsual ? [] : [`Measured on ${machine}.`]
 }
 
 /** What stands between the marks of a page, by the name of the mark. */
-export function sectionsOf(results: Results): Readonly<Record<string, string>> {
+export function sectionsOf(page: string, results: Results): Readonly<Record<string, string>> {
   return {
-    origin: origin(results),
-    embedded: embeddedSection(results),
-    service: `${markdown(service(results))}\n\n${measuredOn(results, 'service')}.`,
-    table: markdown(pageComparisons(results)),
+    embedded: embeddedSection(page, results),
+    service: [markdown(service(results)), ...groupMachine(page, results, 'service')].join('\n\n'),
+    table: [markdown(pageComparisons(results)), ...otherMachine(page, origin(results))].join(
+      '\n\n',
+    ),
   }
 }
 
 /** {@link fillPage} with what `bench:peers` has measured. */
 export function renderPage(page: string, results: Results): Promise<string> {
-  return fillPage(page, 'bench:peers', sectionsOf(results))
+  return fillPage(page, 'bench:peers', sectionsOf(page, results))
 }
 
 /**

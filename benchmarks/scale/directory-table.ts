@@ -1,6 +1,6 @@
 import { caseOf, type Sample } from '../peers/results.ts'
 import { median, spreadOf, threeDigits, twoDigits } from '../peers/statistics.ts'
-import { type Cells, markdown, origin, spread, text } from '../peers/tables.ts'
+import { type Cells, markdown, origin, otherMachine, spread, text } from '../peers/tables.ts'
 import { DIRECTORY_JOBS, type DirectoryJob } from './directory-jobs.ts'
 import type { ScaleResults } from './results.ts'
 
@@ -48,7 +48,7 @@ export function directoryText(results: ScaleResults, width: number): string | un
 }
 
 /** What the page shows. Undefined if no job was measured. */
-export function directorySection(results: ScaleResults): string | undefined {
+export function directorySection(page: string, results: ScaleResults): string | undefined {
   const jobs = measuredJobs(results)
   if (jobs.length === 0) return undefined
   const samplesOf = ({ id }: DirectoryJob, side: string): readonly Sample[] =>
@@ -74,7 +74,7 @@ export function directorySection(results: ScaleResults): string | undefined {
     const { partitionCount = 0, bytes = 0 } = samplesOf(job, 'kafkats')[0] ?? {}
     const size = `${partitionCount.toLocaleString('en-US')} partitions with ${twoDigits(bytes / 2 ** 30)} GiB`
     const machine = results.groups[job.id]?.machine ?? results.machine
-    return `The directory has ${size}. ${origin({ machine })}`
+    return [`The directory has ${size}.`, ...otherMachine(page, origin({ machine }))].join(' ')
   })
   return [markdown(cells), ...new Set(origins)].join('\n\n')
 }

@@ -1,6 +1,15 @@
 import { UNITS } from '../peers/results.ts'
 import { twoDigits } from '../peers/statistics.ts'
-import { fillPage, markdown, middle, origin, spread, text, type Cells } from '../peers/tables.ts'
+import {
+  fillPage,
+  markdown,
+  middle,
+  origin,
+  otherMachine,
+  spread,
+  text,
+  type Cells,
+} from '../peers/tables.ts'
 import { directorySection, directoryText } from './directory-table.ts'
 import { compareSweep, measuredSweeps, type ScaleResults } from './results.ts'
 import { SWEEPS, type Sweep } from './sweeps.ts'
@@ -61,8 +70,11 @@ export function renderScalePage(page: string, results: ScaleResults | undefined)
     if (results?.groups[sweep.id] === undefined) return [sweep.id, NOT_MEASURED]
     const plot = `![${sweep.title}](scale/${sweep.id}.svg)`
     const machine = origin({ machine: results.groups[sweep.id]?.machine ?? results.machine })
-    return [sweep.id, [plot, markdown(pageCellsOf(results, sweep)), machine].join('\n\n')]
+    return [
+      sweep.id,
+      [plot, markdown(pageCellsOf(results, sweep)), ...otherMachine(page, machine)].join('\n\n'),
+    ]
   })
-  const directory = (results && directorySection(results)) ?? NOT_MEASURED
+  const directory = (results && directorySection(page, results)) ?? NOT_MEASURED
   return fillPage(page, MARK, { ...Object.fromEntries(shown), directory })
 }

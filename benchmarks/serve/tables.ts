@@ -3,6 +3,7 @@ import {
   markdown,
   middle,
   origin as machineOf,
+  otherMachine,
   reached,
   spread,
   text,
@@ -68,7 +69,8 @@ export function renderServeText(results: ServeResults, width: number): string {
 /** A page whose text between `<!-- bench:serve NAME -->` and `<!-- /bench:serve -->` is replaced. */
 export function renderServePage(page: string, results: ServeResults): Promise<string> {
   return fillPage(page, 'bench:serve', {
-    origin: machineOf(results),
-    table: markdown(pageComparisons(results)),
+    table: [markdown(pageComparisons(results)), ...otherMachine(page, machineOf(results))].join(
+      '\n\n',
+    ),
   })
 }

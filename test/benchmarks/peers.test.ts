@@ -170,8 +170,17 @@ describe('pages', () => {
     await expect(renderPage('# A\n', of)).rejects.toThrow('no marks')
   })
 
-  test('the machine is shown', () => {
-    expect(sectionsOf(of)['origin']).toBe('Measured on 2 cores (p) with Node v20 and Kafka 4.1.0.')
+  test.each([
+    ['2 cores (p) with Node v20 and Kafka 4.1.0', []],
+    ['2 cores (p) with Node v20 and Kafka 4.4.0', ['table']],
+    ['2 cores (p) with Node v20.1 and Kafka 4.1.0', ['embedded', 'service', 'table']],
+    ['4 cores (p) with Node v20 and Kafka 4.1.0', ['embedded', 'service', 'table']],
+  ])('on a page for %s, these tables name their machine: %j', (usual, names) => {
+    const page = `Unless a table names another machine, it was measured on ${usual}.`
+    const naming = Object.entries(sectionsOf(page, of)).filter(([, text]) =>
+      text.includes('Measured on 2 cores (p) with Node v20'),
+    )
+    expect(naming.map(([name]) => name)).toEqual(names)
   })
 
   test('the human-readable table has no more columns than it is given', () => {
