@@ -44,8 +44,12 @@ interface Pass {
 /**
  * Keeps a writer's cleaner from removing what the writer's own reads need.
  *
- * - A pass takes no record beyond the end of an open read.
+ * - A pass takes no record beyond the end of an open read. If that read ends by time, a pass takes
+ *   only the records that the read has passed.
  * - A pass removes no tombstone ahead of a read that may have yielded the key's earlier value.
+ *   That is the only claim of a read that follows without an end.
+ *
+ * `cleanup.ts` decides who waits if a read begins during a pass. `get` never waits.
  */
 export class ReadHolds {
   readonly #holds = new Set<ReadHold>()

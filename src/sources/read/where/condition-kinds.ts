@@ -108,7 +108,19 @@ export function kindChecksOf(compared: ComparedField): KindCheck[] {
   )
 }
 
-/** Watches whether a field ever has the kind of the values that it is compared with. */
+/**
+ * Watches whether a field ever has the kind of the values that it is compared with. Null counts as
+ * no kind, and each kind in a list of `IN` counts by itself. These fields have the kind of a value:
+ *
+ * - A number: numbers, and strings with a number or a version. For `<` and `>`, also dates that
+ *   begin with as many digits, as in `day > 2025`.
+ * - A boolean: booleans, and strings with the same words in the same letter case. Booleans have no
+ *   order, so nothing fits `<` and `>`.
+ * - A text: all strings. {@link layoutTest} still finds dates that are written unlike the text.
+ * - A date or a time: fields that a schema calls so, and strings. For `<` and `>`, a string must
+ *   begin with the year, or with the hour for a time of day.
+ * - A regular expression: all but lists and objects.
+ */
 export class KindCheck {
   /** A 1 for each thing that was seen. The findings put a part of their own array here. */
   seen: Uint8Array = new Uint8Array(KIND_CHECK_BYTES)
