@@ -33,6 +33,15 @@ interface ModeFacts {
 /**
  * Decides whether a log directory is ZooKeeper's or KRaft's. A migration to KRaft gives a broker a metadata log, which stays after
  * a rollback. Its `meta.properties` keeps version 0 even after the migration, so its registration decides.
+ *
+ * The first of these rules that applies to the node's log directories gives the answer:
+ *
+ * 1. Version 1 of `meta.properties` means KRaft.
+ * 2. The broker's registration in a metadata log tells whether it still uses ZooKeeper.
+ * 3. Version 0 means ZooKeeper.
+ * 4. A metadata log or `bootstrap.checkpoint` means KRaft.
+ * 5. In `.kafka_cleanshutdown`, the broker epoch -1 means ZooKeeper, and any other KRaft.
+ * 6. If the first partitions have no topic id, it is ZooKeeper.
  */
 export function metadataModeOf(
   fs: FileSystem,
