@@ -327,7 +327,11 @@ export class ProtocolReader extends Reader {
     return this.int8() < 0 ? null : readStruct(this, version)
   }
 
-  /** A nullable struct as the payload of a tag: there 0 is null, and anything above is a struct. */
+  /**
+   * A nullable struct as the payload of a tag: there 0 is null, and anything above is a struct.
+   * Elsewhere Kafka's classes write -1 or 1. The only such field is `classicMemberMetadata` of
+   * `ConsumerGroupMemberMetadataValue`. It defaults to an empty struct, so a null is written out.
+   */
   taggedNullable<T>(
     readStruct: (reader: ProtocolReader, version: number) => T,
     version: number,

@@ -1,3 +1,6 @@
+// Mirrors, exports and restores a changing topic on the test broker, while requests fail and
+// signals arrive. The results are compared with a list of what was written. A run takes a few of
+// the seeded histories, or all of them with EXHAUSTIVE=1.
 import { expect, onTestFailed, test } from 'vitest'
 import { History } from '../support/backup-histories/history.ts'
 import { part } from '../support/part.ts'

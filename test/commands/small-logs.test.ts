@@ -1,3 +1,5 @@
+// Builds every log that up to two steps can produce, or four with EXHAUSTIVE=1, and reads each from
+// every offset and every time.
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, rmSync, statSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
 // Every command that prints or copies records, on every kind of source with a wrong checksum.
+// A run takes a sample of the combinations, or all with EXHAUSTIVE=1.
 import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'

@@ -1,6 +1,9 @@
 /**
  * A healthy log is never accused. A program and a broker take a log through seeded lives, and
  * `verify` and `read` look at it after a sample of the file operations, or after each with EXHAUSTIVE=1.
+ * A life has appends, rolls, restarts, retention, deleted records, compaction and truncation.
+ * `verify` must have no warning beside the writer, and neither command may find a loss in a copy.
+ * `test/interop/restarted-cleaner.test.ts` runs both while a restarted Kafka compacts.
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
