@@ -1,4 +1,4 @@
-import { topicPattern } from '../../../client/topic-pattern.ts'
+import { topicPattern } from '../../../internal-topics/topic-pattern.ts'
 import { groupBy } from '../../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
