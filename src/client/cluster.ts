@@ -5,7 +5,10 @@ import { ERROR_CODES, errorName, RETRIABLE_ERRORS } from '../base/error-codes.ts
 import { BrokerRefusedError, BrokerUnreachableError, KafkatsError } from '../base/errors.ts'
 import { performance } from '../base/platform/timers.ts'
 import type { MetadataRequest } from '../protocol/messages/metadata-request.ts'
-import type { MetadataResponse } from '../protocol/messages/metadata-response.ts'
+import type {
+  MetadataResponse,
+  MetadataResponseTopic,
+} from '../protocol/messages/metadata-response.ts'
 import { formatHostPort, parseHostPort } from '../base/text/host-port.ts'
 import type { ClientSettings, GivenSettings } from './client-settings.ts'
 import { type Exchange, FETCH, METADATA } from './exchanges.ts'
@@ -32,6 +35,8 @@ const NOTE_AFTER_MS = 3000
 /** `max.in.flight.requests.per.connection` */
 export const MAX_IN_FLIGHT = 5
 
+type TopicsByName = ReadonlyMap<string | null, MetadataResponseTopic>
+
 interface Link {
   readonly node: Promise<NodeConnection>
   /** What {@link node} has resolved to. */
@@ -55,6 +60,8 @@ export class Cluster {
   readonly #topicIds = new Map<string, string>()
   /** Partitions that fail together share one request for the leaders of their topic. */
   readonly #lookups = new Map<string, Promise<TopicLeaders>>()
+  /** The topics that are looked up at the same moment share one request. */
+  #gathered: { readonly names: Set<string>; readonly topics: Promise<TopicsByName> } | undefined
   #notedAtMs = -Infinity
 
   private constructor({ bootstrap, onNote }: ClusterOptions, settings: ClientSettings) {
@@ -202,9 +209,27 @@ export class Cluster {
     return lookup
   }
 
+  async #describe(names: Iterable<string>, create = false): Promise<TopicsByName> {
+    const { topics } = await this.sendToAny(METADATA, metadataRequest([...names], create))
+    return new Map(topics.map((topic) => [topic.name, topic]))
+  }
+
+  #describeWithOthers(topic: string): Promise<TopicsByName> {
+    if (this.#gathered === undefined) {
+      const names = new Set<string>()
+      const topics = Promise.resolve().then(() => {
+        this.#gathered = undefined
+        return this.#describe(names)
+      })
+      this.#gathered = { names, topics }
+    }
+    this.#gathered.names.add(topic)
+    return this.#gathered.topics
+  }
+
   async #lookUp(topic: string, create: boolean): Promise<TopicLeaders> {
-    const { topics } = await this.sendToAny(METADATA, metadataRequest([topic], create))
-    const [found = NO_TOPIC] = topics
+    const topics = await (create ? this.#describe([topic], true) : this.#describeWithOthers(topic))
+    const found = topics.get(topic) ?? NO_TOPIC
     const { errorCode, topicId = ZERO_UUID } = found
     if (errorCode !== ERROR_CODES.NONE) {
       const isMissing = errorCode === ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION

@@ -49,7 +49,7 @@ interface Wish extends FetchStart {
   readonly leaderEpoch: number
 }
 
-/** Fetches partitions of one topic as a consumer does: one request at a time goes to each broker, for all partitions that want records of it. */
+/** Fetches partitions as a consumer does: one request at a time goes to each broker, for all partitions that want records of it. */
 export class TopicFetcher {
   readonly isolation: Isolation
   /** Is called when a reader has a response to take. */
@@ -58,8 +58,8 @@ export class TopicFetcher {
   readonly readers = new Set<object>()
   readonly #cluster: Cluster
   readonly #requests: RequestBatcher<Wish, ReadonlyMap<Wish, Fetched> | KafkatsError>
-  /** By partition, the number of the last response that began with its records. */
-  readonly #servedIn: number[] = []
+  /** By a partition's name, the number of the last response that began with its records. */
+  readonly #servedIn = new Map<string, number>()
   #responseCount = 0
 
   constructor(cluster: Cluster, isolation: Isolation, onArrival: () => void = () => undefined) {
@@ -103,7 +103,7 @@ export class TopicFetcher {
   async #send(leader: number, wishes: readonly Wish[]): Promise<ReadonlyMap<Wish, Fetched>> {
     const version = await this.#cluster.reach(leader, FETCH_BY_ID)
     // A leader fills its response in request order, and exceeds the limits only for the first batch, so the partitions take turns in front.
-    const servedIn = ({ from }: Wish): number => this.#servedIn[from.partition] ?? 0
+    const servedIn = ({ from }: Wish): number => this.#servedIn.get(from.name) ?? 0
     const inOrder = wishes.toSorted((a, b) => servedIn(a) - servedIn(b))
     const responses = await this.#unthrottled(
       leader,
@@ -115,7 +115,7 @@ export class TopicFetcher {
       const data = responses[index]
       if (data === undefined) continue
       const records = recordsOf(data)
-      if (data === filled[0]) this.#servedIn[wish.from.partition] = ++this.#responseCount
+      if (data === filled[0]) this.#servedIn.set(wish.from.name, ++this.#responseCount)
       // A part of a shared response is copied, because it would keep the whole response in memory.
       const own = records !== undefined && filled.length > 1 ? Buffer.from(records) : records
       fetched.set(wish, {

@@ -32,6 +32,15 @@ test('a fetch keeps the order of the copies, and names a topic twice for that', 
   expect(topics.map(({ topicId }) => topicId)).toEqual(['a', 'b', 'a'])
 })
 
+test('topics without ids are kept apart by their names', async () => {
+  const send = vi.fn().mockResolvedValue({ responses: [] })
+  const end = { leaderEpoch: 0, fetchOffset: 0n, lastFetchedEpoch: -1, logStartOffset: 0n }
+  const copies = ['a', 'b'].map((topicName) => ({ ...end, topicName, topicId: '', partition: 0 }))
+  const limits = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
+  await fetchCopies({ bootstrap: '', send, close: vi.fn() }, 1, copies, limits)
+  expect(send.mock.calls[0]?.[2]).toMatchObject({ topics: [{ topic: 'a' }, { topic: 'b' }] })
+})
+
 test('the order does not give a fetch more elements than a broker takes', async () => {
   expect(await topicsAsked('ab'.repeat(10_000))).toHaveLength(5000)
 })

@@ -85,16 +85,18 @@ export async function fetchCopies(
  * If that could exceed the limit on elements, the first copies, which have waited longest, are grouped by topic.
  */
 function topicsOf(copies: readonly CopyEnd[], limits: FetchLimits): FetchTopic[] {
-  const spare = MAX_ELEMENTS - copies.length - new Set(copies.map(({ topicId }) => topicId)).size
+  // Before Kafka 2.8 all topics have the zero id.
+  const keys = copies.map(({ topicName, topicId }) => topicName ?? topicId)
+  const spare = MAX_ELEMENTS - copies.length - new Set(keys).size
   const topics: FetchTopic[] = []
   const latest = new Map<string, FetchPartition[]>()
   for (const [index, end] of copies.entries()) {
-    const { topicId } = end
-    const mayJoin = index < copies.length - spare || topics.at(-1)?.topicId === topicId
-    let partitions = mayJoin ? latest.get(topicId) : undefined
+    const { topicId, topicName: key = topicId } = end
+    const mayJoin = index < copies.length - spare || topics.at(-1)?.partitions === latest.get(key)
+    let partitions = mayJoin ? latest.get(key) : undefined
     if (partitions === undefined) {
       partitions = []
-      latest.set(topicId, partitions)
+      latest.set(key, partitions)
       topics.push({ topic: end.topicName ?? '', topicId, partitions })
     }
     partitions.push({
