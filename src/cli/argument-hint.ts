@@ -30,6 +30,9 @@ export function argumentHint(
     !isFileOnDisk(second)
   )
     return `the directory comes first: "kafkats ${id} ${shellQuoted(second)} ${shellQuoted(first)}"`
+  const isReader = id === 'read' || id === 'export'
+  if (isReader && line.isOfCluster && /^[\w.-]+$/.test(first) && !existsSync(first))
+    return `each topic needs its own flag: --topic ${first}`
   const { code, file: missing } = errorToJson(error)
   const isMissing = error instanceof MissingPathError || code === 'ENOENT'
   if (!isMissing || missing === undefined || !args.includes(missing)) return undefined
@@ -41,7 +44,7 @@ export function argumentHint(
     return `--count takes no number and prints how many records there are; --limit ${missing} prints the first ${missing}`
   if (before.startsWith('--') && !before.includes('=') && /^(\d+|true|false)$/.test(missing))
     return `${before} takes no value`
-  if ('topic' in flags && existsSync(join(first, `${missing}-0`)))
+  if ('topic' in flags && args.some((dir) => existsSync(join(dir, `${missing}-0`))))
     return `--topic ${quoted} chooses a topic`
   return undefined
 }

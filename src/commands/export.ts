@@ -27,7 +27,7 @@ import { sizeOfSources } from '../sources/read/record-source.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { withSignal } from '../cli/signals.ts'
-import { replicaFlags } from '../cli/flags/topic.ts'
+import { replicaFlags, severalTopicFlags } from '../cli/flags/topic.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 
 /** A file to write that was given as one to read. */
@@ -41,7 +41,7 @@ function withOutputHint(error: Error): Error {
 export default class Export extends RecordsCommand<ExportResult | undefined> {
   static override enableJsonFlag = true
   static override summary = 'Write records to a Parquet, CSV, TSV or JSON file.'
-  static override description = `Writes the records of a partition, a log directory, or a topic of a running \
+  static override description = `Writes the records of a partition, a log directory, or topics of a running \
 cluster. "kafkats import" appends them again with the same keys, values, headers and timestamps. Without --output, \
 or with --output -, the records go to stdout, which does not work for Parquet.
 
@@ -91,6 +91,7 @@ continues after the damage.`
     ...encodingFlags,
     threads: threadsFlag,
     ...clusterFlags,
+    ...severalTopicFlags,
     ...replicaFlags,
   }
 
@@ -106,7 +107,9 @@ continues after the damage.`
   override async run(): Promise<ExportResult | undefined> {
     const { argv, flags, metadata } = await this.parse(Export)
     this.codecPool = openCodecPool(flags.threads)
-    const source = await this.open(argv, flags, { skipsDamage: flags['skip-damaged'] === true })
+    const source = await this.openTopics(argv, flags, {
+      skipsDamage: flags['skip-damaged'] === true,
+    })
     const request = await this.requestOf(source, { argv, flags, metadata })
     const { resume, force } = flags
     const output = outputPathOf(flags.output, [

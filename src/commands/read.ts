@@ -18,7 +18,7 @@ import type { PartitionName } from '../sources/read/record-pass.ts'
 import type { RecordSource } from '../sources/read/record-source.ts'
 import { watchedSource } from '../sources/read/watched-source.ts'
 import { partitionFormat, type PrintJob, RECORD_FORMATS } from '../render/record-format.ts'
-import { replicaFlags } from '../cli/flags/topic.ts'
+import { replicaFlags, severalTopicFlags } from '../cli/flags/topic.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 import { decoderNotes } from '../sources/read/internal-hint.ts'
 
@@ -36,6 +36,9 @@ Checksums are checked before records are printed. At a damaged batch the command
 3; --skip-damaged continues and reports what it left out. An incomplete last batch counts as damage unless it is \
 being written.
 
+--topic takes a name, or an RE2 expression for whole names, which leaves out the internal topics. With an \
+expression or several names, --follow also reads the topics and partitions that appear later.
+
 --timestamp and --until-timestamp select records by time, even if timestamps are out of order. Several partitions \
 are printed one after the other, with internal topics last. --merge puts their records in one order, and --follow \
 merges them by time.
@@ -50,6 +53,11 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     {
       description: 'Find the records of a key in all partitions of a topic.',
       command: '<%= config.bin %> read data --topic payments --key customer-38',
+    },
+    {
+      description: 'Print the last records of several topics in the order of their times.',
+      command:
+        "<%= config.bin %> read data --topic payments --topic 'orders-.*' --merge time --last 10",
     },
     {
       description: 'Print what is left of a damaged log.',
@@ -87,13 +95,14 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     ...encodingFlags,
     threads: threadsFlag,
     ...clusterFlags,
+    ...severalTopicFlags,
     ...replicaFlags,
   }
 
   override async run(): Promise<void> {
     const { argv, flags, metadata } = await this.parse(Read)
     this.codecPool = openCodecPool(flags.threads)
-    const named = await this.open(argv, flags, {
+    const named = await this.openTopics(argv, flags, {
       skipsDamage: flags['skip-damaged'] === true,
       // A search by time needs the manifests of all earlier segments anyway.
       readsLittle:
@@ -122,7 +131,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       isLabelled: format !== 'text' && named.isList,
     }
     // An invalid template is refused before anything is opened.
-    partitionFormat(job, { name: '', topic: target?.topic ?? '', partition: 0 })
+    partitionFormat(job, { name: '', topic: '', partition: 0 })
     const options = {
       ...request.options,
       onError: (error: KafkatsError): void => {
@@ -148,10 +157,12 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       if (flags.decoder === 'auto' && !flags.count)
         for (const text of decoderNotes(records.sources)) this.note(text)
       const { sources, changes } = records
-      const isOne = sources.length <= 1
+      // The layout must not depend on how many topics an expression finds.
+      const isSeveral = named.topics?.isSeveral === true && named.isList
+      const isOne = sources.length <= 1 && !isSeveral
       const order = flags.merge ?? (flags.follow ? 'time' : undefined)
       const isMerged = !isOne && order !== undefined
-      const mayGrow = flags.follow && changes !== undefined && flags.partition === undefined
+      const mayGrow = flags.follow && changes !== undefined && named.isList
       const added = (): readonly RecordSource[] => changes?.added() ?? []
       const inOrder =
         isMerged || mayGrow ? [mergedSource(sources, order ?? 'time', added)] : sources

@@ -10,7 +10,7 @@ export { exportRecords, type ExportOptions } from './library/export-records.ts'
 export { groups, type GroupsOptions } from './library/groups.ts'
 export { info } from './library/info.ts'
 export type { OperationOptions, Progress } from '../sources/operation.ts'
-export type { ReadingOptions } from './library/source.ts'
+export type { ReadingOptions, WithTopics } from './library/source.ts'
 export {
   type DecodedRecordJson,
   type RecordJson,

@@ -1,13 +1,17 @@
 import type { Interfaces } from '@oclif/core'
 import { decodingOf, type DecodingOptions } from '../../formats/decode/decoding.ts'
+import type { TopicsChoice } from '../../operations/cluster/chosen-partitions.ts'
 import type { Source } from '../../sources/locate/source.ts'
+import { TopicSelection } from '../../sources/locate/topic-selection.ts'
+import type { OpenedSource } from '../../sources/mount/open-source.ts'
 import type { Encodings } from '../../sources/read/record-json.ts'
 import { RecordSearch, type SearchOptions } from '../../sources/read/record-search.ts'
 import type { SourceSelection, OpenedRecords } from '../../sources/read/record-source.ts'
-import { type ClusterTarget, consumerOf, needOneTarget } from '../flags/cluster.ts'
+import { type Connection, consumerOf, needOneTarget } from '../flags/cluster.ts'
 import { encodingsOf } from '../flags/common.ts'
 import { filterOf } from '../flags/filter.ts'
 import { emptyRangeNote, type rangeFlags, selectionOf } from '../flags/range.ts'
+import type { SourceFlags } from '../flags/remote.ts'
 import type { ProgressOptions } from '../progress.ts'
 import { startReadProgress } from '../read-progress.ts'
 import { ReadingCommand } from './reading-command.ts'
@@ -26,8 +30,8 @@ type RecordFlags = Omit<Interfaces.InferredFlags<typeof rangeFlags>, 'json'> &
 interface RecordRequest {
   readonly flags: RecordFlags
   readonly source: Source
-  /** The topic of a running cluster, which is read instead of the source. */
-  readonly target: ClusterTarget | undefined
+  /** The topics of a running cluster, which are read instead of the source. */
+  readonly target: (Connection & TopicsChoice) | undefined
   readonly options: Pick<SearchOptions, 'skipDamaged' | 'onNote'> & {
     readonly selection: SourceSelection & Pick<RecordFlags, 'isolation'>
     readonly encodings: Encodings
@@ -44,13 +48,28 @@ interface Reading extends Pick<SearchOptions, 'printedWith' | 'watched'> {
 
 /** A command that selects records of files or of a running cluster. */
 export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
+  /** {@link open} for the names and expressions of `--topic`. */
+  protected async openTopics(
+    paths: readonly unknown[],
+    {
+      topic,
+      ...flags
+    }: Omit<SourceFlags, 'topic'> & { readonly topic?: readonly string[] | undefined },
+    options: { readonly skipsDamage: boolean; readonly readsLittle?: boolean },
+  ): Promise<OpenedSource> {
+    const topics = topic && (await TopicSelection.of(topic))
+    return this.open(paths, flags, { ...options, topics })
+  }
+
   protected async requestOf(
     source: Source,
     parsed: Pick<Interfaces.ParserOutput, 'argv' | 'metadata'> & { readonly flags: RecordFlags },
   ): Promise<RecordRequest> {
     const { argv, flags, metadata } = parsed
-    const { target, isolation } = await consumerOf(flags, metadata)
-    needOneTarget(argv.length, target)
+    const { target: cluster, isolation } = await consumerOf(flags, metadata)
+    needOneTarget(argv.length, cluster)
+    const { topics, partition } = source
+    const target = cluster && topics && { ...cluster, topics, partition }
     const empty = emptyRangeNote(flags)
     if (empty !== undefined) this.note(empty)
     const encodings = encodingsOf(flags)
@@ -90,8 +109,8 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
     if (target === undefined)
       records = await search.openFiles(source, { threads: flags.threads, isParquet })
     else {
-      const { openTopic } = await import('../../operations/cluster/topic-sources.ts')
-      records = await search.open(await openTopic(target))
+      const { openTopics } = await import('../../operations/cluster/topic-sources.ts')
+      records = await search.open(await openTopics(target))
     }
     return {
       ...records,

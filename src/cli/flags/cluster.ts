@@ -196,14 +196,15 @@ export function clusterTargetOf(flags: ClusterFlags): ClusterTarget | undefined 
 }
 
 /**
- * {@link clusterTargetOf} for a command that reads records. Unless `--isolation` is given, the `isolation.level` of the file counts.
+ * The cluster from which a command reads records, if the flags name one. Unless `--isolation` is given, the `isolation.level` of the file counts.
  * @param parsed tells which flags have their default
  */
 export async function consumerOf(
-  flags: ClusterFlags & Pick<RangeSelection, 'isolation'>,
+  flags: Omit<ClusterFlags, 'topic' | 'partition'> & Pick<RangeSelection, 'isolation'>,
   parsed: Interfaces.ParserOutput['metadata'],
-): Promise<{ readonly target: ClusterTarget | undefined } & Pick<RangeSelection, 'isolation'>> {
-  const named = clusterTargetOf(flags)
+): Promise<{ readonly target: Connection | undefined } & Pick<RangeSelection, 'isolation'>> {
+  const { 'bootstrap-server': bootstrap } = flags
+  const named = bootstrap === undefined ? undefined : connectionOf(bootstrap, flags)
   if (named === undefined || parsed.flags['isolation']?.setFromDefault !== true) {
     return { target: named, isolation: flags.isolation }
   }
@@ -300,7 +301,7 @@ export function controllerCredentialsOf(
 }
 
 /** Throws InvalidArgumentError unless exactly one of a directory and a cluster is named. */
-export function needOneTarget(paths: number, cluster: ClusterTarget | undefined): void {
+export function needOneTarget(paths: number, cluster: Connection | undefined): void {
   if (paths === 0 && cluster === undefined) {
     throw new InvalidArgumentError(
       'give the directory of a partition, or --bootstrap-server and --topic',

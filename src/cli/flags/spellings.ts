@@ -65,6 +65,7 @@ const SOURCE_FLAGS =
 const SPELLINGS: readonly (Alias | Hint)[] = [
   renamed('-b --broker-list --brokers --bootstrap-servers', 'bootstrap-server'),
   renamed('-t', 'topic'),
+  renamed('--include --whitelist', 'topic', 'read export'),
   renamed('-p', 'partition'),
   renamed('--limit -c', 'max-messages'),
   // The --offset of erase names single records, and no beginning.
@@ -306,6 +307,11 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     '--until-timestamp "7d ago" selects older records',
   ),
   hint('--older-than', '*', '"kafkats retain DIR --config retention.ms=MS" removes old segments'),
+  hint(
+    '--regex',
+    'read export',
+    '--value-regex and --key-regex search for text, and --topic takes an expression for topics',
+  ),
   hint(
     '--grep --search --filter --match --regex --value',
     '--value-regex',

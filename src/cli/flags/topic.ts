@@ -16,6 +16,24 @@ export const topicFlags = {
   }),
 }
 
+/** For the commands that read the records of several topics; spread them after `clusterFlags`. */
+export const severalTopicFlags = {
+  topic: Flags.string({
+    summary: 'Use this topic, or those that an RE2 expression matches; repeatable.',
+    helpValue: 'NAME',
+    helpGroup: 'TOPIC',
+    multiple: true,
+    multipleNonGreedy: true,
+  }),
+  partition: Flags.integer({
+    summary: 'Use only this partition of each topic.',
+    helpValue: 'N',
+    helpGroup: 'TOPIC',
+    min: 0,
+    dependsOn: ['topic'],
+  }),
+}
+
 /** For the commands that choose among the replicas of a cluster; spread them into `flags`. */
 export const replicaFlags = {
   'all-replicas': Flags.boolean({

@@ -39,20 +39,22 @@ interface NamedRoot {
   })[]
 }
 
-/** Sentences on the records that a mirror keeps outside of its partitions, of one topic or of all. */
-export function mirrorNotes(fs: FileSystem, root: NamedRoot, topic?: string): string[] {
+type TopicFilter = (topic: string) => boolean
+
+/** Sentences on the records of the wanted topics that a mirror keeps outside of its partitions. */
+export function mirrorNotes(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): string[] {
   if (ifReadable(() => fs.exists(join(root.dir, MIRROR_NAME))) !== true) return []
-  return [...replacedTopicNotes(fs, root, topic), ...strayNotes(fs, root, topic)]
+  return [...replacedTopicNotes(fs, root, isWanted), ...strayNotes(fs, root, isWanted)]
 }
 
 /** One sentence for each name that had earlier topics. Each is the log directory `NAME/TIME`. */
 export function replacedTopicNotes(
   fs: FileSystem,
   root: Omit<NamedRoot, 'partitions'>,
-  topic?: string,
+  isWanted: TopicFilter = () => true,
 ): string[] {
   return (ifReadable(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
-    .filter((name) => name === (topic ?? name))
+    .filter(isWanted)
     .flatMap((name) => {
       const times = earlierTopics(fs, root.dir, name)
       const last = times.at(-1)
@@ -87,9 +89,9 @@ export function restoreCommand(
 }
 
 /** One sentence for each set of stray directories that a restore takes together: those of one topic id, and of each partition one. */
-function strayNotes(fs: FileSystem, root: NamedRoot, topic: string | undefined): string[] {
+function strayNotes(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): string[] {
   const strays = root.partitions.filter(
-    (each) => each.name.endsWith(STRAY_FOLDER_SUFFIX) && each.topic === (topic ?? each.topic),
+    (each) => each.name.endsWith(STRAY_FOLDER_SUFFIX) && isWanted(each.topic),
   )
   return [...groupBy(strays, (each) => each.topic)].flatMap(([name, own]) => {
     const byId = groupBy(own, (each) => ifReadable(() => topicIdIn(fs, join(root.dir, each.name))))

@@ -112,25 +112,25 @@ export class OffsetListing {
   }
 
   async #list(
-    topic: string,
     partitions: readonly TopicPartition[],
     target: OffsetTarget,
   ): ReturnType<typeof listOffsets> {
     const cluster = this.#cluster
     const listed = await listOffsets(cluster, partitions, [target])
     // ListOffsets knows no topic ids. The lookup fails if these are the offsets of a topic that has replaced ours.
-    await cluster.retrying(() => cluster.currentLeadersOf(topic))
+    const topics = [...new Set(partitions.map(({ topic }) => topic))]
+    await cluster.retrying(() => Promise.all(topics.map((it) => cluster.currentLeadersOf(it))))
     this.#listedAtMs = performance.now()
     return listed
   }
 
   #listed(from: TopicPartition, target: OffsetTarget): Promise<ListedOffset> {
     const cluster = this.#cluster
-    const shared = this.#listings.get(target) ?? this.#list(from.topic, this.#partitions, target)
+    const shared = this.#listings.get(target) ?? this.#list(this.#partitions, target)
     this.#listings.set(target, shared)
     let attempts = 0
     const attempt = async (): Promise<ListedOffset> => {
-      const listing = ++attempts > 1 ? this.#list(from.topic, [from], target) : shared
+      const listing = ++attempts > 1 ? this.#list([from], target) : shared
       const found = (await listing).get(from.name)
       if (typeof found === 'function') return found(target)
       throw found ?? from.refused(undefined, 'returns no offset of')

@@ -1,8 +1,7 @@
 import { BatchFetcher, type OffsetRange } from '../../client/batch-fetcher.ts'
-import { Cluster, type ClusterOptions, isRetriable } from '../../client/cluster.ts'
-import { isOfCluster } from '../../client/refusal.ts'
+import { Cluster, type ClusterOptions } from '../../client/cluster.ts'
 import { type Isolation, TopicFetcher } from '../../client/topic-fetcher.ts'
-import { partitionsOfTopic, TopicPartition } from '../../client/topic-partition.ts'
+import { partitionsOfTopic, type TopicPartition } from '../../client/topic-partition.ts'
 import { Condition } from '../../base/concurrency/condition.ts'
 import { performance } from '../../base/platform/timers.ts'
 import type { TopicChoice } from '../../sources/locate/source.ts'
@@ -12,6 +11,7 @@ import type {
   TopicChanges,
   OpenedRecords,
 } from '../../sources/read/record-source.ts'
+import { ChosenPartitions, type TopicsChoice } from './chosen-partitions.ts'
 import { startOfLast } from './last-records.ts'
 import { PartitionReader } from './partition-reader.ts'
 import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
@@ -20,57 +20,59 @@ import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
 const READ_AHEAD_PARTITIONS = 64
 
 /**
- * Connects to a cluster to read the partitions of a topic.
+ * Connects to a cluster to read the partitions of some topics.
  *
- * Throws BrokerUnreachableError, and BrokerRefusedError for a topic or partition that does not exist.
+ * Throws BrokerUnreachableError, and as {@link ChosenPartitions.first}.
  */
-export async function openTopic(
-  target: ClusterOptions & TopicChoice & { readonly topic: string },
-): Promise<OpenedRecords> {
+export async function openTopics(target: ClusterOptions & TopicsChoice): Promise<OpenedRecords> {
   const cluster = await Cluster.connect(target)
   try {
-    const topic = new TopicSources(cluster, target.topic)
-    const sources = topic.sourcesOf(await partitionsOfTopic(cluster, target.topic, target))
-    return { sources, changes: topic, close: () => cluster.close() }
+    const chosen = new ChosenPartitions(cluster, target)
+    const topics = new TopicSources(cluster, () => chosen.added())
+    const sources = topics.sourcesOf(await chosen.first(target.onNote))
+    return { sources, changes: topics, close: () => cluster.close() }
   } catch (error) {
     await cluster.close()
     throw error
   }
 }
 
-/** The same sources for a caller that is connected already, and does not follow the topic. */
+/** The sources of one topic, for a caller that is connected already and does not follow it. */
 export async function sourcesOfTopic(
   cluster: Cluster,
   choice: TopicChoice & { readonly topic: string },
 ): Promise<readonly RecordSource[]> {
   const partitions = await partitionsOfTopic(cluster, choice.topic, choice)
-  return new TopicSources(cluster, choice.topic).sourcesOf(partitions)
+  return new TopicSources(cluster, () => Promise.resolve([])).sourcesOf(partitions)
 }
 
-/** The partitions of a topic as sources of records that share their requests. */
+/** Partitions as sources of records that share their requests. */
 class TopicSources implements TopicChanges {
   readonly #cluster: Cluster
-  readonly #topic: string
+  readonly #findAdded: () => Promise<readonly TopicPartition[]>
   readonly #fetchers: Partial<Record<Isolation, TopicFetcher>> = {}
   /** The partitions that nothing has been fetched of, in order. */
   readonly #unread = new Set<TopicPartition>()
   readonly #readAhead = new Map<TopicPartition, BatchFetcher>()
   readonly #arrival = new Condition()
   #hasArrived = true
-  #partitionCount = 0
+  /** The place of each partition in the order of reading. */
+  readonly #places = new Map<TopicPartition, number>()
   readonly #added: RecordSource[] = []
   #lookedUpAtMs = performance.now()
   #failure: { readonly error: unknown } | undefined
 
-  constructor(cluster: Cluster, topic: string) {
+  constructor(cluster: Cluster, findAdded: () => Promise<readonly TopicPartition[]>) {
     this.#cluster = cluster
-    this.#topic = topic
+    this.#findAdded = findAdded
   }
 
   sourcesOf(partitions: readonly TopicPartition[]): RecordSource[] {
     const offsets = new TopicOffsets(this.#cluster, partitions)
-    this.#partitionCount += partitions.length
-    for (const each of partitions) this.#unread.add(each)
+    for (const each of partitions) {
+      this.#places.set(each, this.#places.size)
+      this.#unread.add(each)
+    }
     return partitions.map((each) => ({
       name: each.name,
       topic: each.topic,
@@ -99,17 +101,11 @@ class TopicSources implements TopicChanges {
   }
 
   async #lookUp(): Promise<void> {
-    const topic = this.#topic
     this.#lookedUpAtMs = Infinity
     try {
-      const leaders = await this.#cluster.currentLeadersOf(topic)
-      const added = [...leaders.partitions.keys()]
-        .slice(this.#partitionCount)
-        .map((each) => new TopicPartition(this.#cluster, topic, each, leaders))
-      this.#added.push(...this.sourcesOf(added))
+      this.#added.push(...this.sourcesOf(await this.#findAdded()))
     } catch (error) {
-      // The fetches report a cluster that stays away.
-      if (!isOfCluster(error) || !isRetriable(error)) this.#failure = { error }
+      this.#failure = { error }
     }
     this.#lookedUpAtMs = performance.now()
   }
@@ -144,7 +140,8 @@ class TopicSources implements TopicChanges {
   }
 
   #readAheadOf(from: TopicPartition, selection: SourceSelection, offsets: OffsetListing): void {
-    const later = [...this.#unread].filter(({ partition }) => partition > from.partition)
+    const placeOf = (each: TopicPartition): number => this.#places.get(each) ?? 0
+    const later = [...this.#unread].filter((each) => placeOf(each) > placeOf(from))
     for (const next of later.slice(0, READ_AHEAD_PARTITIONS - 1)) {
       const begin = (range: OffsetRange): void => {
         if (!this.#unread.delete(next)) return

@@ -15,7 +15,7 @@ import { parseS3Url, refuseStore } from '../../sources/mount/store-paths.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { checkChoice } from './options.ts'
 import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
-import { withSource } from './source.ts'
+import { withSource, type WithTopics } from './source.ts'
 
 export interface ExportOptions extends RecordsOptions {
   /** The file to write. */
@@ -32,9 +32,18 @@ export interface ExportOptions extends RecordsOptions {
  * Writes records to a Parquet, CSV, TSV or JSON file, which is named `output.partial` until it is complete. After damage or the
  * signal it rejects, and that file stays if `resume` can continue it.
  */
-export async function exportRecords(
+export function exportRecords(
+  path: string | readonly string[],
+  options: WithTopics<ExportOptions>,
+): Promise<ExportResult>
+/** The same without a list of topics. */
+export function exportRecords(
   path: string | readonly string[],
   options: ExportOptions,
+): Promise<ExportResult>
+export async function exportRecords(
+  path: string | readonly string[],
+  options: WithTopics<ExportOptions>,
 ): Promise<ExportResult> {
   // A program without types may leave out the options.
   if (typeof (options as ExportOptions | undefined)?.output !== 'string') {
@@ -49,7 +58,8 @@ export async function exportRecords(
   if (options.latestPerKey === true && resume)
     throw new InvalidArgumentError('latestPerKey and resume exclude each other')
   if (parseS3Url(output) !== undefined) refuseStore(output)
-  const result = await withSource(recordCallOf('exportRecords', path, options), async (source) => {
+  const call = await recordCallOf('exportRecords', path, options)
+  const result = await withSource(call, async (source) => {
     const inputs = new Inputs([...source.inputPaths, ...(await decoderFiles(options))])
     const file = new OutputPath(output, inputs)
     const { search, ...request } = await recordRequestOf(source, options)

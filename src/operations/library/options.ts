@@ -64,7 +64,7 @@ function namesOf(
 export function checkedPaths(
   name: FunctionName,
   path: string | readonly string[],
-  options: TopicChoice,
+  options: Pick<TopicChoice, 'partition'> & { readonly topic?: unknown },
 ): readonly string[] {
   checkOptionNames(options, name, OPTION_NAMES[name])
   if (options.partition !== undefined && options.topic === undefined) {

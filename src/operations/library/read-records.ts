@@ -14,7 +14,7 @@ import {
 } from '../../sources/read/record-json.ts'
 import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 import { recordCallOf, recordRequestOf, type RecordsOptions } from './record-selection.ts'
-import { passFailure, passLosses, sourceOfCall } from './source.ts'
+import { passFailure, passLosses, sourceOfCall, type WithTopics } from './source.ts'
 import { sourcesOf } from '../../sources/read/record-source.ts'
 
 /** Bytes in the chosen encoding. Under `utf8`, bytes that are not UTF-8 come as `{ base64 }`. */
@@ -66,12 +66,21 @@ export type RecordOf<O> = O extends
  *
  * With a decoder, keys or values come decoded. One that cannot be decoded stays as it is, and `onNote` is told.
  */
-export async function* readRecords<O extends RecordsOptions = RecordsOptions>(
+export function readRecords<O extends WithTopics<RecordsOptions>>(
+  path: string | readonly string[],
+  given: O,
+): AsyncGenerator<RecordOf<O>, void, void>
+/** The same without a list of topics. */
+export function readRecords<O extends RecordsOptions = RecordsOptions>(
+  path: string | readonly string[],
+  given?: O,
+): AsyncGenerator<RecordOf<O>, void, void>
+export async function* readRecords<O extends WithTopics<RecordsOptions>>(
   path: string | readonly string[],
   given?: O,
 ): AsyncGenerator<RecordOf<O>, void, void> {
-  const options: RecordsOptions = withPartDecoders(given ?? {})
-  const call = recordCallOf('readRecords', path, options)
+  const options: WithTopics<RecordsOptions> = withPartDecoders(given ?? {})
+  const call = await recordCallOf('readRecords', path, options)
   const source = await sourceOfCall(call)
   try {
     for await (const records of batchesOf(source, options)) {
@@ -91,7 +100,7 @@ export async function* readRecords<O extends RecordsOptions = RecordsOptions>(
 
 async function* batchesOf(
   named: Source,
-  options: RecordsOptions,
+  options: WithTopics<RecordsOptions>,
 ): AsyncGenerator<readonly DecodedRecordJson[], void, void> {
   const { search, selection, encodings, isLabelled, ...reading } = await recordRequestOf(
     named,

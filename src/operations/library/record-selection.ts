@@ -1,13 +1,14 @@
 import { CorruptBatchError, InvalidArgumentError } from '../../base/errors.ts'
 import { decodingOf, type DecodingOptions } from '../../formats/decode/decoding.ts'
 import type { Source } from '../../sources/locate/source.ts'
+import { TopicSelection } from '../../sources/locate/topic-selection.ts'
 import { parseCondition } from '../../sources/read/where/condition-syntax.ts'
 import { NO_FILTER, RecordFilter, wantedText } from '../../sources/read/filter.ts'
 import type { Encodings } from '../../sources/read/record-json.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
 import { RecordSearch } from '../../sources/read/record-search.ts'
 import { checkChoice, type FunctionName } from './options.ts'
-import type { Call, ReadingOptions } from './source.ts'
+import type { Call, ReadingOptions, WithTopics } from './source.ts'
 
 /** Which records are read, and how their bytes become text. The names are those of the flags of `kafkats read`. */
 export interface RecordsOptions extends ReadingOptions, DecodingOptions {
@@ -48,19 +49,37 @@ interface RecordRequest {
 }
 
 /** With `skipDamaged`, a damaged object is noted like a damaged batch. */
-export function recordCallOf(
+export async function recordCallOf(
   name: FunctionName,
   path: Call['path'],
-  options: RecordsOptions,
-): Call {
+  options: WithTopics<RecordsOptions>,
+): Promise<Call> {
   const onDamage: Call['onDamage'] = ({ message }) => options.onNote?.(message)
-  return { name, path, options, onDamage: options.skipDamaged === true ? onDamage : undefined }
+  const topics = await topicsOption(options.topic)
+  return {
+    name,
+    path,
+    options,
+    topics,
+    onDamage: options.skipDamaged === true ? onDamage : undefined,
+  }
+}
+
+/** A program without types may pass null for all topics, or anything else. */
+async function topicsOption(topic: unknown): Promise<TopicSelection | undefined> {
+  if (topic === undefined || topic === null) return undefined
+  const values: unknown[] = [topic].flat()
+  if (values.length > 0 && values.every((each) => typeof each === 'string'))
+    return TopicSelection.of(values)
+  throw new InvalidArgumentError(
+    'the option topic must be a name, an expression, or a list of them',
+  )
 }
 
 /** Throws InvalidArgumentError for an invalid option. */
 export async function recordRequestOf(
   source: Source,
-  options: RecordsOptions,
+  options: WithTopics<RecordsOptions>,
 ): Promise<RecordRequest> {
   const { key, where, encoding = 'utf8', skipDamaged = false } = options
   const { ignoreCase, latestPerKey, signal } = options
@@ -111,7 +130,7 @@ export async function recordRequestOf(
 
 /** A program without types may pass a number. */
 function int64Option(
-  options: RecordsOptions,
+  options: WithTopics<RecordsOptions>,
   name: 'offset' | 'untilOffset' | 'timestamp' | 'untilTimestamp',
 ): bigint | undefined {
   const value = options[name]

@@ -1,4 +1,5 @@
 import { CorruptObjectError, KafkatsError } from '../../base/errors.ts'
+import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
 import { type OpenedSource, openSource } from '../../sources/mount/open-source.ts'
 import {
   type OperationOptions,
@@ -11,7 +12,7 @@ import { entryTest } from '../verify/named-paths.ts'
 
 /** Options of every function that reads. Its paths may lead into archives, S3 and the buckets of tiered storage. */
 export interface ReadingOptions extends OperationOptions {
-  /** Only this topic of a log directory. */
+  /** Only this topic of a log directory. `readRecords` and `exportRecords` take an RE2 expression too. */
   readonly topic?: string | undefined
   /** Only this partition of `topic`. */
   readonly partition?: number | undefined
@@ -25,22 +26,33 @@ export interface ReadingOptions extends OperationOptions {
   readonly noSignRequest?: boolean | undefined
 }
 
+/** The options `O` of `readRecords` or `exportRecords`, with several names or expressions. */
+export type WithTopics<O> = Omit<O, 'topic'> & {
+  /** Only these topics. Each is a name, or an RE2 expression that leaves out the internal topics. */
+  readonly topic?: string | readonly string[] | undefined
+}
+
 /** One call of a public function. */
 export interface Call {
   readonly name: FunctionName
   readonly path: string | readonly string[]
-  readonly options: ReadingOptions & { readonly allReplicas?: boolean | undefined }
+  readonly options: WithTopics<ReadingOptions> & { readonly allReplicas?: boolean | undefined }
+  /** What the option `topic` chooses, for a function that takes several. */
+  readonly topics?: TopicSelection | undefined
   /** Takes the damage of objects, and reading continues. Without it damage is thrown. */
   readonly onDamage?: ((error: KafkatsError) => void) | undefined
 }
 
 /** Checks the arguments of a call, and opens what they name. Close it. */
-export function sourceOfCall({ name, path, options, onDamage }: Call): Promise<OpenedSource> {
+export function sourceOfCall(call: Call): Promise<OpenedSource> {
+  const { name, path, options, topics, onDamage } = call
   const paths = checkedPaths(name, path, options)
-  const { topic, partition, remote, remoteKeys, s3Endpoint, signal, onNote } = options
+  const topic = topics === undefined ? (options as ReadingOptions).topic : undefined
+  const { partition, remote, remoteKeys, s3Endpoint, signal, onNote } = options
   signal?.throwIfAborted()
   return openSource(paths, {
     ...{ topic, partition, onNote, onDamage, signal },
+    topics,
     byNameOnly: name === 'verify' ? entryTest(paths) : () => name === 'recover',
     // A program without types may pass null or false for none.
     remote: remote || undefined,

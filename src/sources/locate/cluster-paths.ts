@@ -38,6 +38,11 @@ export class ClusterPaths {
     this.#byTopic = groupBy(placed, ({ path }) => path.topic)
   }
 
+  /** The topics that have a partition directory. */
+  get topicNames(): readonly string[] {
+    return [...this.#byTopic.keys()]
+  }
+
   get metadataChoice(): MetadataChoice {
     const paths = this.#placed(METADATA_TOPIC).map(({ path }) => path)
     return (this.#choice ??= new MetadataChoice(paths, this.roots))
@@ -55,7 +60,7 @@ export class ClusterPaths {
   /** The replicas of each partition of a topic, or of all topics, in the order of topics and numbers. */
   replicas(topic?: string): readonly PartitionReplicas[] {
     if (topic === undefined)
-      return [...this.#byTopic.keys()].flatMap((each) => this.replicas(each)).sort(byTopicAndNumber)
+      return this.topicNames.flatMap((each) => this.replicas(each)).sort(byTopicAndNumber)
     let found = this.#ranked.get(topic)
     if (found === undefined) {
       const known = topic === METADATA_TOPIC ? undefined : this.layout.topic(topic)

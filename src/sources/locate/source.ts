@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
+import { byTopic } from '../../internal-topics/internal-topics.ts'
 import {
   type FileSystem,
   inStoredCase,
@@ -34,12 +35,13 @@ import {
 import { type PartitionReplicas, takenPath } from './replicas.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { untilNoneMoves } from './live-partition.ts'
-import { lacksOf, type SourceUse } from './losses/lacks.ts'
+import { lacksOf, layoutsOf, type SourceUse } from './losses/lacks.ts'
 import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
 import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './joined-log.ts'
 import { archiveGuessNotes, folderGuessNotes } from './join-guesses.ts'
 import { findPassedOver } from './passed-over.ts'
 import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
+import { TopicSelection } from './topic-selection.ts'
 
 const MAX_LISTED = 10
 
@@ -50,6 +52,8 @@ export interface TopicChoice {
 }
 
 export interface SourceOptions extends TopicChoice {
+  /** In place of `topic`, for a caller that takes several topics. */
+  readonly topics?: TopicSelection | undefined
   /** `logs` and `partitions` give every replica in the log directories of a cluster, and not only the best. */
   readonly allReplicas?: boolean | undefined
   /** The topic or a path may name a partition whose directory is lost, for a caller that reports or rebuilds it. */
@@ -71,6 +75,12 @@ export interface NamedLog {
 
 interface NamedSegments extends JoinedFiles {
   readonly files: ReadonlyMap<FilePath, SegmentFile>
+}
+
+/** The topics that the options choose in either way; undefined for all. */
+export function chosenTopicsOf({ topic, topics }: SourceOptions): TopicSelection | undefined {
+  // A program without types may pass null for none.
+  return topics ?? (topic === undefined || topic === null ? undefined : new TopicSelection([topic]))
 }
 
 /**
@@ -95,8 +105,11 @@ export class Source implements TopicChoice {
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
   readonly #namedTopics: SourceOptions['namedTopics']
+  readonly #givenTopics: TopicSelection | undefined
+  #topics: TopicSelection | undefined
   #named: readonly ResolvedPath[] | undefined
   #shownDirs: ReadonlyMap<string, string> | undefined
+  #knownPartitions: readonly TopicPartition[] | undefined
   #node: NodePaths | undefined
   #clusters: readonly ClusterPaths[] | undefined
   #segments: NamedSegments | undefined
@@ -113,7 +126,21 @@ export class Source implements TopicChoice {
     this.#takesLost = options.takesLost === true
     this.#onNote = options.onNote
     this.#namedTopics = options.namedTopics
+    this.#givenTopics = chosenTopicsOf(options)
   }
+
+  /** The chosen topics; undefined for all. Throws InvalidArgumentError for an invalid expression. */
+  get topics(): TopicSelection | undefined {
+    const given = this.#givenTopics
+    if (given?.hasExpressions !== true) return given
+    return (this.#topics ??= given.among(
+      new Set(this.named.flatMap(partitionsAt).map(({ topic }) => topic)),
+    ))
+  }
+
+  /** Whether a partition is among the chosen ones. */
+  readonly chooses = ({ topic, partition }: TopicPartition): boolean =>
+    partition === (this.partition ?? partition) && (this.topics?.has(topic) ?? true)
 
   /** What each path is, whatever topic is chosen. The log directories of a cluster take the place of their parent. */
   get named(): readonly ResolvedPath[] {
@@ -127,10 +154,10 @@ export class Source implements TopicChoice {
 
   /** The same without other topics: their paths are left out, and a log directory has only the chosen partitions. */
   get chosen(): readonly ResolvedPath[] {
-    if (this.topic === undefined) return this.named
+    if (this.topics === undefined) return this.named
     this.#requireAmong(this.named.flatMap(partitionsAt))
     return this.named.flatMap((found): ResolvedPath[] => {
-      const partitions = partitionsAt(found).filter((each) => isChosen(this, each))
+      const partitions = this.#chosenAt(found)
       if (found.kind === 'data-root') return [{ ...found, partitions }]
       return partitions.length > 0 ? [found] : []
     })
@@ -138,13 +165,13 @@ export class Source implements TopicChoice {
 
   /** For those who work on files: with a topic, its partition directories take the place of a log directory. */
   get chosenTargets(): readonly ResolvedPath[] {
-    if (this.topic === undefined) return this.named
+    if (this.topics === undefined) return this.named
     return this.chosen.flatMap((found) => (found.kind === 'data-root' ? found.partitions : found))
   }
 
   /** The paths of {@link chosenTargets}. Without a topic they need not be valid. */
   get chosenPaths(): readonly string[] {
-    if (this.topic === undefined && !this.#hasCluster()) return this.paths
+    if (this.topics === undefined && !this.#hasCluster()) return this.paths
     return this.chosenTargets.map(({ shown }) => shown)
   }
 
@@ -153,7 +180,7 @@ export class Source implements TopicChoice {
    * valid and no topic is chosen, all are left unresolved, for those who continue with the others.
    */
   get logTargets(): readonly (string | ResolvedPath)[] {
-    if (this.topic !== undefined) return this.chosenTargets
+    if (this.topics !== undefined) return this.chosenTargets
     if (!this.#hasCluster()) return ifReadable(() => this.named) ?? this.paths
     return this.named.filter((found) => found.kind !== 'data-root' || withLogs(found).length > 0)
   }
@@ -216,7 +243,8 @@ export class Source implements TopicChoice {
   /** Whether a list is named: several paths, a log directory, or without any path a cluster, however many partitions they have. */
   get isList(): boolean {
     if (this.paths.length > 1) return true
-    return this.partition === undefined && this.named.every(({ kind }) => kind === 'data-root')
+    const isOne = this.partition !== undefined && this.topics?.isSeveral !== true
+    return !isOne && this.named.every(({ kind }) => kind === 'data-root')
   }
 
   /** Worker threads open files on the disk, so they cannot help with a bucket, an archive or a deleted segment. */
@@ -224,7 +252,10 @@ export class Source implements TopicChoice {
     return this.fs.mounts === undefined && !this.named.some(isDeletedSegment)
   }
 
-  /** The chosen logs, those of each path in the order of topics and numbers. A file must be the `.log` or `.log.deleted` of a segment. */
+  /**
+   * The chosen logs, those of each path in the order of topics and numbers. Several chosen topics
+   * come one after the other. A file must be the `.log` or `.log.deleted` of a segment.
+   */
   logs(): readonly NamedLog[] {
     const logs = this.best().flatMap((found): NamedLog[] =>
       found.kind === 'file'
@@ -234,7 +265,8 @@ export class Source implements TopicChoice {
     this.#requireAmong(logs.map(({ partition }) => partition))
     const distinct = logs.map((each) => each.joined?.log.placed[0].file ?? each)
     if (!this.allReplicas) this.#noteOnce(namedReplicaNotes(distinct, this.named))
-    return logs
+    if (this.topics?.isSeveral !== true) return logs
+    return logs.sort((a, b) => byTopic(a.partition.topic, b.partition.topic))
   }
 
   /** {@link logs} for those who write or send a log in one piece: the files of one log are a partition that has only them. */
@@ -313,6 +345,7 @@ export class Source implements TopicChoice {
     const { fs, paths, topic, partition, allReplicas } = this
     const own = {
       topic,
+      topics: this.#severalTopics,
       partition,
       allReplicas,
       namedTopics: this.#namedTopics,
@@ -328,7 +361,8 @@ export class Source implements TopicChoice {
   /** Other paths with the same options. */
   withPaths(paths: readonly string[]): Source {
     const { fs, topic, partition, allReplicas } = this
-    return new Source(fs, paths, { topic, partition, allReplicas, onNote: this.#onNote })
+    const topics = this.#severalTopics
+    return new Source(fs, paths, { topic, topics, partition, allReplicas, onNote: this.#onNote })
   }
 
   /** {@link node} with only the chosen partitions. */
@@ -376,7 +410,7 @@ export class Source implements TopicChoice {
         .filter(({ kind }) => kind !== 'file')
         .flatMap(partitionsAt)
     const taken = {
-      isChosen: (each: TopicPartition) => isChosen(this, each),
+      isChosen: this.chooses,
       read,
       whole: this.#whole(),
       created,
@@ -399,7 +433,9 @@ export class Source implements TopicChoice {
     if (this.#onNote === undefined) return
     for (const path of except) this.#passedOver.add(resolve(path))
     this.#notePassedOverIn(this.#whole(), command)
-    const chosen = this.named.filter((each) => each.kind !== 'partition' || isChosen(this, each))
+    const chosen = this.named.filter(
+      (each) => each.kind !== 'partition' || this.#chosenAt(each).length > 0,
+    )
     this.#noteOnce([...folderGuessNotes(chosen), ...archiveGuessNotes(this.fs, chosen)])
   }
 
@@ -409,15 +445,14 @@ export class Source implements TopicChoice {
   }
 
   /** Adds the partitions whose whole log is gone to {@link losses}, for a command that chooses among them or asks after its work. */
-  checkLostLogs(isWanted = (each: TopicPartition): boolean => isChosen(this, each)): void {
+  checkLostLogs(isWanted = this.chooses): void {
     this.losses.errors.push(...lostLogErrors(this, isWanted))
   }
 
   #whole(): readonly PartitionPath[] {
     return this.named
       .filter(({ kind }) => kind !== 'file')
-      .flatMap(partitionsAt)
-      .filter((each) => isChosen(this, each))
+      .flatMap((found) => this.#chosenAt(found))
   }
 
   #notePassedOverIn(partitions: readonly PartitionPath[], command?: TakingCommand): void {
@@ -467,7 +502,9 @@ export class Source implements TopicChoice {
   }
 
   #replicasIn(cluster: ClusterPaths): readonly PartitionReplicas[] {
-    return cluster.replicas(this.topic).filter((each) => isChosen(this, each))
+    const topics = this.topics?.chosenOf(cluster.topicNames)
+    const all = topics?.flatMap((topic) => cluster.replicas(topic)) ?? cluster.replicas()
+    return all.filter(this.chooses)
   }
 
   #bestIn(cluster: ClusterPaths): readonly PartitionPath[] {
@@ -483,7 +520,9 @@ export class Source implements TopicChoice {
   }
 
   #leavesOut(cluster: ClusterPaths, found: PartitionReplicas): boolean {
-    const isNamed = found.topic === this.topic || this.#namedTopics?.includes(found.topic) === true
+    const { topic } = found
+    const isNamed =
+      this.topics?.isNamed(topic) === true || this.#namedTopics?.includes(topic) === true
     return !isNamed && cluster.isDeleted(found)
   }
 
@@ -508,17 +547,54 @@ export class Source implements TopicChoice {
     for (const text of texts) this.note(text)
   }
 
+  /** Throws unless each name and each expression finds something, and some log can be read. */
   #requireAmong(found: readonly TopicPartition[]): void {
-    const isWanted = (each: TopicPartition): boolean => isChosen(this, each)
-    if (this.topic === undefined || found.some(isWanted)) return
-    if (this.#takesLost && lostPartitions(this, isWanted).length > 0) return
-    const [lost] = lostLogErrors(this, isWanted)
+    const { topics, partition } = this
+    if (topics === undefined) return
+    const where = this.paths.join(', ')
+    const present = new Set(found.filter(this.chooses).map(({ topic }) => topic))
+    const absent = topics.names.filter((topic) => !present.has(topic))
+    if (present.size === 0 && this.#takesLost && lostPartitions(this, this.chooses).length > 0)
+      return
+    for (const topic of absent) {
+      // A lost topic is reported after the records of the others.
+      if (lostLogErrors(this, (each) => isChosen({ topic, partition }, each)).length === 0)
+        requireChosen({ topic, partition }, found, where)
+    }
+    const known = topics.hasExpressions ? this.#known() : []
+    const unmatched = topics.findUnmatched(known, where, partition)
+    if (unmatched !== undefined)
+      throw new InvalidArgumentError(unmatched.message, { hint: unmatched.hint })
+    this.#noteOnce(topics.notes(known))
+    if (present.size > 0) return
+    const [lost, ...others] = lostLogErrors(this, this.chooses)
     if (lost !== undefined) {
       // It ends the command, and is not reported a second time.
-      this.losses.errors.length = 0
+      this.losses.errors.splice(0, Infinity, ...(topics.isSeveral ? others : []))
       throw lost
     }
-    requireChosen(this, found, this.paths.join(', '))
+    requireChosen({ topic: known.find(this.chooses)?.topic, partition }, found, where)
+  }
+
+  /** The partitions that an expression can match, also those that only the metadata log has. */
+  #known(): readonly TopicPartition[] {
+    return (this.#knownPartitions ??= [
+      ...this.named.filter(isOfTopic).flatMap(partitionsAt),
+      ...layoutsOf(this).flatMap((layout) => layout.absentPartitions()),
+    ])
+  }
+
+  /** The option `topics`. */
+  get #severalTopics(): TopicSelection | undefined {
+    return this.topic === undefined ? this.#givenTopics : undefined
+  }
+
+  /** The chosen partitions at a path. */
+  #chosenAt(found: ResolvedPath): readonly PartitionPath[] {
+    const { topics } = this
+    return partitionsAt(found).filter(
+      (each) => this.chooses(each) && (isOfTopic(found) || (topics?.isNamed(each.topic) ?? true)),
+    )
   }
 }
 
@@ -563,6 +639,12 @@ export function requireChosen(
 export function partitionsAt(found: ResolvedPath): readonly PartitionPath[] {
   if (found.kind === 'data-root') return currentPartitions(found)
   return [found.kind === 'file' ? found.partition : found]
+}
+
+/** `data/*` also has files and directories of no topic, which an expression must not take for one. */
+function isOfTopic(found: ResolvedPath): boolean {
+  if (found.kind === 'file') return isSegment(found) && found.partition.partition >= 0
+  return found.kind === 'data-root' || found.partition >= 0
 }
 
 function isSegment(file: FilePath): boolean {

@@ -22,14 +22,15 @@ import { remoteFile, segmentFileName, segmentFiles } from '../tiered/segment-fil
 import type { TieredParent } from '../tiered/tiered-mount.ts'
 import type { StoreMounts } from './store-mounts.ts'
 import { isOrdinary } from './store-paths.ts'
+import type { TopicSelection } from '../locate/topic-selection.ts'
 
 const ALONE_NOTE =
   'a bucket alone lacks the newest records, which are only on the brokers. Deleted records may reappear, because the log start offset is unknown, and read_committed stops before transactions that are open at the end. To read the whole log, name a log directory and give the bucket to --remote'
 
 export interface AloneOptions {
   readonly context: RemoteContext
-  /** The only topic that will be read. */
-  readonly topic: string | undefined
+  /** The only topics that will be read. */
+  readonly topics: TopicSelection | undefined
   /** See `ViewOptions`. */
   readonly mayGuess: boolean
 }
@@ -88,10 +89,13 @@ export class BucketsAlone {
     this.#options.context.onNote(ALONE_NOTE)
   }
 
-  /** If the wanted topic is not there, all names help to say so. */
+  /** An expression needs all names. If a named topic is not there, they help to say so. */
   #namesIn(bucket: Bucket): string[] {
-    const wanted = bucket.partitionsByName(this.#options.topic)
-    return [...(wanted.size > 0 ? wanted : bucket.partitionsByName()).keys()]
+    const { topics } = this.#options
+    const names = topics === undefined || topics.hasExpressions ? [] : topics.names
+    const wanted = names.map((topic) => bucket.partitionsByName(topic))
+    const isEnough = wanted.length > 0 && wanted.every(({ size }) => size > 0)
+    return (isEnough ? wanted : [bucket.partitionsByName()]).flatMap((each) => [...each.keys()])
   }
 
   /** The partition directories of Pinterest's uploader have Kafka's names, but their segments may overlap. */

@@ -32,6 +32,7 @@ import { type ErrorContext, finishHint, type HintContext } from '../hints.ts'
 import { LooseFiles } from './loose-files.ts'
 import { findLoosePath, isKnownName, STDIN_PATH } from './loose-paths.ts'
 import { mountFolder } from './loose-folders.ts'
+import type { TopicSelection } from '../locate/topic-selection.ts'
 
 /** Room for the chunks and indexes that a few readers are at. */
 const DECODED_CACHE_BYTES = 32 * 1024 * 1024
@@ -41,8 +42,8 @@ export interface MountOptions extends S3Options {
   readonly remote?: string | undefined
   /** The files of private keys, by key id. */
   readonly keyFiles: ReadonlyMap<string, string>
-  /** The only topic that will be read. */
-  readonly topic?: string | undefined
+  /** The only topics that will be read. */
+  readonly topics?: TopicSelection | undefined
   /** Only a few records will be read, through a `RecordSource`. */
   readonly readsLittle: boolean
   /** Takes each damage of objects once, and reading continues after it. Without it damage is thrown. */
@@ -274,10 +275,10 @@ export class MountedPaths implements Mounts {
     const paths: string[] = []
     for (const path of named) paths.push(await this.#mountOne(path))
     if (remote === undefined) {
-      const { topic, readsLittle: mayGuess } = this.#options
+      const { topics, readsLittle: mayGuess } = this.#options
       const alone = new BucketsAlone(this.#stores, this.#parents, {
         context: this.#context,
-        topic,
+        topics,
         mayGuess,
       })
       for (const [at, path] of paths.entries()) {
@@ -357,7 +358,7 @@ export class MountedPaths implements Mounts {
 
   #join(paths: readonly string[], bucket: Bucket): void {
     const { fs } = this.#stores
-    const { topic, readsLittle: mayGuess } = this.#options
+    const { topics, readsLittle: mayGuess } = this.#options
     const wanted = new Map<string, Set<string> | 'all'>()
     // A file of a remote segment is not on the disk.
     const isRemoteFile = (path: string): boolean =>
@@ -372,7 +373,7 @@ export class MountedPaths implements Mounts {
       const joined = new TieredPartitions(fs, root, { bucket, context: this.#context, mayGuess })
       const isWanted = (name: string): boolean =>
         (names === 'all' || names.has(name)) &&
-        (topic === undefined || parsePartitionFolder(name)?.topic === topic)
+        (topics?.has(parsePartitionFolder(name)?.topic ?? '') ?? true)
       this.#parents.set(root, { open: (name) => (isWanted(name) ? joined.open(name) : undefined) })
       if (names === 'all') this.joinedRoots.push(joined)
     }

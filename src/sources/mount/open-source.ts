@@ -3,11 +3,13 @@ import { CorruptBatchError, InvalidArgumentError, KafkatsError } from '../../bas
 import {
   diskFileSystem,
   inStoredCase,
+  isDataRoot,
   parseFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
 import { finishHint } from '../hints.ts'
-import { Source, type SourceOptions } from '../locate/source.ts'
+import { chosenTopicsOf, Source, type SourceOptions } from '../locate/source.ts'
+import type { TopicSelection } from '../locate/topic-selection.ts'
 import type { MountedPaths, MountOptions } from './mounted-paths.ts'
 import {
   isFileOnDisk,
@@ -115,13 +117,14 @@ export async function openSource(
       { hint: 'to read a bucket alone, name it as the path' },
     )
   }
+  const topics = chosenTopicsOf(options)
   // A topic chooses among the entries of `data/*`, whatever else lies there.
   const byNameOnly = (path: string): boolean =>
     options.byNameOnly?.(path) === true ||
-    (options.topic !== undefined &&
+    (topics !== undefined &&
       paths.length > 1 &&
       isFileOnDisk(path) &&
-      parsePartitionFolder(basename(dirname(resolve(path))))?.topic !== options.topic)
+      !isChosenFolder(dirname(resolve(path)), topics))
   const isOnDisk = (path: string): boolean =>
     !isInStore(path) &&
     isOrdinary(path, diskFileSystem) &&
@@ -133,12 +136,20 @@ export async function openSource(
   const onNote = (text: string): void => options.onNote?.(text)
   const mounted = await MountedPaths.open(paths, {
     ...options,
+    topics,
     keyFiles,
     readsLittle,
     byNameOnly,
     onNote,
   })
   return new OpenedSource(paths, options, mounted)
+}
+
+/** A log directory such as `broker-1` is named like a partition, but no expression means it. */
+function isChosenFolder(dir: string, topics: TopicSelection): boolean {
+  const topic = parsePartitionFolder(basename(dir))?.topic
+  if (topic === undefined || !topics.has(topic)) return false
+  return topics.isNamed(topic) || !isDataRoot(diskFileSystem, dir)
 }
 
 /** Throws InvalidArgumentError for a value of `--s3-endpoint` that is no URL. */

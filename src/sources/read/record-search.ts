@@ -1,6 +1,7 @@
 import { decoderOfTopic, type InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
+import { addedFolders } from './added-folders.ts'
 import { countRecords } from './count.ts'
 import type { Decoding } from './decoding.ts'
 import { NO_FILTER, RecordFilter } from './filter.ts'
@@ -53,7 +54,9 @@ export class RecordSearch {
       const { endOffset } = this.#options.selection
       this.#pieces = new Pieces({ ...workers, sources, endOffset, formOf: this.#formOf })
     }
-    return this.open({ sources, close: async () => this.#pieces?.close() })
+    const mayGrow = this.#options.selection.follow === true && source.topics?.isSeveral === true
+    const changes = mayGrow && source.isList ? addedFolders(source) : undefined
+    return this.open({ sources, changes, close: async () => this.#pieces?.close() })
   }
 
   /** The answer must not depend on the threads, because Parquet's row groups end where pieces do. */

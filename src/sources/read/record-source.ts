@@ -35,9 +35,9 @@ export interface RecordSource extends PartitionName {
 
 export type SourcesWrapper = (sources: readonly RecordSource[]) => readonly RecordSource[]
 
-/** What a cluster tells a reader that follows a topic. */
+/** What a reader that follows topics is told. */
 export interface TopicChanges {
-  /** The partitions that have appeared since the last call, for a reader of the whole topic. Throws if the topic was replaced. */
+  /** The partitions that have appeared since the last call. Throws if a cluster has replaced a topic. */
   added(): readonly RecordSource[]
   /** Resolves as soon as a response has arrived since the last call, and after `ms` at the latest. */
   wait(ms: number): Promise<void>
@@ -46,7 +46,7 @@ export interface TopicChanges {
 /** Partitions, with the threads or the connections through which they are read. Close it. */
 export interface OpenedRecords {
   readonly sources: readonly RecordSource[]
-  /** Only a cluster has them. */
+  /** A cluster has them, and so do the log directories in which several topics are followed. */
   readonly changes?: TopicChanges | undefined
   close(): Promise<void>
 }

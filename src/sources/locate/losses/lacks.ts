@@ -14,12 +14,13 @@ import { currentPartitions, type PartitionPath, type ResolvedPath } from '../res
 import type { FileSystem, TopicPartition } from '../../../storage/index.ts'
 import type { ClusterPaths } from '../cluster-paths.ts'
 import type { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
+import type { TopicSelection } from '../topic-selection.ts'
 
 /** What the notes need of a `Source`. */
 interface Named {
   readonly fs: FileSystem
   readonly paths: readonly string[]
-  readonly topic: string | undefined
+  readonly topics: TopicSelection | undefined
   readonly partition: number | undefined
   readonly named: readonly ResolvedPath[]
   readonly clusters: readonly ClusterPaths[]
@@ -52,7 +53,7 @@ const sideFiles: Notes = (source, { isChosen }) => {
 }
 
 /** A layout for each cluster, and for each other node, whose log directories are named. */
-function layoutsOf(source: Named): readonly NodeLayout[] {
+export function layoutsOf(source: Named): readonly NodeLayout[] {
   const roots = source.named.filter((found) => found.kind === 'data-root')
   const alone = roots.filter((root) => source.clusterOf(root) === undefined)
   return groupByNode(alone, source.fs)
@@ -85,7 +86,7 @@ const gapsAlone: Notes = (source, taken) =>
 /** The partitions that the metadata log has and the named log directories lack, and what a mirror has set aside. */
 const absentPartitions: Notes = (source, taken) => {
   const { isChosen, created } = taken
-  const { fs, named, topic } = source
+  const { fs, named, topics } = source
   const roots = named.filter((found) => found.kind === 'data-root')
   const here = new Set([...roots.flatMap(currentPartitions), ...created].map(({ name }) => name))
   const layouts = layoutsOf(source)
@@ -95,7 +96,7 @@ const absentPartitions: Notes = (source, taken) => {
   return [
     ...absenceNotes([...new Map(absent.map((each) => [each.name, each])).values()]),
     ...numberGaps(source, taken, layouts),
-    ...roots.flatMap((root) => mirrorNotes(fs, root, topic)),
+    ...roots.flatMap((root) => mirrorNotes(fs, root, (topic) => topics?.has(topic) ?? true)),
   ]
 }
 

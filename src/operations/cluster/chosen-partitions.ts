@@ -1,0 +1,84 @@
+import { readAllMetadata } from '../../client/catalog.ts'
+import { type Cluster, isRetriable } from '../../client/cluster.ts'
+import type { Place } from '../../client/list-offsets.ts'
+import { isOfCluster, refusal } from '../../client/refusal.ts'
+import { partitionsOfTopic, TopicPartition } from '../../client/topic-partition.ts'
+import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
+
+export interface TopicsChoice {
+  readonly topics: TopicSelection
+  /** The only partition of each topic. */
+  readonly partition: number | undefined
+}
+
+/** Finds the chosen partitions of a cluster, each once. It creates no topic. */
+export class ChosenPartitions {
+  readonly #cluster: Cluster
+  readonly #choice: TopicsChoice
+  readonly #found = new Set<string>()
+
+  constructor(cluster: Cluster, choice: TopicsChoice) {
+    this.#cluster = cluster
+    this.#choice = choice
+  }
+
+  /**
+   * Those that there are now, in the order of topics and numbers.
+   * @throws BrokerRefusedError for a name or an expression that finds nothing
+   */
+  async first(onNote?: (text: string) => void): Promise<readonly TopicPartition[]> {
+    const cluster = this.#cluster
+    const { topics, partition } = this.#choice
+    const listed = await cluster.retrying(() => this.#listed())
+    const unmatched = topics.findUnmatched(listed, cluster.bootstrap, partition)
+    if (unmatched !== undefined) {
+      const hint = `${unmatched.hint} (a cluster lists only the topics that the user may DESCRIBE)`
+      throw refusal('UNKNOWN_TOPIC_OR_PARTITION', unmatched.message, { hint })
+    }
+    for (const text of topics.notes(listed)) onNote?.(text)
+    const all = await Promise.all(
+      this.#topicsOf(listed).map((topic) => partitionsOfTopic(cluster, topic, { partition })),
+    )
+    return this.#newOf(all.flat())
+  }
+
+  /** Those that have appeared since the last call. Throws BrokerRefusedError if a topic was replaced. */
+  async added(): Promise<readonly TopicPartition[]> {
+    const cluster = this.#cluster
+    const partitionsOf = async (topic: string): Promise<TopicPartition[]> => {
+      const leaders = await cluster.currentLeadersOf(topic)
+      return leaders.partitions.map((_, at) => new TopicPartition(cluster, topic, at, leaders))
+    }
+    const topics = this.#topicsOf(await this.#listed().catch(noneForNow))
+    const all = await Promise.all(topics.map((topic) => partitionsOf(topic).catch(noneForNow)))
+    return this.#newOf(all.flat())
+  }
+
+  /** All partitions that the user may see, if an expression needs them. */
+  async #listed(): Promise<readonly Place[]> {
+    if (!this.#choice.topics.hasExpressions) return []
+    const { topics } = await readAllMetadata(this.#cluster)
+    return topics.flatMap(({ name: topic, partitions }) =>
+      topic === null ? [] : partitions.map((each) => ({ topic, partition: each.partitionIndex })),
+    )
+  }
+
+  #topicsOf(listed: readonly Place[]): readonly string[] {
+    return this.#choice.topics.chosenOf(listed.filter(this.#hasNumber).map(({ topic }) => topic))
+  }
+
+  readonly #hasNumber = ({ partition }: Place): boolean =>
+    partition === (this.#choice.partition ?? partition)
+
+  #newOf(all: readonly TopicPartition[]): readonly TopicPartition[] {
+    const added = all.filter((each) => this.#hasNumber(each) && !this.#found.has(each.name))
+    for (const each of added) this.#found.add(each.name)
+    return added
+  }
+}
+
+/** The fetches report a cluster or a topic that stays away. */
+function noneForNow(error: unknown): never[] {
+  if (isOfCluster(error) && isRetriable(error)) return []
+  throw error
+}

@@ -1,0 +1,169 @@
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { isValidTopicName, type TopicPartition } from '../../storage/index.ts'
+
+/** A name with the wildcards of a shell, and with a `*` that is not that of `.*`. */
+const WILDCARDS = /^(?=.*(?<!\.)\*)[\w.*?-]+$/
+/** kcat takes this for the beginning of a name. */
+const KCAT_PREFIX = /^\^[\w.-]+$/
+
+interface Expression {
+  readonly text: string
+  /** Whether it matches the whole name, also that of an internal topic. */
+  readonly matches: (topic: string) => boolean
+  /** Set if it is not valid, so that it can only be the name of a directory. */
+  readonly fault?: InvalidArgumentError
+  /** What a shell or kcat would mean by the same text. */
+  readonly meant?: Expression | undefined
+}
+
+/**
+ * The topics that names and RE2 expressions choose, alike in log directories and on a cluster. A
+ * valid topic name means that topic alone, and an expression leaves out the internal topics.
+ */
+export class TopicSelection {
+  readonly #names: ReadonlySet<string>
+  readonly #expressions: readonly Expression[]
+  readonly #matched = new Map<string, boolean>()
+
+  constructor(names: readonly string[], expressions: readonly Expression[] = []) {
+    this.#names = new Set(names.toSorted(byTopic))
+    this.#expressions = expressions
+  }
+
+  /** RE2 is loaded only for a value that is no topic name. {@link among} refuses an invalid one. */
+  static async of(values: readonly string[]): Promise<TopicSelection> {
+    const texts = new Set(values.filter((value) => !isValidTopicName(value)))
+    const expressions = await Promise.all([...texts].sort().map(expressionOf))
+    return new TopicSelection(values.filter(isValidTopicName), expressions)
+  }
+
+  /** The topics that are named one by one, in the order in which they are read. */
+  get names(): readonly string[] {
+    return [...this.#names]
+  }
+
+  get hasExpressions(): boolean {
+    return this.#expressions.length > 0
+  }
+
+  /** Whether it can choose more than one topic, however many it finds. */
+  get isSeveral(): boolean {
+    return this.hasExpressions || this.#names.size > 1
+  }
+
+  isNamed(topic: string): boolean {
+    return this.#names.has(topic)
+  }
+
+  has(topic: string): boolean {
+    if (this.isNamed(topic)) return true
+    let isMatched = this.#matched.get(topic)
+    if (isMatched === undefined) {
+      isMatched = this.#expressions.some((each) => chooses(each, topic))
+      this.#matched.set(topic, isMatched)
+    }
+    return isMatched
+  }
+
+  /** The named topics, and those of `topics` that an expression chooses, in the order of reading. */
+  chosenOf(topics: Iterable<string>): readonly string[] {
+    return [...new Set([...this.#names, ...topics])].filter((it) => this.has(it)).sort(byTopic)
+  }
+
+  /**
+   * The selection for directories with these topics. A copy may have a name that Kafka would
+   * refuse, and a value that is exactly such a name is no expression.
+   * @throws InvalidArgumentError for any other value that is not a valid expression
+   */
+  among(topics: ReadonlySet<string>): TopicSelection {
+    const names = this.#expressions.map(({ text }) => text).filter((text) => topics.has(text))
+    const expressions = this.#expressions.filter(({ text }) => !topics.has(text))
+    for (const { fault } of expressions) if (fault !== undefined) throw fault
+    return new TopicSelection([...this.#names, ...names], expressions)
+  }
+
+  /**
+   * What to say of the expressions that choose none of the known partitions; undefined if each
+   * chooses some.
+   * @param where what was searched
+   * @param partition the only number that is wanted
+   */
+  findUnmatched(
+    known: readonly TopicPartition[],
+    where: string,
+    partition: number | undefined,
+  ): { readonly message: string; readonly hint: string } | undefined {
+    const wanted = topicsOf(known.filter((it) => it.partition === (partition ?? it.partition)))
+    const unmatched = this.#expressions.filter((each) => !wanted.some((it) => chooses(each, it)))
+    const [first] = unmatched
+    if (first === undefined) return undefined
+    const texts = unmatched.map(({ text }) => `"${text}"`).join(' or ')
+    const what = partition === undefined ? 'topic' : `partition ${partition} of a topic`
+    return {
+      message: `${where} has no ${what} that matches ${texts}`,
+      hint: unmatchedHint(first, topicsOf(known)),
+    }
+  }
+
+  /** Names the topics that are left out although a shell or kcat would take them. */
+  notes(known: readonly TopicPartition[]): readonly string[] {
+    return this.#expressions.flatMap(({ text, meant }) => {
+      if (meant === undefined) return []
+      const others = topicsOf(known).filter((it) => chooses(meant, it) && !this.has(it))
+      if (others.length === 0) return []
+      return `"${text}" is a regular expression for whole names, and leaves out ${namesText(others)}; --topic ${shellQuoted(meant.text)} does not`
+    })
+  }
+}
+
+function chooses({ matches }: Expression, topic: string): boolean {
+  return !isKafkasOwn(topic) && matches(topic)
+}
+
+function topicsOf(partitions: readonly TopicPartition[]): readonly string[] {
+  return [...new Set(partitions.map(({ topic }) => topic))].sort(byTopic)
+}
+
+async function expressionOf(text: string): Promise<Expression> {
+  const { topicPattern } = await import('../../internal-topics/topic-pattern.ts')
+  const other = meantText(text)
+  const meant = other === undefined ? undefined : await expressionOf(other)
+  try {
+    const pattern = topicPattern(text)
+    return { text, matches: (topic) => pattern(new Set([topic])).length > 0, meant }
+  } catch (error) {
+    if (!(error instanceof InvalidArgumentError)) throw error
+    const hint =
+      meant === undefined ? "give a topic's name, or an RE2 expression" : meantHint(meant)
+    const fault = new InvalidArgumentError(`--topic ${error.message}`, { hint })
+    return { text, matches: (topic) => topic === text, fault }
+  }
+}
+
+function meantText(text: string): string | undefined {
+  if (KCAT_PREFIX.test(text)) return `${text.slice(1)}.*`
+  if (!WILDCARDS.test(text)) return undefined
+  return text.replace(/\.?\*+|[.?]/g, (mark) => ({ '.': '\\.', '?': '.' })[mark] ?? '.*')
+}
+
+function meantHint({ text }: Expression): string {
+  return `an expression must match the whole name, and ".*" stands for any text: --topic ${shellQuoted(text)}`
+}
+
+function unmatchedHint(expression: Expression, topics: readonly string[]): string {
+  const { text, matches, meant } = expression
+  const matched = topics.filter((topic) => chooses(expression, topic))
+  if (matched.length > 0) return `without --partition it chooses ${namesText(matched)}`
+  const internal = topics.find(matches)
+  if (internal !== undefined)
+    return `an expression leaves out the internal topics; --topic ${internal} reads one`
+  if (meant !== undefined && topics.some((topic) => chooses(meant, topic))) return meantHint(meant)
+  if (/,(?!\d*\})/.test(text)) return 'give --topic once for each name or expression'
+  const others = topics.filter((topic) => !isKafkasOwn(topic))
+  return others.length === 0
+    ? 'there is no topic that an expression could match'
+    : `an expression must match the whole name; there are ${namesText(others)}`
+}
