@@ -55,13 +55,13 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       command: '<%= config.bin %> read data --topic payments --key customer-38',
     },
     {
+      description: 'Print what is left of a damaged log.',
+      command: '<%= config.bin %> read data/orders-0 --skip-damaged',
+    },
+    {
       description: 'Print the last records of several topics in the order of their times.',
       command:
         "<%= config.bin %> read data --topic payments --topic 'orders-.*' --merge time --last 10",
-    },
-    {
-      description: 'Print what is left of a damaged log.',
-      command: '<%= config.bin %> read data/orders-0 --skip-damaged',
     },
   ]
   static override args = recordArgs
