@@ -91,6 +91,7 @@ const SELECTIONS: [values: string[], topics: string[]][] = [
     ['solo', 'a.b'],
     ['a.b', 'solo'],
   ],
+  [['solo,a.b'], ['a.b', 'solo']],
   [['a.b|solo'], ['a.b', 'axb', 'solo']],
   [
     ['shard-10', 'shard-.*', 'shard-10', 'sh.+'],
@@ -160,6 +161,7 @@ describe.each(Object.entries(SOURCES))('the %s', (name, source) => {
 
   it.each([
     ['-t solo -t nothing', /topic nothing/],
+    ['-t solo,nothing', /topic nothing/],
     ['-t solo -t shard-2 -p 1', /no partition 1/],
     ['-t solo -t x.+ -t y.+', /no topic that matches "x.\+" or "y.\+"/],
     ['-t so.+ -p 1', /no partition 1 of a topic that matches "so.\+".*without --partition/s],
@@ -219,7 +221,7 @@ describe('the command line', () => {
     expect(await printed(data, '-t', 'solo', '-t', 'solo')).toBe(await printed(data, '-t', 'solo'))
   })
 
-  it.each(['a+b', 'copy (1'])('takes %s for the directory of that name', async (topic) => {
+  it.each(['a+b', 'copy (1', 'aab,x'])('takes %s for the directory of that name', async (topic) => {
     const root = temporaryFolder()
     for (const name of [topic, 'aab'])
       cpSync(join(data, 'solo-0'), join(root, `${name}-0`), { recursive: true })

@@ -21,6 +21,8 @@ interface CommandShape {
 const LIST_FLAGS = ['bootstrap-server', 'bootstrap-controller', 'files']
 /** No topic has a comma in its name, but a regular expression for topics may have one. */
 const TOPIC_LIST = /^[\w.:-]+ *,[\w.:, -]*$/
+/** These first look for a directory that has the whole list as its name. */
+const SPLITS_TOPICS_LATER = ['read', 'export']
 /** The numbers in `orders:0,3` are partitions, and no further topics. */
 const LISTED_TOPIC = /[^,:]+:\d+(?:,\d+)+(?=,|$)|[^,]+/g
 
@@ -61,7 +63,7 @@ export function parserWords(
     } else {
       if (attached === undefined) rest.pop()
       const ours = name ?? alias?.ours ?? typed.slice(2)
-      for (const value of valuesOf(next, rest, ours, flags[ours])) {
+      for (const value of valuesOf(next, rest, ours, command)) {
         words.push(...(alias?.words(value) ?? [`--${ours}`, value]))
       }
     }
@@ -74,8 +76,9 @@ function valuesOf(
   first: string,
   rest: string[],
   name: string,
-  flag: FlagShape | undefined,
+  { id, flags }: CommandShape,
 ): string[] {
+  const flag = flags[name]
   const exact = (text: string): string => nameLike(text, flag?.options ?? []) ?? text
   const isTopics = name === 'topic' && flag?.multiple === true && TOPIC_LIST.test(first)
   if (!isTopics && flag?.delimiter === undefined && !LIST_FLAGS.includes(name))
@@ -85,7 +88,9 @@ function valuesOf(
   while (list.endsWith(',') && /^[^-]/.test(rest.at(-1) ?? '')) list += rest.pop() ?? ''
   const items = commaList(list).map(exact)
   const joined = items.join(',')
-  return isTopics ? (joined.match(LISTED_TOPIC) ?? []) : [joined]
+  return isTopics && !SPLITS_TOPICS_LATER.includes(id)
+    ? (joined.match(LISTED_TOPIC) ?? [])
+    : [joined]
 }
 
 function ownFlagName(

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { commaList } from '../../base/text/comma-list.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -15,6 +16,8 @@ interface Expression {
   readonly matches: (topic: string) => boolean
   /** Set if it is not valid, so that it can only be the name of a directory. */
   readonly fault?: InvalidArgumentError
+  /** Set if it is no expression, but topic names with commas between them. */
+  readonly listed?: readonly string[]
   /** What a shell or kcat would mean by the same text. */
   readonly meant?: Expression | undefined
 }
@@ -33,7 +36,7 @@ export class TopicSelection {
     this.#expressions = expressions
   }
 
-  /** RE2 is loaded only for a value that is no topic name. {@link among} refuses an invalid one. */
+  /** RE2 is loaded only for an expression. {@link among} refuses an invalid one, and splits lists. */
   static async of(values: readonly string[]): Promise<TopicSelection> {
     const texts = new Set(values.filter((value) => !isValidTopicName(value)))
     const expressions = await Promise.all([...texts].sort().map(expressionOf))
@@ -75,12 +78,14 @@ export class TopicSelection {
 
   /**
    * The selection for directories with these topics. A copy may have a name that Kafka would
-   * refuse, and a value that is exactly such a name is no expression.
+   * refuse, and a value that is exactly such a name is no expression or list.
    * @throws InvalidArgumentError for any other value that is not a valid expression
    */
   among(topics: ReadonlySet<string>): TopicSelection {
-    const names = this.#expressions.map(({ text }) => text).filter((text) => topics.has(text))
-    const expressions = this.#expressions.filter(({ text }) => !topics.has(text))
+    const namesOf = ({ text, listed = [] }: Expression): readonly string[] =>
+      topics.has(text) ? [text] : listed
+    const names = this.#expressions.flatMap(namesOf)
+    const expressions = this.#expressions.filter((each) => namesOf(each).length === 0)
     for (const { fault } of expressions) if (fault !== undefined) throw fault
     return new TopicSelection([...this.#names, ...names], expressions)
   }
@@ -128,6 +133,9 @@ function topicsOf(partitions: readonly TopicPartition[]): readonly string[] {
 }
 
 async function expressionOf(text: string): Promise<Expression> {
+  const listed = commaList(text)
+  if (text.includes(',') && listed.length > 0 && listed.every(isValidTopicName))
+    return { text, matches: (topic) => topic === text || listed.includes(topic), listed }
   const { topicPattern } = await import('../../internal-topics/topic-pattern.ts')
   const other = meantText(text)
   const meant = other === undefined ? undefined : await expressionOf(other)
