@@ -15,6 +15,7 @@ import {
   shownCommands,
 } from '../support/shown-commands.ts'
 import { bundledScript } from '../support/folders/bundled-script.ts'
+import { BIN } from '../support/run-bin.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
@@ -41,6 +42,8 @@ const PAGES = [
   'docs/reference/repairs.md',
 ]
 
+/** What the first command of the README verifies. */
+const FIRST_LOG = 'fixtures/broker-4.1.0/payments-0'
 const SETUP = `alias kafkats="node '$PWD/bin/dev.js'"\nnpm run --silent example-data\n`
 /** Recipes with programs that the tests do not install. `blocks.test.ts` parses their lines of kafkats. */
 const OTHER_PROGRAMS = /^ *(duckdb|kaskade) /m
@@ -113,7 +116,7 @@ test.each([...PAGES, 'docs/reference/library.md', 'docs/platforms.md'])(
   (page) => {
     const shell = [
       // .ci/run runs these.
-      'npm ci && node bin/dev.js verify fixtures/broker-4.1.0\nnpm ci && npm test\n',
+      `npm ci && node bin/dev.js verify ${FIRST_LOG}\nnpm ci && npm test\n`,
       'npm install --global "./$(npm pack --silent)"\n',
       'npm run archive -- kafkats.tar.gz\n',
       // scripts/check-archive.ts unpacks and runs an archive, but without another Node, sudo or a pod.
@@ -141,6 +144,15 @@ test.each([...PAGES, 'docs/reference/library.md', 'docs/platforms.md'])(
     }
   },
 )
+
+test('the first command of the README ends without a note or a warning', () => {
+  const run = spawnSync(process.execPath, [BIN, 'verify', FIRST_LOG], {
+    cwd: ROOT,
+    encoding: 'utf8',
+  })
+  expect([run.status, run.stderr]).toEqual([0, ''])
+  expect(run.stdout).toMatch(/^1 partition, [^\n]*\nIntact\n$/)
+})
 
 test.each([
   ['append.ts', '0n paid\n'],
