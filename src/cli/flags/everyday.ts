@@ -28,7 +28,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   mirror: 'bootstrap-server topic once keep rate command-config',
   offsets: 'timestamp topic partition bootstrap-server json',
   'partition-of': 'partitions partitioner encoding json',
-  read: 'topic offset timestamp last max-messages follow key where count format',
+  read: 'topic offset until-offset timestamp last max-messages follow key where count format',
   recover: 'dry-run from salvage accept-loss yes verbose json',
   redact: 'output secret topic json',
   reindex: 'dry-run config topic verbose json',

@@ -13,7 +13,7 @@ export const rangeFlags = {
     parse: (text) => Promise.resolve(parseStartOffset(text)),
   })(),
   timestamp: timeFlag({
-    summary: 'Select only records whose timestamp is TIME or later.',
+    summary: 'Select only records with timestamp TIME or later.',
     helpGroup: 'RANGE',
     exclusive: ['last'],
   }),
