@@ -21,16 +21,16 @@ const SCHEMAS = join(ROOT, 'schemas')
  * Flags with which a command has another type of result. That gets `schemas/COMMAND--FLAG.json`, so that the schema which a
  * release has promised for the command stays as narrow as it was.
  */
-const MODES: Readonly<Record<string, { readonly flag: string; readonly type: RegExp }>> = {
-  diff: { flag: '--cluster', type: /^ClusterResult$/ },
-  erase: { flag: '--topic', type: /\[\]$/ },
-  groups: { flag: '--reset-offsets', type: /^OffsetReset$/ },
-  metadata: { flag: '--bootstrap-server', type: /^MetadataSummary<null>$/ },
-  recover: { flag: '--only-voter', type: /^QuorumRevival$/ },
-  restore: { flag: '--bootstrap-server', type: /^ClusterRestore$/ },
-  retain: { flag: '--topic', type: /^RetentionList$|\[\]$/ },
-  stats: { flag: '--by', type: /^readonly TopicStats\[\]$/ },
-  topics: { flag: '--bootstrap-server', type: /^readonly ListedTopic\[\]$/ },
+const MODES: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
+  diff: { '--cluster': /^ClusterResult$/ },
+  erase: { '--topic': /\[\]$/ },
+  groups: { '--reset-offsets': /^OffsetReset$/ },
+  metadata: { '--bootstrap-server': /^MetadataSummary<null>$/ },
+  recover: { '--only-voter': /^QuorumRevival$/ },
+  restore: { '--bootstrap-server': /^ClusterRestore$/ },
+  retain: { '--topic': /^RetentionList$|\[\]$/ },
+  stats: { '--by': /^readonly TopicStats\[\]$/ },
+  topics: { '--bootstrap-server': /^readonly ListedTopic\[\]$/ },
 }
 
 type Schema = Readonly<Record<string, unknown>>
@@ -155,15 +155,19 @@ for (const name of files) {
   const id = name.replace(/(\/index)?\.ts$/, '').replaceAll(sep, '-')
   const title = `kafkats ${id.replace('-', ' ').replace(/^(dump index|partition of)$/, id)} --json`
   const writer = new SchemaWriter(checker)
-  const mode = MODES[id]
-  if (mode === undefined) {
+  const modes = MODES[id]
+  if (modes === undefined) {
     await write(id, title, writer.of(type))
     continue
   }
   const parts = type.isUnion() ? type.types : [type]
-  const ofMode = parts.filter((part) => mode.type.test(checker.typeToString(part)))
-  await write(id, title, writer.anyOf(parts.filter((part) => !ofMode.includes(part))))
-  await write(id + mode.flag, title.replace('--json', `${mode.flag} --json`), writer.anyOf(ofMode))
+  let rest = parts
+  for (const [flag, pattern] of Object.entries(modes)) {
+    const ofMode = parts.filter((part) => pattern.test(checker.typeToString(part)))
+    await write(id + flag, title.replace('--json', `${flag} --json`), writer.anyOf(ofMode))
+    rest = rest.filter((part) => !ofMode.includes(part))
+  }
+  await write(id, title, writer.anyOf(rest))
 }
 const errors = program.getSourceFile(join(ROOT, 'src/sources/error-json.ts'))
 if (errors === undefined)

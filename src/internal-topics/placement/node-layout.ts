@@ -329,13 +329,22 @@ export class NodeLayout {
   }
 
   #isStray(dir: string, name: string): boolean {
-    if (this.#state() === undefined) return false
     const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
+    return this.isStray({ topic, partition }, () => this.sideFilesOf(pathIn(dir, name)).topicId)
+  }
+
+  /**
+   * Whether the metadata log does not place a replica on this node.
+   * @param topicIdOf gives the topic id in the replica's directory
+   * @internal
+   */
+  isStray({ topic, partition }: TopicPartition, topicIdOf: () => string | undefined): boolean {
+    if (this.#state() === undefined) return false
     const known = this.topic(topic)
     const replicas = known?.partitions.get(partition)?.replicas
     if (known === undefined || replicas === undefined) return true
     if (this.nodeId !== undefined && !replicas.includes(this.nodeId)) return true
-    return (this.sideFilesOf(pathIn(dir, name)).topicId ?? known.topicId) !== known.topicId
+    return (topicIdOf() ?? known.topicId) !== known.topicId
   }
 
   protected whereaboutsOf(name: string, { replicas, directories }: PartitionState): Whereabouts {

@@ -2,6 +2,7 @@
 import { basename, join, resolve } from 'node:path'
 import type { KafkatsError } from '../../../base/errors.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
+import type { TopicConfigs } from '../../../internal-topics/placement/topic-configs.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   dataRootOf,
@@ -35,11 +36,7 @@ export function findUnusedSpace(log: LogPlace, error: KafkatsError): UnusedSpace
   })
 }
 
-/**
- * Whether a file is the active segment, and has the size that `preallocate` gives it, which is
- * `segment.bytes`. A broker's default is in no file of the log, so without a config a round size
- * counts, unless the segment before is larger. The zeros of a crash end wherever the last append did.
- */
+/** Whether a file is the active segment of a log that is not closed, and has a preallocated size. */
 export function isPreallocated(log: LogPlace, name: string): boolean {
   const { fs, dir } = log
   const [last, before] = segmentBases(fs, dir)
@@ -47,15 +44,29 @@ export function isPreallocated(log: LogPlace, name: string): boolean {
     .map((base) => logFileName(base))
   if (name !== last) return false
   const sizeOf = (each: string): number => fs.stat(join(dir, each))?.size ?? 0
-  const size = sizeOf(name)
   // Closing a log trims its active segment.
   const root = dataRootOf(fs, dir)
   if (root !== undefined && fs.exists(join(root, CLEAN_SHUTDOWN_NAME))) return false
   const configs = (log.node ?? nodeAround(fs, dir))?.effectiveConfigsOf(topicOf(log))
+  return isPreallocatedSize(sizeOf(name), configs, () =>
+    before === undefined ? 0 : sizeOf(before),
+  )
+}
+
+/**
+ * Whether an active segment has the size that `preallocate` gives it, which is `segment.bytes`. A
+ * broker's default is in no file of the log, so without a config a round size counts, unless the
+ * segment before is larger. The zeros of a crash end wherever the last append did.
+ */
+export function isPreallocatedSize(
+  size: number,
+  configs: TopicConfigs | undefined,
+  sizeBefore: () => number,
+): boolean {
   const preallocate = configs?.get('preallocate').value
   if (preallocate !== undefined) return preallocate.trim().toLowerCase() === 'true'
   const segmentBytes = configs?.get('segment.bytes').value
   if (segmentBytes !== undefined) return Number(segmentBytes) === size
   const isRound = size % 1024 === 0 || size % 1000 === 0
-  return isRound && (before === undefined || sizeOf(before) <= size)
+  return isRound && sizeBefore() <= size
 }
