@@ -30,7 +30,10 @@ const MODES: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   restore: { '--bootstrap-server': /^ClusterRestore$/ },
   retain: { '--topic': /^RetentionList$|\[\]$/ },
   stats: { '--by': /^readonly TopicStats\[\]$/ },
-  topics: { '--bootstrap-server': /^readonly ListedTopic\[\]$/ },
+  topics: {
+    '--bootstrap-server': /^readonly ListedTopic\[\]$/,
+    '--by': /^readonly BrokerSummary\[\]$/,
+  },
 }
 
 type Schema = Readonly<Record<string, unknown>>

@@ -2,10 +2,13 @@ import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import { type ListedTopic, listTopics, type TopicSummary } from '../operations/summary/topics.ts'
+import { listBrokers } from '../operations/summary/brokers.ts'
+import type { BrokerSummary } from '../operations/summary/replica-sizes.ts'
+import { type ListedTopic, listTopics, type ReplicatedTopic } from '../operations/summary/topics.ts'
+import { brokersText } from '../render/summary/brokers.ts'
 import { topicsText } from '../render/summary/topics.ts'
 
-export default class Topics extends RootCommand<readonly ListedTopic[]> {
+export default class Topics extends RootCommand<readonly ListedTopic[] | readonly BrokerSummary[]> {
   static override summary =
     'List the topics of a log directory or a cluster, with sizes and configs.'
   static override description = `Shows each topic's partitions, records, bytes, segments, latest leader epoch, and \
@@ -17,6 +20,10 @@ skips that count.
 
 If the node has several log directories, name them all. Absent and stray partitions are named on stderr. For a \
 topic with tiered storage, the records and bytes are the local ones, and the remote offsets are counted separately.
+
+"replicated" and --by broker sum the sizes that kafka-log-dirs.sh reports, which leave out indexes, stray \
+partitions and the metadata log. A broker's row includes Kafka's internal topics. A ≥ marks a sum that lacks a \
+broker or a log directory. If one of a running cluster fails to answer, --by broker exits with 1.
 
 --bootstrap-server asks the leaders of a running cluster, which do not report segments. The smallest topics, up to \
 64 MiB together, are fetched and counted. For the others, the number of offsets is shown with a ~.`
@@ -33,28 +40,49 @@ topic with tiered storage, the records and bytes are the local ones, and the rem
       description: 'List the topics of a running cluster.',
       command: '<%= config.bin %> topics --bootstrap-server kafka.example:9092',
     },
+    {
+      description: 'Show what each broker holds.',
+      command: '<%= config.bin %> topics data --by broker',
+    },
   ]
   static override enableJsonFlag = true
   static override strict = false
   static override args = {
     root: Args.string({
-      description: 'A log directory; the other log directories of the node may follow.',
+      description: 'A log directory; others of the node or of its cluster may follow.',
       ignoreStdin: true,
     }),
   }
   static override flags = {
+    by: Flags.option({
+      summary: 'Print one row for each broker, with its replicas and bytes.',
+      options: ['broker'] as const,
+    })(),
     internal: Flags.boolean({ summary: "List Kafka's internal topics too." }),
     fast: Flags.boolean({ summary: 'Do not count records.' }),
     ...topicFlags,
     ...summaryFlags,
   }
 
-  override async run(): Promise<readonly TopicSummary[] | readonly ListedTopic[]> {
+  override async run(): Promise<
+    readonly ReplicatedTopic[] | readonly ListedTopic[] | readonly BrokerSummary[]
+  > {
     const { argv, flags } = await this.parse(Topics)
     const source = await this.open(argv, flags)
     const connection = connectionInsteadOf(argv, flags)
     const { fast, internal, topic, partition } = flags
     const { tableWidth: width, color } = this
+    if (flags.by === 'broker') {
+      return this.printSummary(
+        async (observers) => {
+          const options = { ...observers, fast, topic, partition }
+          if (connection === undefined) return listBrokers(source, options)
+          const { brokersOfCluster } = await import('../operations/cluster/summary/brokers.ts')
+          return brokersOfCluster(connection, options)
+        },
+        (brokers) => brokersText(brokers, { topic, width, color }),
+      )
+    }
     const { topics } = await this.printSummary(
       async (observers) => {
         const options = { ...observers, fast, internal, topic, partition }

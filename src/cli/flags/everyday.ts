@@ -37,7 +37,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   retain: 'config now dry-run yes json',
   serve: 'listen advertise topic read-only brokers config-file broker-config',
   stream: 'to offset max-bytes',
-  topics: 'topic internal fast bootstrap-server json',
+  topics: 'topic by internal fast bootstrap-server json',
   transactions: 'all topic partition json',
   truncate: 'to-offset to-epoch before-offset dry-run yes json',
   verify: 'deep topic verbose quiet fail-on json',

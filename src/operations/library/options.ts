@@ -29,7 +29,7 @@ export const OPTION_NAMES = {
   ),
   verify: namesOf('verify', `${SOURCE} deep failOn threads`, 'min-severity'),
   info: namesOf('info', SOURCE, ''),
-  topics: namesOf('topics', `${SOURCE} onError internal fast`, 'bootstrap-server'),
+  topics: namesOf('topics', `${SOURCE} onError internal fast by`, 'bootstrap-server'),
   groups: namesOf(
     'groups',
     `${SOURCE} onError now`,

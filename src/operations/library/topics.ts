@@ -1,4 +1,7 @@
-import { listTopics, type ListTopicsOptions, type TopicSummary } from '../summary/topics.ts'
+import { listBrokers } from '../summary/brokers.ts'
+import type { BrokerSummary } from '../summary/replica-sizes.ts'
+import { listTopics, type ListTopicsOptions, type ReplicatedTopic } from '../summary/topics.ts'
+import { checkChoice } from './options.ts'
 import { type ReadingOptions, withSource } from './source.ts'
 
 export interface TopicsOptions extends ReadingOptions, ListTopicsOptions {
@@ -9,13 +12,28 @@ export interface TopicsOptions extends ReadingOptions, ListTopicsOptions {
   readonly onLeftOut?: (count: number) => void
 }
 
+/** What each broker holds, by the log directories of a node or a cluster. Kafka's own topics always count. */
+export function topics(
+  path: string | readonly string[],
+  options: TopicsOptions & { readonly by: 'broker' },
+): Promise<readonly BrokerSummary[]>
 /** The topics in the log directories of a node or a cluster. Rejects with InvalidArgumentError for other paths. */
+export function topics(
+  path: string | readonly string[],
+  options?: TopicsOptions,
+): Promise<readonly ReplicatedTopic[]>
 export async function topics(
   path: string | readonly string[],
-  options: TopicsOptions = {},
-): Promise<readonly TopicSummary[]> {
-  const { onError } = options
+  options: TopicsOptions & { readonly by?: 'broker' } = {},
+): Promise<readonly ReplicatedTopic[] | readonly BrokerSummary[]> {
+  const { onError, by } = options
   const call = { name: 'topics', path, options, onError, onDamage: onError } as const
+  checkChoice('by', by, ['broker'])
+  if (by === 'broker') {
+    return withSource(call, (source, onShownError) =>
+      listBrokers(source, { ...options, onError: onShownError }),
+    )
+  }
   const found = await withSource(call, (source, onShownError) =>
     listTopics(source, { ...options, onError: onShownError }),
   )

@@ -19,6 +19,8 @@ import {
 } from '../../sources/operation.ts'
 import { walkSegment } from '../../sources/scan/segment-walk.ts'
 import { RecordCount, TimeSpan } from './record-count.ts'
+import { type ReplicatedSize, sumByTopic } from './replica-sizes.ts'
+import { measureReplicas } from './stored-replicas.ts'
 import { openSoundLog } from './sound-log.ts'
 import { unlessDeleted, walkOnListing } from '../../sources/locate/live-partition.ts'
 import type { Absence } from '../../sources/locate/losses/absence.ts'
@@ -51,8 +53,10 @@ export interface TopicSummary {
   readonly settings: Readonly<Record<string, string>> | null
 }
 
+export interface ReplicatedTopic extends TopicSummary, ReplicatedSize {}
+
 /** A topic of a log directory or of a running cluster, whose brokers do not tell everything. */
-export interface ListedTopic extends Omit<TopicSummary, 'bytes' | 'segments'> {
+export interface ListedTopic extends Omit<ReplicatedTopic, 'bytes' | 'segments'> {
   /** Null if the cluster does not tell. */
   readonly bytes: number | null
   readonly segments: number | null
@@ -81,24 +85,36 @@ export interface ListTopicsOptions extends SummaryOptions {
 export async function listTopics(
   source: Source,
   options: ListTopicsOptions,
-): Promise<Pick<TopicsOfRoot, 'topics' | 'leftOut'>> {
+): Promise<{ readonly topics: readonly ReplicatedTopic[]; readonly leftOut: number }> {
   const { fast = false, internal = false, onNote } = options
   const isAll = source.topic === undefined
   notedNodeOf(source)
   source.reportLacks(isAll ? 'logs' : 'partitions')
+  const knownBytes = new Map<string, number>()
   const walk = topicsOf(source.chosenNode(), {
     count: !fast,
     internal: internal || !isAll,
     losses: source.losses,
+    onSoundLog: (dir, bytes) => knownBytes.set(dir, bytes),
   })
   if (!fast)
     source.checkLostLogs(
       (each) => isChosen(source, each) && (internal || !isAll || !isKafkasOwn(each.topic)),
     )
   const found = await walkToEnd(walk, options)
-  for (const text of isAll ? found.notes : []) onNote?.(source.shown(text))
+  const listed = new Set(found.topics.map(({ topic }) => topic))
+  const measuring = measureReplicas(source, {
+    isWanted: (each) => listed.has(each.topic) && isChosen(source, each),
+    knownBytes,
+  })
+  const stored = await walkToEnd(measuring, { signal: options.signal })
+  const { sizeOf, notes } = sumByTopic(stored)
+  const guesses = source.cluster === undefined ? [] : stored.guesses
+  for (const text of [...(isAll ? found.notes : []), ...guesses, ...notes])
+    onNote?.(source.shown(text))
   passErrors(found.errors, options)
-  return found
+  const topics = found.topics.map((each) => ({ ...each, ...sizeOf(each.topic) }))
+  return { topics, leftOut: found.leftOut }
 }
 
 /** What a {@link RecordCount} has found in a whole partition. */
@@ -112,6 +128,7 @@ export interface KnownCount {
 /** What one partition adds to the row of its topic. */
 interface PartitionSums extends KnownCount, Pick<PartitionPath, 'node' | 'dir'> {
   readonly bytes: number
+  readonly isSound: boolean
   readonly segments: number
   readonly leaderEpoch: number
   readonly firstBase: bigint | undefined
@@ -129,6 +146,8 @@ interface CountOptions {
   readonly knownCount?: (partition: PartitionPath, logStartOffset: bigint) => KnownCount | undefined
   /** Takes the records over time of each partition that is counted. */
   readonly onRate?: (topic: string, rate: RateSums) => void
+  /** Takes the size of each log that is all on this disk, and ends with a whole batch. */
+  readonly onSoundLog?: (dir: string, bytes: number) => void
 }
 
 /** A row for each topic with partitions in the log directories of a node, by name. Yields how many bytes of logs it has passed. */
@@ -171,6 +190,7 @@ export function* topicsOf(
         errors.push(...sums.errors)
         options.losses?.add(partition, sums.absences)
         if (sums.rate !== undefined) options.onRate?.(topic, sums.rate)
+        if (sums.isSound) options.onSoundLog?.(partition.dir, sums.bytes)
         done += sums.bytes
       } catch (problem) {
         if (!(problem instanceof KafkatsError)) throw problem
@@ -186,6 +206,7 @@ export function* topicsOf(
 
 interface CountedLog extends Pick<Log, 'segments' | 'logStartOffset' | 'close'> {
   readonly leaderEpochs: { readonly latestEpoch: number | undefined }
+  /** Only a sound log has it. */
   readonly missing?: MissingOffsets
 }
 
@@ -234,6 +255,7 @@ function* sumsOf(
       dir: partition.dir,
       node: partition.node,
       bytes: segments.reduce((sum, { size }) => sum + size, 0),
+      isSound: log.missing !== undefined,
       segments: segments.length,
       leaderEpoch: log.leaderEpochs.latestEpoch ?? -1,
       firstBase: segments[0]?.baseOffset,

@@ -1,6 +1,10 @@
 import type { ListedTopic } from '../../operations/summary/topics.ts'
 import { formatBytes, formatCount, formatMinute, renderTable, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'
+import { INCOMPLETE_NOTE, sumText } from './brokers.ts'
+
+/** A narrower table has no room for another column, and shows the replicated bytes below the bytes. */
+const WIDE_COLUMNS = 100
 
 /** A row for each topic, its settings below the table, and how many of Kafka's own are not there. */
 export function topicsText(
@@ -12,17 +16,36 @@ export function topicsText(
     leftOut === 0 ? [] : [`Kafka's own topics (${leftOut}) are left out: --internal lists them.`]
   if (topics.length === 0) return `${['No topics.', ...hidden].join('\n')}\n`
   const isCounted = topics.some(({ records }) => records !== null)
+  const sums = topics.filter(({ replicatedBytes }) => replicatedBytes !== null)
+  const isIncomplete = sums.some((each) => !each.isReplicatedBytesComplete)
+  const hasSums = isIncomplete || sums.some((each) => each.replicatedBytes !== each.bytes)
+  const isWide = (options.width ?? 0) >= WIDE_COLUMNS
+  const below = (first: string, sum: string): string =>
+    hasSums && !isWide ? `${first}\n${sum}` : first
+  const last = (sum: string): string => (hasSums && isWide ? sum : '')
+  const sumOf = (topic: ListedTopic): string =>
+    sumText(topic.replicatedBytes, topic.isReplicatedBytesComplete)
   const table = renderTable({
-    head: ['topic', 'partitions', 'records', 'bytes', 'segments', 'epoch', 'first and last'],
-    align: ['left', 'right', 'right', 'right', 'right', 'right', 'left'],
+    head: [
+      'topic',
+      'partitions',
+      'records',
+      below('bytes', 'replicated'),
+      'segments',
+      'epoch',
+      'first and last',
+      last('replicated'),
+    ],
+    align: ['left', 'right', 'right', 'right', 'right', 'right', 'left', 'right'],
     rows: topics.map((topic) => [
       topic.topic,
       partitionsText(topic),
       recordsText(topic),
-      topic.bytes === null ? '' : formatBytes(topic.bytes),
+      below(topic.bytes === null ? '' : formatBytes(topic.bytes), sumOf(topic)),
       topic.segments === null ? '' : formatCount(topic.segments),
       topic.leaderEpoch < 0 ? '' : String(topic.leaderEpoch),
       [topic.firstTimestamp, topic.lastTimestamp].map(formatMinute).join('\n').trimEnd(),
+      last(sumOf(topic)),
     ]),
     ...options,
   })
@@ -44,6 +67,8 @@ export function topicsText(
   const hasRemote = topics.some(({ remoteOffsets = 0n }) => remoteOffsets > 0n)
   const notes = [
     ...hidden,
+    ...(hasSums ? [REPLICATED_NOTE] : []),
+    ...(isIncomplete ? [INCOMPLETE_NOTE] : []),
     ...(isCounted ? [] : ['Records were not counted.']),
     ...(topics.some((each) => each.recordsAreEstimated)
       ? [wrap(ESTIMATE_NOTE, textWidth(options.width))]
@@ -53,6 +78,8 @@ export function topicsText(
   if (notes.length > 0) parts.push(notes.join('\n'))
   return `${parts.join('\n\n')}\n`
 }
+
+const REPLICATED_NOTE = '"replicated" is the size of a topic with all its replicas.'
 
 const REMOTE_NOTE =
   '"remote" counts the offsets that are only in remote storage. All other figures are those of the local segments.'

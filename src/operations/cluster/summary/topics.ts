@@ -16,7 +16,8 @@ import { type Cluster, type ClusterOptions, withCluster } from '../../../client/
 import { TopicFetcher } from '../../../client/topic-fetcher.ts'
 import { topicLeadersIn } from '../../../client/topic-leaders.ts'
 import { TopicPartition } from '../../../client/topic-partition.ts'
-import { DESCRIBE_LOG_DIRS } from './exchanges.ts'
+import { replicasOn, type ReplicatedSize, sumByTopic } from '../../summary/replica-sizes.ts'
+import { assignmentsOf, FOLLOWER_WAIT_MS, LogDirSizes } from './log-dirs.ts'
 import {
   HIGH_WATERMARK,
   type ListedOffsets,
@@ -55,7 +56,7 @@ export function topicsOfCluster(
 ): Promise<{ readonly topics: readonly ListedTopic[]; readonly leftOut: number }> {
   const { fast = false, internal = false } = options
   return withCluster(connection, async (cluster) => {
-    const all = (await readTopics(cluster)).topics
+    const { topics: all, brokers: running } = await readTopics(cluster)
     requireChosen(options, all.flatMap(placesOf), connection.bootstrap)
     const isAll = options.topic === undefined
     const shown = all
@@ -71,9 +72,11 @@ export function topicsOfCluster(
     const listed = await listOffsets(cluster, shown.flatMap(placesOf), targets)
     const names = shown.map(({ name }) => name)
     const settings = await readSettings(cluster, names)
-    const sizes = await sizesOf(cluster, shown)
+    const wanted = new Set(shown.flatMap(placesOf).map(nameOf))
+    const logDirs = new LogDirSizes(cluster, running, (each) => wanted.has(nameOf(each)))
+    const sizes = await sizesOf(logDirs, shown)
     const counted = smallest(sizes)
-    const topics: ListedTopic[] = []
+    const rows: Omit<ListedTopic, keyof ReplicatedSize>[] = []
     for (const { name: topic, topicId = ZERO_UUID, partitions, leaders } of shown) {
       const known = partitions.flatMap(({ partitionIndex: partition }) => {
         const at = listed.get(nameOf({ topic, partition }))
@@ -85,7 +88,7 @@ export function topicsOfCluster(
       const remoteOffsets = sum(known.map(({ at }) => localStartOf(at) - at(LOG_START).offset))
       const exact =
         !fast && counted.has(topic) ? await unlessRefused(countRecords(cluster, known)) : undefined
-      topics.push({
+      rows.push({
         topic,
         topicId: topicId === ZERO_UUID ? null : topicId,
         internal: isKafkasOwn(topic),
@@ -102,8 +105,14 @@ export function topicsOfCluster(
         settings: configs === undefined ? null : differingSettings(configs),
       })
     }
+    // The followers are asked last, because a request that hangs holds up the others on its connection.
+    const assignments = shown.flatMap(assignmentsOf)
+    const holders = assignments.flatMap(({ replicas }) => replicas)
+    const brokers = await logDirs.ofAll(holders, FOLLOWER_WAIT_MS)
+    const { sizeOf, notes } = sumByTopic({ brokers, assignments })
+    for (const text of notes) options.onNote?.(text)
+    const topics = rows.map((row) => ({ ...row, ...sizeOf(row.topic) }))
     const errors = new Set([...listed.values()].filter((each) => each instanceof KafkatsError))
-
     passErrors([...errors], options)
     return { topics, leftOut: isAll ? all.length - shown.length : 0 }
   })
@@ -122,7 +131,7 @@ function localStartOf(at: ListedOffsets): bigint {
 
 /** The bytes of each topic at the leaders of its partitions. A topic is missing if a leader does not tell, as without the right to DESCRIBE the cluster. */
 async function sizesOf(
-  cluster: Cluster,
+  logDirs: LogDirSizes,
   topics: readonly NamedTopic[],
 ): Promise<Map<string, number>> {
   const leaders = new Set(
@@ -130,21 +139,10 @@ async function sizesOf(
   )
   leaders.delete(-1)
   const ofReplica = new Map<string, number>()
-  const readAt = async (leader: number): Promise<void> => {
-    // A leader that is away has been reported with its offsets.
-    const response = await cluster
-      .send(leader, DESCRIBE_LOG_DIRS, { topics: null })
-      .catch((error: unknown) => {
-        if (!(error instanceof KafkatsError)) throw error
-      })
-    for (const { name, partitions } of response?.results.flatMap((dir) => dir.topics) ?? []) {
-      for (const { partitionIndex, partitionSize, isFutureKey } of partitions) {
-        if (!isFutureKey)
-          ofReplica.set(`${name}-${partitionIndex} ${leader}`, Number(partitionSize))
-      }
-    }
+  for (const leader of await Promise.all(Array.from(leaders, (id) => logDirs.of(id)))) {
+    for (const replica of replicasOn(leader))
+      if (!replica.isFuture) ofReplica.set(`${nameOf(replica)} ${leader.id}`, replica.bytes)
   }
-  await Promise.all(Array.from(leaders, readAt))
   const sizes = topics.map(({ name, partitions }) => {
     const bytes = partitions
       .filter(({ leaderId }) => leaderId >= 0)

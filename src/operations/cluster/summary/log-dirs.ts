@@ -1,0 +1,126 @@
+/** Asks the brokers of a running cluster for the sizes of their replicas. */
+import { memoized } from '../../../base/collections/memoized.ts'
+import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
+import { BrokerUnreachableError, KafkatsError } from '../../../base/errors.ts'
+import { clearTimeout, setTimeout } from '../../../base/platform/timers.ts'
+import { escapeLine } from '../../../base/text/escape.ts'
+import type { Cluster } from '../../../client/cluster.ts'
+import { refusal } from '../../../client/refusal.ts'
+import type { DescribeLogDirsResult } from '../../../protocol/messages/describe-log-dirs-response.ts'
+import type { TopicPartition } from '../../../storage/index.ts'
+import type { Assignment, Obstacle, SizedBroker, SizedLogDir } from '../../summary/replica-sizes.ts'
+import { DESCRIBE_LOG_DIRS } from './exchanges.ts'
+import type { NamedTopic } from './partitions.ts'
+
+/** A list of topics needs no follower, so it does not wait for one as long as for a leader. */
+export const FOLLOWER_WAIT_MS = 3000
+
+/** Asks each broker at most once. A failure is not repeated, and becomes an obstacle in the result. */
+export class LogDirSizes {
+  /** Waits for the broker until the request times out. */
+  readonly of: (id: number) => Promise<SizedBroker>
+  readonly #running: ReadonlySet<number>
+
+  /** @param running the brokers in a response to Metadata, which leaves out those that are down */
+  constructor(
+    cluster: Cluster,
+    running: readonly { readonly nodeId: number }[],
+    isWanted: (partition: TopicPartition) => boolean,
+  ) {
+    this.#running = new Set(running.map(({ nodeId }) => nodeId))
+    this.of = memoized((id: number) => describe(cluster, id, isWanted))
+  }
+
+  /** Asks brokers together, and does without those that have not responded after `waitMs`. */
+  async ofAll(ids: Iterable<number>, waitMs: number): Promise<readonly SizedBroker[]> {
+    let timer: NodeJS.Timeout | undefined
+    const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, waitMs)))
+    const reason = `there was no response within ${waitMs / 1000} s`
+    const ask = async (id: number): Promise<SizedBroker> => {
+      if (!this.#running.has(id)) return without(id, DOWN)
+      const found = await Promise.race([this.of(id), late])
+      return found ?? without(id, { reason, cause: new BrokerUnreachableError(reason) })
+    }
+    try {
+      return await Promise.all(Array.from(new Set(ids), ask))
+    } finally {
+      clearTimeout(timer)
+    }
+  }
+}
+
+export function assignmentsOf({ name: topic, partitions }: NamedTopic): readonly Assignment[] {
+  return partitions.map(({ partitionIndex: partition, replicaNodes, leaderId }) => {
+    return { topic, partition, replicas: replicaNodes, leader: leaderId }
+  })
+}
+
+const DOWN: Obstacle = {
+  reason: 'it is down or fenced',
+  pluralReason: 'they are down or fenced',
+  cause: refusal('BROKER_NOT_AVAILABLE', 'the cluster does not list the broker'),
+}
+
+async function describe(
+  cluster: Cluster,
+  id: number,
+  isWanted: (partition: TopicPartition) => boolean,
+): Promise<SizedBroker> {
+  let response
+  try {
+    response = await cluster.send(id, DESCRIBE_LOG_DIRS, { topics: null })
+  } catch (error) {
+    if (!(error instanceof KafkatsError)) throw error
+    // The message names one address, and a service without the API lacks it at all of them.
+    const isUnsupported = error.kafkaError === 'UNSUPPORTED_VERSION'
+    const reason = isUnsupported ? 'no known version of DescribeLogDirs is served' : error.message
+    return without(id, { reason, cause: error })
+  }
+  const { errorCode = ERROR_CODES.NONE, results } = response
+  if (errorCode !== ERROR_CODES.NONE) return without(id, refused(errorName(errorCode)))
+  // Before version 3 the response has no error code of its own, and a refusal is an empty list.
+  if (results.length === 0) {
+    const reason = 'the response lists no log directory, so the user is probably not authorized'
+    return without(id, { ...refused('CLUSTER_AUTHORIZATION_FAILED'), reason })
+  }
+  const logDirs = results
+    .map((result) => logDirOf(result, isWanted))
+    .sort((a, b) => (a.path < b.path ? -1 : 1))
+  const obstacles = logDirs.flatMap(({ path, error }) =>
+    error === null ? [] : { ...refused(error), part: `the log directory ${escapeLine(path)}` },
+  )
+  return { id, logDirs, obstacles }
+}
+
+function logDirOf(
+  { logDir, errorCode, topics, totalBytes = -1n, usableBytes = -1n }: DescribeLogDirsResult,
+  isWanted: (partition: TopicPartition) => boolean,
+): SizedLogDir {
+  const error = errorCode === ERROR_CODES.NONE ? null : errorName(errorCode)
+  const replicas = (error === null ? topics : []).flatMap(({ name: topic, partitions }) =>
+    partitions.map(({ partitionIndex: partition, partitionSize, isFutureKey }) => {
+      return { topic, partition, bytes: Number(partitionSize), isFuture: isFutureKey }
+    }),
+  )
+  return {
+    path: logDir,
+    error,
+    replicas: replicas.filter(isWanted),
+    totalBytes: totalBytes < 0n ? null : totalBytes,
+    usableBytes: usableBytes < 0n ? null : usableBytes,
+  }
+}
+
+function refused(name: string): Obstacle {
+  if (name === 'CLUSTER_AUTHORIZATION_FAILED') {
+    const reason = 'the user is not authorized to describe the cluster'
+    const hint = "the cluster's ACLs must allow the user to DESCRIBE the cluster"
+    return { reason, cause: refusal(name, reason, { hint }) }
+  }
+  const reason = name === 'KAFKA_STORAGE_ERROR' ? 'it is offline' : `the response has ${name}`
+  return { reason, cause: refusal(name, reason) }
+}
+
+function without(id: number, obstacle: Obstacle): SizedBroker {
+  return { id, logDirs: [], obstacles: [obstacle] }
+}

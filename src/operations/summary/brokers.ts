@@ -1,0 +1,57 @@
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { isChosen, type Source } from '../../sources/locate/source.ts'
+import { passErrors, walkToEnd } from '../../sources/operation.ts'
+import { type BrokerSummary, sumByBroker } from './replica-sizes.ts'
+import { measureReplicas, replicaBytesOf, type StoredReplicas } from './stored-replicas.ts'
+import type { ListTopicsOptions } from './topics.ts'
+
+/** What each broker holds, by the log directories of one node or of a cluster. No replica is chosen as the best. */
+export async function listBrokers(
+  source: Source,
+  options: ListTopicsOptions,
+): Promise<readonly BrokerSummary[]> {
+  if (source.topic === METADATA_TOPIC) {
+    throw new InvalidArgumentError(`a broker does not count ${METADATA_TOPIC} among its replicas`, {
+      hint: '"kafkats metadata" shows its copies',
+    })
+  }
+  // It throws for a topic that no directory has.
+  void source.chosen
+  const walk = measureReplicas(source, { isWanted: (each) => isChosen(source, each) })
+  const stored = await walkToEnd(walk, options)
+  source.reportLacks('metadata')
+  if (options.fast !== true) source.checkLostLogs()
+  const { brokers, omissions } = sumByBroker(stored, source.topic === undefined)
+  const notes = [
+    ...(source.cluster?.layout.metadataNotes ?? []),
+    ...stored.guesses,
+    ...omissions.filter(({ cause }) => cause === undefined).map(({ text }) => text),
+    ...unreportedNotes(stored),
+    leaderNote(stored),
+  ]
+  for (const text of notes) options.onNote?.(source.shown(text))
+  const causes = omissions.flatMap(({ cause }) => cause ?? [])
+  passErrors([stored.layout.metadata.error ?? [], causes].flat(), options)
+  return brokers
+}
+
+function unreportedNotes({ unreported, layout }: StoredReplicas): readonly string[] {
+  if (unreported.length === 0) return []
+  const bytes = unreported.reduce((sum, each) => sum + replicaBytesOf(each, layout), 0)
+  const names = namesText(unreported.map(({ shown }) => shown))
+  return [
+    `stray and deleted partitions are not counted, as in Kafka; they take ${bytes.toLocaleString('en-US')} bytes in ${names}`,
+  ]
+}
+
+function leaderNote({ assignments }: StoredReplicas): string {
+  if (assignments === undefined)
+    return 'no metadata log of the cluster can be read, so the leaders are unknown, and there may be other brokers and log directories'
+  const count = assignments.filter(({ leader }) => leader < 0).length
+  const text =
+    'the leaders are the last that the metadata log has; a broker gives up its partitions in a controlled shutdown'
+  if (count === 0) return text
+  return `${text}, and ${count} of ${assignments.length} ${count === 1 ? 'has' : 'have'} no leader`
+}

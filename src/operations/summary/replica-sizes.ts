@@ -1,0 +1,271 @@
+/**
+ * Sums the sizes of replicas by topic and by broker, for a running cluster and for log directories.
+ *
+ * A size is the one that DescribeLogDirs reports: the bytes of the batches in the local segments. A
+ * future replica counts, because it takes space while it moves between two disks. Indexes, remote
+ * segments, stray and deleted partitions, and the metadata log do not.
+ *
+ * Kafka: core/server/ReplicaManager.scala, describeLogDirs
+ */
+import { groupBy } from '../../base/collections/group-by.ts'
+import type { KafkatsError } from '../../base/errors.ts'
+import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
+
+/** What a topic takes with all its replicas. */
+export interface ReplicatedSize {
+  /** The bytes of the local segments of all replicas, also of those that move between disks; null if that is unknown. */
+  readonly replicatedBytes: number | null
+  /** False if `replicatedBytes` is null, or may lack a replica. */
+  readonly isReplicatedBytesComplete: boolean
+  /** The brokers with a replica that `replicatedBytes` lacks. */
+  readonly unmeasuredBrokers: readonly number[]
+}
+
+/** What a broker holds of all topics, including Kafka's own, or of the chosen topic. */
+export interface BrokerSummary {
+  /** The node id; null for a directory that names none, or is a mirror's. */
+  readonly broker: number | null
+  /** Those that it holds or that are assigned to it. A replica that moves between its disks counts once. */
+  readonly replicas: number
+  /** How many of `replicas` are not in `bytes`. */
+  readonly unmeasuredReplicas: number
+  /** The partitions that it leads, or led at the end of the metadata log; null without that log. */
+  readonly leaders: number | null
+  /** The sum of `logDirs`; null if none of them was measured. */
+  readonly bytes: number | null
+  /** False if `bytes` is null, or may lack a replica or a log directory. */
+  readonly isComplete: boolean
+  /** Those that the broker has reported, or that were named. */
+  readonly logDirs: readonly LogDirSummary[]
+}
+
+export interface LogDirSummary extends DiskSpace {
+  readonly path: string
+  /** Kafka's name of the error if the broker cannot describe it, such as KAFKA_STORAGE_ERROR for an offline one. */
+  readonly error: string | null
+  /** Without future replicas; null after an error. */
+  readonly replicas: number | null
+  /** Of the local segments of its replicas, including future ones; null after an error. */
+  readonly bytes: number | null
+  /** The part of `bytes` in future replicas, which are moving here from another log directory of the broker. */
+  readonly futureBytes: number | null
+}
+
+interface DiskSpace {
+  /** The size of its file system, which other log directories may share; null unless a running broker reports it. */
+  readonly totalBytes: bigint | null
+  /** The free space of that file system; null like `totalBytes`. */
+  readonly usableBytes: bigint | null
+}
+
+export interface SizedReplica extends TopicPartition {
+  readonly bytes: number
+  readonly isFuture: boolean
+}
+
+export interface SizedLogDir extends DiskSpace, Pick<LogDirSummary, 'path' | 'error'> {
+  readonly replicas: readonly SizedReplica[]
+}
+
+/** Why all or a part of a broker was not measured. */
+export interface Obstacle {
+  /** Such as `the log directory /data/2`; absent for the whole broker. */
+  readonly part?: string
+  /** Follows the name of the broker in a sentence. */
+  readonly reason: string
+  /** Takes the place of `reason` if that has another form for several brokers. */
+  readonly pluralReason?: string
+  /** Set if something has failed. */
+  readonly cause?: KafkatsError
+}
+
+export interface SizedBroker {
+  readonly id: number | null
+  readonly logDirs: readonly SizedLogDir[]
+  readonly obstacles: readonly Obstacle[]
+}
+
+export interface Assignment extends TopicPartition {
+  readonly replicas: readonly number[]
+  /** -1 for none. */
+  readonly leader: number
+}
+
+/** The chosen partitions on each broker. */
+export interface ReplicaSizes {
+  /** Among them are all that an assignment names. */
+  readonly brokers: readonly SizedBroker[]
+  /** Undefined if no metadata says where replicas belong. */
+  readonly assignments: readonly Assignment[] | undefined
+}
+
+/** A sentence on what the sums lack. */
+export interface Omission {
+  readonly text: string
+  readonly cause: KafkatsError | undefined
+}
+
+/** The size of each topic, and sentences on the replicas that were not measured. */
+export function sumByTopic(sizes: ReplicaSizes): {
+  readonly sizeOf: (topic: string) => ReplicatedSize
+  readonly notes: readonly string[]
+} {
+  const { brokers, assignments } = sizes
+  const replicas = groupBy(brokers.flatMap(replicasOn), ({ topic }) => topic)
+  const assigned = new Set(assignments?.map(({ topic }) => topic))
+  const unmeasured = withoutAnonymous(unmeasuredIn(sizes), brokers)
+  const lacking = groupBy(unmeasured, ({ topic }) => topic)
+  // Without metadata, the sum of one node says nothing about the other replicas.
+  const hasSum = (topic: string): boolean =>
+    replicas.has(topic) && (assignments === undefined ? brokers.length > 1 : assigned.has(topic))
+  const sizeOf = (topic: string): ReplicatedSize => ({
+    replicatedBytes: hasSum(topic) ? bytesOf(replicas.get(topic) ?? []) : null,
+    isReplicatedBytesComplete: assigned.has(topic) && !lacking.has(topic),
+    unmeasuredBrokers: [...new Set(lacking.get(topic)?.map(({ broker }) => broker))].sort(
+      (a, b) => a - b,
+    ),
+  })
+  const ids = new Set<number | null>(unmeasured.map(({ broker }) => broker))
+  const concerned = brokers.filter(({ id }) => ids.has(id))
+  const omissions = omissionsOf(concerned, unmeasured)
+  return { sizeOf, notes: omissions.map(({ text }) => `the replicated bytes lack ${text}`) }
+}
+
+/**
+ * A row for each broker, and what the rows lack.
+ * @param isAll false if a topic is chosen; a broker then lacks nothing if its replicas were measured
+ */
+export function sumByBroker(
+  sizes: ReplicaSizes,
+  isAll: boolean,
+): { readonly brokers: readonly BrokerSummary[]; readonly omissions: readonly Omission[] } {
+  const { assignments } = sizes
+  const unmeasured = unmeasuredIn(sizes)
+  const lacking = groupBy(unmeasured, ({ broker }): number | null => broker)
+  const led = groupBy(assignments ?? [], ({ leader }): number | null => leader)
+  const isShort = ({ id, obstacles }: SizedBroker): boolean =>
+    lacking.has(id) || (obstacles.length > 0 && (isAll || assignments === undefined))
+  const brokers = sizes.brokers.toSorted(byId).map((broker): BrokerSummary => {
+    const { id, logDirs } = broker
+    const held = replicasOn(broker)
+    const unmeasuredReplicas = lacking.get(id)?.length ?? 0
+    const isKnown = assignments !== undefined && id !== null
+    const isComplete = isKnown && !isShort(broker)
+    return {
+      broker: id,
+      replicas: held.filter(isCurrent).length + unmeasuredReplicas,
+      unmeasuredReplicas,
+      leaders: isKnown ? (led.get(id)?.length ?? 0) : null,
+      bytes: isComplete || logDirs.some(({ error }) => error === null) ? bytesOf(held) : null,
+      isComplete,
+      logDirs: logDirs.map(summaryOf),
+    }
+  })
+  const [short, others] = [sizes.brokers.filter(isShort), sizes.brokers.filter((b) => !isShort(b))]
+  const omissions = [
+    ...omissionsOf(short, unmeasured).map(({ text, cause }) => ({
+      text: `the sums lack ${text}`,
+      cause,
+    })),
+    ...omissionsOf(others, []).map(({ text }) => ({
+      text: `none of the chosen replicas belongs on ${text}`,
+      cause: undefined,
+    })),
+  ]
+  return { brokers, omissions }
+}
+
+interface Unmeasured extends TopicPartition {
+  readonly broker: number
+}
+
+/** The assigned replicas that their brokers do not show. */
+function unmeasuredIn({ brokers, assignments = [] }: ReplicaSizes): readonly Unmeasured[] {
+  const held = new Map(
+    brokers.map((each) => [each.id, new Set(replicasOn(each).filter(isCurrent).map(nameOf))]),
+  )
+  return assignments.flatMap((assignment) => {
+    const { topic, partition, replicas } = assignment
+    const name = nameOf(assignment)
+    return replicas
+      .filter((id) => held.get(id)?.has(name) !== true)
+      .map((broker) => ({ topic, partition, broker }))
+  })
+}
+
+/** A partition lacks nothing if directories without a node id hold as many replicas as are missing. */
+function withoutAnonymous(
+  unmeasured: readonly Unmeasured[],
+  brokers: readonly SizedBroker[],
+): readonly Unmeasured[] {
+  const anonymous = brokers.filter(({ id }) => id === null).flatMap(replicasOn)
+  const held = groupBy(anonymous.filter(isCurrent), nameOf)
+  return [...groupBy(unmeasured, nameOf)].flatMap(([name, own]) =>
+    own.length > (held.get(name)?.length ?? 0) ? own : [],
+  )
+}
+
+/** Each text begins with what was not measured. Brokers with the same obstacle share one. */
+function omissionsOf(
+  brokers: readonly SizedBroker[],
+  unmeasured: readonly Unmeasured[],
+): readonly Omission[] {
+  const all = brokers.toSorted(byId).flatMap(({ id, obstacles }) => {
+    const absent = unmeasured.filter(({ broker }) => broker === id)
+    const own = obstacles.length > 0 || absent.length === 0 ? obstacles : [absenceOf(absent)]
+    return own.map((obstacle) => ({ id, obstacle }))
+  })
+  const groups = groupBy(all, ({ obstacle }) => `${obstacle.part ?? ''} ${obstacle.reason}`)
+  return [...groups.values()].flatMap((group) =>
+    group.slice(0, 1).map(({ obstacle: { part, reason, pluralReason = reason, cause } }) => {
+      const ids = group.flatMap(({ id }) => (id === null ? [] : String(id)))
+      const owners = ids.length === 0 ? [] : `broker${ids.length > 1 ? 's' : ''} ${namesText(ids)}`
+      const what = [part ?? [], owners].flat().join(' of ')
+      return { text: `${what}: ${ids.length > 1 ? pluralReason : reason}`, cause }
+    }),
+  )
+}
+
+function absenceOf(absent: readonly Unmeasured[]): Obstacle {
+  const them = absent.length === 1 ? 'it' : 'them'
+  return {
+    part: namesText(absent.toSorted(byTopicAndNumber).map(nameOf)),
+    reason: `no log directory of that broker has ${them}`,
+    pluralReason: `no log directory of those brokers has ${them}`,
+  }
+}
+
+function summaryOf({ path, error, replicas, totalBytes, usableBytes }: SizedLogDir): LogDirSummary {
+  const ifKnown = (value: number): number | null => (error === null ? value : null)
+  return {
+    path,
+    error,
+    replicas: ifKnown(replicas.filter(isCurrent).length),
+    bytes: ifKnown(bytesOf(replicas)),
+    futureBytes: ifKnown(bytesOf(replicas.filter(({ isFuture }) => isFuture))),
+    totalBytes,
+    usableBytes,
+  }
+}
+
+export function replicasOn({ logDirs }: SizedBroker): readonly SizedReplica[] {
+  return logDirs.flatMap(({ replicas }) => replicas)
+}
+
+function bytesOf(replicas: readonly SizedReplica[]): number {
+  return replicas.reduce((sum, { bytes }) => sum + bytes, 0)
+}
+
+function isCurrent({ isFuture }: SizedReplica): boolean {
+  return !isFuture
+}
+
+function nameOf({ topic, partition }: TopicPartition): string {
+  return partitionFolderName(topic, partition)
+}
+
+function byId(a: SizedBroker, b: SizedBroker): number {
+  return (a.id ?? Number.MAX_SAFE_INTEGER) - (b.id ?? Number.MAX_SAFE_INTEGER)
+}

@@ -1,0 +1,213 @@
+/** Finds in log directories the sizes that their brokers would report. */
+import { join } from 'node:path'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
+import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { isPreallocatedSize } from '../../sources/locate/losses/preallocated.ts'
+import type { NodePaths } from '../../sources/locate/nodes.ts'
+import {
+  type DataRootPath,
+  type PartitionPath,
+  sideFilesOf,
+} from '../../sources/locate/resolve-path.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
+import {
+  LOG_SUFFIX,
+  MIRROR_NAME,
+  offsetOfFileName,
+  parsePartitionFolder,
+  pathIn,
+  readingContext,
+  topicIdIn,
+  type TopicPartition,
+} from '../../storage/index.ts'
+import type {
+  Assignment,
+  Obstacle,
+  ReplicaSizes,
+  SizedBroker,
+  SizedLogDir,
+  SizedReplica,
+} from './replica-sizes.ts'
+
+export interface StoredReplicas extends ReplicaSizes {
+  /** It has the metadata that counts. */
+  readonly layout: NodeLayout
+  /** The partition directories that no broker reports, because they are stray or deleted. */
+  readonly unreported: readonly PartitionPath[]
+  /** Sentences on directories whose broker is unknown or guessed. */
+  readonly guesses: readonly string[]
+}
+
+export interface MeasureOptions {
+  readonly isWanted: (partition: TopicPartition) => boolean
+  /** The sizes that the caller has already, by the path of the partition directory. */
+  readonly knownBytes?: ReadonlyMap<string, number>
+}
+
+/** The named log directories of one broker. */
+interface NamedBroker extends NodePaths {
+  readonly id: number | null
+}
+
+const NOT_NAMED: Obstacle = {
+  reason: 'none of its log directories was named',
+  pluralReason: 'none of their log directories was named',
+}
+
+/** Measures the wanted replicas of one node or of a cluster. Yields the bytes that it has passed. */
+export function* measureReplicas(
+  source: Source,
+  { isWanted, knownBytes }: MeasureOptions,
+): Generator<number, StoredReplicas, void> {
+  const { cluster, fs } = source
+  const layout = cluster?.layout ?? source.node().node
+  const { named, guesses, isMirror } = namedBrokersOf(source, layout)
+  const state = isMirror ? undefined : layout.metadata.found?.state
+  const all = [...(state?.topics.values() ?? [])].flatMap(({ name: topic, partitions }) =>
+    Array.from(partitions, ([partition, { replicas, leader }]): Assignment => {
+      return { topic, partition, replicas, leader }
+    }),
+  )
+  const ids = new Set([...(state?.brokers.keys() ?? []), ...all.flatMap((it) => it.replicas)])
+  // The reader of a single node has the side files already.
+  const topicIdOf = (path: PartitionPath): string | undefined =>
+    cluster === undefined ? sideFilesOf(path).topicId : topicIdIn(fs, path.dir)
+  const brokers: SizedBroker[] = []
+  const unreported: PartitionPath[] = []
+  let done = 0
+  for (const { id, node, roots } of named) {
+    const logDirs: SizedLogDir[] = []
+    const obstacles = isMirror ? [] : unnamedDirectoriesOf(node, roots)
+    for (const root of roots.filter((each) => !isOnlyForMetadata(each, layout, ids))) {
+      const replicas: SizedReplica[] = []
+      for (const path of root.partitions) {
+        const { topic, partition, name, dir } = path
+        if (topic === METADATA_TOPIC || !isWanted(path)) continue
+        const suffix = parsePartitionFolder(name)?.suffix
+        const isFuture = suffix === '-future'
+        if (suffix !== undefined && !isFuture) unreported.push(path)
+        else if (!isMirror && node.isStray(path, () => topicIdOf(path))) unreported.push(path)
+        else if (path.denial !== undefined)
+          obstacles.push({ part: path.shown, reason: 'permission denied', cause: path.denial })
+        else if (path.hasLog) {
+          const bytes = knownBytes?.get(dir) ?? replicaBytesOf(path, node)
+          replicas.push({ topic, partition, bytes, isFuture })
+          yield (done += bytes)
+        }
+      }
+      // The free space here may be that of a disk which holds a copy.
+      const path = source.shown(root.shown)
+      logDirs.push({ path, error: null, replicas, totalBytes: null, usableBytes: null })
+    }
+    if (logDirs.length > 0) brokers.push({ id, logDirs, obstacles })
+  }
+  for (const id of ids)
+    if (!brokers.some((each) => each.id === id))
+      brokers.push({ id, logDirs: [], obstacles: [NOT_NAMED] })
+  return { brokers, assignments: state && all.filter(isWanted), layout, unreported, guesses }
+}
+
+/** The bytes of the local segments, without the unused space of a preallocated one. */
+export function replicaBytesOf(path: PartitionPath, node: NodeLayout): number {
+  const { fs, dir, topic, logNames } = path
+  const localStart = fs.mounts?.remotePartOf(dir)?.localLogStartOffset ?? 0n
+  const segments = logNames
+    .filter((name) => name.endsWith(LOG_SUFFIX))
+    .map((name) => ({ name, base: offsetOfFileName(name) ?? 0n }))
+    .filter(({ base }) => base >= localStart)
+    .sort((a, b) => (a.base < b.base ? -1 : 1))
+  const sizes = segments.map(({ name }) => fs.stat(pathIn(dir, name))?.size ?? 0)
+  const [active, size = 0] = [segments.at(-1), sizes.pop()]
+  const closed = sizes.reduce((sum, each) => sum + each, 0)
+  if (active === undefined || size === 0) return closed
+  if (!isPreallocatedSize(size, node.effectiveConfigsOf(topic), () => sizes.at(-1) ?? 0))
+    return closed + size
+  return closed + (ifReadable(() => writtenBytesOf(path, active.base)) ?? size)
+}
+
+function writtenBytesOf({ fs, dir }: PartitionPath, base: bigint): number {
+  let endPosition = 0
+  endOfSegmentAt(readingContext(fs, dir), base, {
+    read: 'headers',
+    visit: (batch, position) => (endPosition = position + batch.sizeInBytes),
+  })
+  return endPosition
+}
+
+/** Sorts the named directories into brokers, each with the metadata of `layout`. */
+function namedBrokersOf(
+  source: Source,
+  layout: NodeLayout,
+): { named: readonly NamedBroker[]; guesses: readonly string[]; isMirror: boolean } {
+  const { cluster, fs } = source
+  const guesses: string[] = []
+  const hasId = ({ node }: DataRootPath): boolean => node.nodeId !== undefined
+  const pathsOf = (roots: readonly DataRootPath[]): string =>
+    namesText(roots.map(({ shown }) => shellQuoted(shown)))
+  if (cluster === undefined) {
+    const { roots, node } = source.node()
+    const isMirror = roots.some(({ dir }) => ifReadable(() => fs.exists(join(dir, MIRROR_NAME))))
+    const id = isMirror ? null : (node.nodeId ?? null)
+    const others = roots.filter((root) => !hasId(root))
+    if (isMirror)
+      guesses.push(`${pathsOf(roots)} is a mirror's copy, and does not show what any broker holds`)
+    else if (id === null) guesses.push(`no meta.properties names the broker of ${pathsOf(roots)}`)
+    else if (others.length > 0)
+      guesses.push(`no meta.properties names the broker of ${pathsOf(others)}; ${id} is assumed`)
+    return { named: [{ id, roots, node }], guesses, isMirror }
+  }
+  const named: NamedBroker[] = []
+  const add = (id: number | null, roots: readonly DataRootPath[]): void => {
+    const dirs = roots.map(({ dir }) => dir)
+    named.push({ id, roots, node: new NodeInCluster(dirs, layout) })
+  }
+  for (const { roots, node } of cluster.nodes) {
+    const own = roots.filter(hasId)
+    const id = node.nodeId
+    if (id === undefined) continue
+    if (named.some((each) => each.id === id))
+      guesses.push(`${pathsOf(own)} is taken for a copy of broker ${id}, and is not counted`)
+    else add(id, own)
+  }
+  for (const root of cluster.roots.filter((each) => !hasId(each))) {
+    guesses.push(
+      `no meta.properties names the broker of ${pathsOf([root])}; its replicas are assumed to be those that other directories lack`,
+    )
+    add(null, [root])
+  }
+  return { named, guesses, isMirror: false }
+}
+
+/** Whether a directory is a controller's, or a broker's `metadata.log.dir` that is not in `log.dirs`. */
+function isOnlyForMetadata(
+  { dir, partitions, node: { nodeId, fs } }: DataRootPath,
+  layout: NodeLayout,
+  brokerIds: ReadonlySet<number>,
+): boolean {
+  const state = layout.metadata.found?.state
+  if (state === undefined || nodeId === undefined) return false
+  if (partitions.length === 0 || partitions.some(({ topic }) => topic !== METADATA_TOPIC))
+    return false
+  if (!brokerIds.has(nodeId)) return brokerIds.size > 0
+  const registered = state.brokers.get(nodeId)?.logDirs ?? []
+  const { directoryId } = logDirectoryAt(fs, dir).meta ?? {}
+  return registered.length > 0 && directoryId !== undefined && !registered.includes(directoryId)
+}
+
+/** A broker whose disk was replaced has as many named directories as it has registered. */
+function unnamedDirectoriesOf(node: NodeLayout, roots: readonly DataRootPath[]): Obstacle[] {
+  if (!node.hasOtherDirectories) return []
+  const near = node.nearbyDirectories.map((path) => shellQuoted(path))
+  const registered = node.metadata.found?.state.brokers.get(node.nodeId ?? -1)?.logDirs ?? []
+  const count = Math.max(near.length, registered.length - roots.length)
+  if (count === 0) return []
+  const what = count === 1 ? 'a log directory' : `${count} log directories`
+  const which = near.length === 0 ? '' : `; ${namesText(near)} ${near.length === 1 ? 'has' : 'have'} that node id`
+  return [{ part: what, reason: `${count === 1 ? 'it was' : 'they were'} not named${which}` }]
+}
