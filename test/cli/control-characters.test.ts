@@ -92,6 +92,7 @@ test('no command prints the control characters of a name', async () => {
   const lines: (readonly [string, ...string[]])[] = [
     ...inspecting.flatMap((id) => paths.map((path) => [id, path] as const)),
     ...['groups', 'info', 'transactions', 'verify'].map((id) => [id, root, '--json'] as const),
+    ['topics', root, '--by', 'broker'],
     ['verify', root, '--format', 'ndjson'],
     ['groups', root, '--group', NAME],
     ['groups', root, '--group', 'other'],

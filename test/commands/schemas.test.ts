@@ -80,7 +80,10 @@ const MORE: Readonly<Record<string, readonly (readonly string[])[]>> = {
   producers: [[ORDERS, LEDGER]],
   retain: [[ROOT, '--topic', 'keyed', '--config', 'retention.bytes=0', '--dry-run']],
   stats: [[ROOT, '--by', 'topic']],
-  topics: [[ROOT, '--fast', '--internal']],
+  topics: [
+    [ROOT, '--fast', '--internal'],
+    [ROOT, '--by', 'broker'],
+  ],
   transactions: [[LEDGER, join(ROOT, '__transaction_state-0')]],
   verify: [[DAMAGED]],
 }

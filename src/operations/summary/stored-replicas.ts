@@ -208,6 +208,9 @@ function unnamedDirectoriesOf(node: NodeLayout, roots: readonly DataRootPath[]):
   const count = Math.max(near.length, registered.length - roots.length)
   if (count === 0) return []
   const what = count === 1 ? 'a log directory' : `${count} log directories`
-  const which = near.length === 0 ? '' : `; ${namesText(near)} ${near.length === 1 ? 'has' : 'have'} that node id`
+  const which =
+    near.length === 0
+      ? ''
+      : `; ${namesText(near)} ${near.length === 1 ? 'has' : 'have'} that node id`
   return [{ part: what, reason: `${count === 1 ? 'it was' : 'they were'} not named${which}` }]
 }
