@@ -135,6 +135,9 @@ describe('the directories of a cluster', () => {
     expect((await byTopic(node(3, top), '--topic', 'quiet')).rows).toMatchObject([
       { replicatedBytes: held(3, 'quiet') },
     ])
+    expect((await byTopic(top, '--topic', 'quiet')).rows).toMatchObject([
+      { replicatedBytes: 3 * held(3, 'quiet') },
+    ])
   })
 
   it('give a controller no row', async () => {
@@ -190,6 +193,12 @@ describe('the directories of one broker', () => {
     const root = set.path('broker-1')
     for (const flags of [[], ['--remote', set.bucket]])
       expect((await byBroker(root, ...flags)).rows).toMatchObject([{ bytes: bytesIn(root) }])
+    const cluster = new TieredSet('aiven-cluster')
+    const roots = cluster.roots.map(([each]) => each)
+    const argv = [...roots, '--topic', 'overlap', '--remote', cluster.bucket]
+    expect((await byTopic(...argv)).rows).toMatchObject([
+      { replicatedBytes: roots.reduce((sum, each) => sum + bytesIn(each, 'overlap'), 0) },
+    ])
   })
 
   it("are not those of a mirror, whose copy is no broker's", async () => {

@@ -14,6 +14,7 @@ import {
   type PartitionPath,
   sideFilesOf,
 } from '../../sources/locate/resolve-path.ts'
+import type { Replica } from '../../sources/locate/replicas.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
 import {
@@ -48,6 +49,8 @@ export interface MeasureOptions {
   readonly isWanted: (partition: TopicPartition) => boolean
   /** The sizes that the caller has already, by the path of the partition directory. */
   readonly knownBytes?: ReadonlyMap<string, number>
+  /** The replicas of a cluster that the caller has ranked, which has read their ids and sizes. */
+  readonly ranked?: readonly Replica[] | undefined
 }
 
 /** The named log directories of one broker. */
@@ -63,7 +66,7 @@ const NOT_NAMED: Obstacle = {
 /** Measures the wanted replicas of one node or of a cluster. Yields the bytes that it has passed. */
 export function* measureReplicas(
   source: Source,
-  { isWanted, knownBytes }: MeasureOptions,
+  { isWanted, knownBytes, ranked = [] }: MeasureOptions,
 ): Generator<number, StoredReplicas, void> {
   const { cluster, fs } = source
   const layout = cluster?.layout ?? source.node().node
@@ -75,9 +78,17 @@ export function* measureReplicas(
     }),
   )
   const ids = new Set([...(state?.brokers.keys() ?? []), ...all.flatMap((it) => it.replicas)])
+  const byDir = new Map(ranked.map((each) => [each.path.dir, each]))
   // The reader of a single node has the side files already.
   const topicIdOf = (path: PartitionPath): string | undefined =>
-    cluster === undefined ? sideFilesOf(path).topicId : topicIdIn(fs, path.dir)
+    cluster === undefined
+      ? sideFilesOf(path).topicId
+      : (byDir.get(path.dir)?.topicId ?? topicIdIn(fs, path.dir))
+  const knownBytesOf = (dir: string): number | undefined => {
+    const replica = byDir.get(dir)
+    const isWhole = replica?.end === 'clean' && fs.mounts?.remotePartOf(dir) === undefined
+    return isWhole ? replica.bytes : knownBytes?.get(dir)
+  }
   const brokers: SizedBroker[] = []
   const unreported: PartitionPath[] = []
   let done = 0
@@ -96,7 +107,7 @@ export function* measureReplicas(
         else if (path.denial !== undefined)
           obstacles.push({ part: path.shown, reason: 'permission denied', cause: path.denial })
         else if (path.hasLog) {
-          const bytes = knownBytes?.get(dir) ?? replicaBytesOf(path, node)
+          const bytes = knownBytesOf(dir) ?? replicaBytesOf(path, node)
           replicas.push({ topic, partition, bytes, isFuture })
           yield (done += bytes)
         }

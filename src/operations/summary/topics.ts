@@ -106,6 +106,7 @@ export async function listTopics(
   const measuring = measureReplicas(source, {
     isWanted: (each) => listed.has(each.topic) && isChosen(source, each),
     knownBytes,
+    ranked: source.cluster?.replicas(source.topic).flatMap(({ replicas }) => replicas),
   })
   const stored = await walkToEnd(measuring, { signal: options.signal })
   const { sizeOf, notes } = sumByTopic(stored)
