@@ -38,7 +38,10 @@ export function commitGroupOffsets(
   offsets: readonly OffsetToCommit[],
 ): Promise<void> {
   const request = {
-    ...{ groupId, generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null },
+    groupId,
+    generationIdOrMemberEpoch: -1,
+    memberId: '',
+    groupInstanceId: null,
     retentionTimeMs: -1n,
     topics: Array.from(
       groupBy(offsets, ({ topic }) => topic),

@@ -57,7 +57,10 @@ export async function createTopic(
   { validateOnly = false }: AdminOptions = {},
 ): Promise<CreatedTopic | undefined> {
   const topic = {
-    ...{ name, numPartitions: partitions, replicationFactor, assignments: [] },
+    name,
+    numPartitions: partitions,
+    replicationFactor,
+    assignments: [],
     configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
   }
   const request = { topics: [topic], timeoutMs: cluster.settings.requestTimeoutMs, validateOnly }

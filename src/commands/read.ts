@@ -127,7 +127,11 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     const decoder = internalChoiceOf(flags.decoder)
     const job: PrintJob = {
       kind: 'print',
-      ...{ format, template: flags.template, encodings, decoder, isFiltered },
+      format,
+      template: flags.template,
+      encodings,
+      decoder,
+      isFiltered,
       isLabelled: format !== 'text' && named.isList,
     }
     // An invalid template is refused before anything is opened.

@@ -119,7 +119,9 @@ undo several repairs, restore the newest backup first; a refusal names it.`
     const tableLayout = { ...layout, width: this.tableWidth }
     const { restoreIntoCluster } = await import('../operations/cluster/restore/run.ts')
     const result = await restoreIntoCluster(connection, source, {
-      ...{ ...options, dryRun, skipDamaged },
+      ...options,
+      dryRun,
+      skipDamaged,
       compares: !flags['no-compare'],
       runPass: withOperationProgress,
       onError: (error) => this.reportError(error),

@@ -102,7 +102,11 @@ export class Mirroring {
       onResponse: () => this.#topics.beforeResponse(),
     })
     this.#topics = new FollowedTopics({
-      ...{ cluster, folder, selection, now, losses },
+      cluster,
+      folder,
+      selection,
+      now,
+      losses,
       fetcher: this.#following,
       commits: this.#commits,
       deletions: this.#deletions,

@@ -131,11 +131,18 @@ export function createServices(
     onFailure: (error) => onTaskFailure?.('groups', error),
   })
   const transactions = new TransactionCoordinator({
-    ...{ ...common, producerIds, groups, writeMarkers },
+    ...common,
+    producerIds,
+    groups,
+    writeMarkers,
     onFailure: (error) => onTaskFailure?.('transactions', error),
   })
   return {
-    ...{ ...own, groups, transactions, lenientReplication, readOnly },
+    ...own,
+    groups,
+    transactions,
+    lenientReplication,
+    readOnly,
     configs: new ConfigManager({ config, metadata, logs }),
     descriptions: new ConfigDescriber(config, image),
     fetchSessions: fetchSessionsOf(config),

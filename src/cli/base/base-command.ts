@@ -80,7 +80,10 @@ export abstract class BaseCommand<T = void> extends Command {
   ): Promise<OpenedSource> {
     const { topic, partition, remote, 's3-endpoint': s3Endpoint } = flags
     this.#source = await openSource(paths.map(String), {
-      ...{ topic, partition, remote, s3Endpoint },
+      topic,
+      partition,
+      remote,
+      s3Endpoint,
       allReplicas: this.showsAllReplicas || flags['all-replicas'],
       noSignRequest: flags['no-sign-request'],
       keyFiles: keyFilesOf(flags['remote-key']),

@@ -24,7 +24,12 @@ export async function settingsOf(
   const credentials = credentialsOf(flags)
   const isLogin = credentials.tlsCa !== undefined || credentials.sasl !== undefined
   const own: BrokerSettings = {
-    ...{ dir, listen, advertise, nodeId, rack, ...(await secretsOf(flags)) },
+    dir,
+    listen,
+    advertise,
+    nodeId,
+    rack,
+    ...(await secretsOf(flags)),
     controllers: flags['bootstrap-controller']?.split(',').map(withoutListener).map(parseHostPort),
     brokerConfig: parseConfig(flags['broker-config'] ?? []),
     allowAnonymous: flags['allow-anonymous'],

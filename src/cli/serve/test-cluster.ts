@@ -22,7 +22,13 @@ export async function serveTestCluster(
   const { onFailure, onTaskFailure } = observersOf(lines)
   const topics = (flags.topic ?? []).map(parseFirstTopic)
   const cluster = await startCluster({
-    ...{ dir, brokers, brokerConfig, tls, sasl, onFailure, onTaskFailure },
+    dir,
+    brokers,
+    brokerConfig,
+    tls,
+    sasl,
+    onFailure,
+    onTaskFailure,
     host: listen.host,
     port: listen.port,
     advertised: settings.advertise,

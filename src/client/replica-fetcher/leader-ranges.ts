@@ -55,7 +55,9 @@ async function listOffsets(
     byTopic.set(topic, partitions)
   }
   const { topics } = await cluster.send(leader, LIST_OFFSETS, {
-    ...{ replicaId, isolationLevel: 0, timeoutMs: 0 },
+    replicaId,
+    isolationLevel: 0,
+    timeoutMs: 0,
     topics: Array.from(byTopic, ([name, partitions]) => ({ name, partitions })),
   })
   return byPartitionName(topics)

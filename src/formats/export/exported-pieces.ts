@@ -32,7 +32,9 @@ export async function exportMaker(job: ExportJob): Promise<MakeOutput> {
     gzip?.flush()
     const { records, firstOffset, lastOffset } = outcome.partitions[0] ?? giveUp()
     const facts: ExportFacts = {
-      ...{ firstOffset, lastOffset, gzipSum: gzip?.sum },
+      firstOffset,
+      lastOffset,
+      gzipSum: gzip?.sum,
       uncommittedRecords: outcome.uncommittedRecords ?? giveUp(),
       ofWriter: writer.pieces?.takeFacts?.(),
     }
@@ -45,7 +47,9 @@ async function writerOf({ writer, isLabelled }: ExportJob): Promise<ExportWriter
   if (job.format === 'parquet') return parquetWriter(isLabelled, job.options, job.types)
   if (job.format !== 'types') return writerFor(job.format, { ...job, onNote: giveUp })
   return {
-    ...{ begin: nothing, flush: nothing, end: nothing },
+    begin: nothing,
+    flush: nothing,
+    end: nothing,
     add: (view) =>
       typesWithRecord(job.types, view, job.options) === job.types ? undefined : giveUp(),
   }

@@ -108,9 +108,14 @@ async function firstRow(
   let size = 0
   await exportRecords([source], {
     selection: { ...range, maxDecompressedBytes: selection.maxDecompressedBytes },
-    ...{ isLabelled: false, isContinued: true, maxRecords: 1, maxTotal: 1, yieldToEventLoop },
+    isLabelled: false,
+    isContinued: true,
+    maxRecords: 1,
+    maxTotal: 1,
+    yieldToEventLoop,
     // Damage among the records that the file has already is no reason to stop.
-    ...{ skipDamaged: true, onNote: () => undefined },
+    skipDamaged: true,
+    onNote: () => undefined,
     writer: options.newWriter(),
     write: (bytes) => {
       pieces.push(Buffer.from(bytes))

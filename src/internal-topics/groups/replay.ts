@@ -246,7 +246,9 @@ export class GroupReplay {
     const found = this.#modern.get(groupId)
     if (found?.type === type) return found
     const made = {
-      ...{ type, epoch: 0, assignmentEpoch: 0 },
+      type,
+      epoch: 0,
+      assignmentEpoch: 0,
       members: new Map<string, ModernMember>(),
       sources: new Map<string, readonly string[]>(),
     }

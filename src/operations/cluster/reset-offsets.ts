@@ -135,7 +135,9 @@ async function searchTime(
   const pass = await source.open({ startTimestamp })
   let found: bigint | undefined
   await consume(pass, source, {
-    ...{ skipDamaged: false, yieldToEventLoop, onNote: () => undefined },
+    skipDamaged: false,
+    yieldToEventLoop,
+    onNote: () => undefined,
     take: ({ records }) => {
       const [first] = records()
       found = first?.offset

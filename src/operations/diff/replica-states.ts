@@ -223,7 +223,17 @@ function* statesOf(
 
 function missingReplica(broker: number | null, lost: Loss): ReplicaState {
   return {
-    ...{ broker, path: null, isBest: false, isAssigned: true, state: 'missing', log: null },
-    ...{ divergence: null, lost, removedRecords: 0, damage: [], moreDamage: 0, repairFrom: [] },
+    broker,
+    path: null,
+    isBest: false,
+    isAssigned: true,
+    state: 'missing',
+    log: null,
+    divergence: null,
+    lost,
+    removedRecords: 0,
+    damage: [],
+    moreDamage: 0,
+    repairFrom: [],
   }
 }

@@ -69,8 +69,13 @@ function batchOf(
   const builder = new BatchBuilder({ baseSequence: 0 })
   for (const { groupId, topic, partition, offset } of offsets) {
     const committed = {
-      ...{ offset, leaderEpoch: -1, metadata: '', topicId: ZERO_UUID },
-      ...{ commitTimestamp: now, expireTimestamp: -1n, recordOffset: -1n },
+      offset,
+      leaderEpoch: -1,
+      metadata: '',
+      topicId: ZERO_UUID,
+      commitTimestamp: now,
+      expireTimestamp: -1n,
+      recordOffset: -1n,
     }
     builder.append(now, offsetRecord({ group: groupId, topic, partition }, committed, level))
   }

@@ -67,7 +67,12 @@ export async function exportRecords(
     try {
       const exported = await exportToFile(records.sources, {
         ...request,
-        ...{ output: file, format, force, resume, signal, yieldToEventLoop },
+        output: file,
+        format,
+        force,
+        resume,
+        signal,
+        yieldToEventLoop,
         parquet: { ...columnKindsOf(options), codec: 'snappy' },
         maxRecords: Infinity,
         maxTotal: Infinity,

@@ -51,7 +51,11 @@ export function sourceOfCall(call: Call): Promise<OpenedSource> {
   const { partition, remote, remoteKeys, s3Endpoint, signal, onNote } = options
   signal?.throwIfAborted()
   return openSource(paths, {
-    ...{ topic, partition, onNote, onDamage, signal },
+    topic,
+    partition,
+    onNote,
+    onDamage,
+    signal,
     topics,
     byNameOnly: name === 'verify' ? entryTest(paths) : () => name === 'recover',
     // A program without types may pass null or false for none.

@@ -54,7 +54,11 @@ export function retentionSettings(target: RepairTarget, options: RepairOptions):
   const { config } = options
   if (!knowsRetention(config)) throw unknownRetentionError()
   const { settings } = retentionRule({
-    ...{ named: 'topic', isSetAside: false, isTiered: false, own: {}, wanted: config },
+    named: 'topic',
+    isSetAside: false,
+    isTiered: false,
+    own: {},
+    wanted: config,
     topic: topicOf({ ...target, fs: options.fs }),
     compaction: ownCompaction(target, options)?.policy,
   })

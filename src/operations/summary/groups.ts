@@ -408,7 +408,10 @@ function uncommitted(place: Place, ends: LogEnds): GroupOffset {
   const end = ends.of(place)
   return {
     ...place,
-    ...{ offset: -1n, leaderEpoch: -1, metadata: '', commitTimestamp: -1n },
+    offset: -1n,
+    leaderEpoch: -1,
+    metadata: '',
+    commitTimestamp: -1n,
     logEndOffset: end?.highWatermark ?? null,
     lastStableOffset: end?.lastStableOffset ?? null,
     lag: null,

@@ -136,7 +136,9 @@ export function offsetsOf(log: Log, timestamp?: bigint): PartitionOffsets {
   const offsets = {
     logStartOffset,
     ...(hasRemote && { localLogStartOffset }),
-    ...{ highWatermark, lastStableOffset, logEndOffset },
+    highWatermark,
+    lastStableOffset,
+    logEndOffset,
   }
   if (timestamp === undefined) return offsets
   // Timestamps need not rise, so a remote record may be the answer for any time.

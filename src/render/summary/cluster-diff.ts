@@ -41,7 +41,9 @@ export function clusterDiffText(
     renderTable({
       head: ['partition', 'broker', 'last\nepoch', 'log\nend', 'state', 'records lost\nif elected'],
       align: ['left', 'left', 'right', 'right', 'left', 'right'],
-      ...{ rows, width, color },
+      rows,
+      width,
+      color,
     })
   const blocks = [
     ...(rows.length > 0 ? [table()] : []),

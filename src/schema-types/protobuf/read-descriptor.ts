@@ -98,7 +98,11 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
     // A group belongs to one field.
     if (group !== undefined) nested.delete(group.name)
     return {
-      ...{ name, options, number, oneof, label: hasLabel ? label : undefined },
+      name,
+      options,
+      number,
+      oneof,
+      label: hasLabel ? label : undefined,
       type: { name: typeName || type },
       declares: group && { kind: 'group', message: group },
     }
@@ -121,7 +125,9 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
     )
     const extensions = groupBy(given.extension ?? [], ({ extendee = '' }) => extendee)
     return {
-      ...{ ...element(given, kind), messages, fields },
+      ...element(given, kind),
+      messages,
+      fields,
       oneofs: [...new Set(fields.flatMap(({ oneof }) => oneof ?? []))],
       enums: (given.enumType ?? []).map(enumOf),
       extends: Array.from(extensions, ([name, all]) => ({
@@ -142,7 +148,9 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
 
   const [isPublic, isWeak] = [new Set(file.publicDependency), new Set(file.weakDependency)]
   return {
-    ...{ ...scope(file, 'File'), syntax, name: file.package ?? '' },
+    ...scope(file, 'File'),
+    syntax,
+    name: file.package ?? '',
     imports: (file.dependency ?? []).map((path, i) => ({
       path,
       modifier: isPublic.has(i) ? 'public' : isWeak.has(i) ? 'weak' : undefined,

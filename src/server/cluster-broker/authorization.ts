@@ -30,8 +30,13 @@ export async function authorizerOf(
 /** Any response to DescribeAcls but SECURITY_DISABLED shows an authorizer, even one that denies the request. */
 async function haveAuthorizer(channel: ControllerChannel): Promise<boolean> {
   const everything = {
-    ...{ resourceTypeFilter: ANY, resourceNameFilter: null, patternTypeFilter: ANY },
-    ...{ principalFilter: null, hostFilter: null, operation: ANY, permissionType: ANY },
+    resourceTypeFilter: ANY,
+    resourceNameFilter: null,
+    patternTypeFilter: ANY,
+    principalFilter: null,
+    hostFilter: null,
+    operation: ANY,
+    permissionType: ANY,
   }
   const { errorCode } = await channel.send(DESCRIBE_ACLS, everything, {
     isElsewhere: () => false,

@@ -28,7 +28,10 @@ export class Controllers {
     const addresses = controllers.map(({ host, port }) => `${host}:${port}`).join(', ')
     const opening = ObservedMetadata.open({
       ...setup.controllerCredentials,
-      ...{ controllers, nodeId, giveUpMs, open },
+      controllers,
+      nodeId,
+      giveUpMs,
+      open,
       onFailure: setup.failed('metadata'),
       onNotice: notice,
     })

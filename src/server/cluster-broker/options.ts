@@ -99,7 +99,12 @@ export function setupOf(options: ClusterBrokerOptions): BrokerSetup {
   checkListeners(listeners, options)
   let hasFailed = false
   return {
-    ...{ options, config, listeners, listenerName, credentials, controllerCredentials },
+    options,
+    config,
+    listeners,
+    listenerName,
+    credentials,
+    controllerCredentials,
     nodeId: options.nodeId,
     dirs: [options.dir, ...(options.moreDirs ?? [])],
     notice: (text, level = 'info') => options.onNotice?.(text, level),

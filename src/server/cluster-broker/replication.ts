@@ -108,7 +108,11 @@ export class Replication {
     )
     replicas.onReadFailure = (partition, error) => this.#diskFailed(error, partition)
     return createServices(options, {
-      ...{ authorizer, config, logs, metadata, replicas },
+      authorizer,
+      config,
+      logs,
+      metadata,
+      replicas,
       node: { roles: 'broker', listenerName },
       nodes: new ClusterNodes(this.#now, listenerName),
       topics: new TopicManager({ metadata, logs, replicas, config, controllers: autoTopics }),
@@ -129,7 +133,11 @@ export class Replication {
     const { brokerEpoch } = lifecycle
     const { replicas, groups, transactions } = this.services
     return new Roles(this.#now(), {
-      ...{ nodeId, brokerEpoch, config, logs, replicas },
+      nodeId,
+      brokerEpoch,
+      config,
+      logs,
+      replicas,
       fetchers: new ReplicaFetcherManager(
         {
           replicaId: nodeId,

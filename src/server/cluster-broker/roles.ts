@@ -353,7 +353,10 @@ export class Roles {
     this.#unfollow(key)
     const { onDiskFailure, onNotice, replicas } = this.#options
     const replica = new FollowerReplica({
-      ...{ topic, partition, topicId, log },
+      topic,
+      partition,
+      topicId,
+      log,
       onFatal: (error) => onDiskFailure(error, { topic, partition }),
       onHighWatermark: () => replicas.purgatory.check(key),
       onTruncated: (from, to) => {

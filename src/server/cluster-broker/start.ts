@@ -128,7 +128,12 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
   const [main] = bound.splice(options.hidesInterBrokerListener === true ? 1 : 0, 1)
   assert(main !== undefined)
   return Broker.of({
-    ...{ ...main, moreEntrances: bound, services, logs, interceptors, recovered },
+    ...main,
+    moreEntrances: bound,
+    services,
+    logs,
+    interceptors,
+    recovered,
     background: replication.startBackgroundWork(),
     openMs: performance.now() - startedAt,
     notes: [...unusedNotes(config.given.keys()), ...notesOn(metadata.now)],

@@ -95,7 +95,8 @@ export function readServerProperties(
     ]
     const hint = hints.filter((each) => each !== undefined).join('; ')
     throw new InvalidConfigError(error.message, {
-      ...{ file: error.file ?? file, cause: error },
+      file: error.file ?? file,
+      cause: error,
       hint: hint === '' ? undefined : hint,
     })
   }

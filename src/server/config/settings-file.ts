@@ -99,7 +99,9 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
     listenerName: listener.name,
     // Who names a listener without authentication wants it so.
     clientListeners: found.clientListeners.map((each) => ({
-      ...{ name: each.listener.name, host: each.listener.host, port: each.listener.port },
+      name: each.listener.name,
+      host: each.listener.host,
+      port: each.listener.port,
       advertised: advertisedBy(each.listener),
       allowAnonymous: true,
       ...securityOf(each, found, given),

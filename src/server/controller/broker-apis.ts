@@ -130,7 +130,9 @@ function metadataLogApis({ log }: Controls, fetchWaitMs?: number): ApiHandler[] 
       request: DESCRIBE_CLUSTER_REQUEST,
       response: DESCRIBE_CLUSTER_RESPONSE,
       handle: (_, { advertised }) => ({
-        ...{ throttleTimeMs: 0, ...NO_ERROR, endpointType: CONTROLLER_ENDPOINTS },
+        throttleTimeMs: 0,
+        ...NO_ERROR,
+        endpointType: CONTROLLER_ENDPOINTS,
         clusterId: log.clusterId,
         controllerId: CONTROLLER_ID,
         brokers: [{ brokerId: CONTROLLER_ID, ...advertised, rack: null, isFenced: false }],

@@ -83,7 +83,12 @@ export class ClusterControl {
     this.#log.write(this.#replication.removeBroker(brokerId, { hasCrashed }))
     const brokerEpoch = this.#log.endOffset
     const value = {
-      ...{ brokerId, incarnationId, brokerEpoch, features, rack, logDirs },
+      brokerId,
+      incarnationId,
+      brokerEpoch,
+      features,
+      rack,
+      logDirs,
       endPoints: request.listeners,
       isMigratingZkBroker: false,
       fenced: true,

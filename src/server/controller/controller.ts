@@ -128,7 +128,11 @@ export class Controller implements Controls {
     // The controller has no partitions. Brokers change their logs when they see its records.
     const logs = { updateConfig: () => undefined, syncRoot: () => Promise.resolve() }
     return {
-      ...{ config, metadata, logs, topics: this.topics, lenientReplication: false },
+      config,
+      metadata,
+      logs,
+      topics: this.topics,
+      lenientReplication: false,
       authorizer: this.#authorizer,
       configs: new ConfigManager({ config, metadata, logs }),
       descriptions: new ConfigDescriber(config, () => metadata.image),

@@ -88,7 +88,8 @@ function alterReassignments({ replication }: Controls): ApiHandler {
           : replication.reassign(partition, replicas, allowReplicationFactorChange)
       }
       return {
-        ...{ throttleTimeMs: 0, ...outcome },
+        throttleTimeMs: 0,
+        ...outcome,
         ...(apiVersion >= 1 && { allowReplicationFactorChange }),
         responses: topics.map(({ name, partitions }) => ({
           name,

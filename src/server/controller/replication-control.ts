@@ -135,8 +135,12 @@ export class ReplicationControl {
   alterIsr(brokerId: number, topicId: string, request: IsrRequest): IsrResponse {
     const { partitionIndex, newIsrWithEpochs, leaderRecoveryState } = request
     const refused = (error: ErrorName): IsrResponse => ({
-      ...{ partitionIndex, errorCode: ERROR_CODES[error] },
-      ...{ leaderId: 0, leaderEpoch: 0, isr: [], partitionEpoch: 0 },
+      partitionIndex,
+      errorCode: ERROR_CODES[error],
+      leaderId: 0,
+      leaderEpoch: 0,
+      isr: [],
+      partitionEpoch: 0,
     })
     if (!this.#state.topics.has(topicId)) return refused('UNKNOWN_TOPIC_ID')
     const partition = this.findById(topicId, partitionIndex)

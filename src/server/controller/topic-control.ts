@@ -110,9 +110,18 @@ export class TopicControl implements TopicChanges {
       throw refused('INVALID_REPLICA_ASSIGNMENT', message)
     }
     const value = {
-      ...{ topicId, partitionId, replicas, isr, leader, leaderEpoch: 0, partitionEpoch: 0 },
-      ...{ addingReplicas: [], removingReplicas: [], leaderRecoveryState: RECOVERED },
-      ...{ eligibleLeaderReplicas: null, lastKnownElr: null },
+      topicId,
+      partitionId,
+      replicas,
+      isr,
+      leader,
+      leaderEpoch: 0,
+      partitionEpoch: 0,
+      addingReplicas: [],
+      removingReplicas: [],
+      leaderRecoveryState: RECOVERED,
+      eligibleLeaderReplicas: null,
+      lastKnownElr: null,
       directories: replicas.map((id) => this.#replication.defaultDirectory(id)),
     }
     return { type: 'PartitionRecord', value }

@@ -160,8 +160,13 @@ export class GroupCoordinator {
     })
     this.#classicMembers = new ClassicMembers(this.#consumers)
     this.#joins = new GroupJoins({
-      ...{ table: this.#table, config, image, maxProtocolBytes, membership: this.#membership },
-      ...{ consumers: this.#consumers, classicMembers: this.#classicMembers },
+      table: this.#table,
+      config,
+      image,
+      maxProtocolBytes,
+      membership: this.#membership,
+      consumers: this.#consumers,
+      classicMembers: this.#classicMembers,
     })
     this.#deleted = new DeletedTopics(this.#table, image)
     this.#offsets = new GroupOffsets({

@@ -81,7 +81,9 @@ export class GroupTable {
     this.#onWaiting = options.onWaiting
     this.#onFailure = options.onFailure
     this.#state = {
-      ...{ offsets: this.offsets, others: this.others, clock: this.clock },
+      offsets: this.offsets,
+      others: this.others,
+      clock: this.clock,
       get: (groupId) => this.#groups.get(groupId),
       add: (group) => this.#add(group),
       remove: (groupId) => this.remove(groupId),

@@ -93,8 +93,10 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
         if (!context.rights.may('clusterAction', 'cluster')) {
           const errorCode = ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED
           return {
-            ...{ throttleTimeMs: 0, errorCode },
-            ...{ resultsByTransaction: [], resultsByTopicV3AndBelow: [] },
+            throttleTimeMs: 0,
+            errorCode,
+            resultsByTransaction: [],
+            resultsByTopicV3AndBelow: [],
           }
         }
         const resultsByTransaction = yield* mapStepByStep(request.transactions, (transaction) => ({

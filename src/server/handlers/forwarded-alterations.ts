@@ -68,7 +68,9 @@ export function forwardedAlterationHandlers(
       return answer && schedule.run(readResponseInSteps(response, answer, apiVersion))
     }
     return serveApi({
-      ...{ api, request, response },
+      api,
+      request,
+      response,
       cost: {
         // A reassignment throttles all its topics in one request.
         namesPartitions: true,

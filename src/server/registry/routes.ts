@@ -221,20 +221,16 @@ function listed(
 function versionBody(stored: StoredSchema): StoredSchema & { readonly guid: string | undefined } {
   const { subject, version, id, references, metadata, ruleSet, schema, deleted } = stored
   return {
-    ...{
-      subject,
-      version,
-      id,
-      guid: hasKnownGuid(stored) ? guidOf(stored) : undefined,
-      schemaType: typeOf(stored),
-    },
+    subject,
+    version,
+    id,
+    guid: hasKnownGuid(stored) ? guidOf(stored) : undefined,
+    schemaType: typeOf(stored),
     references: references?.length ? references : undefined,
-    ...{
-      metadata: metadata ?? undefined,
-      ruleSet: ruleSet ?? undefined,
-      schema,
-      deleted: deleted || undefined,
-    },
+    metadata: metadata ?? undefined,
+    ruleSet: ruleSet ?? undefined,
+    schema,
+    deleted: deleted || undefined,
   }
 }
 

@@ -44,7 +44,10 @@ export async function startRegistry(
   const { host = DEFAULT_HOST, readOnly = false, sasl, tls, snapshot } = options
   const topic = new SchemasTopic(target, readOnly)
   const setup: RegistrySetup = {
-    ...{ ...own, host, readOnly, snapshot },
+    ...own,
+    host,
+    readOnly,
+    snapshot,
     advertisedHost: options.advertised?.host ?? host,
     tls: tls && {
       ...TLS_DEFAULTS,

@@ -127,7 +127,11 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
   const fs = new OverlayFileSystem(disk)
   const logs = LogManager.open(root, {
     ...options.logs,
-    ...{ fs, brokerIsStopped: true, acceptLoss: true, verifiedLogs, ahead: disk.unwatched },
+    fs,
+    brokerIsStopped: true,
+    acceptLoss: true,
+    verifiedLogs,
+    ahead: disk.unwatched,
   })
   try {
     const { losses, shortened } = recoveryOf(logs, fs, ends)
@@ -274,7 +278,11 @@ function planTopics(
   const folders = (): FolderTopics => adoptFolders(logs, fs)
   const known = { log: metadataLog }
   const metadata = KraftMetadataStore.open(logs.root, {
-    ...{ fs, known, folders, level, nodeId },
+    fs,
+    known,
+    folders,
+    level,
+    nodeId,
     isTrial: true,
   })
   try {

@@ -204,7 +204,12 @@ async function startOnce(
     const isLed = (topic: string, partition: number): boolean =>
       replicas.isAvailable(topic, partition) || (!readOnly && manager.isChanging(topic, partition))
     const services = createServices(options, {
-      ...{ authorizer, config, logs, replicas, producerIds, keepsRecords },
+      authorizer,
+      config,
+      logs,
+      replicas,
+      producerIds,
+      keepsRecords,
       mirrored: hasTopic && { hasTopic, hasGroup: mirroredGroups(logs, store.image, hasTopic) },
       metadata: store,
       node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },

@@ -98,8 +98,13 @@ export class TestCluster extends TestFunctions {
     this.#setup = setup
     this.#controller = controller
     this.#nodes = Array.from({ length: setup.brokers }, (_, i) => ({
-      ...{ id: i + 1, dir: brokerDirectory(dir, i + 1), port: portOf(i + 1, setup.port) },
-      ...{ address: '', broker: undefined, isUp: false, operations: Promise.resolve() },
+      id: i + 1,
+      dir: brokerDirectory(dir, i + 1),
+      port: portOf(i + 1, setup.port),
+      address: '',
+      broker: undefined,
+      isUp: false,
+      operations: Promise.resolve(),
     }))
   }
 
@@ -112,7 +117,9 @@ export class TestCluster extends TestFunctions {
     try {
       checkClusterDirectory(dir, setup.brokers)
       const controller = await Controller.start({
-        ...{ config, sessionTimeoutMs: setup.sessionTimeoutMs, onTaskFailure: setup.onTaskFailure },
+        config,
+        sessionTimeoutMs: setup.sessionTimeoutMs,
+        onTaskFailure: setup.onTaskFailure,
         dir: controllerDirectory(dir),
         fs: fileSystemOf(setup),
         fetchWaitMs: IDLE_MS,
@@ -364,7 +371,13 @@ export class TestCluster extends TestFunctions {
     const onTaskFailure = (task: string, error: unknown): void =>
       this.#setup.onTaskFailure?.(`broker ${nodeId}: ${task}`, error)
     return {
-      ...{ nodeId, dir, brokerConfig, clock, config, onFailure, onTaskFailure },
+      nodeId,
+      dir,
+      brokerConfig,
+      clock,
+      config,
+      onFailure,
+      onTaskFailure,
       controllers: [this.#controller.address],
       port: 0,
       listenerName: INTER_BROKER_LISTENER,
@@ -491,7 +504,10 @@ function fileSystemOf({ dir }: ClusterSetup): FileSystem {
 function statusOf({ topic, index, state }: Located): PartitionStatus {
   const { leader, leaderEpoch } = state
   return {
-    ...{ topic: topic.name, partition: index, leader, leaderEpoch },
+    topic: topic.name,
+    partition: index,
+    leader,
+    leaderEpoch,
     isr: state.isr.toSorted((a, b) => a - b),
     replicas: [...state.replicas],
   }

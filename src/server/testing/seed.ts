@@ -74,7 +74,9 @@ function checkedRecord(record: SeedRecord, name: string, partitionCount: number)
   if (!isObject(headers))
     throw wrong(`the headers of ${name}`, 'an object of values by name', headers)
   return {
-    ...{ key, partition, timestamp },
+    key,
+    partition,
+    timestamp,
     value: bytesOf(record.value, `the value of ${name}`),
     headers: Object.entries(headers).flatMap(([header, values]) =>
       [values].flat().map((value) => ({

@@ -141,8 +141,14 @@ export class ConfigDescriber {
       const source = synonyms[0]?.source ?? CONFIG_SOURCES.fallback
       const hidden = synonyms.map((synonym) => ({ ...synonym, value: null }))
       return {
-        ...{ name, value: null, source, readOnly: true, isSensitive: true, synonyms: hidden },
-        ...{ type: UNKNOWN_TYPE, documentation: null },
+        name,
+        value: null,
+        source,
+        readOnly: true,
+        isSensitive: true,
+        synonyms: hidden,
+        type: UNKNOWN_TYPE,
+        documentation: null,
       }
     }
     const own = synonyms[0]

@@ -67,7 +67,9 @@ export function rankReplicas(
   const found = placed
     .toSorted((a, b) => (a.path.dir < b.path.dir ? -1 : 1))
     .map(({ path, brokerId }) => ({
-      ...{ path, brokerId, topicId: topicIdIn(path.fs, path.dir) },
+      path,
+      brokerId,
+      topicId: topicIdIn(path.fs, path.dir),
       ...extentOf(path),
     }))
   const id = currentTopicId(found, known?.topicId)

@@ -235,8 +235,14 @@ function listedPass(
 function endedPass(offset: bigint): ListedPass {
   const nothing = (): undefined => undefined
   return {
-    ...{ startOffset: offset, nextOffset: offset, endOffset: offset, isDone: true },
-    ...{ next: nothing, nextWindow: nothing, refresh: nothing, close: nothing },
+    startOffset: offset,
+    nextOffset: offset,
+    endOffset: offset,
+    isDone: true,
+    next: nothing,
+    nextWindow: nothing,
+    refresh: nothing,
+    close: nothing,
   }
 }
 

@@ -67,7 +67,10 @@ export class JoinedReader {
       const { fs, dir, node, isChosen } = listed
       const root = rootStateOf(listed)
       const reader = new RecordReader(dir, {
-        ...{ fs, node, isChosen, corrects },
+        fs,
+        node,
+        isChosen,
+        corrects,
         logStartOffset: storedStartOf(listed, root),
         highWatermark: root?.highWatermark,
       })

@@ -123,7 +123,10 @@ async function choose(
   let hasNotedDamage = false
   const pass = await source.open({ ...selection, last: undefined, filter: filter?.ofKeys() })
   const keys = await readLatestKeys(pass, source, job, {
-    ...{ skipDamaged, signal, yieldToEventLoop, isWanted },
+    skipDamaged,
+    signal,
+    yieldToEventLoop,
+    isWanted,
     onNote: (text, isDamage) => {
       hasNotedDamage ||= isDamage
       onNote(text, isDamage)

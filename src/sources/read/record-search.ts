@@ -158,9 +158,14 @@ async function settleDoubts(
     })
     const count = await countRecords(sources(), {
       selection: { filter: proof, maxDecompressedBytes, includesDeleted },
-      ...{ maxRecords: 1, maxTotal: 1, signal, yieldToEventLoop },
+      maxRecords: 1,
+      maxTotal: 1,
+      signal,
+      yieldToEventLoop,
       // The search itself reports damage.
-      ...{ skipDamaged: true, onNote: () => undefined, onError: () => undefined },
+      skipDamaged: true,
+      onNote: () => undefined,
+      onError: () => undefined,
     })
     signal?.throwIfAborted()
     if (count === 0) throw doubt.error

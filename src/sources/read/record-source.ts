@@ -58,7 +58,13 @@ export function derivedSource(
 ): RecordSource {
   const { name, topic, partition, folder, backwardStarts, segment, joined } = from
   return {
-    ...{ name, topic, partition, folder, backwardStarts, segment, joined },
+    name,
+    topic,
+    partition,
+    folder,
+    backwardStarts,
+    segment,
+    joined,
     isBeingWritten: () => from.isBeingWritten(),
     // In a bucket, the size can take many requests.
     get sizeInBytes() {

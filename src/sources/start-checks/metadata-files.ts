@@ -217,7 +217,10 @@ export function readRecords(
   let hasHeader = false
   let hasFooter = false
   const result = (failure?: KafkatsError): MetadataRecords => ({
-    ...{ replay, hasHeader, hasFooter, failure },
+    replay,
+    hasHeader,
+    hasFooter,
+    failure,
   })
   try {
     const file = fs.open(path, 'read')

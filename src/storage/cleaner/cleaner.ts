@@ -148,7 +148,9 @@ export class Cleaner {
   ): Steps<AbortReader> {
     const { segments } = this.#local
     const aborts = new AbortReader(transactions, {
-      ...{ startOffset, upperBound, firstMarker },
+      startOffset,
+      upperBound,
+      firstMarker,
       *indexesFrom(offset) {
         let segment = segments.floor(offset)
         for (; segment !== undefined; segment = segments.higher(segment.baseOffset)) {

@@ -32,8 +32,13 @@ function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Ste
     yield
     log = yield* Log.openInSteps(dir, {
       ...options,
-      ...{ fs, readOnly: false, cleanShutdown: false, acceptLoss: true, onLoss: undefined },
-      ...{ backgroundSync: undefined, beforeTruncation: undefined },
+      fs,
+      readOnly: false,
+      cleanShutdown: false,
+      acceptLoss: true,
+      onLoss: undefined,
+      backgroundSync: undefined,
+      beforeTruncation: undefined,
     })
     log.close()
     yield

@@ -160,7 +160,10 @@ function* prepare(state: LogState, preparation: Preparation): Steps<void> {
   if ((snapshot ?? logStartOffset) < segment.baseOffset) return
   const producers = producerState.draft()
   yield* rebuildProducerState({
-    ...{ segments, logStartOffset, lastOffset: offset, reloadFromCleanShutdown: false },
+    segments,
+    logStartOffset,
+    lastOffset: offset,
+    reloadFromCleanShutdown: false,
     producerState: producers,
     highWatermark: state.highWatermark,
   })

@@ -140,7 +140,8 @@ export class LogLoader {
     const cut = position === undefined ? {} : { position }
     if (this.#params.refusesLoss) {
       throw new LossNotAcceptedError(`${path} was damaged since it was checked: ${message}`, {
-        ...{ file: path, ...cut },
+        file: path,
+        ...cut,
         hint: 'restart the broker, which then recovers the log and keeps a backup of what it truncates',
       })
     }

@@ -150,7 +150,10 @@ function newProducerState(
   const expiration = options.producerIdExpirationMs ?? DEFAULT_PRODUCER_ID_EXPIRATION_MS
   return new ProducerState(
     {
-      ...{ fs, dir, now, readOnly },
+      fs,
+      dir,
+      now,
+      readOnly,
       get producerIdExpirationMs() {
         return typeof expiration === 'function' ? expiration() : expiration
       },

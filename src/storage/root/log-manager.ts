@@ -100,7 +100,11 @@ export class LogManager extends MaintainedLogs {
       options.keepsTopic,
     )
     this.#checkpoints = new Checkpoints({
-      ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting, offline: this.#offline },
+      fs: this.#fs,
+      root,
+      logs: this.#logs,
+      waiting: this.#waiting,
+      offline: this.#offline,
       startup: this.#startup,
       cleaner: this.#cleaner,
     })
@@ -490,7 +494,10 @@ export class LogManager extends MaintainedLogs {
   /** {@link reopenFailed} in short steps. */
   reopenFailedInSteps(onReopened: (name: string, partition: TopicPartition) => void): Steps<void> {
     const logs: ReopenedLogs = {
-      ...{ root: this.root, fs: this.#fs, logs: this.#logs, offline: this.#offline },
+      root: this.root,
+      fs: this.#fs,
+      logs: this.#logs,
+      offline: this.#offline,
       retries: this.#retries,
       now: this.#now(),
       open: (name, partition, before) =>

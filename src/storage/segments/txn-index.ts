@@ -70,7 +70,8 @@ export function ensureTxnVersion(
   if (takesTxnVersion(version, readsWhole)) return
   const { file, position = 0 } = place
   throw new UnsupportedVersionError('an aborted transaction', version, {
-    ...{ file, position: position + at },
+    file,
+    position: position + at,
     ...advice`${kafkats('reindex')} rebuilds the index from the log`,
   })
 }

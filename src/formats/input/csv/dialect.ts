@@ -31,7 +31,11 @@ export interface CsvDialect {
 
 export const DELIMITERS = [',', ';', '\t', '|']
 const DELIMITER_NAMES: Readonly<Record<string, string>> = {
-  ...{ ',': 'comma', ';': 'semicolon', '\t': 'tab', '|': 'bar', ' ': 'blank' },
+  ',': 'comma',
+  ';': 'semicolon',
+  '\t': 'tab',
+  '|': 'bar',
+  ' ': 'blank',
 }
 /** The dialect is decided when there is this much of the table, so that it does not depend on how a pipe cuts it. */
 const SAMPLE_BYTES = 256 * 1024

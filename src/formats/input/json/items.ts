@@ -44,8 +44,12 @@ export function isBlank(byte: number | undefined): boolean {
 /** What the JSON is that begins with these bytes, for a message. */
 export function jsonKindOf([first = 0]: Uint8Array): string {
   const kinds: Readonly<Record<string, string>> = {
-    ...{ '{': 'an object', '[': 'a list', '"': 'a string' },
-    ...{ t: 'a boolean', f: 'a boolean', n: 'null' },
+    '{': 'an object',
+    '[': 'a list',
+    '"': 'a string',
+    t: 'a boolean',
+    f: 'a boolean',
+    n: 'null',
   }
   return kinds[String.fromCharCode(first)] ?? 'a number'
 }

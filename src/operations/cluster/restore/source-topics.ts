@@ -112,7 +112,9 @@ export function sourceTopics(
       )
     }
     return {
-      ...{ name, partitions, isReplaced },
+      name,
+      partitions,
+      isReplaced,
       targetName: selection.renames.get(name) ?? name,
       layout: state && {
         partitionCount: state.partitions.size,

@@ -92,7 +92,9 @@ export async function planTopic(
     partitions.push(plan)
   }
   const configs = await planConfigs({
-    ...{ source, target, needs },
+    source,
+    target,
+    needs,
     given: options.config,
     hasRecordsToSend: partitions.some(isIncomplete),
     hasBegun: partitions.some(({ recordsBefore }) => recordsBefore > 0),

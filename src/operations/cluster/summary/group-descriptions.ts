@@ -96,7 +96,9 @@ export async function describeGroup(
       return [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)]
     }
     return {
-      ...{ state: groupState, protocolType: 'streams', assignor: assignorName },
+      state: groupState,
+      protocolType: 'streams',
+      assignor: assignorName,
       members: members.map((member) =>
         memberOf(
           member,

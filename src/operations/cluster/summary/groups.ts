@@ -137,7 +137,11 @@ function summaryOf(
     .sort(byTopicAndNumber)
 
   return {
-    ...{ groupId, type, state, protocolType, assignor },
+    groupId,
+    type,
+    state,
+    protocolType,
+    assignor,
     members: members.map(({ assigned, ...member }) => ({
       ...member,
       partitions: assigned.map(nameOf),

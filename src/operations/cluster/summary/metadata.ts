@@ -95,7 +95,9 @@ export function metadataOfCluster(
     const moves = byPartitionName(moving?.topics ?? [])
     const eligible = await eligibleReplicas(send)
     return {
-      ...{ clusterId, endOffset, epoch },
+      clusterId,
+      endOffset,
+      epoch,
       features: Object.fromEntries(
         finalizedFeatures
           .map(({ name, maxVersionLevel }) => [name, maxVersionLevel] as const)

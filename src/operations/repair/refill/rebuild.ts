@@ -81,8 +81,16 @@ export function planRebuild(
   )
   const place = { segment: from, position: 0, end: 0, isTail: false }
   const hole: Hole = {
-    ...{ ...place, from, to, where: 'log-end', before: undefined, after: undefined },
-    ...{ removal: undefined, isLoss: true, absence: undefined, model },
+    ...place,
+    from,
+    to,
+    where: 'log-end',
+    before: undefined,
+    after: undefined,
+    removal: undefined,
+    isLoss: true,
+    absence: undefined,
+    model,
   }
   const examined = { log, former: log.former, survey: new Survey(log), options }
   const filler = new HoleFiller(examined, [model, ...alike], [hole], coverage)

@@ -31,13 +31,16 @@ export function refilledRanges({ shown }: RepairTarget, { fills }: RefillPlan): 
 export function refillFindings(target: RepairTarget, plan: RefillPlan): RepairFinding[] {
   const { fills, spared, problems } = plan
   const copied = refilledRanges(target, plan).map(({ file, bytes, source, ...range }) => ({
-    ...{ file, bytes },
+    file,
+    bytes,
     message: `${offsetsText([range])} from ${source}`,
   }))
   const removed = fills
     .filter(({ runs, position, end }) => runs.length === 0 && end > position)
     .map(({ segment, position, end }) => ({
-      ...{ file: join(target.shown, logFileName(segment)), position, bytes: end - position },
+      file: join(target.shown, logFileName(segment)),
+      position,
+      bytes: end - position,
       message: `the damaged bytes at byte ${position} are left out`,
     }))
   const messages = [...problems, ...shortfalls(plan), ...sourceNotes(plan)]

@@ -132,7 +132,12 @@ export class Survey {
     const [segment, before, damage] = [this.#segment, this.#last, this.#damage]
     const position = before?.segment === segment ? before.position + before.size : 0
     this.gaps.push({
-      ...{ segment, position, end: damage?.end ?? position, from: this.#nextOffset, to, where },
+      segment,
+      position,
+      end: damage?.end ?? position,
+      from: this.#nextOffset,
+      to,
+      where,
       isTail: damage?.kind === 'tail' && damage.position === position,
       before,
       after: undefined,

@@ -49,7 +49,11 @@ export function failing<Request, Response extends object>(
     const { readBody, context, correlationId, services } = pending
     const { apiVersion } = context
     const reply = await build(request.read(readBody(), apiVersion), {
-      ...{ context, services, error, errorCode: ERROR_CODES[error], version: apiVersion },
+      context,
+      services,
+      error,
+      errorCode: ERROR_CODES[error],
+      version: apiVersion,
       is: (...errors) => errors.includes(error),
       served: async (handler = pending.handler) => {
         const frame = bytesOf(await handler.handle(readBody(), context, correlationId))

@@ -128,7 +128,10 @@ export class PieceMaker {
         maxDecompressedBytes,
         chosen: piece.chosen && new ChosenOffsets(piece.chosen),
       },
-      ...{ maxRecords: Infinity, maxTotal: Infinity, skipDamaged: false, onNote: giveUp },
+      maxRecords: Infinity,
+      maxTotal: Infinity,
+      skipDamaged: false,
+      onNote: giveUp,
       yieldToEventLoop: () => undefined,
       write: (bytes) => {
         outputBytes = copyShared(bytes, output ?? giveUp(), outputBytes)

@@ -109,7 +109,10 @@ export class Pieces {
           const { queue } = reader
           this.#pool.growFor(0)
           return new PiecedPass(pass, {
-            ...{ pool: this.#pool, queue, output, endOffset: this.#options.endOffset },
+            pool: this.#pool,
+            queue,
+            output,
+            endOffset: this.#options.endOffset,
             advance: (cut) =>
               queue.advance(source, cut, output?.sizing.scale, () =>
                 piecesFrom(sources, index, cut, { ...selection, output }),
@@ -118,7 +121,9 @@ export class Pieces {
               queue.order(
                 this.#jobOf(reader, selection, decoding),
                 ({ source: its, from, to }) => ({
-                  ...{ partition: this.#partitionOf(its), from, to },
+                  partition: this.#partitionOf(its),
+                  from,
+                  to,
                   chosen: chosen?.list,
                 }),
                 output?.job() !== undefined && output.needsNext?.() === true,
