@@ -49,7 +49,10 @@ interface Wish extends FetchStart {
   readonly leaderEpoch: number
 }
 
-/** Fetches partitions as a consumer does: one request at a time goes to each broker, for all partitions that want records of it. */
+/**
+ * Fetches partitions as a consumer does: one request at a time goes to each broker, for all
+ * partitions that want records of it.
+ */
 export class TopicFetcher {
   readonly isolation: Isolation
   /** Is called when a reader has a response to take. */

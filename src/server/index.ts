@@ -65,8 +65,8 @@ const TEMPORARY_DEFAULTS = {
 /**
  * Starts a broker, by default on a free port of 127.0.0.1, and resolves when it accepts connections
  * and every partition can be used. In a directory with more than a hundred partitions, the files of
- * one that loses nothing are opened when it is first used, or soon after the start; a partition that
- * turns out to be damaged then is reported with {@link BrokerOptions.onOffline}.
+ * one that loses nothing are opened when it is first used, or soon after the start; a partition
+ * that turns out to be damaged then is reported with {@link BrokerOptions.onOffline}.
  * {@link Broker.close}, or `await using`, stops it cleanly.
  *
  * @example

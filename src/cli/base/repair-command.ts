@@ -57,7 +57,8 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
         acceptLoss: isLossAccepted(flags),
         keepsProof: flags['accept-loss'] !== true,
         followLinks: flags['follow-links'],
-        // While a repair is planned, a signal may end the process at once. After that the partition is finished first.
+        // While a repair is planned, a signal may end the process at once. After that the partition
+        // is finished first.
         beforeChange: () => this.interruption.hold(),
         onLoss: this.noteOnce,
       },

@@ -196,7 +196,8 @@ export function clusterTargetOf(flags: ClusterFlags): ClusterTarget | undefined 
 }
 
 /**
- * The cluster from which a command reads records, if the flags name one. Unless `--isolation` is given, the `isolation.level` of the file counts.
+ * The cluster from which a command reads records, if the flags name one. Unless `--isolation` is
+ * given, the `isolation.level` of the file counts.
  * @param parsed tells which flags have their default
  */
 export async function consumerOf(

@@ -112,7 +112,9 @@ export const threadsFlag = Flags.integer({
   max: 256,
 })
 
-/** A rate in records per second. As in Kafka's ThroughputThrottler, a negative one means no limit. */
+/**
+ * A rate in records per second. As in Kafka's ThroughputThrottler, a negative one means no limit.
+ */
 export const throughputFlag = Flags.custom<number>({
   summary: 'Write N records per second in all, or with -1 as many as possible [default: -1].',
   helpValue: 'N',

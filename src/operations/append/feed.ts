@@ -31,7 +31,10 @@ export interface FeedOptions {
   readonly encoding?: RecordEncoding | undefined
   /** How long a record waits for its batch to become full. 0: until the input pauses. By default until the input ends. */
   readonly lingerMs?: number | undefined
-  /** Holds each record back until it is due. It then waits for its batch only if `lingerMs` is above 0. */
+  /**
+   * Holds each record back until it is due. It then waits for its batch only if `lingerMs` is above
+   * 0.
+   */
   readonly limit?: ThroughputLimit | undefined
   /** Ends the input, even while it waits. The records that were read are appended, and then the feed rejects with the reason. */
   readonly signal?: AbortSignal | undefined

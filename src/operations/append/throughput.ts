@@ -29,8 +29,8 @@ export class ThroughputLimit {
   }
 
   /**
-   * Waits until `least` records are due, and takes all that are, up to `most`. Returns their number.
-   * Rejects with the reason of the signal.
+   * Waits until `least` records are due, and takes all that are, up to `most`. Returns their
+   * number. Rejects with the reason of the signal.
    */
   async take(least: number, most = least): Promise<number> {
     const spanMs = least > 1 ? (least - 1) * this.#msPerRecord : 0

@@ -42,7 +42,10 @@ export class ChosenPartitions {
     return this.#newOf(all.flat())
   }
 
-  /** Those that have appeared since the last call. Throws BrokerRefusedError if a topic was replaced. */
+  /**
+   * Those that have appeared since the last call. Throws BrokerRefusedError if a topic was
+   * replaced.
+   */
   async added(): Promise<readonly TopicPartition[]> {
     const cluster = this.#cluster
     const partitionsOf = async (topic: string): Promise<TopicPartition[]> => {

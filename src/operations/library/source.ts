@@ -12,7 +12,10 @@ import { entryTest } from '../verify/named-paths.ts'
 
 /** Options of every function that reads. Its paths may lead into archives, S3 and the buckets of tiered storage. */
 export interface ReadingOptions extends OperationOptions {
-  /** Only this topic of a log directory. `readRecords` and `exportRecords` take an RE2 expression too. */
+  /**
+   * Only this topic of a log directory. `readRecords` and `exportRecords` take an RE2 expression
+   * too.
+   */
   readonly topic?: string | undefined
   /** Only this partition of `topic`. */
   readonly partition?: number | undefined
@@ -28,7 +31,9 @@ export interface ReadingOptions extends OperationOptions {
 
 /** The options `O` of `readRecords` or `exportRecords`, with several names or expressions. */
 export type WithTopics<O> = Omit<O, 'topic'> & {
-  /** Only these topics. Each is a name, or an RE2 expression that leaves out the internal topics. */
+  /**
+   * Only these topics. Each is a name, or an RE2 expression that leaves out the internal topics.
+   */
   readonly topic?: string | readonly string[] | undefined
 }
 

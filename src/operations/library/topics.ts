@@ -12,7 +12,10 @@ export interface TopicsOptions extends ReadingOptions, ListTopicsOptions {
   readonly onLeftOut?: (count: number) => void
 }
 
-/** What each broker holds, by the log directories of a node or a cluster. Kafka's own topics always count. */
+/**
+ * What each broker holds, by the log directories of a node or a cluster. Kafka's own topics always
+ * count.
+ */
 export function topics(
   path: string | readonly string[],
   options: TopicsOptions & { readonly by: 'broker' },

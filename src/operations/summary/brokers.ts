@@ -7,7 +7,10 @@ import { type BrokerSummary, sumByBroker } from './replica-sizes.ts'
 import { measureReplicas, replicaBytesOf, type StoredReplicas } from './stored-replicas.ts'
 import type { ListTopicsOptions } from './topics.ts'
 
-/** What each broker holds, by the log directories of one node or of a cluster. No replica is chosen as the best. */
+/**
+ * What each broker holds, by the log directories of one node or of a cluster. No replica is chosen
+ * as the best.
+ */
 export async function listBrokers(
   source: Source,
   options: ListTopicsOptions,

@@ -15,7 +15,10 @@ import { partitionFolderName, type TopicPartition } from '../../storage/index.ts
 
 /** What a topic takes with all its replicas. */
 export interface ReplicatedSize {
-  /** The bytes of the local segments of all replicas, also of those that move between disks; null if that is unknown. */
+  /**
+   * The bytes of the local segments of all replicas, also of those that move between disks; null if
+   * that is unknown.
+   */
   readonly replicatedBytes: number | null
   /** False if `replicatedBytes` is null, or may lack a replica. */
   readonly isReplicatedBytesComplete: boolean
@@ -27,7 +30,10 @@ export interface ReplicatedSize {
 export interface BrokerSummary {
   /** The node id; null for a directory that names none, or is a mirror's. */
   readonly broker: number | null
-  /** Those that it holds or that are assigned to it. A replica that moves between its disks counts once. */
+  /**
+   * Those that it holds or that are assigned to it. A replica that moves between its disks counts
+   * once.
+   */
   readonly replicas: number
   /** How many of `replicas` are not in `bytes`. */
   readonly unmeasuredReplicas: number
@@ -43,18 +49,27 @@ export interface BrokerSummary {
 
 export interface LogDirSummary extends DiskSpace {
   readonly path: string
-  /** Kafka's name of the error if the broker cannot describe it, such as KAFKA_STORAGE_ERROR for an offline one. */
+  /**
+   * Kafka's name of the error if the broker cannot describe it, such as KAFKA_STORAGE_ERROR for an
+   * offline one.
+   */
   readonly error: string | null
   /** Without future replicas; null after an error. */
   readonly replicas: number | null
   /** Of the local segments of its replicas, including future ones; null after an error. */
   readonly bytes: number | null
-  /** The part of `bytes` in future replicas, which are moving here from another log directory of the broker. */
+  /**
+   * The part of `bytes` in future replicas, which are moving here from another log directory of the
+   * broker.
+   */
   readonly futureBytes: number | null
 }
 
 interface DiskSpace {
-  /** The size of its file system, which other log directories may share; null unless a running broker reports it. */
+  /**
+   * The size of its file system, which other log directories may share; null unless a running
+   * broker reports it.
+   */
   readonly totalBytes: bigint | null
   /** The free space of that file system; null like `totalBytes`. */
   readonly usableBytes: bigint | null
@@ -135,7 +150,8 @@ export function sumByTopic(sizes: ReplicaSizes): {
 
 /**
  * A row for each broker, and what the rows lack.
- * @param isAll false if a topic is chosen; a broker then lacks nothing if its replicas were measured
+ * @param isAll false if a topic is chosen; a broker then lacks nothing if its replicas were
+ * measured
  */
 export function sumByBroker(
   sizes: ReplicaSizes,
@@ -195,7 +211,9 @@ function unmeasuredIn({ brokers, assignments = [] }: ReplicaSizes): readonly Unm
   })
 }
 
-/** A partition lacks nothing if directories without a node id hold as many replicas as are missing. */
+/**
+ * A partition lacks nothing if directories without a node id hold as many replicas as are missing.
+ */
 function withoutAnonymous(
   unmeasured: readonly Unmeasured[],
   brokers: readonly SizedBroker[],

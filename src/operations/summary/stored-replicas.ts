@@ -63,7 +63,9 @@ const NOT_NAMED: Obstacle = {
   pluralReason: 'none of their log directories was named',
 }
 
-/** Measures the wanted replicas of one node or of a cluster. Yields the bytes that it has passed. */
+/**
+ * Measures the wanted replicas of one node or of a cluster. Yields the bytes that it has passed.
+ */
 export function* measureReplicas(
   source: Source,
   { isWanted, knownBytes, ranked = [] }: MeasureOptions,
@@ -195,7 +197,10 @@ function namedBrokersOf(
   return { named, guesses, isMirror: false }
 }
 
-/** Whether a directory is a controller's, or a broker's `metadata.log.dir` that is not in `log.dirs`. */
+/**
+ * Whether a directory is a controller's, or a broker's `metadata.log.dir` that is not in
+ * `log.dirs`.
+ */
 function isOnlyForMetadata(
   { dir, partitions, node: { nodeId, fs } }: DataRootPath,
   layout: NodeLayout,

@@ -10,7 +10,9 @@ export function sumText(bytes: number | bigint | null, isComplete: boolean): str
   return bytes === null ? '?' : `${isComplete ? '' : '≥'}${formatBytes(bytes)}`
 }
 
-/** A row for each broker, with a line for each of its log directories, and the sums below the table. */
+/**
+ * A row for each broker, with a line for each of its log directories, and the sums below the table.
+ */
 export function brokersText(
   brokers: readonly BrokerSummary[],
   options: {

@@ -3,7 +3,9 @@ import { formatBytes, formatCount, formatMinute, renderTable, textWidth } from '
 import { wrap } from '../wrap.ts'
 import { INCOMPLETE_NOTE, sumText } from './brokers.ts'
 
-/** A narrower table has no room for another column, and shows the replicated bytes below the bytes. */
+/**
+ * A narrower table has no room for another column, and shows the replicated bytes below the bytes.
+ */
 const WIDE_COLUMNS = 100
 
 /** A row for each topic, its settings below the table, and how many of Kafka's own are not there. */

@@ -129,7 +129,9 @@ export class Source implements TopicChoice {
     this.#givenTopics = chosenTopicsOf(options)
   }
 
-  /** The chosen topics; undefined for all. Throws InvalidArgumentError for an invalid expression. */
+  /**
+   * The chosen topics; undefined for all. Throws InvalidArgumentError for an invalid expression.
+   */
   get topics(): TopicSelection | undefined {
     const given = this.#givenTopics
     if (given?.hasExpressions !== true) return given
@@ -641,7 +643,9 @@ export function partitionsAt(found: ResolvedPath): readonly PartitionPath[] {
   return [found.kind === 'file' ? found.partition : found]
 }
 
-/** `data/*` also has files and directories of no topic, which an expression must not take for one. */
+/**
+ * `data/*` also has files and directories of no topic, which an expression must not take for one.
+ */
 function isOfTopic(found: ResolvedPath): boolean {
   if (found.kind === 'file') return isSegment(found) && found.partition.partition >= 0
   return found.kind === 'data-root' || found.partition >= 0

@@ -36,7 +36,9 @@ export class TopicSelection {
     this.#expressions = expressions
   }
 
-  /** RE2 is loaded only for an expression. {@link among} refuses an invalid one, and splits lists. */
+  /**
+   * RE2 is loaded only for an expression. {@link among} refuses an invalid one, and splits lists.
+   */
   static async of(values: readonly string[]): Promise<TopicSelection> {
     const texts = new Set(values.filter((value) => !isValidTopicName(value)))
     const expressions = await Promise.all([...texts].sort().map(expressionOf))
@@ -71,7 +73,9 @@ export class TopicSelection {
     return isMatched
   }
 
-  /** The named topics, and those of `topics` that an expression chooses, in the order of reading. */
+  /**
+   * The named topics, and those of `topics` that an expression chooses, in the order of reading.
+   */
   chosenOf(topics: Iterable<string>): readonly string[] {
     return [...new Set([...this.#names, ...topics])].filter((it) => this.has(it)).sort(byTopic)
   }

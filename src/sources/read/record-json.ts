@@ -66,7 +66,10 @@ export function encodeBytes(
   return isUtf8(bytes) ? bytes.toString('utf8') : { base64: bytes.toString('base64') }
 }
 
-/** Writes one record as a line of JSON, without its opening brace and the newline, after what `out` holds. */
+/**
+ * Writes one record as a line of JSON, without its opening brace and the newline, after what `out`
+ * holds.
+ */
 export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: Encodings): void {
   const { context, record } = view
   out.ascii('"offset":')

@@ -37,7 +37,10 @@ export type SourcesWrapper = (sources: readonly RecordSource[]) => readonly Reco
 
 /** What a reader that follows topics is told. */
 export interface TopicChanges {
-  /** The partitions that have appeared since the last call. Throws if a cluster has replaced a topic. */
+  /**
+   * The partitions that have appeared since the last call. Throws if a cluster has replaced a
+   * topic.
+   */
   added(): readonly RecordSource[]
   /** Resolves as soon as a response has arrived since the last call, and after `ms` at the latest. */
   wait(ms: number): Promise<void>

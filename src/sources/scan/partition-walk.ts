@@ -326,7 +326,10 @@ export class PartitionWalk {
     else this.#stopPosition = stop.segment === this.#base ? stop.position : 0
   }
 
-  /** Skips a range that begins here, and returns the header of its last batch. Undefined if this walk might find more in it. */
+  /**
+   * Skips a range that begins here, and returns the header of its last batch. Undefined if this
+   * walk might find more in it.
+   */
   skip(range: WalkedRange): Batch | undefined {
     const { files, last, nextOffset } = range
     const { toSegment = MAX_INT64 } = this.#options

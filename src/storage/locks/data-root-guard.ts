@@ -66,7 +66,10 @@ export function rootLockState(
   return isLocked === false && fs.exists(join(root, CLEAN_SHUTDOWN_NAME)) ? 'free' : 'unknown'
 }
 
-/** Whether a crash has left a `.lock` that the system shows as free. A repair then needs `brokerIsStopped`. */
+/**
+ * Whether a crash has left a `.lock` that the system shows as free. A repair then needs
+ * `brokerIsStopped`.
+ */
 export function hasStaleLock(fs: FileSystem, root: string, probe: LockProbe = SYSTEM): boolean {
   const path = join(root, ROOT_LOCK_NAME)
   return rootLockState(fs, root, probe) === 'unknown' && isLockedBy(probe, path) === false
@@ -76,9 +79,9 @@ export function hasStaleLock(fs: FileSystem, root: string, probe: LockProbe = SY
  * Throws PartitionLockedError if a broker writes in a log directory, or might.
  *
  * After a crash, a writer such as `append` goes on if it can take the system's lock. A repair is
- * stricter, and needs `brokerIsStopped`: it removes data, and a free lock proves too little, because
- * somebody may have deleted the `.lock` that a running broker holds. A repair is known by its plan,
- * which comes first and runs on a file system in memory.
+ * stricter, and needs `brokerIsStopped`: it removes data, and a free lock proves too little,
+ * because somebody may have deleted the `.lock` that a running broker holds. A repair is known by
+ * its plan, which comes first and runs on a file system in memory.
  *
  * @param options.brokerIsStopped the user has seen to it: only an OS lock is believed more
  */
@@ -164,7 +167,10 @@ function heldError(fs: FileSystem, root: string): PartitionLockedError {
   })
 }
 
-/** Tries to take the OS lock of a broker: success means that none runs. The lock is released again. A plan in memory never takes it. */
+/**
+ * Tries to take the OS lock of a broker: success means that none runs. The lock is released again.
+ * A plan in memory never takes it.
+ */
 function tryLock(
   fs: FileSystem,
   path: string,

@@ -114,8 +114,8 @@ export class Log {
   /**
    * Opens a partition directory, which needs the name `topic-partition` only in a log directory. If
    * it was not closed, it is repaired as a broker would do, see {@link loadFindings}. That can
-   * remove valid records which follow damage: `acceptLoss: false` refuses to, and `readOnly` changes
-   * nothing at all. Close the log, or the next opening has to recover it.
+   * remove valid records which follow damage: `acceptLoss: false` refuses to, and `readOnly`
+   * changes nothing at all. Close the log, or the next opening has to recover it.
    *
    * Throws NotAPartitionError, PartitionLockedError, LossNotAcceptedError, StorageIoError, and
    * CorruptCheckpointError for a `leader-epoch-checkpoint` or `partition.metadata` that cannot be

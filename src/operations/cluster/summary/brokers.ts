@@ -7,7 +7,10 @@ import { type BrokerSummary, replicasOn, sumByBroker } from '../../summary/repli
 import { assignmentsOf, FOLLOWER_WAIT_MS, LogDirSizes } from './log-dirs.ts'
 import { readTopics } from './partitions.ts'
 
-/** What each broker of a running cluster holds. A broker or a log directory that the sums lack is an error. */
+/**
+ * What each broker of a running cluster holds. A broker or a log directory that the sums lack is an
+ * error.
+ */
 export function brokersOfCluster(
   connection: ClusterOptions,
   options: SummaryOptions & TopicChoice,

@@ -15,7 +15,9 @@ import type { NamedTopic } from './partitions.ts'
 /** A list of topics needs no follower, so it does not wait for one as long as for a leader. */
 export const FOLLOWER_WAIT_MS = 3000
 
-/** Asks each broker at most once. A failure is not repeated, and becomes an obstacle in the result. */
+/**
+ * Asks each broker at most once. A failure is not repeated, and becomes an obstacle in the result.
+ */
 export class LogDirSizes {
   /** Waits for the broker until the request times out. */
   readonly of: (id: number) => Promise<SizedBroker>

@@ -105,7 +105,8 @@ export function topicsOfCluster(
         settings: configs === undefined ? null : differingSettings(configs),
       })
     }
-    // The followers are asked last, because a request that hangs holds up the others on its connection.
+    // The followers are asked last, because a request that hangs holds up the others on its
+    // connection.
     const assignments = shown.flatMap(assignmentsOf)
     const holders = assignments.flatMap(({ replicas }) => replicas)
     const brokers = await logDirs.ofAll(holders, FOLLOWER_WAIT_MS)

@@ -36,7 +36,9 @@ export function findUnusedSpace(log: LogPlace, error: KafkatsError): UnusedSpace
   })
 }
 
-/** Whether a file is the active segment of a log that is not closed, and has a preallocated size. */
+/**
+ * Whether a file is the active segment of a log that is not closed, and has a preallocated size.
+ */
 export function isPreallocated(log: LogPlace, name: string): boolean {
   const { fs, dir } = log
   const [last, before] = segmentBases(fs, dir)

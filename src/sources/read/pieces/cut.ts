@@ -33,7 +33,10 @@ export interface Cut {
   readonly chosen: ChosenOffsets | undefined
   /** Asks for the next cut. */
   readonly stopAt: (position: LogPosition | undefined) => void
-  /** Skips a range that begins here. Each part of the pass that has to see such a range makes it return false instead. */
+  /**
+   * Skips a range that begins here. Each part of the pass that has to see such a range makes it
+   * return false instead.
+   */
   skip: (range: ReadRange) => boolean
 }
 
