@@ -70,8 +70,8 @@ const CASES = Object.keys(TARGETS)
 test.each(CASES)(
   'the records of %s reach a %s one by one, when they are due',
   async (input, to) => {
-    const { target, written } = await TARGETS[to]()
-    const argv = [...target, ...(await INPUTS[input]()), '--throughput', '2']
+    const { target, written } = await TARGETS[to as keyof typeof TARGETS]()
+    const argv = [...target, ...(await INPUTS[input as keyof typeof INPUTS]()), '--throughput', '2']
     useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
     const takes = vi.spyOn(ThroughputLimit.prototype, 'take')
     onTestFinished(() => {

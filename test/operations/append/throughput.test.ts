@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { Condition } from '../../../src/base/concurrency/condition.ts'
 import { recordFeed } from '../../../src/operations/append/feed.ts'
+import type { RecordSink } from '../../../src/operations/append/sink.ts'
 import { ThroughputLimit } from '../../../src/operations/append/throughput.ts'
 import { valueRecords } from '../../../src/operations/append/values.ts'
 import { useFakeTimers } from '../../support/fake-timers.ts'
@@ -25,7 +26,7 @@ async function replay({
   const written: { at: number; value: number }[] = []
   const pending: number[] = []
   let flushes = 0
-  const sink = {
+  const sink: RecordSink = {
     get hasPending() {
       return pending.length > 0
     },
