@@ -1,6 +1,11 @@
 import { listBrokers } from '../summary/brokers.ts'
 import type { BrokerSummary } from '../summary/replica-sizes.ts'
-import { listTopics, type ListTopicsOptions, type ReplicatedTopic } from '../summary/topics.ts'
+import {
+  listTopics,
+  type ListTopicsOptions,
+  type ReplicatedTopic,
+  type TopicSummary,
+} from '../summary/topics.ts'
 import { checkChoice } from './options.ts'
 import { type ReadingOptions, withSource } from './source.ts'
 
@@ -25,10 +30,15 @@ export function topics(
   path: string | readonly string[],
   options?: TopicsOptions,
 ): Promise<readonly ReplicatedTopic[]>
+/** `ReturnType` sees this signature, so a program's own results need no replicated sizes. */
+export function topics(
+  path: string | readonly string[],
+  options?: TopicsOptions,
+): Promise<readonly TopicSummary[]>
 export async function topics(
   path: string | readonly string[],
   options: TopicsOptions & { readonly by?: 'broker' } = {},
-): Promise<readonly ReplicatedTopic[] | readonly BrokerSummary[]> {
+): Promise<readonly TopicSummary[] | readonly BrokerSummary[]> {
   const { onError, by } = options
   const call = { name: 'topics', path, options, onError, onDamage: onError } as const
   checkChoice('by', by, ['broker'])
