@@ -80,7 +80,7 @@ broker or a log directory. If one of a running cluster fails to answer, --by bro
           const { brokersOfCluster } = await import('../operations/cluster/summary/brokers.ts')
           return brokersOfCluster(connection, options)
         },
-        (brokers) => brokersText(brokers, { topic, width, color }),
+        (brokers) => brokersText(brokers, { topic, partition, width, color }),
       )
     }
     const { topics } = await this.printSummary(

@@ -115,6 +115,17 @@ describe('the directories of a cluster', () => {
     ])
   })
 
+  it.each([
+    [[], 'The topic orders: 9 replicas'],
+    [['--partition', '1'], 'The partition orders-1: 3 replicas'],
+  ])('count each replica of %j once in the total, also without a node id', async (flags, total) => {
+    const top = threeNodes()
+    const argv = [top, '--by', 'broker', '--topic', 'orders', ...flags]
+    expect((await runCommand(Topics, argv)).stdout).toContain(total)
+    rmSync(join(node(2, top), 'meta.properties'))
+    expect((await runCommand(Topics, argv)).stdout).toContain(total)
+  })
+
   it('claim no complete sum without a metadata log', async () => {
     const top = threeNodes()
     for (const id of IDS) rmSync(join(node(id, top), '__cluster_metadata-0'), { recursive: true })

@@ -17,12 +17,13 @@ export function brokersText(
   brokers: readonly BrokerSummary[],
   options: {
     readonly topic?: string | undefined
+    readonly partition?: number | undefined
     readonly width?: number
     readonly color?: boolean
   } = {},
 ): string {
   if (brokers.length === 0) return 'No brokers.\n'
-  const { topic, ...layout } = options
+  const { topic, partition, ...layout } = options
   const logDirs = brokers.flatMap((each) => each.logDirs)
   const hasFree = logDirs.some(({ usableBytes }) => usableBytes !== null)
   const rowsOf = (summary: BrokerSummary): string[][] => {
@@ -48,10 +49,16 @@ export function brokersText(
     ...layout,
   })
   const isComplete = brokers.every((each) => each.isComplete)
-  const replicas = plural(sum(brokers.map((each) => each.replicas)), 'replica')
+  // With a metadata log, the replicas of a directory without a node id are counted in the rows
+  // of their brokers too.
+  const assigned = brokers.filter(({ leaders }) => leaders !== null)
+  const counted = assigned.length > 0 ? assigned : brokers
+  const replicas = plural(sum(counted.map((each) => each.replicas)), 'replica')
   const bytes = sumText(sum(brokers.map((each) => each.bytes)), isComplete)
   const futureBytes = sum(logDirs.map((each) => each.futureBytes))
-  const scope = topic === undefined ? "All topics, including Kafka's own" : `The topic ${topic}`
+  const chosen =
+    partition === undefined ? `The topic ${topic}` : `The partition ${topic}-${partition}`
+  const scope = topic === undefined ? "All topics, including Kafka's own" : chosen
   const notes = [
     brokers.every((each) => each.bytes === null)
       ? `${scope}: ${replicas} of unknown size.`
