@@ -85,18 +85,34 @@ export async function withSignal<T>(work: (signal: AbortSignal) => Promise<T>): 
 
 /** {@link withSignal} for work that only prints. If the reader of the output keeps it from ending, the signal ends the process after all. */
 export function withFinalSignal<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  return withSignal((signal) => endingSoonAfter(signal, () => work(signal)))
+  return withSignal((signal) =>
+    abandonedSoonAfter(signal, work(signal), () =>
+      process.kill(process.pid, signalOf((signal.reason as InterruptedError).exitStatus)),
+    ),
+  )
 }
 
-/** Gives work a short time to end after the signal of an {@link Interruption}, which then ends the process. */
-export function endingSoonAfter<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+/**
+ * Gives work a short time to end after the signal of an {@link Interruption}. Then it calls
+ * `onAbandoned`, and rejects with the signal's reason.
+ */
+export function abandonedSoonAfter<T>(
+  signal: AbortSignal,
+  work: Promise<T>,
+  onAbandoned: () => void,
+): Promise<T> {
   let timer: NodeJS.Timeout | undefined
-  const onAbort = (): void => {
-    const name = signalOf((signal.reason as InterruptedError).exitStatus)
-    timer = setTimeout(() => process.kill(process.pid, name), LAST_OUTPUT_MS)
-  }
+  let onAbort = (): void => undefined
+  const abandoned = new Promise<never>((_, reject) => {
+    onAbort = () => {
+      timer = setTimeout(() => {
+        onAbandoned()
+        reject(signal.reason as InterruptedError)
+      }, LAST_OUTPUT_MS)
+    }
+  })
   signal.addEventListener('abort', onAbort)
-  return work().finally(() => {
+  return Promise.race([work, abandoned]).finally(() => {
     signal.removeEventListener('abort', onAbort)
     clearTimeout(timer)
   })

@@ -156,3 +156,18 @@ it('does not continue in a topic that was created again', async () => {
   await append(argv)
   await expect(cluster.leadersOf('t')).rejects.toThrow('was deleted and created again')
 })
+
+it('a signal ends an append that a broker stalls, with what was acknowledged', async () => {
+  const [broker, argv] = await start()
+  let requests = 0
+  broker.intercept('Produce', () => {
+    if (++requests === 2) process.emit('SIGINT')
+    return requests === 1 ? 'pass' : { error: 'NOT_ENOUGH_REPLICAS' }
+  })
+  const run = await append([...argv, '--retry-timeout', '3600', '--json'])
+  expect(JSON.parse(run.stdout)).toMatchObject({
+    error: { code: 'KAFKATS_INTERRUPTED' },
+    result: [{ records: 1 }],
+  })
+  expect([run.exitStatus, run.stderr]).toEqual([130, expect.stringContaining('not acknowledged')])
+})

@@ -16,7 +16,7 @@ import { BaseCommand, EXIT, exitStatusFor } from './base-command.ts'
 import type { Destination } from '../flags/append.ts'
 import { errorToJson } from '../errors.ts'
 import type { ErrorJson } from '../../sources/error-json.ts'
-import { endingSoonAfter, InterruptedError } from '../signals.ts'
+import { abandonedSoonAfter, InterruptedError } from '../signals.ts'
 import { redpandaNote } from '../../sources/locate/below.ts'
 import { freelyNamed, partitionNameFor } from '../../sources/locate/destination.ts'
 
@@ -75,9 +75,14 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     return outcome
   }
 
-  /** A signal lets a feed to a cluster end with its totals, unless the brokers do not answer soon. */
+  /** After a signal, a feed to a cluster ends with its totals, even if a broker is silent. */
   protected interruptible(feed: RecordFeed): RecordFeed {
-    return (sink) => endingSoonAfter(this.interruption.hold(), () => feed(sink))
+    return (sink) =>
+      abandonedSoonAfter(this.interruption.hold(), feed(sink), () =>
+        this.note(
+          'some records were not acknowledged; they are not counted, but may have been written',
+        ),
+      )
   }
 
   protected noteRedpanda(root: string): void {
