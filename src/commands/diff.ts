@@ -10,6 +10,7 @@ import { clusterDiffOf, type PartitionStates } from '../operations/diff/replica-
 import { clusterDiffText } from '../render/summary/cluster-diff.ts'
 import { diffText, rootDiffText } from '../render/summary/diff.ts'
 import type { PartitionError } from '../sources/error-json.ts'
+import { repairCommand } from '../sources/hints.ts'
 
 type PairResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
 
@@ -88,8 +89,8 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     if (!this.jsonEnabled()) {
       const { tableWidth: width, color } = this
       const showsAll = source.topic !== undefined || partitions.length === 1
-      const isWritable = source.fs.mounts === undefined
-      this.print(clusterDiffText(partitions, { width, color, showsAll, isWritable }))
+      const repair = source.fs.mounts === undefined ? repairCommand : undefined
+      this.print(clusterDiffText(partitions, { width, color, showsAll, repairCommand: repair }))
     }
     return { partitions: [...partitions, ...failed] }
   }

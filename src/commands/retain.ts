@@ -27,6 +27,7 @@ import { isPrintedInFull, retentionText } from '../render/repair/retention.ts'
 import { heldSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'
 import type { PartitionError } from '../sources/error-json.ts'
 import type { Source } from '../sources/locate/source.ts'
+import { repairCommand } from '../sources/hints.ts'
 
 type RetentionList = readonly (RetentionOutcome | PartitionError)[]
 
@@ -97,8 +98,9 @@ log-start-offset-checkpoint.`
 
   #noteOutlook(planned: readonly PlannedRetention[], { config }: RepairOptions): void {
     const outlook = retentionOutlook(planned, config)
-    for (const text of retentionWarnings(outlook)) this.noteOnce(text)
-    if (!this.jsonEnabled()) for (const text of heldSpaceNotes(outlook)) this.noteOnce(text)
+    for (const text of retentionWarnings(outlook, repairCommand)) this.noteOnce(text)
+    if (!this.jsonEnabled())
+      for (const text of heldSpaceNotes(outlook, repairCommand)) this.noteOnce(text)
   }
 
   async #retainAll(

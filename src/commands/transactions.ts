@@ -24,6 +24,7 @@ import { transactionsOverview } from '../render/summary/root.ts'
 import { transactionsText } from '../render/summary/transactions.ts'
 import { escapeLine } from '../base/text/escape.ts'
 import type { RowError, RowName } from '../operations/summary/row-names.ts'
+import { repairCommand } from '../sources/hints.ts'
 
 const SHOWN = 20
 
@@ -97,6 +98,7 @@ paths print a list of results, each with "partition".`
         else {
           const title = named ? `==> ${escapeLine(label)} <==\n` : ''
           const text = transactionsText(found, {
+            repairCommand,
             dir: partition.shown,
             color: this.color,
             width: this.tableWidth,

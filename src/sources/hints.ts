@@ -75,6 +75,14 @@ export function finishHint(error: KafkatsError, context: ErrorContext): void {
   Object.assign(error, { hint: hint || error.hint, hintParts: undefined })
 }
 
+/** Words a repair of `dir` that can be pasted, for a text that is not an {@link Advice}. */
+export type RepairCommandText = (name: string, dir: string, ...flags: readonly string[]) => string
+
+export const repairCommand: RepairCommandText = (name, dir, ...flags) => {
+  const consent = isBelowStaleLock(dir) ? ['--broker-is-stopped'] : []
+  return ['kafkats', name, dir, ...flags, ...consent].map(shellQuoted).join(' ')
+}
+
 function isBelowStaleLock(dir: string): boolean {
   const fs = diskFileSystem
   return ifReadable(() => hasStaleLock(fs, dataRootOf(fs, dir) ?? dir)) === true

@@ -1,4 +1,4 @@
-import { closeSync, openSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { tryPosixLock } from '../../src/storage/locks/posix-lock.ts'
@@ -6,6 +6,7 @@ import { commandClasses } from '../support/command-classes.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { threeNodes } from '../support/folders/three-nodes.ts'
 import { needLinux } from '../support/linux.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
@@ -103,4 +104,23 @@ test('after a crash, the repairs that verify proposes work as they are printed',
     expect((await run(line, crashed())).exitStatus, line).toBe(0)
     expect(line.includes(FLAG)).toBe(!line.includes('--salvage'))
   }
+})
+
+test.each([
+  'diff @ --topic quiet',
+  'read @ --topic quiet --count',
+  'read @/node-1/orders-1 --count',
+  'retain @/node-1/late-0 --config retention.bytes=10 --dry-run',
+])('after a crash, the repair that %s proposes works as it is printed', async (line) => {
+  needLinux()
+  const top = threeNodes()
+  const root = join(top, 'node-1')
+  rmSync(join(root, '.kafka_cleanshutdown'), { force: true })
+  writeFileSync(join(root, '.lock'), '')
+  writeFileSync(join(root, 'orders-1/partition.metadata'), 'garbage')
+  const segment = join(root, 'quiet-0/00000000000000000000.log')
+  writeFileSync(segment, readFileSync(segment).fill('X', 300, 304))
+  const { output } = await run(line, top)
+  const hint = /"kafkats ((?:recover|reindex|retain) [^"]+)"/.exec(output)?.[1] ?? output
+  expect(await run(hint, top)).toMatchObject({ exitStatus: 0 })
 })

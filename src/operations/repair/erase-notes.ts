@@ -7,10 +7,10 @@ import {
   parseFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 import { isUtf8 } from 'node:buffer'
+import { repairCommand } from '../../sources/hints.ts'
 
 /** Where erased records still are. */
 export function remainingCopies({ dir, node }: RepairTarget, { backup }: RepairOptions): string[] {
@@ -40,7 +40,7 @@ export function leftovers(fs: FileSystem, { dir, shown }: RepairTarget): string[
     .filter((name) => parseFileName(name)?.kind === 'log' && !name.endsWith(LOG_SUFFIX))
   if (names.length === 0) return []
   return [
-    `such records may still be in ${namesText(names)}, which "kafkats recover ${shellQuoted(shown)} --no-backup" clears away`,
+    `such records may still be in ${namesText(names)}, which "${repairCommand('recover', shown, '--no-backup')}" clears away`,
   ]
 }
 

@@ -22,10 +22,10 @@ import { commonId, idsBeside, modeAmong } from '../../sources/start-checks/log-d
 import { shownPath, type RepairTarget } from './result.ts'
 import type { RebuiltSideFiles } from './side-files.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
+import { repairCommand } from '../../sources/hints.ts'
 
 /** The ids of a node and its cluster that the user has named. */
 interface GivenIds {
@@ -183,7 +183,7 @@ export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySo
     if (nodes.length > 0 && !nodes.includes(nodeId)) {
       const hint =
         nodes.length === 1
-          ? `leave the flag out, and "kafkats reindex ${shellQuoted(root)}" takes the id from the metadata log`
+          ? `leave the flag out, and "${repairCommand('reindex', root)}" takes the id from the metadata log`
           : 'server.properties has node.id'
       refuse(`--node-id ${nodeId}: the metadata log knows only node ${nodes.join(', ')}`, hint)
     }

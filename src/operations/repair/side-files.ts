@@ -30,7 +30,7 @@ import {
   type TopicIdSource,
 } from '../../sources/locate/topic-ids.ts'
 import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { repairCommand } from '../../sources/hints.ts'
 
 /** Where the topic id comes from that a damaged `partition.metadata` no longer names. */
 export interface TopicIds {
@@ -202,7 +202,7 @@ export function ensureTopicId(
     const [[other, { shown = '', known } = {}] = []] = lacking
     const isRight = [...lacking.values()].some((each) => each.known === topicId)
     if (other === undefined || isRight) return
-    refuse(`topic ${other} has the id ${known}`, `"kafkats reindex ${shellQuoted(shown)}" finds it`)
+    refuse(`topic ${other} has the id ${known}`, `"${repairCommand('reindex', shown)}" finds it`)
   } else if (unknown.length > 1) {
     const topics = unknown.map(([name]) => name).join(', ')
     refuse(

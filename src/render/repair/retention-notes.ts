@@ -2,9 +2,10 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { KeptLog, RetentionOutlook } from '../../operations/repair/retention-outlook.ts'
 import { formatBytes } from '../format.ts'
+import type { RepairCommandText } from '../../sources/hints.ts'
 
 /** The sentences that come before a plan of retention and its question. */
-export function retentionWarnings(outlook: RetentionOutlook): string[] {
+export function retentionWarnings(outlook: RetentionOutlook, command: RepairCommandText): string[] {
   const { metadataErrors } = outlook
   const remedy =
     metadataErrors.length > 0
@@ -31,13 +32,13 @@ export function retentionWarnings(outlook: RetentionOutlook): string[] {
     ),
     ...outlook.misdated.map(
       (dir) =>
-        `a time index of ${dir} is wrong, so retention.ms may remove recent records or keep old ones; "kafkats reindex ${shellQuoted(dir)}" rebuilds it`,
+        `a time index of ${dir} is wrong, so retention.ms may remove recent records or keep old ones; "${command('reindex', dir)}" rebuilds it`,
     ),
   ]
 }
 
 /** Sentences on what holds the space that a plan does not free, and on what would free it. */
-export function heldSpaceNotes(outlook: RetentionOutlook): string[] {
+export function heldSpaceNotes(outlook: RetentionOutlook, command: RepairCommandText): string[] {
   return [
     ...sized(
       outlook.deletedBytes,
@@ -50,7 +51,7 @@ export function heldSpaceNotes(outlook: RetentionOutlook): string[] {
       'delete the kafkats-cut-* directories that you no longer need',
     ),
     ...outlook.largestLogs.map(
-      (log) => `${log.partition} holds ${formatBytes(log.bytes)}${causeText(log)}`,
+      (log) => `${log.partition} holds ${formatBytes(log.bytes)}${causeText(log, command)}`,
     ),
   ]
 }
@@ -64,9 +65,12 @@ function sized(sizes: ReadonlyMap<string, number>, what: string, remedy: string)
   return about([...sizes.keys()], (names) => `${what} hold ${total} in ${names}; ${remedy}`)
 }
 
-function causeText({ partition, bytes, oldestSegmentBytes, why }: KeptLog): string {
+function causeText(
+  { partition, bytes, oldestSegmentBytes, why }: KeptLog,
+  command: RepairCommandText,
+): string {
   const limit = `retention.bytes=${bytes - oldestSegmentBytes}`
-  const retain = `"kafkats retain ${shellQuoted(partition)} --config ${shellQuoted(limit)} --no-backup"`
+  const retain = `"${command('retain', partition, '--config', limit, '--no-backup')}"`
   switch (why) {
     case 'limits':
       return oldestSegmentBytes === bytes

@@ -7,6 +7,7 @@ import type { PartitionStates, ReplicaState } from '../../operations/diff/replic
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { formatCount, formatOffsets, plural, renderTable, textWidth } from '../table.ts'
 import { wrap, wrapHint } from '../wrap.ts'
+import type { RepairCommandText } from '../../sources/hints.ts'
 
 /** How many damaged places the text lists for a replica. */
 const SHOWN_DAMAGE = 3
@@ -26,8 +27,8 @@ export interface ClusterDiffLayout {
   readonly color: boolean
   /** The partitions whose replicas agree get rows too. */
   readonly showsAll: boolean
-  /** The replicas are on the disk, where they can be repaired. */
-  readonly isWritable: boolean
+  /** Only replicas on the disk can be repaired. */
+  readonly repairCommand: RepairCommandText | undefined
 }
 
 /** A row for each replica of the partitions that differ, then their damage, and last the sums. */
@@ -85,17 +86,17 @@ function stateText({ isBest, isAssigned, state, divergence }: ReplicaState): str
 }
 
 function damageText(replica: ReplicaState, layout: ClusterDiffLayout): string {
-  const { isWritable } = layout
+  const { repairCommand } = layout
   const width = textWidth(layout.width)
   const { damage, moreDamage, repairFrom } = replica
   const path = replica.path ?? ''
   const places = damage.slice(0, SHOWN_DAMAGE).map(placeText)
   const more = damage.length - places.length + moreDamage
   if (more > 0) places.push(`and ${plural(more, 'more place')}`)
-  const words = [path, ...repairFrom.flatMap((each) => ['--from', each])]
+  const from = repairFrom.flatMap((each) => ['--from', each])
   const hint =
-    isWritable && repairFrom.length > 0
-      ? `"kafkats recover ${words.map(shellQuoted).join(' ')}" copies the intact batches`
+    repairCommand !== undefined && repairFrom.length > 0
+      ? `"${repairCommand('recover', path, ...from)}" copies the intact batches`
       : `"kafkats verify ${shellQuoted(path)}" says what can be done`
   return [
     wrap(`Damaged in ${path}:`, width),

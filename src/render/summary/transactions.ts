@@ -5,8 +5,7 @@ import type {
 } from '../../operations/summary/transactions.ts'
 import { formatCount, formatTime, renderTable } from '../table.ts'
 import { escapeLine } from '../../base/text/escape.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { markerCommand } from '../../sources/hints.ts'
+import { markerCommand, type RepairCommandText } from '../../sources/hints.ts'
 
 /** What determines the last stable offset, the open transactions, and the last completed ones. */
 export function transactionsText(
@@ -14,7 +13,12 @@ export function transactionsText(
     LastTransactions,
     'lastStableOffset' | 'open' | 'holder' | 'completed' | 'completedCount'
   >,
-  options: { readonly dir: string; readonly color?: boolean; readonly width?: number },
+  options: {
+    readonly dir: string
+    readonly repairCommand: RepairCommandText
+    readonly color?: boolean
+    readonly width?: number
+  },
 ): string {
   const { lastStableOffset, open, holder, completed, completedCount: count } = found
   const { color = false, width = 80 } = options
@@ -42,7 +46,7 @@ export function transactionsText(
       width,
     })
     parts.push(`Open:\n${table}`)
-    parts.push(...remedies(open, options.dir))
+    parts.push(...remedies(open, options.dir, options.repairCommand))
   }
   if (count === 0) parts.push('No completed transactions.')
   else {
@@ -73,10 +77,13 @@ const HANGING =
   'A hanging transaction never gets a marker, because its coordinator has already\nended it or never knew this partition. On a running cluster, end it with\nkafka-transactions.sh abort. On a stopped broker, use:'
 
 /** An abort on top of a wrong producer state would hide committed records, so that state is rebuilt first. */
-function remedies(open: readonly OpenTransaction[], dir: string): string[] {
-  const path = escapeLine(shellQuoted(dir))
+function remedies(
+  open: readonly OpenTransaction[],
+  dir: string,
+  command: RepairCommandText,
+): string[] {
   if (open.some(({ markerOffset }) => markerOffset !== undefined)) {
-    return [`${ENDED}\n  kafkats reindex ${path}`]
+    return [`${ENDED}\n  ${escapeLine(command('reindex', dir))}`]
   }
   const aborts = open
     .filter(({ coordinator }) => coordinator?.isHanging === true)

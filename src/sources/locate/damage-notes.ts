@@ -3,9 +3,9 @@ import { memoized } from '../../base/collections/memoized.ts'
 import { damagedRootFiles, PARTITION_METADATA_NAME } from '../../storage/index.ts'
 import { cutSegmentNotes } from './repair-backup.ts'
 import { type PartitionPath, sideFilesOf } from './resolve-path.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { mayFindTopicId, noTopicIdHint, siblingsOn } from './topic-ids.ts'
 import { lostStartNote } from './log-start.ts'
+import { repairCommand } from '../hints.ts'
 
 /**
  * Files beside the logs of partitions that cannot be read, one sentence each. A command that only looks does
@@ -30,7 +30,7 @@ export function damageNotes(partitions: readonly PartitionPath[]): readonly stri
         !mayFindTopicId(siblings(fs), dir)
       const cure = isLost
         ? noTopicIdHint(shown).hint
-        : `"kafkats reindex ${shellQuoted(shown)}" rebuilds it`
+        : `"${repairCommand('reindex', shown)}" rebuilds it`
       return `${file} cannot be read and is left out (${reason})${isCorrupt ? `; ${cure}` : ''}`
     })
     return notes.concat(

@@ -8,6 +8,7 @@ import { topicIdIn } from '../../storage/index.ts'
 import { areLevel, lacksOffsets, type PartitionReplicas, type Replica } from './replicas.ts'
 import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { repairCommand } from '../hints.ts'
 
 /** Says which replicas were chosen, and what the choice leaves out. */
 export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {
@@ -166,8 +167,8 @@ export function otherReplicasHint(
   if (best === undefined || next === undefined) return undefined
   const instead = `the next best replica is ${shellQuoted(next.path.shown)}, which ${areLevel(next, best) ? 'has the same end' : 'is behind'}`
   if (!isOnDisk) return instead
-  const words = [best.path.shown, ...others.flatMap(({ path }) => ['--from', path.shown])]
-  return `"${['kafkats recover', ...words.map(shellQuoted)].join(' ')}" repairs it; ${instead}`
+  const from = others.flatMap(({ path }) => ['--from', path.shown])
+  return `"${repairCommand('recover', best.path.shown, ...from)}" repairs it; ${instead}`
 }
 
 /** Says which logs are replicas of one partition, and are all taken because at least one is named by its own path. */
