@@ -177,7 +177,8 @@ export function findNextBatch(file: OpenFile, search: BatchSearch): SearchResult
   while (start < to && end - start >= LEAST_BATCH_BYTES) {
     const length = file.read(window, 0, Math.min(windowBytes, end - start), start)
     const bytes = window.subarray(0, length)
-    const isLast = start + length >= end || length === 0
+    // A short read means that a broker has truncated or replaced the file since `end` was taken.
+    const isLast = start + length >= end || length < windowBytes
     const whole = isLast ? length - LEAST_BATCH_BYTES + 1 : length - overlap
     const stop = Math.min(whole, to - start)
     let probeAt = 0
