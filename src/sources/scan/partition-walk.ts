@@ -463,6 +463,7 @@ export class PartitionWalk {
   #corrected(correction: CorrectedBatch, position: number, error: CorruptBatchError): WalkEvent {
     const { batch, end } = correction
     this.#position = end
+    this.#leftOut = undefined
     const isSelected = batch.lastOffset >= this.#startOffset
     this.#raiseMinOffset(batch.lastOffset)
     this.#waiting = [

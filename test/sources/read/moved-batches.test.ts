@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
@@ -250,6 +250,22 @@ describe('if either of two batches may be the false one', () => {
     const reading = { startAt: 36n, endOffset: 37n, isolation: 'read_committed' } as const
     expect(await read(dir, reading)).toBe('36=v36')
   })
+})
+
+it('a corrected batch raises no doubt about the next one', async () => {
+  const offsets = [0, 1, 2, 3, 4, 5]
+  const records = offsets.map((offset) => `${offset}=v${offset}`)
+  for (const from of [1n, 2n, 3n, 4n]) {
+    for (const bit of [8n, 64n, 2n ** 20n]) {
+      const dir = moved([single(...offsets)], from, from + bit)
+      // A broker that has crashed leaves no snapshot that vouches for the last batch.
+      rmSync(join(dir, '00000000000000000006.snapshot'))
+      expect(await recordsIn(dir, { corrects: true })).toEqual([
+        ...records,
+        expect.stringContaining(`damage: corrected baseOffset ${from + bit} to ${from},`),
+      ])
+    }
+  }
 })
 
 it('a batch is trusted if it has no room below the next one', async () => {
