@@ -77,8 +77,9 @@ describe('notes', () => {
   })
 
   it('of one kind are told once, with their number', async () => {
-    const text = await printed(join(FIXTURES, 'releases/1.1.1'))
-    expect(text.replaceAll(/\s+/g, ' ')).toContain('t-gzip-0 (and 59 more of this kind).')
+    const root = copyFixture('releases/1.1.1')
+    writeFileSync(join(root, 'cleaner-offset-checkpoint'), '0\n3\na 0 1\nb 0 1\nc 0 1\n')
+    expect((await printed(root)).replaceAll(/\s+/g, ' ')).toContain('(and 3 more of this kind).')
   })
 
   it('are all listed with --verbose, with their hints', async () => {

@@ -126,6 +126,13 @@ export function* verifyPartition(
   return { ...report, instead }
 }
 
+/** After a crash, a broker recovers the segment with the recovery point and those that follow. */
+function isTrusted(root: PartitionInRoot | undefined, nextBaseOffset: bigint | undefined): boolean {
+  if (root === undefined) return false
+  const isFlushed = nextBaseOffset !== undefined && nextBaseOffset <= (root.recoveryPoint ?? 0n)
+  return root.wasClosed || isFlushed
+}
+
 class PartitionVerification {
   readonly #fileSystem: FileSystem
   readonly #task: PartitionTask
@@ -215,6 +222,7 @@ class PartitionVerification {
           nextBaseOffset,
           expectedOffset: this.#expected,
           wasClosed: root?.wasClosed ?? false,
+          servedFrom: isTrusted(root, nextBaseOffset) ? this.#logStartOffset : undefined,
           mayLackTimeIndex: lacksTimeIndexes,
           deep,
           isOfNewerKafka,

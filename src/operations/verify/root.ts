@@ -398,7 +398,7 @@ export class RootFiles implements PlacedRoot {
     return true
   }
 
-  #checkTopicId({ partition, topicId, instead }: PartitionReport): void {
+  #checkTopicId({ partition, topicId, instead, records }: PartitionReport): void {
     const dir = join(this.dir, partition)
     const path = join(dir, PARTITION_METADATA_NAME)
     if (!this.isBrokers) return
@@ -430,7 +430,7 @@ export class RootFiles implements PlacedRoot {
     }
     this.#reporter.report(
       'K8-metadata-missing',
-      { file: path },
+      { file: path, harmsRecords: records > 0 },
       'the partition has no topic id, so a broker would rename the directory as a stray partition',
       instead.reindex ??
         missingTopicIdHint(

@@ -32,6 +32,8 @@ export interface SegmentTask {
   readonly expectedOffset: bigint | undefined
   /** The log directory is marked as closed in order. */
   readonly wasClosed: boolean
+  /** The log start, if the log directory tells a broker not to recover the segment. */
+  readonly servedFrom?: bigint | undefined
   /** Its writer knew no time indexes. */
   readonly mayLackTimeIndex: boolean
   readonly deep: boolean
@@ -127,6 +129,8 @@ function* walk(
     size: txnSize,
     baseOffset,
     nextBaseOffset,
+    // A broker recovers a segment that has no offset index.
+    servedFrom: files.hasOffsetIndex ? task.servedFrom : undefined,
     reporter,
   })
   if (size > 0) reportMissing(files, task.mayLackTimeIndex, reporter)

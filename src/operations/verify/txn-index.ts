@@ -37,6 +37,7 @@ export class TxnIndexCheck {
   readonly #baseOffset: bigint
   readonly #nextBaseOffset: bigint | undefined
   readonly #reporter: FindingReporter
+  readonly #servedFrom: bigint | undefined
   #next: Entry | undefined
   #read = 0
   #lastOffset = -1n
@@ -54,6 +55,8 @@ export class TxnIndexCheck {
     readonly size: number
     readonly baseOffset: bigint
     readonly nextBaseOffset: bigint | undefined
+    /** The log start, if a broker serves the segment without recovering it. */
+    readonly servedFrom: bigint | undefined
     readonly reporter: FindingReporter
   }) {
     const { file, size, reporter } = options
@@ -62,6 +65,7 @@ export class TxnIndexCheck {
     this.#nextBaseOffset = options.nextBaseOffset
     this.#reporter = reporter
     this.#entries = file === undefined ? undefined : new IndexEntries(file, ABORTED_TXN_BYTES, size)
+    this.#servedFrom = this.#isRebuilt() ? undefined : options.servedFrom
     if (this.#entries !== undefined) {
       const { partialBytes, zeroSlots, count } = this.#entries
       if (partialBytes > 0) {
@@ -80,6 +84,13 @@ export class TxnIndexCheck {
       }
     }
     this.#advance()
+  }
+
+  /** Kafka: TransactionIndex.sanityCheck */
+  #isRebuilt(): boolean {
+    const { count = 0, zeroSlots = 0 } = this.#entries ?? {}
+    for (let n = 0; n < count; n++) if (this.#entry(n).lastOffset < this.#baseOffset) return true
+    return zeroSlots > 0 && this.#baseOffset > 0n
   }
 
   damaged(): void {
@@ -266,6 +277,10 @@ export class TxnIndexCheck {
   }
 
   #say(code: FindingCode, position: number | undefined, message: string, offset?: bigint): void {
-    this.#reporter.report(code, { file: this.#path, position, offset }, message)
+    // These entries decide which records a read_committed consumer gets.
+    const decides = code.startsWith('X4') || code === 'X5-missing-entry'
+    const isServed = this.#servedFrom !== undefined && (offset ?? 0n) >= this.#servedFrom
+    const place = { file: this.#path, position, offset, harmsRecords: decides && isServed }
+    this.#reporter.report(code, place, message)
   }
 }

@@ -100,10 +100,12 @@ describe('a directory of KRaft', () => {
     for (const root of [first, second]) asVersion0(root)
     rmSync(join(second, 'orders-1/partition.metadata'))
     for (const paths of [[first, second], [second]]) {
-      const text = await succeeds(Verify, ...paths)
-      expect(text).toContain('K8-metadata-missing')
+      const { stdout: text } = await runCommand(Verify, paths)
+      expect(text).toContain('error K8-metadata-missing')
       expect(text).not.toContain('ZooKeeper')
-      expect(await succeeds(Info, ...paths)).not.toContain('2.4 to 3.9')
+      const info = await runCommand(Info, paths)
+      expect(info.stdout).toContain('Damaged (1 error)')
+      expect(info.stdout).not.toContain('2.4 to 3.9')
     }
   })
 

@@ -23,9 +23,11 @@ import { verified } from '../../support/verified.ts'
 const FIRST = '00000000000000000000'
 const LAST = '00000000000000001800'
 
+/** The partitions that these tests add to the log directory have no topic id. */
 const errorsOf = (root: string): string[] =>
   verified([root])
     .findings.filter(({ severity }) => severity === 'error' || severity === 'fatal')
+    .filter(({ code }) => code !== 'K8-metadata-missing')
     .map(({ code, message }) => `${code}: ${message}`)
 
 it('a wrong index that hides records of a closed log is an error', () => {

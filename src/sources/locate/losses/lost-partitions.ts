@@ -1,11 +1,15 @@
 import { basename, join, resolve } from 'node:path'
 import { highest } from '../../../base/collections/highest.ts'
+import { ifReadable } from '../../../base/machine-failure.ts'
 import { NodeInCluster } from '../../../internal-topics/placement/cluster-layout.ts'
 import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
+import { isOfZooKeeper } from '../../../internal-topics/placement/zookeeper.ts'
 import {
   type FileSystem,
   hasLiveWriter,
   isLivePartitionFolder,
+  readOffsetCheckpoint,
+  RECOVERY_POINT_CHECKPOINT_NAME,
   topicIdIn,
   type TopicPartition,
 } from '../../../storage/index.ts'
@@ -27,8 +31,9 @@ export interface LostPartition {
   readonly firstOffset: bigint
   /** The last offset that the checkpoints prove. After a crash the log may have been longer. */
   readonly lastOffset: bigint
-  readonly topicId: string
-  /** The other brokers that have a replica. */
+  /** Undefined with ZooKeeper. */
+  readonly topicId: string | undefined
+  /** The other brokers that are known to have a replica. */
   readonly otherReplicas: readonly number[]
   /** Whether a clean election can make it leader. The metadata log of a crashed node cannot tell whether the ISR has shrunk since. */
   readonly election: 'eligible' | 'ineligible' | 'unknown'
@@ -84,7 +89,37 @@ export function lostPartitionsOf(
       return paths.find((path) => !path.hasLog && checkpointedEnd(path) > 0n) ?? []
     })
   const lost = [...gone, ...emptied].flatMap((path) => lossAt(path, node, cluster, present) ?? [])
-  return stillLost(lost, { roots, node })
+  return stillLost([...lost, ...lostWithZooKeeper({ roots, node }, isWanted)], { roots, node })
+}
+
+/**
+ * With ZooKeeper no file says which partitions belong here, so both checkpoints must still list one.
+ * A broker takes a partition out of its recovery points as soon as it deletes or moves it, but older
+ * releases do not write them for a log directory that is left without any partition.
+ *
+ * Kafka: LogManager.asyncDelete
+ */
+function lostWithZooKeeper({ roots, node }: NodePaths, isWanted: PartitionFilter): LostPartition[] {
+  const { fs } = node
+  if (node.metadata.found !== undefined) return []
+  const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
+  // A directory that is being deleted or was set aside counts too.
+  const present = new Set(roots.flatMap(({ partitions }) => partitions.map(nameOf)))
+  return roots.flatMap((root) => {
+    if (currentPartitions(root).length === 0 || !isOfZooKeeper(fs, root.dir)) return []
+    const points = join(root.dir, RECOVERY_POINT_CHECKPOINT_NAME)
+    return [...(ifReadable(() => readOffsetCheckpoint(fs, points))?.keys() ?? [])]
+      .filter((name) => !present.has(name) && isLivePartitionFolder(name))
+      .map((name) => partitionPath(fs, join(root.dir, name), join(root.shown, name), node))
+      .filter(isWanted)
+      .flatMap((path): LostPartition[] => {
+        const { logStartOffset: firstOffset = 0n, highWatermark } = rootStateOf(path) ?? {}
+        const lastOffset = checkpointedEnd(path) - 1n
+        if (highWatermark === undefined || lastOffset < firstOffset) return []
+        const replicas = { otherReplicas: [], election: 'unknown' } as const
+        return [{ path, firstOffset, lastOffset, topicId: undefined, ...replicas }]
+      })
+  })
 }
 
 /** The only replica of a partition, which is gone together with the checkpoints of its end. */
