@@ -9,12 +9,12 @@ export function canAsk(): boolean {
   return process.stdin.isTTY && process.stderr.isTTY
 }
 
-/** Whether records may go without a question. Without anybody to ask, a command does what a broker does. */
-export function isLossAccepted(flags: {
+/** Whether a command shows its plan and asks before it removes the records that it was told to. */
+export function asksFirst(flags: {
   readonly 'accept-loss'?: boolean
   readonly yes?: boolean
 }): boolean {
-  return flags['accept-loss'] === true || flags.yes === true || !canAsk()
+  return flags['accept-loss'] !== true && flags.yes !== true && canAsk()
 }
 
 /** Asks on stderr and waits for a line. Only `y` and `yes` agree; an empty line and the end of the input do not. */

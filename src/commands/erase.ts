@@ -16,13 +16,13 @@ import {
 import { erasureText } from '../render/repair/erasure.ts'
 import { pairDecoderFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodingOptionsOf } from '../cli/flags/value-decoder.ts'
-import { isLossAccepted } from '../cli/question.ts'
+import { asksFirst } from '../cli/question.ts'
 import { eachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
 import type { OffsetRange } from '../operations/repair/offset-set.ts'
 import { topicTargets } from '../operations/repair/target.ts'
 import { termsOf } from '../sources/read/where/condition-slips.ts'
 import type { Condition } from '../sources/read/where/condition-syntax.ts'
-import { ensureLossAccepted } from '../storage/index.ts'
+import { ensureAccepted } from '../operations/repair/stakes.ts'
 
 export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
   static override summary = 'Remove particular records, and keep all other offsets.'
@@ -100,7 +100,7 @@ each replica needs the same command. A topic with tiered storage is refused.`
       throw emptyError('a pattern of --where', 'pattern')
 
     // Agreeing to an erasure is not agreeing to lose the valid records that follow damage.
-    const options = { ...this.optionsOf(flags), acceptLoss: flags['accept-loss'] }
+    const options = { ...this.optionsOf(flags), acceptsCut: false }
     const source = this.sourceOf(paths, flags, options)
     const targets = topicTargets(source)
     source.reportLacks('partitions')
@@ -108,11 +108,10 @@ each replica needs the same command. A topic with tiered storage is refused.`
     const reading = { decoding: await decodingOf(decodingOptionsOf(flags), onNote), onNote }
     const erasures = await prepareErasures(targets, selection, options, reading)
     const layout = this.layoutOf(flags)
-    const asks = !isLossAccepted(flags)
+    const asks = asksFirst(flags)
     if (!options.dryRun && (asks || erasures.length > 1)) {
       const plans = erasures.map((it) => this.consequences.addTo(it.erase({ dryRun: true }), it))
-      const losses = plans.map((it) => ({ dir: it.partition, records: it.recordsRemoved ?? 0 }))
-      ensureLossAccepted(losses, options.acceptLoss)
+      ensureAccepted(plans, options)
       const isAny = plans.some(({ recordsErased }) => recordsErased > 0)
       if (asks && isAny && !(await this.confirms(erasureText(plans, layout))))
         return oneOrList(paths, targets, plans)
@@ -129,6 +128,7 @@ each replica needs the same command. A topic with tiered storage is refused.`
       )
     } finally {
       if (done.length > 0) this.print(erasureText(done, layout))
+      if (options.dryRun) this.reportRefusal(done, options)
     }
   }
 }

@@ -7,17 +7,17 @@ import { remoteFlags } from '../cli/flags/remote.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import type { Source } from '../sources/locate/source.ts'
-import { recoverPartition } from '../operations/repair/recover.ts'
+import { recoverEach } from '../operations/repair/recover-each.ts'
 import { refillEach } from '../operations/repair/refill/sources.ts'
 import { hasWork, type RepairResult } from '../operations/repair/result.ts'
 import { salvagedName, salvagePartition, type SalvageResult } from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
-import { startNotes } from '../operations/repair/start-notes.ts'
+import { startErrors } from '../operations/repair/start-errors.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { isDamagedPartition } from '../operations/verify/run.ts'
 import { salvageText } from '../render/repair/salvage.ts'
 import type { PartitionError } from '../sources/error-json.ts'
-import { eachPartition, repairEach } from '../operations/repair/each.ts'
+import { eachPartition } from '../operations/repair/each.ts'
 import { requireEmpty } from '../sources/locate/new-partitions.ts'
 import type { PartitionPath } from '../sources/locate/resolve-path.ts'
 import { withConsent } from '../cli/question.ts'
@@ -35,13 +35,13 @@ export default class Recover extends PartitionsRepairCommand<Result> {
 invalid one, and removes everything after it. It also finishes or undoes an interrupted compaction, and rebuilds \
 indexes, leader epochs and producer snapshots. The result is byte for byte what Kafka 4.1 would produce.
 
-Valid records after the damage are removed too. --dry-run shows which, and in a terminal the command asks first. \
-Everything that is removed is backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" \
+If valid records follow the damage, or offsets are lost, the command leaves that partition unchanged and exits \
+with 3, unless you agree in a terminal or give --accept-loss. --dry-run shows what is at stake. Everything that is removed is backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" \
 puts it back. Groups that are left beyond the log end and transactions that are left open are named, with the \
 commands that mend them.
 
 If a broker could not load the partition, nothing is changed and the exit status is 3. For a log directory, the \
-command also reports anything else that would keep a broker from starting, and only counts the healthy partitions \
+status is also 3 if anything else would keep a broker from starting, and the command only counts the healthy partitions \
 unless you give --verbose.
 
 --from OTHER loses nothing: it checks the whole log, and replaces damaged and missing batches by those of a replica, \
@@ -111,15 +111,18 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     const { argv, flags } = await this.parse(Recover)
 
     const { salvage: folder, from } = flags
-    // The result of a recovery names the losses itself.
+    // Without a copy, all that is at stake is what the command was run for, so --yes agrees to it.
+    const isPlain = from === undefined && !flags['only-voter']
     const options = {
       ...this.optionsOf(flags),
+      acceptLoss: flags['accept-loss'] || (isPlain && flags.yes),
+      acceptsCut: false,
+      // The result of a recovery names the losses itself.
       onLoss: undefined,
       recoveryPoint: flags['recovery-point'],
     }
-    // No broker repairs from a copy, so a script has no behaviour of Kafka's to rely on and must agree to a loss itself.
-    if (from !== undefined || flags['only-voter']) options.acceptLoss = flags['accept-loss']
-    const source = this.sourceOf(argv, { ...flags, takesLost: from !== undefined }, options)
+    const takesLost = from !== undefined || (isPlain && folder === undefined)
+    const source = this.sourceOf(argv, { ...flags, takesLost }, options)
     if (folder !== undefined) return this.#salvage(source, folder, options)
     const copies =
       from && (await this.open(from, flags, { skipsDamage: false, byNameOnly: () => true }))
@@ -130,17 +133,14 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       this.layoutOf(flags),
       (observers) =>
         copies === undefined
-          ? repairEach(source, options, recoverPartition, observers)
+          ? recoverEach(source, options, observers)
           : refillEach(source, copies, options, observers),
       from && 'Repair the rest?',
     )
-    if (from !== undefined && [results].flat().some((result) => 'isStillDamaged' in result))
-      this.concludeDamaged('the copies of --from do not repair all of the damage')
-    if (from === undefined) source.checkLostLogs()
-    if (options.dryRun) for (const loss of source.losses.errors) this.reportError(loss)
-    else source.losses.tolerate()
-    for (const text of startNotes(source, results)) this.note(text)
-    return results
+    const errors = Array.from(startErrors(source, results), ([root, error]) =>
+      this.partitionError(root, error),
+    )
+    return errors.length === 0 ? results : [results, errors].flat()
   }
 
   async #revive(

@@ -24,8 +24,8 @@ import { repairEach } from '../operations/repair/each.ts'
 export default class Reindex extends PartitionsRepairCommand<RepairResult> {
   static override summary = 'Rebuild indexes, snapshots and damaged checkpoint files.'
   static override description = `Rebuilds the .index, .timeindex, .txnindex and .snapshot files from the logs, and \
-replaces those that differ or are missing. Logs are only read. If a log is damaged, its indexes are left unchanged \
-and the command tells you how to repair it; the exit status is then 3 unless other files were rebuilt.
+replaces those that differ or are missing. Logs are only read. If a log is damaged or has lost offsets, its indexes are \
+left unchanged, the command tells you how to repair it, and the exit status is 3.
 
 Unreadable checkpoint and metadata files are rebuilt too: leader-epoch-checkpoint, partition.metadata, \
 meta.properties and the log directory's checkpoints. Ids are taken from the metadata log, from other partitions and \

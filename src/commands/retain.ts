@@ -21,7 +21,9 @@ import {
 import { topicFlags } from '../cli/flags/topic.ts'
 import { eachPartition } from '../operations/repair/each.ts'
 import { type PlannedRetention, retentionOutlook } from '../operations/repair/retention-outlook.ts'
+import { asksFirst, withConsent } from '../cli/question.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
+import { ensureAccepted } from '../operations/repair/stakes.ts'
 import type { TextLength } from '../render/repair/result.ts'
 import { isPrintedInFull, retentionText } from '../render/repair/retention.ts'
 import { heldSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'
@@ -84,7 +86,7 @@ log-start-offset-checkpoint.`
     const options = this.optionsOf(flags)
     const source = this.sourceOf(argv, flags, options)
     if (argv.length > 1 || source.chosen[0]?.kind === 'data-root')
-      return this.#retainAll(source, options, this.layoutOf(flags))
+      return this.#retainAll(source, options, this.layoutOf(flags), asksFirst(flags))
     return this.repairOne(args.dir, flags, {
       refuse: refuseTieredRetention,
       settings: retentionSettings,
@@ -107,6 +109,7 @@ log-start-offset-checkpoint.`
     source: Source,
     options: RepairOptions,
     length: TextLength,
+    asks: boolean,
   ): Promise<RetentionList> {
     const text = (list: RetentionList, isQuestion = false): string =>
       retentionText(
@@ -127,16 +130,26 @@ log-start-offset-checkpoint.`
     })
     this.#noteOutlook(planned, options)
     const due = dueTargets(planned)
+    const passes = planned.flatMap(({ plan }) => ('spared' in plan ? [] : plan))
     if (!options.dryRun && due.length > 0) {
-      ensureRoomForBackups(due, options)
       const plans = [...results.values()]
-      if (options.acceptLoss !== true && !(await this.confirms(text(plans, true)))) return plans
+      const acceptLoss = await withConsent(
+        options.acceptLoss,
+        'Accept this loss?',
+        (acceptLoss) => {
+          ensureAccepted(passes, { ...options, acceptLoss })
+          return acceptLoss
+        },
+      )
+      ensureRoomForBackups(due, options)
+      if (asks && !(await this.confirms(text(plans, true)))) return plans
       const done = await this.#each(source, due, (target) =>
-        retainTarget(target, { ...options, acceptLoss: true }, isShownInFull(target)),
+        retainTarget(target, { ...options, acceptLoss }, isShownInFull(target)),
       )
       for (const [partition, result] of done) results.set(partition, result)
     }
     this.print(text([...results.values()]))
+    if (options.dryRun) this.reportRefusal(passes, options)
     return [...results.values()]
   }
 

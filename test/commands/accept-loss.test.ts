@@ -49,33 +49,35 @@ const COMMANDS: readonly (readonly [name: string, command: typeof Command, line:
 ]
 
 describe('valid records that follow damage', () => {
-  it.each(COMMANDS)('in a terminal, %s needs consent', async (_, command, line) => {
-    const { root, dir } = damagedRoot()
-    const csv = join(temporaryFolder(), 'records.csv')
-    writeFileSync(csv, CSV)
-    const before = folderState(root)
-    const args = [...line(dir, csv), ...FLAGS]
-    const refused = await runCommand(command, args, { terminal: true })
-    expect(refused.stderr).toContain('valid records that follow damage: 135 of ledger-0')
-    expect(refused.stderr).toContain('--accept-loss')
-    expect(refused.exitStatus).toBe(3)
-    expect(folderState(root)).toEqual(before)
-    const accepted = await runCommand(command, [...args, '--accept-loss'], { terminal: true })
-    expect(accepted).toMatchObject({ exitStatus: 0 })
-    expect(folderState(root)).not.toEqual(before)
+  describe.each([
+    ['in a terminal', true],
+    ['in a script', false],
+  ])('%s', (_, terminal) => {
+    it.each(COMMANDS)('%s needs consent', async (_, command, line) => {
+      const { root, dir } = damagedRoot()
+      const csv = join(temporaryFolder(), 'records.csv')
+      writeFileSync(csv, CSV)
+      const before = folderState(root)
+      const args = [...line(dir, csv), ...FLAGS]
+      const refused = await runCommand(command, args, { terminal })
+      expect(refused.stderr).toContain('valid records that follow damage: 135 of ledger-0')
+      expect(refused.stderr).toMatch(/--from REPLICA.*--salvage.*--accept-loss/)
+      expect(refused.exitStatus).toBe(3)
+      expect(folderState(root)).toEqual(before)
+      const accepted = await runCommand(command, [...args, '--accept-loss'], { terminal })
+      expect(accepted).toMatchObject({ exitStatus: 0 })
+      expect(readdirSync(dir).some((name) => name.startsWith('kafkats-cut-'))).toBe(true)
+    })
   })
 
-  it.each(COMMANDS)('in a script, %s does as a broker does', async (_, command, line) => {
-    const { root, dir } = damagedRoot()
-    const csv = join(temporaryFolder(), 'records.csv')
-    writeFileSync(csv, CSV)
-    const before = folderState(root)
-    expect(await runCommand(command, [...line(dir, csv), ...FLAGS])).toMatchObject({
-      exitStatus: 0,
-    })
-    expect(folderState(root)).not.toEqual(before)
-    expect(readdirSync(dir).some((name) => name.startsWith('kafkats-cut-'))).toBe(true)
-  })
+  it.each(COMMANDS.filter(([name]) => /^(recover|truncate|retain|compact)/.test(name)))(
+    '%s takes --yes for consent, and its dry run fails without it',
+    async (_, command, line) => {
+      const args = [...line(damagedRoot().dir, ''), ...FLAGS]
+      expect(await runCommand(command, [...args, '--dry-run'])).toMatchObject({ exitStatus: 3 })
+      expect(await runCommand(command, [...args, '--yes'])).toMatchObject({ exitStatus: 0 })
+    },
+  )
 
   it('go with a cut that was to remove them anyway', async () => {
     const { dir } = damagedRoot()

@@ -672,7 +672,7 @@ describe('in a log directory', () => {
     bytes[bytes.length / 3 + 40] = (bytes[bytes.length / 3 + 40] ?? 0) ^ 1
     writeFileSync(log, bytes)
     rmSync(join(dir, SEGMENT.replace('.log', '.index')))
-    const run = await append(dir, [], 'd\n')
+    const run = await append(dir, ['--accept-loss'], 'd\n')
     expect(run.stderr).toContain('Note: a backup of what was truncated is in ')
     expect(readdirSync(dir).some((name) => name.startsWith('kafkats-cut-'))).toBe(true)
     expect(existsSync(join(path, '.kafka_cleanshutdown'))).toBe(true)
@@ -735,7 +735,7 @@ test('damage that opening must cut is kept, and a file that is not a log is refu
   bytes[from + 40] = (bytes[from + 40] ?? 0) ^ 1
   writeFileSync(path, bytes)
   writeFileSync(join(dir, '.lock'), '') // a writer died
-  const run = await append(dir, [], 'd\n')
+  const run = await append(dir, ['--accept-loss'], 'd\n')
   expect(run.exitStatus).toBe(0)
   expect(await values(dir)).toEqual(['a', 'd'])
   const backup = readdirSync(dir).find((name) => name.startsWith('kafkats-cut-')) ?? ''
@@ -760,6 +760,8 @@ test('a torn tail is cut before the append, and said', async () => {
   await append(dir, ['--batch-size', '1'], 'a\nb\n')
   const path = join(dir, SEGMENT)
   writeFileSync(path, readFileSync(path).subarray(0, -3))
+  // Only a writer that closes the log leaves a snapshot at its end.
+  rmSync(join(dir, '00000000000000000002.snapshot'))
   const run = await append(dir, [], 'c\n')
   expect(run.stderr).toContain(`Note: ${SEGMENT}: truncated at byte`)
   expect(await values(dir)).toEqual(['a', 'c'])

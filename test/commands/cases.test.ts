@@ -17,7 +17,7 @@ import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
-import { runCommand } from '../support/run-command.ts'
+import { runCommand, shellWords } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 
@@ -92,9 +92,9 @@ describe('a log directory on which a broker does not start', () => {
     const root = copyFixture(join(cases, '02-broker-does-not-start/lost-found'))
     const run = await runCommand(Recover, [root])
     expect(run.stdout).toContain('1 repaired')
-    expect(run.stderr).toContain('a broker still does not start on')
+    expect(run.stderr).toContain('needs more than a recovery: a broker does not start')
     expect(run.stderr).toContain('"lost+found"')
-    expect(run.exitStatus).toBe(0)
+    expect(run.exitStatus).toBe(3)
   })
 
   it('keeps the hints of findings that have nothing to do with the reason', async () => {
@@ -122,7 +122,8 @@ describe('a log directory on which a broker does not start', () => {
       } else {
         const command = hint.startsWith('"kafkats recover') ? Recover : Reindex
         expect(hint).toMatch(/^"kafkats (recover|reindex)/)
-        expect((await runCommand(command, [dir])).exitStatus).toBe(0)
+        const flags = hint.match(/--accept-loss/) ?? []
+        expect((await runCommand(command, [dir, ...flags])).exitStatus).toBe(0)
       }
       expect(await refusal()).toBeUndefined()
       expect((await runCommand(Read, [dir])).stdout).toBe(records)
@@ -195,9 +196,10 @@ describe('a zero tail of the last segment, and a damaged side file', () => {
       }
       expect(folderBytes(dir)).toEqual(before)
       // The log has a damaged end, too: each command leads to the next, and none back.
-      for (const command of [Reindex, Recover]) {
-        expect((await runCommand(command, [dir])).exitStatus).toBe(0)
-      }
+      const rebuilt = await runCommand(Reindex, [dir])
+      expect(rebuilt.exitStatus).toBe(3)
+      const [, line = ''] = [...rebuilt.stdout.matchAll(/"kafkats recover ([^"]+)"/g)].at(-1) ?? []
+      expect((await runCommand(Recover, shellWords(line))).exitStatus).toBe(0)
       expect((await runCommand(Reindex, [dir])).stdout).not.toContain('Files changed')
     },
   )

@@ -384,7 +384,7 @@ it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (name, ma
 const DOUBTS: Readonly<Record<string, (dir: string) => Promise<unknown>>> = {
   'a first segment that is gone since before the last load': (dir) => {
     without(0n)(dir)
-    return statusOf('recover', dir)
+    return statusOf('recover', dir, '--accept-loss')
   },
   'a segment that is gone beside an erasure': async (dir) => {
     await statusOf('erase', dir, '--offset=500', '--yes', '--no-backup')

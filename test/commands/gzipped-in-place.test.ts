@@ -44,9 +44,9 @@ test.each([
     expect(output).not.toMatch(/REPLICA|--from|are lost/)
     hints.add(/"(gunzip [^"]+)"/.exec(output)?.[1] ?? expect.fail(output))
   }
-  // The hint must still help after the repair itself.
+  // The hint must still help after the repair itself has been tried.
   const { output, exitStatus } = await run(['recover', dir])
-  expect(exitStatus, output).toBe(/last|all/.test(name) ? 3 : 0)
+  expect(exitStatus, output).toBe(3)
   expect(output).not.toMatch(/reset|--commit/)
   execSync([...hints][0] ?? '')
   expect(await run(['read', dir, '--count'])).toMatchObject({ output: '2000\n', exitStatus: 0 })

@@ -22,14 +22,13 @@ function withLostEnd(): string {
 }
 
 it.each([
-  'append ROOT/orders-none-0 --value v',
-  'append ROOT --topic orders-none --value v',
+  'append ROOT/orders-none-0 --value v --accept-loss',
+  'append ROOT --topic orders-none --value v --accept-loss',
   'truncate ROOT/orders-none-0 --to-offset 1000',
-  'retain ROOT/orders-none-0 --config retention.bytes=100000',
-  'retain ROOT --config retention.bytes=100000 --no-backup',
-  'erase ROOT/orders-none-0 --offset 5',
-  'reindex ROOT/orders-none-0',
-  'recover ROOT/orders-none-0',
+  'retain ROOT/orders-none-0 --config retention.bytes=100000 --accept-loss',
+  'retain ROOT --config retention.bytes=100000 --no-backup --accept-loss',
+  'erase ROOT/orders-none-0 --offset 5 --accept-loss',
+  'recover ROOT/orders-none-0 --accept-loss',
 ])('%s names a loss once, and succeeds', async (line) => {
   const { output, exitStatus } = await runLine(
     line.replace(/ROOT(\S*)/, (_, rest: string) => shellQuoted(withLostEnd() + rest)),
@@ -65,11 +64,14 @@ it('names the loss of the only segment, and nothing of a new partition', () => {
   expect(notes).toEqual([expect.stringMatching(/^offsets 0 to \d+ are lost from keyed-0/)])
 })
 
-it('names a loss in the partition to which a reset of offsets writes', async () => {
+it('refuses a reset of offsets that would write to a partition with a loss', async () => {
   const root = copyFixture('broker-4.1.0')
   truncateSync(join(root, '__consumer_offsets-0', logFileName(0n)))
   const reset = '--group new --topic keyed --reset-offsets --to-earliest --execute'
   const { output, exitStatus } = await runLine(`groups ${shellQuoted(root)} ${reset}`)
   expect(output).toContain('offsets 0 to 25 are lost')
-  expect(exitStatus).toBe(0)
+  expect(exitStatus).toBe(3)
+  const [, accept = ''] = /"kafkats ([^"]+ --accept-loss)"/.exec(output) ?? []
+  expect((await runLine(accept)).exitStatus).toBe(0)
+  expect((await runLine(`groups ${shellQuoted(root)} ${reset}`)).exitStatus).toBe(0)
 })

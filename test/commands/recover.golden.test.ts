@@ -19,7 +19,12 @@ function flagsFor(config: Readonly<Record<string, string>>): string[] {
 describe('recover leaves the files that Kafka left', () => {
   it.each(DAMAGES)('$name', async ({ before, after, config, recovered }) => {
     const dir = copyFixture(before)
-    const run = await runCommand(Recover, [dir, '--no-backup', ...flagsFor(config)])
+    const run = await runCommand(Recover, [
+      dir,
+      '--no-backup',
+      '--accept-loss',
+      ...flagsFor(config),
+    ])
     expect(recovered).toMatchObject({ ok: true })
     expect(run.stderr).toBe('')
     expect(run.exitStatus).toBe(0)
@@ -44,7 +49,7 @@ it('a log that Kafka cannot load is refused with and without a dry run, and stay
 describe('a dry run touches nothing and foretells every file and size', () => {
   it.each(DAMAGES)('$name', async ({ before, config }) => {
     const dir = copyFixture(before)
-    const flags = ['--json', ...flagsFor(config)]
+    const flags = ['--json', '--accept-loss', ...flagsFor(config)]
     const dry = await runCommand(Recover, [dir, '--dry-run', ...flags])
     expect(folderBytes(dir)).toEqual(folderBytes(before))
     const real = await runCommand(Recover, [dir, '--no-backup', ...flags])
@@ -79,7 +84,7 @@ function sizesOf(dir: string): Record<string, number> {
 describe('what recovery takes away can be put back', () => {
   it.each(DAMAGES)('$name', async ({ before, after, config }) => {
     const dir = copyFixture(before)
-    const run = await runCommand(Recover, [dir, '--json', ...flagsFor(config)])
+    const run = await runCommand(Recover, [dir, '--json', '--accept-loss', ...flagsFor(config)])
     const { backup } = parseJsonExact(run.stdout) as RepairResult
     const files = folderBytes(dir)
     expect(files).toEqual(folderBytes(after))

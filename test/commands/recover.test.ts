@@ -73,7 +73,7 @@ describe('recover', () => {
 
   it('changes nothing a second time', async () => {
     const dir = copyFixture(damaged('flip-mid-segment'))
-    const first = await runCommand(Recover, [dir, '--no-backup', ...LEDGER, ...NOW])
+    const first = await runCommand(Recover, [dir, '--no-backup', '--yes', ...LEDGER, ...NOW])
     expect(first.exitStatus).toBe(0)
     const repaired = folderBytes(dir)
     const second = await runCommand(Recover, [dir, '--dry-run', ...LEDGER, ...NOW])
@@ -271,7 +271,7 @@ describe('recover', () => {
     const dir = join(temporaryFolder(), 'lost-0')
     mkdirSync(dir)
     writeFileSync(join(dir, '00000000000000000005.index'), Buffer.alloc(8))
-    const run = await runCommand(Recover, [dir, ...NOW])
+    const run = await runCommand(Recover, [dir, '--accept-loss', ...NOW])
     expect(run.exitStatus).toBe(0)
     expect(readdirSync(dir)).toContain('00000000000000000000.log')
   })
@@ -426,7 +426,7 @@ describe('recover of a log directory', () => {
   it('says why the records of a log go that is to begin after its end', async () => {
     const root = copyFixture('broker-4.1.0')
     writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\norders-none 0 5000\n')
-    const { stdout } = await runCommand(Recover, [join(root, 'orders-none-0')])
+    const { stdout } = await runCommand(Recover, [join(root, 'orders-none-0'), '--accept-loss'])
     expect(stdout).toContain('empty, ends at 5000 (last was 1999)')
     expect(stdout).toContain('2,000 valid records were removed, because the log begins at 5000 now')
   })

@@ -58,7 +58,7 @@ describe('every byte is as it was before', () => {
     const dir = join(temporaryFolder(), basename(damaged))
     cpSync(damaged, dir, { recursive: true })
     const before = folderBytes(dir)
-    await runCommand(command, [dir, ...NOW])
+    await runCommand(command, [dir, ...NOW, ...(command === Recover ? ['--yes'] : [])])
     const run = await runCommand(Restore, [backupIn(dir)])
     expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
     expect(folderBytes(dir)).toEqual(before)

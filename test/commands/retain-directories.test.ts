@@ -1,10 +1,11 @@
-import { cpSync, renameSync, rmSync, truncateSync } from 'node:fs'
+import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Read from '../../src/commands/read.ts'
 import Restore from '../../src/commands/restore.ts'
 import Retain from '../../src/commands/retain.ts'
 import Verify from '../../src/commands/verify.ts'
+import { tearLastBatch } from '../support/folders/torn.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -71,8 +72,7 @@ it('says that backups keep the space', async () => {
 
 it('says that it cuts the torn batch which a full disk has left', async () => {
   const root = copyFixture('broker-4.1.0')
-  rmSync(join(root, '.kafka_cleanshutdown'))
-  truncateSync(join(root, 'orders-lz4-0/00000000000000001875.log'), 12_948)
+  tearLastBatch(join(root, 'orders-lz4-0'))
   const flags = ['--topic=orders-lz4', '--config=retention.bytes=100000', '--broker-is-stopped']
   expect(await succeeds(Retain, root, ...flags)).toContain('truncated at byte 10355')
 })

@@ -134,14 +134,14 @@ it('names the backups and the renamed segments that still hold space', async () 
   expect(stderr).toMatch(/backups of repairs hold 12\d/)
 })
 
-it('blames the index, and not the arguments, if a cut segment cannot roll', async () => {
+it('names the loss, and not the arguments, if a cut segment cannot roll', async () => {
   const dir = join(copyFixture('broker-4.1.0'), 'orders-none-0')
   const log = join(dir, logFileName(1800n))
   truncateSync(log, [...batchesIn(readFileSync(log))][0]?.sizeInBytes)
   const { stderr, exitStatus } = await runCommand(Retain, [dir, ALL])
   expect(exitStatus).toBe(3)
-  await followHint(stderr)
-  await succeeds(Retain, dir, ALL)
+  expect(stderr).toContain('offsets 1825 to 1999 are lost')
+  await succeeds(Retain, dir, ALL, '--accept-loss')
 })
 
 it('neither calls a topic with an empty cleanup.policy compacted, nor offers to compact it', async () => {

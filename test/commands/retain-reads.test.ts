@@ -1,8 +1,8 @@
-import { rmSync, truncateSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import Retain from '../../src/commands/retain.ts'
-import { diskFileSystem, logFileName } from '../../src/storage/index.ts'
+import { diskFileSystem } from '../../src/storage/index.ts'
+import { tearLastBatch } from '../support/folders/torn.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -53,10 +53,7 @@ describe.each([[['--dry-run']], [[]]])('a list with %j', (dryRun) => {
 
   it.each(['verbose', 'torn'])('has it for a partition that it prints in full: %s', async (why) => {
     const root = copyFixture('broker-4.1.0')
-    if (why === 'torn') {
-      rmSync(join(root, '.kafka_cleanshutdown'))
-      truncateSync(join(root, PARTITION, logFileName(1800n)), 27_000)
-    }
+    if (why === 'torn') tearLastBatch(join(root, PARTITION))
     const flag = why === 'torn' ? '--broker-is-stopped' : '--verbose'
     const argv = [root, ...FLAGS, BY_SIZE, flag, ...dryRun]
     const { stdout, stderr } = await runCommand(Retain, argv, { terminal: true, stdin: 'y\n' })

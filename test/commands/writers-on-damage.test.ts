@@ -85,13 +85,13 @@ async function outcomeOf(write: Writer, dir: string) {
 
 it.each([
   // The columns are in the order of the writers. Like Kafka, most trust the batches of a closed log.
-  ['a lost segment', 'notes notes notes removes notes notes removes removes'],
-  ['a damaged older batch', 'passes passes notes refuses refuses passes passes removes'],
-  ['a damaged last batch', 'notes notes notes passes refuses passes removes removes'],
-  // Without a terminal, a command recovers as a broker does. A program has to ask for that.
+  ['a lost segment', 'notes refuses notes refuses refuses refuses refuses refuses'],
+  ['a damaged older batch', 'passes passes notes refuses refuses passes passes refuses'],
+  ['a damaged last batch', 'refuses refuses refuses passes refuses passes removes refuses'],
+  // The column of truncate has --yes.
   [
     'damage before valid records',
-    'refuses removes refuses removes refuses removes removes removes',
+    'refuses refuses refuses refuses refuses refuses removes refuses',
   ],
   ['a torn last batch', 'removes removes removes removes removes removes removes removes'],
   ['a torn first batch', 'removes removes removes removes passes removes removes removes'],
@@ -123,17 +123,20 @@ describe.each([
 
   it('outlasts one writer after another', async () => {
     const dir = damaged()
+    expect(await outcomeOf(program({}), dir)).toBe('notes')
     for (const write of [
-      program({}),
       command(Append, '--value', 'x'),
-      command(Retain, ...keepAll),
+      command(Retain, ...keepAll, '--yes'),
       command(Erase, '--key', 'k', '--yes'),
+      command(Recover),
     ])
-      expect(await outcomeOf(write, dir)).toBe('notes')
+      expect(await outcomeOf(write, dir)).toBe('refuses')
   })
 
   it.each([
-    ['recover', command(Recover)],
+    ['recover --accept-loss', command(Recover, '--accept-loss')],
+    ['recover --yes', command(Recover, '--yes')],
+    ['a start that passes it', command(Truncate, '--before-offset', '4')],
     ['append --accept-loss', command(Append, '--value', 'x', '--accept-loss')],
     ['erase --accept-loss', command(Erase, '--key', 'k6', '--yes', '--accept-loss')],
     ['retain --accept-loss', command(Retain, ...keepAll, '--accept-loss')],

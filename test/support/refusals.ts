@@ -12,21 +12,26 @@ import { folderState } from './folders/state.ts'
 import { runCommand, type CommandRun } from './run-command.ts'
 import { HARMS, partitionsIn, type Harm } from './folders/unservable.ts'
 
-const refusal = ({ exitStatus, stderr }: CommandRun): string | undefined =>
-  exitStatus === 0 ? undefined : stderr
+/** `reindex` also fails if it has rebuilt other files and left the log damaged, and then says so. */
+const refusal = ({ exitStatus, stdout, stderr }: CommandRun): string | undefined =>
+  exitStatus === 0 || /files? changed;/.test(stdout) ? undefined : stderr
+
+/** With it, the commands get as far as their other refusals. */
+const CONSENT = '--accept-loss'
 
 /** Each writes to a log directory or one of its partitions. @returns why it refused; undefined if it did its work */
 const WRITERS: Readonly<
   Record<string, (root: string, partition: string) => Promise<string | undefined>>
 > = {
-  append: async (_, partition) => refusal(await runCommand(Append, [partition], { stdin: 'a\n' })),
-  recover: async (_, partition) => refusal(await runCommand(Recover, [partition])),
+  append: async (_, partition) =>
+    refusal(await runCommand(Append, [partition, CONSENT], { stdin: 'a\n' })),
+  recover: async (_, partition) => refusal(await runCommand(Recover, [partition, CONSENT])),
   reindex: async (_, partition) => refusal(await runCommand(Reindex, [partition])),
   truncate: async (_, partition) =>
-    refusal(await runCommand(Truncate, [partition, '--to-offset', '3'])),
-  retain: async (_, partition) => refusal(await runCommand(Retain, [partition])),
+    refusal(await runCommand(Truncate, [partition, '--to-offset', '3', CONSENT])),
+  retain: async (_, partition) => refusal(await runCommand(Retain, [partition, CONSENT])),
   compact: async (_, partition) =>
-    refusal(await runCommand(Compact, [partition, '--config', 'cleanup.policy=compact'])),
+    refusal(await runCommand(Compact, [partition, '--config', 'cleanup.policy=compact', CONSENT])),
 }
 
 /** A command that refused a directory and changed it all the same. */

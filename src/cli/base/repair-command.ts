@@ -18,6 +18,7 @@ import {
   takesRecords,
 } from '../../operations/repair/result.ts'
 import { onDisk, type RepairOptions } from '../../operations/repair/run.ts'
+import { ensureAccepted } from '../../operations/repair/stakes.ts'
 import { repairTarget } from '../../operations/repair/target.ts'
 import type { EachObservers, OneOrList, RepairObservers } from '../../operations/repair/each.ts'
 import { isHealthy, repairSummary } from '../../render/repair/summary.ts'
@@ -30,7 +31,7 @@ import { nowOf } from '../flags/common.ts'
 import { parseConfig } from '../flags/parse.ts'
 import { partitionArgs } from './partitions-command.ts'
 import type { RepairFlags } from '../flags/repair.ts'
-import { agrees, isLossAccepted, withConsent } from '../question.ts'
+import { agrees, asksFirst, withConsent } from '../question.ts'
 
 /** A command that repairs, cuts or removes. */
 export abstract class RepairCommand<R> extends BaseCommand<R> {
@@ -54,8 +55,8 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
         backup: !flags['no-backup'],
         backupDir: flags['backup-dir'],
         brokerIsStopped: flags['broker-is-stopped'],
-        acceptLoss: isLossAccepted(flags),
-        keepsProof: flags['accept-loss'] !== true,
+        acceptLoss: flags['accept-loss'],
+        acceptsCut: flags.yes,
         followLinks: flags['follow-links'],
         // While a repair is planned, a signal may end the process at once. After that the partition
         // is finished first.
@@ -94,6 +95,16 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     this.note('nothing was changed')
     this.setExitStatus(EXIT.failed)
     return false
+  }
+
+  /** Ends a dry run with the refusal that the repair itself would meet. */
+  protected reportRefusal(plans: readonly RepairResult[], options: RepairOptions): void {
+    try {
+      ensureAccepted(plans, options)
+    } catch (error) {
+      if (this.jsonEnabled()) this.setExitStatus(this.exitStatusOf(error))
+      else this.reportError(error)
+    }
   }
 
   /** Prints the errors of the partitions of a list, and ends it at a signal. What is wrong with a file of their log directory is printed once. */
@@ -161,16 +172,17 @@ export abstract class PartitionRepairCommand<
     const layout = this.layoutOf(flags)
     refuse?.(target, options)
     if (settings !== undefined) this.#printSettings(() => settings(target, options), known)
-    if (!options.dryRun && options.acceptLoss !== true) {
+    if (!options.dryRun && asksFirst(flags)) {
       const plan = this.consequences.addTo(repair(target, { ...options, dryRun: true }), target)
       const shown = text(plan, { ...layout, isQuestion: true })
       // Without consent the repair itself refuses to lose valid records, and names them.
-      if ((plan.recordsRemoved ?? 0) > 0) options.acceptLoss = await agrees(`${shown}Do it?`)
+      if ((plan.recordsRemoved ?? 0) > 0 || plan.lost !== undefined)
+        options.acceptLoss = await agrees(`${shown}Do it?`)
       else if (takesRecords(plan) && !(await this.confirms(shown))) return plan
-      else options.acceptLoss = true
     }
     const result = this.consequences.addTo(repair(target, options), target)
     this.print(text(result, layout))
+    if (options.dryRun) this.reportRefusal([result], options)
     return result
   }
 
@@ -202,15 +214,15 @@ export abstract class PartitionsRepairCommand<
 
   /**
    * Runs the repair of all partitions with observers that ask before records go, and print each result. A dry run that finds
-   * work ends with status 3.
+   * work ends with status 3, and so does a repair that leaves damage.
    */
   protected async printRepairs(
     options: RepairOptions,
     layout: TextLength,
     repairAll: (observers: RepairObservers) => Promise<OneOrList<RepairResult>>,
     question = options.backup
-      ? 'Remove these records, and keep them in a backup?'
-      : 'Remove these records for good?',
+      ? 'Accept this loss, and keep what is removed in a backup?'
+      : 'Accept this loss for good?',
   ): Promise<OneOrList<RepairResult>> {
     let damagedCount = 0
     const around: RepairObservers['around'] = async (repair) => {
@@ -227,11 +239,10 @@ export abstract class PartitionsRepairCommand<
         }
       })
       if (layout.isVerbose === true || !isHealthy(result)) this.print(repairText(result, layout))
-      const isDamaged =
-        hasWork(result) || result.isStillDamaged === true || (result.lacking ?? []).length > 0
-      if (options.dryRun && isDamaged) {
-        damagedCount++
-        this.concludeDamaged(`${plural(damagedCount, 'partition needs', 'partitions need')} repair`)
+      const needsWork = hasWork(result) || (result.lacking ?? []).length > 0
+      if (result.isStillDamaged === true || (options.dryRun && needsWork)) {
+        const count = plural(++damagedCount, 'partition needs', 'partitions need')
+        this.concludeDamaged(`${count} ${options.dryRun ? 'repair' : 'another repair'}`)
       }
       return result
     }

@@ -266,7 +266,6 @@ export function folderOptionsOf(
     brokerIsStopped: flags['broker-is-stopped'],
     // The input is often a pipe, also if somebody is there to read the refusal.
     acceptLoss: flags['accept-loss'],
-    isUnattended: !process.stderr.isTTY,
     batchBytes: flags['batch-size'],
     compressionType: flags.compression,
     fsync: flags.fsync,

@@ -57,7 +57,7 @@ export const kafkaVersionFlag = Flags.string({
 
 /** `--accept-loss`, for a command that opens a log for writing. */
 export const acceptLossFlag = Flags.boolean({
-  summary: 'Remove valid records that follow damage without asking.',
+  summary: 'Remove valid records that follow damage, and give up lost offsets.',
   helpGroup: 'SAFETY',
 })
 

@@ -11,6 +11,7 @@ import {
   nextSequenceOf,
   type PartitionWriter,
   type RootSession,
+  type VerifiedLogs,
 } from '../../storage/index.ts'
 import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
 import { defaultNotes } from './default-notes.ts'
@@ -43,10 +44,10 @@ export interface FolderAppendOptions {
   readonly maxDecompressedBytes?: number | undefined
   readonly brokerIsStopped: boolean
   readonly lockProbe?: LockProbe | undefined
-  /** Open the log even if that removes valid records, which follow damage. */
+  /** Open the log even if that removes valid records, or the proof of a loss. */
   readonly acceptLoss?: boolean | undefined
-  /** See `PartitionWriterOptions`. */
-  readonly isUnattended?: boolean | undefined
+  /** What an earlier look at the log has checked. */
+  readonly verifiedLogs?: VerifiedLogs | undefined
   readonly leaderEpoch?: number | undefined
   readonly allowLowerEpoch?: boolean | undefined
   /** {@link DEFAULT_BATCH_BYTES} by default. */
@@ -114,21 +115,7 @@ export class FolderAppender {
     isFirst = true,
     nodes?: NodeLookup,
   ): FolderAppender {
-    const opening: LeaderOptions = {
-      writer: 'command',
-      config: options.config,
-      onNote: options.onNote,
-      fs: options.fs,
-      now: options.now,
-      topicId: options.topicId,
-      maxDecompressedBytes: options.maxDecompressedBytes,
-      brokerIsStopped: options.brokerIsStopped,
-      lockProbe: options.lockProbe,
-      keepCutsFor: options.command,
-      acceptLoss: options.acceptLoss,
-      isUnattended: options.isUnattended,
-      rootSession,
-    }
+    const opening = leaderOptionsOf(options, rootSession)
     const { writer, place, settings, latestEpoch, isOnlyReplica } = openAsLeader(
       dir,
       opening,
@@ -175,6 +162,27 @@ export class FolderAppender {
       problem ??= error
     }
     return problem === undefined ? { totals } : { totals, failure: problem }
+  }
+}
+
+export function leaderOptionsOf(
+  options: FolderAppendOptions,
+  rootSession: RootSession | undefined,
+): LeaderOptions {
+  return {
+    writer: 'command',
+    config: options.config,
+    onNote: options.onNote,
+    fs: options.fs,
+    now: options.now,
+    topicId: options.topicId,
+    maxDecompressedBytes: options.maxDecompressedBytes,
+    brokerIsStopped: options.brokerIsStopped,
+    lockProbe: options.lockProbe,
+    keepCutsFor: options.command,
+    acceptLoss: options.acceptLoss,
+    verifiedLogs: options.verifiedLogs,
+    rootSession,
   }
 }
 

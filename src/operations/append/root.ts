@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
-import { InvalidArgumentError } from '../../base/errors.ts'
+import { InvalidArgumentError, LossNotAcceptedError } from '../../base/errors.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import {
   diskFileSystem,
@@ -11,9 +11,11 @@ import {
   partitionFolderName,
   RootSession,
   refuseOtherCase,
+  VerifiedLogs,
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
-import { FolderAppender, type FolderAppendOptions } from './folder.ts'
+import { FolderAppender, type FolderAppendOptions, leaderOptionsOf } from './folder.ts'
+import { ensureOpensAsLeader } from './leader.ts'
 import type { PartitionerFactory } from './partitioner.ts'
 import {
   DEFAULT_BATCH_BYTES,
@@ -173,18 +175,30 @@ class RootSink implements RecordSink {
   ) {
     this.#root = root
     this.#folderOf = folderOf
-    this.#options = options
+    this.#options = { ...options, verifiedLogs: new VerifiedLogs() }
     this.#session = session
   }
 
-  /** Creates the partitions of a topic that are missing: their number decides where keys go. */
+  /**
+   * Creates the partitions of a topic that are missing: their number decides where keys go. Any
+   * partition may get a record, so one that would be refused is found before the first write.
+   */
   create(topic: string, partitions: number): void {
-    for (let partition = 0; partition < partitions; partition++) {
-      const name = partitionFolderName(topic, partition)
+    const names = Array.from({ length: partitions }, (_, n) => partitionFolderName(topic, n))
+    const opening = { ...leaderOptionsOf(this.#options, this.#session), acceptLoss: false }
+    // A loss is accepted for the whole topic, whichever partitions get the records.
+    const isDue = (name: string): boolean => {
       const dir = join(this.#root, name)
-      if (diskFileSystem.exists(dir)) refuseOtherCase(dir)
-      else this.#open(name)
+      refuseOtherCase(dir)
+      try {
+        if (partitions > 1) ensureOpensAsLeader(dir, opening, this.#nodes)
+      } catch (error) {
+        if (error instanceof LossNotAcceptedError && this.#options.acceptLoss === true) return true
+        throw error
+      }
+      return !diskFileSystem.exists(dir)
     }
+    for (const name of names.filter(isDue)) this.#open(name)
   }
 
   #open(name: string): FolderAppender {

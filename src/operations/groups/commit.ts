@@ -4,17 +4,21 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { offsetRecord } from '../../internal-topics/groups/offset-record.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import {
-  type ConfigProperties,
+  consentHintOfRecover,
   diskFileSystem,
   parseLogConfig,
   PartitionWriter,
+  type PartitionWriterOptions,
 } from '../../storage/index.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import { knownEpochs } from '../../sources/scan/header-check.ts'
+import { appendLosses } from '../append/losses.ts'
 import type { ResetOffset } from './plan.ts'
 
 export interface CommitOptions {
+  /** Write the offsets; otherwise they are only checked. */
+  readonly execute: boolean
   readonly brokerIsStopped: boolean
   /** Milliseconds since 1970: the time of the commit. */
   readonly now: bigint
@@ -25,16 +29,18 @@ export interface CommitOptions {
 /**
  * Appends what a coordinator appends for the OffsetCommit request of an admin client: one batch for each group.
  *
- * Throws InvalidArgumentError, before anything is written, if a batch is too large for its log.
+ * Throws InvalidArgumentError, before anything is written, if a batch is too large for its log, and
+ * LossNotAcceptedError if a log is damaged or has lost offsets.
  *
  * @param byHome the offsets for each partition of `__consumer_offsets`
  * @param level of `metadata.version`
+ * @returns notes on offsets that are possibly lost
  */
 export function commitOffsets(
   byHome: ReadonlyMap<PartitionPath, readonly ResetOffset[]>,
   level: number | undefined,
   options: CommitOptions,
-): void {
+): readonly string[] {
   const settingsOf = topicSettings(diskFileSystem)
   const appends = Array.from(byHome, ([home, offsets]): Append => {
     const config = settingsOf(home.dir).applied
@@ -49,16 +55,32 @@ export function commitOffsets(
         { hint: 'reset fewer partitions at a time' },
       )
     })
-    return { home, config, batches }
+    const { opening, notes } = appendLosses(home)
+    const writing = {
+      config,
+      now: () => options.now,
+      create: false,
+      alwaysRebuilds: true,
+      brokerIsStopped: options.brokerIsStopped,
+      keepCutsFor: 'groups',
+      consentHint: consentHintOfRecover,
+      ...opening,
+    }
+    PartitionWriter.ensureOpens(home.dir, writing)
+    return { home, writing, batches, notes }
   })
-  options.beforeChange?.()
-  for (const each of appends) append(each, options)
+  if (options.execute) {
+    options.beforeChange?.()
+    for (const each of appends) append(each)
+  }
+  return appends.flatMap(({ notes }) => notes)
 }
 
 interface Append {
   readonly home: PartitionPath
-  readonly config: ConfigProperties
+  readonly writing: PartitionWriterOptions
   readonly batches: readonly Buffer[]
+  readonly notes: readonly string[]
 }
 
 function batchOf(
@@ -82,17 +104,10 @@ function batchOf(
   return builder.build()
 }
 
-function append({ home, config, batches }: Append, { now, brokerIsStopped }: CommitOptions): void {
+function append({ home, writing, batches }: Append): void {
   // It is read first, because opening the log drops the epoch of a leader that wrote nothing.
   const leaderEpoch = knownEpochs(diskFileSystem, home.dir).at(-1)?.epoch ?? 0
-  const writer = PartitionWriter.open(home.dir, {
-    config,
-    now: () => now,
-    create: false,
-    alwaysRebuilds: true,
-    brokerIsStopped,
-    keepCutsFor: 'groups',
-  })
+  const writer = PartitionWriter.open(home.dir, writing)
   try {
     for (const bytes of batches)
       writer.log.appendAsLeader(bytes, { leaderEpoch, origin: 'coordinator' })

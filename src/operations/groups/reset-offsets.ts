@@ -14,13 +14,8 @@ import {
 } from './plan.ts'
 import { homeOf, readAllGroups, readNamedGroups, RUNNING_CLUSTER } from './stored-groups.ts'
 import { storedLogLookup } from './stored-logs.ts'
-import { noteLosses } from '../../sources/locate/losses/loss-report.ts'
 
-export type ResetRequest = ResetChoice &
-  CommitOptions & {
-    /** Write the offsets; otherwise they are only planned. */
-    readonly execute: boolean
-  }
+export type ResetRequest = ResetChoice & CommitOptions
 
 export interface OffsetReset {
   readonly offsets: readonly ResetOffset[]
@@ -58,8 +53,6 @@ export function resetOffsets(named: NodePaths, request: ResetRequest): OffsetRes
   const { offsets, notes } = planOffsets(selections, storedLogLookup(stopped, timestampOf(request)))
   // A dry run needs this too, because it refuses the groups whose partition has other replicas.
   const byHome = groupBy(offsets, ({ groupId }) => homeOf(groupId, stopped))
-  const losses: string[] = []
-  for (const home of byHome.keys()) noteLosses(home, (text) => losses.push(text))
-  if (execute) commitOffsets(byHome, found.image.features.get(METADATA_VERSION_FEATURE), request)
+  const losses = commitOffsets(byHome, found.image.features.get(METADATA_VERSION_FEATURE), request)
   return { offsets, executed: execute, notes: [...notes, ...losses] }
 }

@@ -6,7 +6,7 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 /** These take the place of hints that name the flags of a command. */
 const HINTS: Partial<Record<ErrorCode, string>> = {
   KAFKATS_LOSS_NOT_ACCEPTED:
-    '"kafkats verify" on the directory names the repair; readOnly: true reads up to the damage, and acceptLoss: true removes the records',
+    '"kafkats verify" on the directory names the repair; readOnly: true reads up to the damage, and acceptLoss: true accepts the loss',
   KAFKATS_RECORD_TOO_LARGE: 'raise max.message.bytes in the option config',
   KAFKATS_RECORD_LIST_TOO_LARGE: 'raise segment.bytes in the option config',
   KAFKATS_INVALID_TIMESTAMP:

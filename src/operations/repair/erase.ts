@@ -7,7 +7,7 @@ import { CleanedTally } from './cleaned-tally.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { type RepairOptions, type RepairOutcome, runRepair } from './run.ts'
 import { refuseTiered } from './tiered.ts'
-import { withWriterKeepingProof } from './writer-pass.ts'
+import { withWriter } from './writer-pass.ts'
 import { folderSource, type RecordSource } from '../../sources/read/record-source.ts'
 import type { Decoding } from '../../sources/read/decoding.ts'
 import { RecordSearch } from '../../sources/read/record-search.ts'
@@ -160,7 +160,7 @@ export function erasePartition(
   const epochs = knownEpochs(options.fs, target.dir)
   const copies = oldCopies(options.fs, target)
   const erase = (fs: FileSystem, erasure: Erasure): RepairOutcome =>
-    withWriterKeepingProof(
+    withWriter(
       fs,
       target,
       options,

@@ -14,7 +14,8 @@ import {
   findOwnHint,
   lossError,
 } from '../../sources/locate/losses/absence.ts'
-import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
+import type { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
+import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
@@ -35,7 +36,7 @@ export interface RecoverOptions extends RepairOptions {
  * Does to a partition what a broker does when it starts after a crash, and closes it.
  *
  * Throws, with nothing changed, RepairRefusedError if a broker could not load the directory, LossNotAcceptedError if valid records
- * would go.
+ * or the proof of a loss would go.
  */
 export function recoverPartition(target: RepairTarget, options: RecoverOptions): RepairResult {
   const recoveryPoint = options.recoveryPoint ?? rootsRecoveryPoint(options.fs, target.dir)
@@ -50,25 +51,25 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
   const uncheckedBelow = firstChecked(options.fs, target.dir, recoveryPoint)
   try {
     const log = { ...target, fs: options.fs }
-    const missing = ifReadable(() => new MissingOffsets(log, { config: options.config }))
-    const losses = lossesOf(missing)
-    refuseGzippedEnd(log, missing)
-    const findings = losses.map((each) => ({
+    const losses = new WriterLosses(log, options.config)
+    refuseGzippedEnd(log, losses.missing)
+    const lost = losses.absences.filter(isLost)
+    const findings = lost.map((each) => ({
       file: target.shown,
       message: `${absenceText(each)}; ${findOwnHint(target.shown, each) ?? 'recovery does not bring records back, but --from can'}`,
     }))
-    if (losses.some(({ where }) => where === 'between') && hasAborts(options.fs, target.dir)) {
+    if (lost.some(({ where }) => where === 'between') && hasAborts(options.fs, target.dir)) {
       findings.push({
         file: target.shown,
         message:
           'as in a broker, recovery can change the outcome of a transaction whose marker is lost; --from and --salvage keep it',
       })
     }
-    const result = runRepair(target, options, recoveryWork(target, options, verifiedLogs))
+    const work = { ...recoveryWork(target, options, verifiedLogs), losses }
+    const result = runRepair(target, options, work)
     return {
       ...result,
       findings: [...result.findings, ...findings],
-      ...(losses.some(({ where }) => where !== 'end') && { isStillDamaged: true }),
       ...(uncheckedBelow !== undefined && { uncheckedBelow }),
     }
   } finally {
@@ -90,12 +91,9 @@ function refuseGzippedEnd(
   throw new RepairRefusedError('nothing was changed', lossError(log, absence), hint)
 }
 
-/** Recovery brings no lost offsets back, and removes the evidence of those at the two ends of the log. */
-function lossesOf(missing: MissingOffsets | undefined): Absence[] {
-  const absences = ifReadable(() => missing?.within())
-  return (
-    absences?.filter(({ fate, evidence }) => fate === 'lost' || evidence === 'high-watermark') ?? []
-  )
+/** Committed offsets beyond the log end count too, although they prove no loss. */
+function isLost({ fate, evidence }: Absence): boolean {
+  return fate === 'lost' || evidence === 'high-watermark'
 }
 
 function hasAborts(fs: FileSystem, dir: string): boolean {

@@ -1,10 +1,5 @@
-import {
-  remedyFor,
-  directRemedyFor,
-  missingTopicIdHint,
-  salvageHint,
-} from '../../sources/start-checks/remedy.ts'
-import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
+import { remedyFor, directRemedyFor, salvageHint } from '../../sources/start-checks/remedy.ts'
+import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
 import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { tryLoading } from '../../sources/start-checks/trial.ts'
 import { WITHOUT_LOG_START } from '../../sources/finding.ts'
@@ -18,6 +13,7 @@ import {
 import type { Advice } from '../../base/hint-parts.ts'
 import {
   backupFolderIn,
+  consentHintOfRecover,
   corruptionOf,
   dataRootOf,
   ensureNoBroker,
@@ -32,7 +28,6 @@ import {
   offsetOfFileName,
   OverlayFileSystem,
   parseFileName,
-  PARTITION_METADATA_NAME,
   type ProducerSnapshotEntry,
   readRootState,
   readSnapshotFile,
@@ -57,7 +52,7 @@ import {
   type RepairWork,
 } from './run.ts'
 import {
-  needsTopicId,
+  missingTopicId,
   rebuildEpochs,
   rebuildPartitionMetadata,
   rebuildRootCheckpoints,
@@ -67,7 +62,7 @@ import {
 import { RepairThreads } from './threads.ts'
 import { opensAsTiered } from './tiered.ts'
 import { ValidFiles } from './valid-files.ts'
-import { withLocks } from './writer-pass.ts'
+import { withLocks } from './locks.ts'
 import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
 /** Options of {@link reindexPartition}. */
@@ -91,7 +86,7 @@ const MAX_DERIVED_BYTES = 0x7fff_ffff
  * A snapshot that does not contradict the log stays: it may have forgotten producers that have expired, and know of
  * batches that compaction or retention has removed since.
  *
- * If recovery would have to cut or change a log, only those other files are rebuilt, because recovery cannot begin without
+ * If recovery would have to cut or change a log, or it has lost offsets, only those other files are rebuilt, because recovery cannot begin without
  * them; if they are all intact, it throws RepairRefusedError, with nothing changed but the files of a log directory that was named.
  */
 export function reindexPartition(target: RepairTarget, options: ReindexOptions): RepairResult {
@@ -111,12 +106,13 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
   try {
     return runRepair(target, options, {
       command: 'reindex',
+      losses: 'own',
       concerns: ({ path }) => (isLogWhole && isDerived(basename(path))) || sideFiles.has(path),
       plan: (overlay) => {
         rebuilt = overlay
         try {
           const outcome = rebuild(target, overlay, { ...options, verifiedLogs, sideFiles, isValid })
-          isLogWhole = changedLogIn(overlay) === undefined
+          isLogWhole = outcome.isLogWhole
           return outcome
         } catch (error) {
           throwIfNewerBatch(error, target.node)
@@ -183,7 +179,7 @@ function rebuild(
     readonly sideFiles: RebuiltSideFiles
     readonly isValid: IsValid
   },
-): RepairOutcome {
+): RepairOutcome & { readonly isLogWhole: boolean } {
   const { dir } = target
   const { verifiedLogs, sideFiles } = options
   const root = dataRootOf(overlay, dir)
@@ -192,7 +188,9 @@ function rebuild(
   rebuildMetaProperties(target, overlay, sideFiles, options)
   const damage = rebuildPartitionMetadata(target, overlay, sideFiles, options)
   if (damage !== undefined) throw withoutTopicId(target, damage)
-  const left = [...withoutMetadata(target, overlay, options)]
+  const stray = missingTopicId(target, overlay, options)
+  const left = stray === undefined ? [] : [stray]
+  const losses = new WriterLosses({ ...target, fs: overlay }, options.config)
   const storedStart = readStoredStart(overlay, dir)
   const isTiered = opensAsTiered(target, options)
   // Only this snapshot knows the producers and the open transactions of the remote segments.
@@ -219,22 +217,24 @@ function rebuild(
   const { logStartOffset, logEndOffset, loadFindings } = log
   log.close()
   const changedLog = changedLogIn(overlay)
-  if (changedLog !== undefined) {
-    const finding = loadFindings.find(({ file }) => file.startsWith(changedLog.path))
-    const message = finding?.message ?? 'the log itself would change'
-    const file = shownPath(target, changedLog.path)
+  const [lost] = losses.atStake(undefined)
+  if (changedLog !== undefined || lost !== undefined) {
     const epochs = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
     if (corruptionOf(options.fs, epochs, (...each) => LeaderEpochs.read(...each)) !== undefined) {
       rebuildEpochs(target, options.fs, overlay, sideFiles)
     }
-    const cure = cureOfLog(target, withSideFiles(options.fs, overlay, sideFiles))
+    const finding = changedLog && loadFindings.find(({ file }) => file.startsWith(changedLog.path))
+    const message = lost?.message ?? finding?.message ?? 'the log itself would change'
+    const file = changedLog === undefined ? target.shown : shownPath(target, changedLog.path)
+    const cure = cureOfLog(target, withSideFiles(options.fs, overlay, sideFiles), losses)
     if (sideFiles.size === 0) {
       throw new InvalidRecordError(message, { file, position: finding?.position, ...cure })
     }
     const next = `the log is damaged, so it and its indexes are left unchanged (${message}): ${cure.hint}`
     const findings = [...sideFiles.values(), ...left, { file, message: next }]
-    return { logStartOffset, findings, isStillDamaged: true }
+    return { logStartOffset, findings, isStillDamaged: true, isLogWhole: false }
   }
+  for (const text of losses.notes) options.onLoss?.(text)
   let complete: bigint | undefined
   const findComplete = (): bigint => (complete ??= completeBelow(dir, overlay))
   const bounds = { logEndOffset, completeBelow: findComplete, now: options.now }
@@ -256,7 +256,12 @@ function rebuild(
     .changes()
     .filter(({ path }) => isDerived(basename(path)))
     .map((change) => findingOf(target, change, options.isValid(change, context)))
-  return { logStartOffset, findings: [...sideFiles.values(), ...left, ...findings] }
+  return {
+    logStartOffset,
+    findings: [...sideFiles.values(), ...left, ...findings],
+    ...(stray !== undefined && logEndOffset > logStartOffset && { isStillDamaged: true }),
+    isLogWhole: true,
+  }
 }
 
 /** The partition as it will be when only the side files are rebuilt. */
@@ -273,10 +278,13 @@ function withSideFiles(
 }
 
 /** What to do about a damaged log. Recovery is tried in memory: with its indexes it may remove what it leaves without them. */
-function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem): Advice {
+function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem, losses: WriterLosses): Advice {
   const { logStartOffset, recoveryPoint } = readRootState(fs, dir) ?? {}
   const trial = tryLoading(fs, dir, { cleanShutdown: false, logStartOffset, recoveryPoint })
   if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, shown)
+  const cutAt = trial?.changesLogs === true ? trial.logEndOffset : undefined
+  if (trial?.lost.records === 0 && losses.atStake(cutAt).length > 0)
+    return consentHintOfRecover([], { dir: shown, records: 0 })
   // Recovery does not see damage below the recovery point.
   if (trial?.changesLogs !== true) return salvageHint(shown)
   const { records, endOffset } = trial.lost
@@ -284,7 +292,7 @@ function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem): Advice {
     return { hint: WITHOUT_LOG_START }
   return records === 0
     ? advice`${kafkats('recover', { dirs: [shown] })} repairs the log and its indexes`
-    : advice`${salvageHint(shown)}; without --salvage it truncates the log at the damage`
+    : advice`${salvageHint(shown)}; --accept-loss in place of --salvage truncates the log at the damage`
 }
 
 function guardRoot(fs: FileSystem, root: string, options: RepairOptions): void {
@@ -489,23 +497,6 @@ function keepRootFile(fs: FileSystem, path: string, options: RepairOptions): voi
   const kept = join(folder, `${basename(path)}.${suffix}`)
   replaceFile(fs, kept, fs.readFile(path, MAX_DERIVED_BYTES))
   limitPermissions(kept, { original: path })
-}
-
-/** What is said of a `partition.metadata` that stays missing; brokers with ZooKeeper did without it. */
-function withoutMetadata(
-  target: RepairTarget,
-  fs: FileSystem,
-  { topicIdOf }: TopicIds,
-): readonly RepairFinding[] {
-  const root = dataRootOf(fs, target.dir)
-  if (root === undefined || !needsTopicId(target, fs) || metadataModeOf(fs, root) !== 'kraft')
-    return []
-  return [
-    {
-      file: join(target.shown, PARTITION_METADATA_NAME),
-      message: `the file stays missing, because no other file has the topic id, so a broker would rename the directory as a stray partition: ${missingTopicIdHint(fs, target.shown, topicIdOf, undefined, target.node?.metadata.found?.state).hint}`,
-    },
-  ]
 }
 
 /** A partition without its topic id is no longer its topic's: a broker sets the directory aside. */

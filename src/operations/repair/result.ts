@@ -4,6 +4,7 @@ import {
   type LoadFinding,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LOG_SUFFIX,
+  type LostOffsets,
   PARTITION_LOCK_NAME,
 } from '../../storage/index.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
@@ -73,8 +74,10 @@ export interface RepairResult {
   readonly segments: number
   /** Bytes cut off or removed with `.log` files. */
   readonly bytesRemoved: number
-  /** Valid records among them, which followed damage; only `recover` counts them. */
+  /** Valid records among them, which followed damage. */
   readonly recordsRemoved?: number
+  /** The offsets that were lost before, and that the repair gives up; absent if there are none. */
+  readonly lost?: readonly LostOffsets[]
   /**
    * Batches below it were not checked, because they are in segments below the recovery point. Absent if all were, and for
    * other commands than `recover`.
@@ -98,9 +101,12 @@ export interface RepairResult {
   readonly dryRun?: true
 }
 
-/** Whether something was cut, removed or rebuilt, beyond what a broker does at every start. */
-export function hasWork({ filesChanged }: Pick<RepairResult, 'filesChanged'>): boolean {
-  return filesChanged.some(({ isRoutine }) => isRoutine !== true)
+/** Whether something was cut, removed, rebuilt or given up, beyond what a broker does at every start. */
+export function hasWork({
+  filesChanged,
+  lost,
+}: Pick<RepairResult, 'filesChanged' | 'lost'>): boolean {
+  return lost !== undefined || filesChanged.some(({ isRoutine }) => isRoutine !== true)
 }
 
 /** Whether records are gone afterwards: their bytes, or all below a new log start. */

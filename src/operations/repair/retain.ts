@@ -8,7 +8,7 @@ import {
 } from '../../storage/index.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
-import { restoreHighWatermark, withWriterKeepingProof } from './writer-pass.ts'
+import { restoreHighWatermark, withWriter } from './writer-pass.ts'
 import { keptMirrorFindings } from './kept-mirror.ts'
 import { refuseTiered } from './tiered.ts'
 import { topicOf } from '../../sources/locate/losses/replica-facts.ts'
@@ -110,7 +110,7 @@ export function retainPartition(
   let segmentsRemoved = 0
   let isMisdated = false
   const withLog = <T>(fs: FileSystem, work: (writer: PartitionWriter) => T): T =>
-    withWriterKeepingProof(fs, target, { ...options, config }, (writer) => {
+    withWriter(fs, target, { ...options, config }, (writer) => {
       restoreHighWatermark(fs, target, writer.log)
       return work(writer)
     })
@@ -180,5 +180,5 @@ function moveStart(
     if (writer.log.incrementLogStartOffset(offset)) writer.offsets.set({ logStartOffset: offset })
   }
   // Like a tiered log it still starts below its first segment, and needs the producer snapshot there.
-  withWriterKeepingProof(fs, target, options, move, { isTiered: true })
+  withWriter(fs, target, options, move, { isTiered: true })
 }

@@ -2,7 +2,6 @@ import { basename, dirname, join } from 'node:path'
 import { PartitionLockedError, StorageIoError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
-import { heldBySnapshot } from '../../sources/start-checks/metadata-files.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
 import {
@@ -15,7 +14,6 @@ import {
   type Deferral,
   diskFileSystem,
   dryRunProbe,
-  ensureLossAccepted,
   ensureRoomToUnshare,
   type FileChange,
   type FileSystem,
@@ -28,7 +26,6 @@ import {
   Log,
   logFileName,
   type LogOptions,
-  lostRecords,
   OverlayFileSystem,
   parseKafkaVersion,
   rereadOffsetCheckpoint,
@@ -39,7 +36,7 @@ import {
   truncatedPaths,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
-import { noteLosses } from '../../sources/locate/losses/loss-report.ts'
+import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
 import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
@@ -59,12 +56,14 @@ import { removedOffsets, withRecordCount } from './removed-records.ts'
 import { transactionsLeftOpen } from './left-open.ts'
 import { logStartOf } from './log-start.ts'
 import { refuseLostStart } from './metadata-snapshots.ts'
+import { type Consent, ensureAccepted, type Removal, unnamedLosses } from './stakes.ts'
+import { withLocks } from './locks.ts'
 
 /** Of the files of a log directory with an offset for each partition. */
 const CHECKPOINT_SUFFIX = '-checkpoint'
 
 /** Options of all commands that repair. */
-export interface RepairOptions {
+export interface RepairOptions extends Consent {
   readonly fs: FileSystem
   readonly config: ConfigProperties
   /** Milliseconds since 1970. */
@@ -75,13 +74,6 @@ export interface RepairOptions {
   /** The directory for it, instead of the partition directory. */
   readonly backupDir?: string | undefined
   readonly brokerIsStopped: boolean
-  /** Remove valid records too if recovery does, because they follow damage. */
-  readonly acceptLoss?: boolean | undefined
-  /**
-   * Whether `erase` and `retain` keep the proof of a lost segment; by default, unless `acceptLoss` is set.
-   * @internal
-   */
-  readonly keepsProof?: boolean | undefined
   /** The release whose engine is followed; see `LogOptions`. */
   readonly kafkaVersion?: KafkaVersion | undefined
   /** Work on a partition that is a symbolic link out of its log directory. */
@@ -126,18 +118,11 @@ export function onDisk(
 }
 
 /** What the work reports when it is done. */
-export interface RepairOutcome {
-  readonly logStartOffset: bigint
-  /** Given by work that shortens the log, so that the result says which records go. */
-  readonly logStartOffsetBefore?: bigint
-  /** What opening the log for writing found; absent if no log may change. */
-  readonly loaded?: readonly LoadFinding[]
+export interface RepairOutcome extends Removal {
   /** What the work itself found. */
   readonly findings: readonly RepairFinding[]
   /** What the log is afterwards, if its files in the plan have only their sizes and cannot be read. */
   readonly state?: FolderState
-  /** All that opening the log removes was to go anyway. */
-  readonly isWanted?: boolean
   /** The work has found nothing to do. Unless the log needs recovery, no file changes, and a broker does its own cleanup. */
   readonly isNeedless?: boolean
   /** See {@link RepairResult}. */
@@ -147,6 +132,8 @@ export interface RepairOutcome {
 /** One piece of work on a partition that can be done on any file system with the same result. */
 export interface RepairWork {
   readonly command: string
+  /** What the log has lost; by default that is looked up. It is `own` if the work answers for that itself. */
+  readonly losses?: WriterLosses | 'own'
   /** Finds out what to do and does it on `fs`, an overlay. */
   readonly plan: (fs: OverlayFileSystem) => RepairOutcome
   /** Does it; `changes` are those of the plan. */
@@ -183,27 +170,36 @@ export function runRepair(
     const message = `a broker could not load ${target.shown}, so nothing was changed`
     throw new RepairRefusedError(message, foreign, foreign.hint ?? '')
   }
-  if (onLoss !== undefined) noteLosses({ ...target, fs }, onLoss)
   const planned = work.planned ?? fingerprint(fs, target.dir)
+  const losses =
+    work.losses === 'own' ? undefined : (work.losses ?? new WriterLosses({ ...target, fs }))
   const overlay = new OverlayFileSystem(fs)
+  const hasLosses = losses !== undefined && losses.proven.length > 0
+  const giveUp = (on: FileSystem): void => {
+    if (hasLosses) withLocks(on, target, options, () => losses.giveUp(on))
+  }
+  giveUp(overlay)
+  const outcome = work.plan(overlay)
   const {
     loaded,
     logStartOffset,
     logStartOffsetBefore,
-    isWanted,
     isNeedless,
     isStillDamaged,
     findings: found,
     state,
-  } = work.plan(overlay)
+  } = outcome
   refuseLostStart({ before: fs, after: overlay }, target)
-  const recordsRemoved =
-    loaded === undefined || isWanted === true
-      ? undefined
-      : lostRecords(fs, loaded, heldBySnapshot(overlay, target.dir)).records
-  if (!dryRun) {
-    ensureLossAccepted([{ dir: target.shown, records: recordsRemoved ?? 0 }], options.acceptLoss)
-  }
+  // Read from the overlay before the disk below it changes.
+  const after =
+    state ??
+    folderState(overlay, target.dir, {
+      logStartOffset,
+      isTiered: opensAsTiered(target, options),
+    })
+  const unnamed = unnamedLosses({ before: fs, after: overlay, ...after }, target, outcome, losses)
+  if (!dryRun) ensureAccepted([{ partition: target.shown, ...unnamed }], options)
+  for (const text of losses?.notes ?? []) onLoss?.(text)
   const all = overlay.changes()
   const reported = all.filter(
     (change) => isReported(target, change) && work.concerns?.(change) !== false,
@@ -215,13 +211,6 @@ export function runRepair(
         ? undefined
         : work.verifiedLogs?.lastKept(path, size),
   })
-  // Read from the overlay before the disk below it changes.
-  const after =
-    state ??
-    folderState(overlay, target.dir, {
-      logStartOffset,
-      isTiered: opensAsTiered(target, options),
-    })
   const logEndOffsetBefore = before ?? after.logStartOffset
   const removed =
     logStartOffsetBefore === undefined
@@ -253,7 +242,7 @@ export function runRepair(
     logEndOffset: after.logEndOffset,
     segments: after.segments,
     bytesRemoved: logBytesRemoved(changes),
-    ...(recordsRemoved !== undefined && { recordsRemoved }),
+    ...unnamed,
     ...(removed !== undefined && { removed }),
     ...(leftOpen !== undefined && { transactionsLeftOpen: leftOpen }),
     filesChanged,
@@ -265,13 +254,18 @@ export function runRepair(
   const result = work.isShownInFull?.(plan) === false ? plan : withRecordCount(fs, target.dir, plan)
   let backup: string | undefined
   if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, all, overlay, fs)
-  if (!dryRun && changes.length > 0) {
+  // The mark of an accepted gap may change no more than the time of a file.
+  if (!dryRun && (changes.length > 0 || (hasLosses && loaded !== undefined))) {
     options.beforeChange?.()
     const why = reasons(target, findings, work.command)
     const facts = { dir: target.dir, changes, before: fs, after: overlay }
     const deferral = (hasBackup: boolean): Deferral =>
       deferralOf({ ...facts, hasBackup }, work.defers?.(loadFindings) ?? 'nothing')
-    backup = act(target, options, work, { changes, why, planned, deferral })
+    const withLosses: RepairWork['act'] = (disk, all) => {
+      giveUp(disk)
+      work.act(disk, all)
+    }
+    backup = act(target, options, { ...work, act: withLosses }, { changes, why, planned, deferral })
   }
   return { ...result, backup: backup ?? null }
 }

@@ -1,5 +1,6 @@
 import { basename, join } from 'node:path'
 import { parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { type CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
 import {
@@ -11,13 +12,16 @@ import {
   isCheckpointedFolder,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
+  LOG_START_OFFSET_CHECKPOINT_NAME,
   LOG_SUFFIX,
+  logFileName,
   offsetOfFileName,
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
   rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   ROOT_CHECKPOINTS,
+  segmentBases,
   writeOffsetCheckpoint,
 } from '../../storage/index.ts'
 import {
@@ -30,6 +34,10 @@ import {
   type TopicIdSource,
 } from '../../sources/locate/topic-ids.ts'
 import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
+import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
+import { missingTopicIdHint } from '../../sources/start-checks/remedy.ts'
+import { knownEpochs } from '../../sources/scan/header-check.ts'
+import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { repairCommand } from '../../sources/hints.ts'
 
 /** Where the topic id comes from that a damaged `partition.metadata` no longer names. */
@@ -48,7 +56,7 @@ export type RebuiltSideFiles = Map<string, RepairFinding>
 /**
  * Rebuilds, in `overlay`, the checkpoints of the log directory that cannot be read. A line that is whole, and names a partition
  * that exists and an offset that it can have, is kept. Recovery points are the exception: they become the log start, so that
- * every batch is checked again. What has no line is 0 for a broker, which finds out itself.
+ * every batch is checked again. What has no line is 0 for a broker, which finds out itself, except for the log start.
  */
 export function rebuildRootCheckpoints(
   target: RepairTarget,
@@ -64,6 +72,12 @@ export function rebuildRootCheckpoints(
     const starts = firstOffsets(overlay, root)
     const lines =
       name === RECOVERY_POINT_CHECKPOINT_NAME ? starts : wholeLines(overlay, path, starts)
+    if (name === LOG_START_OFFSET_CHECKPOINT_NAME) {
+      for (const partition of starts.keys()) {
+        const start = lines.get(partition) ?? findStartInEpochs(overlay, join(root, partition))
+        if (start !== undefined) lines.set(partition, start)
+      }
+    }
     writeOffsetCheckpoint(overlay, path, lines)
     const kept = `${lines.size} of ${starts.size} partitions have an entry`
     rebuilt.set(path, {
@@ -99,6 +113,25 @@ export function rebuildPartitionMetadata(
     message: `${problem}, so it is rebuilt with topic id ${topicId}`,
   })
   return undefined
+}
+
+/** What is said of a `partition.metadata` that is missing; brokers with ZooKeeper did without it. */
+export function missingTopicId(
+  target: RepairTarget,
+  fs: FileSystem,
+  { topicIdOf = (_, topic) => target.node?.topic(topic)?.topicId }: TopicIds = {},
+): RepairFinding | undefined {
+  const { dir, shown, node } = target
+  // The id of the metadata log is fixed, and formatting does not write it.
+  if (fs.exists(join(dir, PARTITION_METADATA_NAME)) || !isCheckpointedFolder(basename(dir)))
+    return undefined
+  const root = dataRootOf(fs, dir)
+  if (root === undefined || metadataModeOf(fs, root) !== 'kraft') return undefined
+  const { hint } = missingTopicIdHint(fs, shown, topicIdOf, undefined, node?.metadata.found?.state)
+  return {
+    file: join(shown, PARTITION_METADATA_NAME),
+    message: `the file stays missing, so a broker would rename the directory as a stray partition: ${hint}`,
+  }
 }
 
 /**
@@ -148,6 +181,26 @@ function firstOffsets(fs: FileSystem, root: string): Map<string, bigint> {
       )
   }
   return offsets
+}
+
+/**
+ * The log start, if deleted records are still in the segments. A broker moves the first leader epoch
+ * up to each new start, so only a deletion leaves a batch of that epoch before it.
+ *
+ * Kafka: LeaderEpochFileCache.truncateFromStartAsyncFlush
+ */
+function findStartInEpochs(fs: FileSystem, dir: string): bigint | undefined {
+  return ifReadable(() => {
+    const [first] = knownEpochs(fs, dir)
+    const base = first && segmentBases(fs, dir).findLast((each) => each < first.startOffset)
+    if (first === undefined || base === undefined) return undefined
+    let epoch: number | undefined
+    for (const batch of believedHeaders(fs, join(dir, logFileName(base)))) {
+      if (batch.baseOffset >= first.startOffset) break
+      epoch = batch.partitionLeaderEpoch
+    }
+    return epoch === first.epoch ? first.startOffset : undefined
+  })
 }
 
 /** The lines of a damaged checkpoint that are whole and can be right, by the name of the partition's directory. */

@@ -23,7 +23,7 @@ import {
  * has lost its logs but has other files of a partition is among them: a broker creates an empty log there.
  *
  * Throws InvalidArgumentError for a file, NotAPartitionError for a path that is neither a partition nor a log directory.
- * @param lost directories that the repair rebuilds, which come first
+ * @param lost directories that are gone, which come first
  */
 export function repairTargets(
   { fs, paths, chosen, clusters }: Source,
@@ -101,7 +101,8 @@ function partitionOf(found: PartitionPath | FilePath): PartitionPath {
   })
 }
 
-function canRepair({ fs, dir, hasLog, partition }: PartitionPath): boolean {
+/** Whether a directory has any file of a partition. */
+export function canRepair({ fs, dir, hasLog, partition }: PartitionPath): boolean {
   return (
     hasLog ||
     (partition >= 0 &&

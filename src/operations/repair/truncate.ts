@@ -1,4 +1,5 @@
 import { basename, join } from 'node:path'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import {
   checkpointedName,
@@ -80,6 +81,7 @@ export function truncatePartition(
       if (writer.root !== undefined)
         adjustCheckpoints(fs, writer.root, log, { isTiered: tiering !== undefined, highWatermark })
       writer.offsets.lowerCleanerOffset()
+      const firstRemoved = goal.kind === 'to-offset' ? goal.offset : endOfNamed(log, logEndOffset)
       const isWanted = !movesStart && isBelow(goal, log, logEndOffset)
       return {
         logStartOffset: log.logStartOffset,
@@ -87,6 +89,7 @@ export function truncatePartition(
         loaded,
         findings: notes,
         isWanted,
+        names: ({ from, to }) => (movesStart ? to <= goal.offset : from >= firstRemoved),
         isNeedless:
           removed.length === 0 &&
           log.logStartOffset === logStartOffsetBefore &&
@@ -95,6 +98,11 @@ export function truncatePartition(
     })
   }
   return runRepair(target, options, { command: 'truncate', plan: truncate, act: truncate })
+}
+
+/** An epoch names no offset if the log ends in it, because it may have gone on in what is lost. */
+function endOfNamed(log: Log, recoveredEnd: bigint): bigint {
+  return log.logEndOffset < recoveredEnd ? log.logEndOffset : MAX_INT64
 }
 
 /** Whether everything that recovery has removed would have been cut as well. */

@@ -1,5 +1,5 @@
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
-import { type FindingCode, type FindingReporter } from '../../sources/finding.ts'
+import type { Cure, FindingCode, FindingReporter, Instead } from '../../sources/finding.ts'
 import {
   type Absence,
   absenceText,
@@ -9,7 +9,8 @@ import {
 import type { LogPlace } from '../../sources/locate/former-log.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { parsePartitionFolder } from '../../storage/index.ts'
+import { isAtStake } from '../../sources/locate/losses/writer-losses.ts'
+import { consentHintOfRecover, parsePartitionFolder } from '../../storage/index.ts'
 import type { PartitionReport } from './partition.ts'
 
 const LOSSES: Readonly<Record<Absence['where'], FindingCode>> = {
@@ -23,6 +24,24 @@ const DOUBTS: Readonly<Partial<Record<Absence['evidence'], FindingCode>>> = {
   'epochs-alone': 'N12-earlier-start',
   'cut-in-batch': 'P6-cut-in-batch',
   'high-watermark': 'P8-committed-beyond-end',
+}
+
+/** Hints that name `recover` or `reindex` alone would be refused if the partition has lost offsets. */
+export function insteadAfterLoss(log: LogPlace, report: PartitionReport): Instead {
+  const { instead, gaps, logEndOffset, isEndKnown, isEndDamaged, isTooDeep } = report
+  const isLost = (): boolean => {
+    const missing = new MissingOffsets(log)
+    return [
+      missing.atStart(),
+      ...gaps.map((gap) => missing.between(gap)),
+      isEndKnown ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
+    ].some((each) => each !== undefined && isAtStake(each, missing))
+  }
+  if (isTooDeep || ifReadable(isLost) !== true) return instead
+  const cure = consentHintOfRecover([], { dir: log.dir, records: 0 })
+  const keep = (own: Cure | undefined): Cure =>
+    own === undefined || own.by === 'recover' ? cure : own
+  return { ...instead, recover: keep(instead.recover), reindex: keep(instead.reindex) }
 }
 
 /** Reports the offsets that no segment of a checked partition has. */

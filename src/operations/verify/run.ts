@@ -26,7 +26,7 @@ import {
 import { faultOf, type PartitionOutcome, type VerifyAhead } from './ahead.ts'
 import type { PartitionWatcher } from './watcher.ts'
 import { checkLog } from './log.ts'
-import { reportLosses } from './losses.ts'
+import { insteadAfterLoss, reportLosses } from './losses.ts'
 import { verifyPartition, type PartitionReport } from './partition.ts'
 import {
   type DataRootPath,
@@ -301,19 +301,24 @@ class VerifyRun {
     const isOfNewerKafka = this.#noteNewerKafka(named, rootOf(named))
     const walked =
       (yield* this.#takeFromAhead(named)) ?? (yield* this.#verify(named, rootOf, isOfNewerKafka))
-    const { partition, report, findings } = walked
+    const { partition, findings } = walked
     const { fs, shown: dir } = partition
     const root = rootOf(partition)
+    const cluster = root && this.#options.layouts?.get(resolve(root.dir))
+    const node = root?.layoutFor(walked.report.partition, cluster)
+    const needsRepair = findings.some(({ finding }) => isAtLeast(finding.severity, 'warning'))
+    const report = needsRepair
+      ? { ...walked.report, instead: insteadAfterLoss({ fs, dir, node }, walked.report) }
+      : walked.report
     this.#pass(findings, report.instead)
     if (report.isEndDamaged) this.#options.onDamagedEnd?.(dir)
     this.#doneBytes += report.logBytes
     this.#compareTopicId(dir, report)
-    const node = root?.layoutFor(report.partition, this.#options.layouts?.get(resolve(root.dir)))
     reportLosses({ fs, dir, node }, report, this.#reporter)
     const above = findEpochAboveMetadata({ fs, dir, node }, report.lastEpoch)
     if (above !== undefined)
       this.#reporter.report('E6-epoch-above-metadata', { file: dir }, above.message, above.hint)
-    return walked
+    return { ...walked, report }
   }
 
   /** Another thread's result for the partition; undefined if it is to be done here. */

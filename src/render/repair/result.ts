@@ -166,17 +166,23 @@ function closingLines(
     logStartOffset,
     logEndOffsetBefore,
     lacking = [],
+    lost = [],
   }: RepairResult,
   isQuestion: boolean,
 ): string[] {
   const records = plural(recordsRemoved, 'valid record')
-  if (filesChanged.length === 0) {
+  if (filesChanged.length === 0 && lost.length === 0) {
     if (lacking.length > 0) return ['Nothing can be repaired from these sources.']
     return [dryRun === true ? 'Nothing would change.' : 'Nothing had to change.']
   }
   const lines: string[] = []
   if (lacking.length > 0 && dryRun === true) lines.push('This repair needs --accept-loss.')
-  if (lacking.length === 0 && !hasWork({ filesChanged }))
+  if (lost.length > 0) {
+    const count = lost.reduce((sum, each) => sum + each.lastOffset - each.firstOffset + 1n, 0n)
+    const verb = dryRun === true ? 'would be' : count === 1n ? 'was' : 'were'
+    lines.push(`${plural(count, 'lost offset')} ${verb} given up.`)
+  }
+  if (lacking.length === 0 && lost.length === 0 && !hasWork({ filesChanged }))
     lines.push('This is not damage. A broker does the same when it recovers a healthy log.')
   if (dryRun === true) {
     const sentences = isQuestion ? [] : ['Nothing was touched.']

@@ -1,8 +1,9 @@
 import { highest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import { finishHint } from '../hints.ts'
+import { finishHint, FROM_REPLICA_HINT } from '../hints.ts'
 import { type Absence, absenceNote, lossError, reportedPart } from '../locate/losses/absence.ts'
 import { MissingOffsets } from '../locate/losses/missing-offsets.ts'
+import { isAtStake } from '../locate/losses/writer-losses.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import type { ReadEvent, RecordPass, SourceSelection } from './record-pass.ts'
 import type { RecordReader } from './record-reader.ts'
@@ -62,8 +63,13 @@ export class LossWatch {
           const rest = { from: highest(from, pass.undecidedOffset), to }
           // The marker of the transaction at which reading stops may be lost.
           if (!follow && pass.undecidedOffset !== undefined) report(this.#missing.within(rest))
-          else if (to === undefined || to > logEndOffset)
-            report(reportedPart(this.#missing.atEnd(logEndOffset), rest))
+          else if (to === undefined || to > logEndOffset) {
+            const absence = this.#missing.atEnd(logEndOffset)
+            report(reportedPart(absence, rest))
+            // A plain recovery refuses a tail that stands in the place of lost offsets.
+            if (event !== undefined && absence !== undefined && isAtStake(absence, this.#missing))
+              Object.assign(event.error, FROM_REPLICA_HINT)
+          }
           waiting.push(event)
         }
       }

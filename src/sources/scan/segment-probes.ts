@@ -1,6 +1,7 @@
 /** Looks at the first or the last batches of a segment, for those who do not walk it. */
 import { join } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
+import { isPlaceholder } from '../../internal-topics/placement/mirror-directory.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
 import { believedHeaders } from './believed-headers.ts'
 import { endOfSegmentAt } from './segment-end.ts'
@@ -33,6 +34,18 @@ export function wholeEndOf(
   )
   const isWhole = end !== undefined && endPosition === fs.stat(join(dir, logFileName(base)))?.size
   return isWhole ? { nextOffset: end.nextOffset, isClean: true } : undefined
+}
+
+/** Whether the last batch of a segment is a marker that a repair has put in the place of a lost one. */
+export function endsWithAddedMarker(fs: FileSystem, dir: string, base: bigint): boolean {
+  let isAdded = false
+  ifReadable(() =>
+    endOfSegmentAt(readingContext(fs, dir), base, {
+      read: 'headers',
+      visit: (batch) => (isAdded = batch.isControl && isPlaceholder(batch)),
+    }),
+  )
+  return isAdded
 }
 
 /** Whether the first batches of a segment show that compaction or `erase` has removed records from it. */

@@ -60,7 +60,10 @@ export function verifyLoad(
     const { refusal } = trial
     const { file, position, offset } = refusal
     const isRecovered = recovered !== undefined && recovered.refusal === undefined
-    const repair = instead.recover ?? advice`${kafkats('recover', { dirs: [dir] })} repairs it`
+    const repair = instead.recover ?? {
+      ...advice`${kafkats('recover', { dirs: [dir] })} repairs it`,
+      by: 'recover' as const,
+    }
     reporter.report(
       'P1-not-loaded',
       { file: file === undefined ? dir : join(dir, basename(file)), position, offset },

@@ -1,14 +1,11 @@
 import { basename } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { LossNotAcceptedError } from '../../base/errors.ts'
-import type { Advice } from '../../base/hint-parts.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LOG_SUFFIX, offsetOfFileName, SWAP_SUFFIX } from '../files/names.ts'
 import { isZero } from '../files/zeros.ts'
 import type { LoadFinding } from './loader.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import { findNextBatch, searchBudget } from '../segments/batch-search.ts'
-import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** What a log loses when it is recovered. */
 export interface LostRecords {
@@ -77,34 +74,6 @@ function lostByCompaction(
   if (records <= rest.records) return rest
   return { records, end: inSources.findLast(({ end }) => end !== undefined)?.end, onlyZeros: false }
 }
-
-/**
- * Refuses to open a log for writing if recovery would remove valid records, because they follow damage, and the user has not
- * accepted that. Call it before anything is changed.
- *
- * @param logs a partition directory, and how many valid records it would lose
- * @param hintOf what to do about the directories that would lose some
- * Throws LossNotAcceptedError.
- */
-export function ensureLossAccepted(
-  logs: readonly { readonly dir: string; readonly records: number }[],
-  acceptLoss: boolean | undefined,
-  hintOf = ([dir = '']: readonly string[]): Advice =>
-    advice`${kafkats('recover', { dirs: [dir], needsReplica: true })} repairs the damage, and ${kafkats('recover', { dirs: [dir], flags: ['--salvage', 'DIR'] })} copies them; --accept-loss removes them`,
-): void {
-  const losing = logs.filter(({ records }) => records > 0)
-  const [first] = losing
-  if (first === undefined || acceptLoss === true) return
-  const parts = losing.map(({ dir, records }) => `${records} of ${basename(dir)}`)
-  const shown = parts.slice(0, MAX_NAMED)
-  if (parts.length > MAX_NAMED) shown.push(`others of ${parts.length - MAX_NAMED} partitions`)
-  throw new LossNotAcceptedError(
-    `recovery would remove valid records that follow damage: ${shown.join(', ')}; nothing was changed`,
-    { file: first.dir, ...hintOf(losing.map(({ dir }) => dir)) },
-  )
-}
-
-const MAX_NAMED = 5
 
 interface IntactRecords {
   readonly records: number

@@ -173,7 +173,7 @@ function* openForWriting(
   const lock = needsLock ? PartitionLock.acquire(fs, dir, options.lock) : undefined
   const segments = new LogSegments()
   try {
-    options.beforeLoad?.()
+    options.beforeLoad?.(fs)
     const hadCleanShutdown =
       options.cleanShutdown ?? (lock?.tookOver !== true && wasClosedCleanly(fs, dir))
     const leaderEpochs = LeaderEpochs.open(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME))

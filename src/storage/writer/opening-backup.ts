@@ -8,7 +8,8 @@ import { usedSlots } from '../files/zeros.ts'
 import type { LoadFinding } from '../opening/loader.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
-import { ensureLossAccepted, lostRecords } from '../opening/lost-records.ts'
+import { type ConsentHint, ensureLossAccepted, type LostOffsets } from '../opening/consent.ts'
+import { lostRecords } from '../opening/lost-records.ts'
 import { OverlayFileSystem, type FileChange } from '../files/overlay-file-system.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
@@ -30,33 +31,60 @@ export interface OpeningPlan {
   readonly restore: (() => void) | undefined
 }
 
+/** What a writer knows of the offsets that its log has lost. */
+export interface KnownLosses {
+  /**
+   * @param cutAt where the log ends after recovery, if that cuts bytes and no valid record
+   * @param isCut recovery cuts any bytes
+   */
+  atStake(cutAt: bigint | undefined, isCut: boolean): readonly LostOffsets[]
+  /** Removes their proof. The log is locked, and is loaded next. */
+  giveUp(fs: FileSystem): void
+}
+
+export interface OpeningOptions extends LogOptions {
+  /** A log whose first append was torn is emptied, and not refused. */
+  readonly cutsTornFirstBatch?: boolean | undefined
+  readonly losses?: KnownLosses | undefined
+  /** What a refusal proposes, if the caller has no `--accept-loss`. */
+  readonly consentHint?: ConsentHint | undefined
+}
+
 /**
  * Opens a log in memory to see whether it opens at all and what a real opening would change.
  *
  * Throws CorruptBatchError if nothing would be left of files with contents, because they are hardly logs;
  * CorruptIndexError if a closed log would be written over, because its index hides its records; LossNotAcceptedError if valid
- * records would go; and what {@link Log.open} throws.
+ * records or the proof of a loss would go; and what {@link Log.open} throws.
  * @returns undefined if the directory does not exist
  */
 export function planOpening(
   fs: FileSystem,
   dir: string,
-  options: LogOptions & {
-    readonly cutsTornFirstBatch?: boolean | undefined
-    readonly isUnattended?: boolean | undefined
-  },
+  options: OpeningOptions,
   command: string,
 ): OpeningPlan | undefined {
-  if (!fs.exists(dir)) return undefined
+  const ensureAccepted = (records: number, cutAt?: bigint): void =>
+    ensureLossAccepted(
+      [{ dir, records, lost: options.losses?.atStake(cutAt, records > 0 || cutAt !== undefined) }],
+      options.acceptLoss,
+      options.consentHint,
+    )
+  if (!fs.exists(dir)) {
+    ensureAccepted(0)
+    return undefined
+  }
   const overlay = new OverlayFileSystem(fs)
+  options.losses?.giveUp(overlay)
   const log = Log.open(dir, { ...options, fs: overlay, acceptLoss: true })
-  const { loadFindings, sizeInBytes } = log
+  const { loadFindings, sizeInBytes, logEndOffset } = log
   const hidden = hiddenRecords(log)
   const cuts = overlay.changes().filter(isCut)
   log.close()
   if (hidden !== undefined) throw hidden
   const [first] = cuts
   if (first === undefined) {
+    ensureAccepted(0)
     const isAsItWas = loadFindings.length === 0 && !fs.exists(join(dir, PARTITION_LOCK_NAME))
     const restore = isAsItWas ? restoring(fs, dir, overlay) : undefined
     return { keep: () => undefined, restore }
@@ -72,9 +100,7 @@ export function planOpening(
     })
   }
   const { records: validRecords } = lostRecords(fs, loadFindings)
-  const isAccepted =
-    options.acceptLoss === true || (options.isUnattended === true && sizeInBytes > 0)
-  ensureLossAccepted([{ dir, records: validRecords }], isAccepted)
+  ensureAccepted(validRecords, validRecords === 0 ? logEndOffset : undefined)
   const now = options.now?.() ?? BigInt(Date.now())
   const keep = (): OpeningCut | undefined => {
     const backup = keepCuts(fs, dir, cuts, { findings: loadFindings, command, now })

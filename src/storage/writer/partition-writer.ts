@@ -2,16 +2,20 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { PartitionLockedError } from '../../base/errors.ts'
 import { lowerEndCheckpoints } from '../checkpoints/end-checkpoints.ts'
 import type { LockProbe } from '../locks/data-root-guard.ts'
-import { dataRootOf, readRootState } from '../locks/data-root.ts'
+import { dataRootOf, readRootState, type RootState } from '../locks/data-root.ts'
 import { LOG_SUFFIX, parseFileName, PARTITION_LOCK_NAME } from '../files/names.ts'
 import { PartitionLock } from '../locks/partition-lock.ts'
 import { againIfRemoved } from '../locks/racing.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { restoreModified } from '../files/file-operations.ts'
-import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
-import { type OpeningCut, type OpeningPlan, planOpening } from './opening-backup.ts'
+import {
+  type OpeningCut,
+  type OpeningOptions,
+  type OpeningPlan,
+  planOpening,
+} from './opening-backup.ts'
 import { RootSession } from './root-session.ts'
 import { inStoredCase } from '../files/letter-case.ts'
 import {
@@ -23,7 +27,7 @@ import {
 } from '../checkpoints/stored-offsets.ts'
 import { recoveringFrom } from '../checkpoints/recovery-point.ts'
 
-export interface PartitionWriterOptions extends LogOptions {
+export interface PartitionWriterOptions extends OpeningOptions {
   /** Write in a log directory although its `.lock` may be a broker's. */
   readonly brokerIsStopped?: boolean | undefined
   readonly lockProbe?: LockProbe | undefined
@@ -37,15 +41,8 @@ export interface PartitionWriterOptions extends LogOptions {
    * what the opening must cut is kept, see {@link PartitionWriter.cut}.
    */
   readonly keepCutsFor?: string | undefined
-  /** With {@link keepCutsFor}: open the log even if that removes valid records, which follow damage. */
+  /** With {@link keepCutsFor}: open the log even if that removes valid records, or the proof of a loss. */
   readonly acceptLoss?: boolean | undefined
-  /** Nobody can be asked, so recovery removes what a broker's would, unless that is the whole log. */
-  readonly isUnattended?: boolean | undefined
-  /**
-   * With {@link keepCutsFor}: a log whose first append was torn is emptied, and not refused.
-   * @internal
-   */
-  readonly cutsTornFirstBatch?: boolean | undefined
   /** Outside a log directory, recovery begins at the partition's own recovery point, and not at its start. */
   readonly usesOwnRecoveryPoint?: boolean | undefined
   /** The session of the log directory, if several of its partitions are written at once; its owner ends it. */
@@ -107,33 +104,12 @@ export class PartitionWriter {
     const path = inStoredCase(resolve(dir))
     const root = options.rootSession?.dir ?? dataRootOf(fs, path)
     if (root === undefined) {
-      const { stored, ...confirmed } = storedOffsetsOf(fs, path, undefined)
-      const point = options.usesOwnRecoveryPoint === true ? stored?.recoveryPoint : undefined
-      const from = point && recoveringFrom(fs, path, point)
-      const own = {
-        ...options,
-        ...from,
-        logStartOffset: options.logStartOffset ?? confirmed.logStartOffset,
-      }
-      const opened = openLog(fs, path, own, planned(fs, path, own))
-      return new PartitionWriter(fs, opened, undefined, false, {
-        ...confirmed,
-        recoveryPoint: from?.syncedPart && point,
-      })
+      const { logOptions, offsets } = openingAlone(fs, path, options)
+      const opened = openLog(fs, path, logOptions, planned(fs, path, logOptions))
+      return new PartitionWriter(fs, opened, undefined, false, offsets)
     }
     const { sharesRoot = false } = options
-    const existing =
-      options.rootSession ?? (sharesRoot ? RootSession.findShared(fs, root) : undefined)
-    if (existing === undefined) RootSession.refuseBroker(fs, root, options)
-    // The writers of a shared session change its checkpoints, so those are read anew.
-    const state = options.rootSession?.stateOf(path) ?? readRootState(fs, path)
-    const wasClean = existing?.wasClean ?? state?.cleanShutdown === true
-    const logOptions: PartitionWriterOptions = {
-      ...options,
-      logStartOffset: options.logStartOffset ?? state?.logStartOffset,
-      recoveryPoint: options.recoveryPoint ?? state?.recoveryPoint,
-      cleanShutdown: options.cleanShutdown ?? wasClean,
-    }
+    const { logOptions, noted } = openingInRoot(fs, root, path, options)
     const plan = planned(fs, path, logOptions)
     const session =
       options.rootSession ??
@@ -146,11 +122,10 @@ export class PartitionWriter {
       if (ownsRoot) session.end()
       throw spaceError
     }
-    const noted = state?.recoveryPoint ?? 0n
     const { recoveryPoint = noted } = options
     // If the recovery is interrupted, nobody may trust the indexes that it has emptied.
-    const beforeLoad = (): void => {
-      options.beforeLoad?.()
+    const beforeLoad = (opening: FileSystem): void => {
+      options.beforeLoad?.(opening)
       if (recoveryPoint < noted) session.writeRecoveryPoint(basename(path), recoveryPoint)
     }
     const beforeTruncation = (offset: bigint, lowestEnd = offset): void => {
@@ -167,6 +142,21 @@ export class PartitionWriter {
       if (ownsRoot) session.end()
       throw error
     }
+  }
+
+  /**
+   * Throws what {@link open} would refuse a directory with under `keepCutsFor`, and changes nothing.
+   * @param state what the log directory records of it, from a caller that looks at many partitions
+   */
+  static ensureOpens(dir: string, options: PartitionWriterOptions, state?: RootState): void {
+    const fs = options.fs ?? diskFileSystem
+    const path = inStoredCase(resolve(dir))
+    const root = options.rootSession?.dir ?? dataRootOf(fs, path)
+    const { logOptions } =
+      root === undefined
+        ? openingAlone(fs, path, options)
+        : openingInRoot(fs, root, path, options, state)
+    planned(fs, path, logOptions)
   }
 
   /** Where the partition is in a log directory. */
@@ -246,6 +236,48 @@ export class PartitionWriter {
   }
 }
 
+/** Outside a log directory, the partition has its offsets in a file of its own. */
+function openingAlone(
+  fs: FileSystem,
+  path: string,
+  options: PartitionWriterOptions,
+): { readonly logOptions: PartitionWriterOptions; readonly offsets: OffsetChanges } {
+  const { stored, ...confirmed } = storedOffsetsOf(fs, path, undefined)
+  const point = options.usesOwnRecoveryPoint === true ? stored?.recoveryPoint : undefined
+  const from = point && recoveringFrom(fs, path, point)
+  const logStartOffset = options.logStartOffset ?? confirmed.logStartOffset
+  return {
+    logOptions: { ...options, ...from, logStartOffset },
+    offsets: { ...confirmed, recoveryPoint: from?.syncedPart && point },
+  }
+}
+
+/** @returns also the recovery point that the log directory has noted */
+function openingInRoot(
+  fs: FileSystem,
+  root: string,
+  path: string,
+  options: PartitionWriterOptions,
+  known?: RootState,
+): { readonly logOptions: PartitionWriterOptions; readonly noted: bigint } {
+  const existing =
+    options.rootSession ??
+    (options.sharesRoot === true ? RootSession.findShared(fs, root) : undefined)
+  if (existing === undefined) RootSession.refuseBroker(fs, root, options)
+  // The writers of a shared session change its checkpoints, so those are read anew.
+  const state = known ?? options.rootSession?.stateOf(path) ?? readRootState(fs, path)
+  const wasClean = existing?.wasClean ?? state?.cleanShutdown === true
+  return {
+    logOptions: {
+      ...options,
+      logStartOffset: options.logStartOffset ?? state?.logStartOffset,
+      recoveryPoint: options.recoveryPoint ?? state?.recoveryPoint,
+      cleanShutdown: options.cleanShutdown ?? wasClean,
+    },
+    noted: state?.recoveryPoint ?? 0n,
+  }
+}
+
 /** Refuses a directory before anything of it changes, and finds what opening it would cut. */
 function planned(
   fs: FileSystem,
@@ -266,8 +298,12 @@ function openLog(
   const created = highestMissing(fs, path)
   const mtimeMs = fs.stat(path)?.mtimeMs
   const cut = plan?.keep()
+  const beforeLoad = (opening: FileSystem): void => {
+    options.beforeLoad?.(opening)
+    options.losses?.giveUp(opening)
+  }
   // The commands have refused a loss by now, or report it themselves.
-  const log = Log.open(path, { ...options, acceptLoss: true })
+  const log = Log.open(path, { ...options, beforeLoad, acceptLoss: true })
   return { log, cut, created, restore: plan?.restore, mtimeMs }
 }
 

@@ -103,7 +103,7 @@ describe('a path is known by its content', () => {
     const saved = join(temporaryFolder(), 'saved')
     expect((await runCommand(Recover, [copy, '--salvage', saved])).exitStatus).toBe(0)
     expect(readdirSync(saved)).toEqual(['ledger.orig-0'])
-    expect((await runCommand(Recover, [copy])).exitStatus).toBe(0)
+    expect((await runCommand(Recover, [copy, '--accept-loss'])).exitStatus).toBe(0)
     expect((await runCommand(Verify, [copy, ...STRICT])).exitStatus).toBe(0)
   })
 
@@ -228,7 +228,7 @@ describe('what a person reads last', () => {
       stdin: 'y\n',
     })
     expect(stderr).toMatch(
-      /Recovery would remove .*\.\nRemove these records, and keep them in a backup\? /,
+      /Recovery would remove .*\.\nAccept this loss, and keep what is removed in a backup\? /,
     )
     expect(stderr).not.toMatch(/Error|nothing was changed/)
     expect(exitStatus).toBe(0)

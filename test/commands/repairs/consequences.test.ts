@@ -60,10 +60,10 @@ function forgetEnd(root: string, dir: string): void {
 }
 
 describe.each([
-  'recover DIR',
-  'retain DIR --config retention.ms=-1',
-  'erase DIR --offset 0',
-  'truncate DIR --before-offset 1',
+  'recover DIR --accept-loss',
+  'retain DIR --config retention.ms=-1 --accept-loss',
+  'erase DIR --offset 0 --accept-loss',
+  'truncate DIR --before-offset 1 --accept-loss',
 ])('%s', (line) => {
   it('names a group beyond the end of a torn log, and the command moves it', async () => {
     const { root, dir } = torn('orders-none-0')
@@ -101,7 +101,7 @@ it.each<[string, (root: string, dir: string) => void]>([
   const before = await committedIn(copyFixture('broker-4.1.0/payments-0'))
   const { root, dir } = torn('payments-0')
   change(root, dir)
-  await followHints(await succeeds(`recover ${shellQuoted(dir)}`))
+  await followHints(await succeeds(`recover ${shellQuoted(dir)} --accept-loss`))
   expect(await committedIn(dir)).toBe(before)
   expect(await succeeds(`recover ${shellQuoted(dir)}`)).not.toContain('transaction')
 })

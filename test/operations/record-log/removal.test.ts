@@ -1,7 +1,7 @@
 import { existsSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { openLog, type OpenLogOptions } from '../../../src/index.ts'
+import { LossNotAcceptedError, openLog, type OpenLogOptions } from '../../../src/index.ts'
 import { diskFileSystem, readRootState } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { folderState } from '../../support/folders/state.ts'
@@ -64,17 +64,33 @@ describe('opening', () => {
   })
 
   it.each([76, 138])(
-    'notes damage at byte %d in the last batch of a closed log',
+    'refuses damage at byte %d in the last batch of a closed log, until it is accepted',
     async (position) => {
       const { log, dir } = await opened()
       for (const record of numbered(2)) await log.append(record)
       await log.close()
       flipBit(logFiles(dir)[0], position)
-      expect((await opened(dir)).notes).toContainEqual(
-        expect.stringContaining('will follow damage'),
-      )
+      const before = folderState(dir)
+      await expect(opened(dir)).rejects.toThrow(LossNotAcceptedError)
+      expect(folderState(dir)).toEqual(before)
+      const accepted = await opened(dir, { acceptLoss: true })
+      await accepted.log.append({ value: 'new' })
+      await accepted.log.close()
+      await opened(dir)
     },
   )
+
+  it('refuses a lost end, until it is accepted', async () => {
+    const { log, dir } = await opened(newDir(), { config: { 'segment.bytes': 100 } })
+    for (const record of numbered(3)) await log.append(record)
+    await log.close()
+    rmSync(logFiles(dir)[2])
+    const before = folderState(dir)
+    await expect(opened(dir)).rejects.toThrow('offset 2 is lost')
+    expect(folderState(dir)).toEqual(before)
+    await (await opened(dir, { acceptLoss: true })).log.close()
+    expect((await opened(dir)).log.logEndOffset).toBe(2n)
+  })
 
   it.each([0, 1])(
     'keeps the proof that segment %d is lost, until the loss is accepted',

@@ -27,6 +27,7 @@ function linkedRoot(): { readonly root: string; readonly link: string; readonly 
   cpSync(join(FIXTURES, 'crash/ledger-0'), target, { recursive: true })
   truncateSync(join(target, LOG), 100)
   const link = join(root, 'ledger-0')
+  writeFileSync(join(target, 'partition.metadata'), 'version: 0\ntopic_id: ckmGzLGRTFqDZNZ2RXHV2A')
   symlinkSync(target, link)
   return { root, link, target }
 }

@@ -85,7 +85,7 @@ function repaired(fs: FaultFileSystem, names: readonly Name[]): string[] {
   return names.flatMap((name, i) => {
     try {
       const run = (on: FaultFileSystem): string | null =>
-        REPAIRS[name](repairOptions(on, { now: NOW - 1000n * BigInt(i) })).backup
+        REPAIRS[name](repairOptions(on, { now: NOW - 1000n * BigInt(i), acceptLoss: true })).backup
       return (run(fs.processDeath()) && run(fs)) ?? []
     } catch (error) {
       if (error instanceof OffsetOutOfRangeError || error instanceof RepairRefusedError) return []

@@ -85,6 +85,10 @@ const REPAIRS: Record<string, Repair> = {
     run: (fs) =>
       recoverPartition(TARGET, { ...repairOptions(fs), recoveryPoint: 0n, acceptLoss: true }),
   },
+  'recover of a lost segment': {
+    damage: (fs) => fs.remove(nth(logsOf(DIR, fs), 1)),
+    run: (fs) => recoverPartition(TARGET, repairOptions(fs, { acceptLoss: true })),
+  },
   'recover of an unfinished compaction': {
     damage: leaveSwap,
     run: (fs) => recoverPartition(TARGET, repairOptions(fs)),
@@ -100,7 +104,7 @@ const REPAIRS: Record<string, Repair> = {
   reindex: {
     damage: (fs) => {
       replaceFile(fs, nth(logsOf(DIR, fs), 0).replace(/log$/, 'index'), Buffer.from('wrong'))
-      replaceFile(fs, `${DIR}/00000000000000000099.index`, Buffer.from('orphaned'))
+      replaceFile(fs, `${DIR}/00000000000000000099.timeindex`, Buffer.from('orphaned'))
     },
     run: (fs) => reindexPartition(TARGET, repairOptions(fs)),
   },

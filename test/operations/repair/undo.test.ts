@@ -184,7 +184,7 @@ describe('after an interrupted repair', () => {
   test('leaves indexes that may be half rebuilt to the next recovery', () => {
     const fs = interrupted((fs) => {
       flip(nth(storedBatches(DIR, fs), -1), 70, 0, fs)
-      recoverPartition(TARGET, { ...repairOptions(fs), recoveryPoint: 0n })
+      recoverPartition(TARGET, { ...repairOptions(fs), recoveryPoint: 0n, acceptLoss: true })
     }, /^truncate .*\.log$/)
     restoreBackup(BACKUP, repairOptions(fs))
     expect(readRootState(fs, DIR)).toMatchObject({ recoveryPoint: 0n, cleanShutdown: false })

@@ -109,8 +109,8 @@ it('recover says that a broker sets partitions aside which a cut metadata log no
   const other = copyFixture('broker-4.1.0')
   const path = join(other, METADATA, FIRST_LOG)
   writeFileSync(path, readFileSync(path).fill('damage', 3000, 3006))
-  const { stderr, exitStatus } = await runCommand(Recover, [other])
-  expect(exitStatus).toBe(0)
+  const { stderr, exitStatus } = await runCommand(Recover, [other, '--accept-loss'])
+  expect(exitStatus).toBe(3)
   expect(stderr).toContain('a broker will rename 16 partitions')
   const into = join(temporaryFolder(), 'new')
   const [, backup = ''] = /"kafkats restore ([^"]+)"/.exec(stderr) ?? []

@@ -75,7 +75,7 @@ export async function followPrintedHints(folder: string): Promise<readonly strin
         if (tried.has(line) || command === undefined) continue
         tried.add(line)
         const run = await trial.follow(command, argv)
-        const isDone = run.exitStatus === 0 || run.stdout.includes('Files changed:')
+        const isDone = run.exitStatus === 0 || /files? changed;/.test(run.stdout)
         if (isDone && !/valid records? (was|were) removed/.test(run.stdout)) continue
         failed.push(`${by.name}: ${line}: ${run.output.trim()}`.replaceAll(copy, ''))
       }

@@ -14,7 +14,7 @@ import {
 import { backupsIn, isUnfinished } from '../../../sources/locate/backup-manifests.ts'
 import type { RepairResult } from '../result.ts'
 import { type RepairOptions, runRepair } from '../run.ts'
-import { withLocks } from '../writer-pass.ts'
+import { withLocks } from '../locks.ts'
 import { draftRevival, writeRevival } from './files.ts'
 import { type PartitionOutlook, partitionOutlook } from './outlook.ts'
 import { damagedCopy, type OnlyVoter, type RevivalPlan } from './plan.ts'
@@ -86,6 +86,7 @@ function repairLog(plan: RevivalPlan, options: RepairOptions): RepairResult {
     { ...options, fs },
     {
       command: COMMAND,
+      losses: 'own',
       createsDirectory,
       plan: (overlay) => {
         draft = overlay

@@ -15,13 +15,14 @@ import {
 } from '../../../storage/index.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { fingerprint } from '../../../sources/start-checks/fingerprint.ts'
+import { WriterLosses } from '../../../sources/locate/losses/writer-losses.ts'
 import { salvageHint } from '../../../sources/start-checks/remedy.ts'
 import { falseNames } from '../../../sources/scan/false-names.ts'
 import { type RecoverOptions, recoveryWork, rootsRecoveryPoint } from '../recover.ts'
 import type { RepairResult, RepairTarget } from '../result.ts'
 import { carryingDryRun, type RepairWork, runRepair } from '../run.ts'
 import { refuseRunningBrokers } from '../target.ts'
-import { withLocks } from '../writer-pass.ts'
+import { withLocks } from '../locks.ts'
 import { segmentsWithMarkers } from './lost-markers.ts'
 import { planRefill, type RefillPlan } from './plan.ts'
 import { type LostDirectory, planRebuild } from './rebuild.ts'
@@ -96,9 +97,13 @@ function carryOut(
     verifiedLogs.learn(log.logPath(baseOffset), size, size)
   const recoveryPoint = recoveryPointOf(log, segments, options)
   const recovery = recoveryWork(target, { ...options, recoveryPoint }, verifiedLogs)
+  const giveUpLacking = (fs: FileSystem): void => {
+    if (plan.lacking.length > 0) new WriterLosses({ ...target, fs }, options.config).giveUp(fs)
+  }
   const result = runRepair(target, options, {
     ...recovery,
     ...before,
+    losses: 'own',
     plan: (overlay) => {
       plan.prepare(overlay)
       for (const segment of segments) {
@@ -107,6 +112,7 @@ function carryOut(
       }
       dropFalseEpochs(overlay, log, plan)
       const mended = mendSnapshots(overlay, target, others)
+      giveUpLacking(overlay)
       return {
         ...recovery.plan(overlay),
         findings: [...refillFindings(target, plan), ...findings, ...mended],
@@ -118,6 +124,7 @@ function carryOut(
         replaceSegments(fs, log, segments, plan)
         dropFalseEpochs(fs, log, plan)
         mendSnapshots(fs, target, others)
+        giveUpLacking(fs)
       })
       recovery.act(fs, changes)
     },

@@ -5,11 +5,11 @@ import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../../sources/locate/source.ts'
 import { type OneOrList, repairEach, type RepairObservers } from '../each.ts'
 import type { RecoverOptions } from '../recover.ts'
+import { withRemainingDamage } from '../remaining-damage.ts'
 import type { RepairResult } from '../result.ts'
 import { repairTargets } from '../target.ts'
 import { ClusterView } from './cluster-view.ts'
 import { rebuildPartition, refillPartition } from './refill.ts'
-import { withRemainingDamage } from './remaining-damage.ts'
 import { Replica } from './replica.ts'
 
 /**

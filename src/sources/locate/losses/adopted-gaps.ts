@@ -1,17 +1,9 @@
-import { join, resolve } from 'node:path'
-import { GAP_MARK_MODIFIED_MS } from '../../../internal-topics/placement/compaction.ts'
+import { resolve } from 'node:path'
 import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
-import {
-  diskFileSystem as fs,
-  logFileName,
-  offsetIndexFileName,
-  replaceFile,
-  restoreModified,
-  snapshotFileName,
-  timeIndexFileName,
-} from '../../../storage/index.ts'
+import { diskFileSystem as fs } from '../../../storage/index.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { type PartitionPath, partitionPath } from '../resolve-path.ts'
+import { markGap } from './writer-losses.ts'
 
 /**
  * Gives an adopted copy an empty segment, as the cleaner leaves it, for each gap that would count as lost only in the copy. The new
@@ -33,11 +25,7 @@ export function markUnprovenGaps(
     for (const gap of new MissingOffsets(partitionPath(fs, dir, dir, node)).within()) {
       if (gap.where !== 'between' || gap.fate !== 'lost') continue
       if (new MissingOffsets(source).between(gap)?.fate === 'lost') continue
-      for (const nameOf of [offsetIndexFileName, timeIndexFileName, logFileName])
-        replaceFile(fs, join(dir, nameOf(gap.from)), new Uint8Array())
-      restoreModified(fs, join(dir, logFileName(gap.from)), GAP_MARK_MODIFIED_MS)
-      // Without a snapshot, the mark is known even in a copy that has other times.
-      fs.remove(join(dir, snapshotFileName(gap.from)))
+      markGap(fs, dir, gap.from)
     }
   }
 }

@@ -14,7 +14,7 @@ import {
   SWAP_SUFFIX,
   timeIndexFileName,
 } from '../../../storage/index.ts'
-import { isRewrittenSegment, segmentEndOf } from '../../scan/segment-probes.ts'
+import { endsWithAddedMarker, isRewrittenSegment, segmentEndOf } from '../../scan/segment-probes.ts'
 import type { OffsetSpan } from './absence.ts'
 import { type Backup, backupsIn } from '../backup-manifests.ts'
 import { hasProducerFrom } from './edge-facts.ts'
@@ -234,7 +234,8 @@ export class GapEvidence {
 
   #emptySegmentAt(base: bigint): GapFacts['emptySegment'] {
     const { fs, dir, snapshots } = this.#former
-    if (this.segmentOf(base) !== base) return 'none'
+    const before = this.segmentOf(base)
+    if (before !== base) return endsWithAddedMarker(fs, dir, before) ? 'mark' : 'none'
     if (fs.stat(join(dir, logFileName(base)))?.mtimeMs === GAP_MARK_MODIFIED_MS) return 'mark'
     return snapshots[countUpTo(snapshots, base) - 1] === base ? 'rolled' : 'bare'
   }

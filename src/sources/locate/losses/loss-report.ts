@@ -85,6 +85,8 @@ export function noteLosses(
 export interface LostLog {
   readonly path: PartitionPath
   readonly absence: Absence
+  /** The replica cannot become the leader, and its broker fetches it again. */
+  readonly isOutOfSync?: boolean
 }
 
 /** An error for each of {@link lostLogs}. */
@@ -102,14 +104,15 @@ export function lostLogs(source: Named, isWanted: PartitionFilter): LostLog[] {
     some.some(({ roots }) => roots.some((root) => root === found))
   const others = named.filter((found) => !isIn(whole, found))
   const placed = lostPartitions({ fs, named: others, clusters }, isWanted).flatMap(
-    ({ path, firstOffset, lastOffset }): LostLog[] => {
+    ({ path, firstOffset, lastOffset, election, otherReplicas }): LostLog[] => {
       const cluster = clusters.find(({ roots }) => roots.some(({ dir }) => dir === path.root))
       const replicas = allReplicas ? undefined : cluster?.replicas(path.topic)
       const best = replicas?.find(({ name }) => name === path.name)?.best
       const range = { from: highest(firstOffset, best?.logEndOffset), to: lastOffset + 1n }
       if (range.from >= range.to) return []
       const absence: Absence = { ...range, where: 'end', fate: 'lost', evidence: 'directory' }
-      return [{ path, absence: withGzipped(path, absence) }]
+      const isOutOfSync = election === 'ineligible' && otherReplicas.length > 0
+      return [{ path, absence: withGzipped(path, absence), isOutOfSync }]
     },
   )
   const alone = others

@@ -45,8 +45,8 @@ export interface GapFacts {
   /** Another replica with the same history has some of the offsets. */
   readonly isInReplica: boolean
   /**
-   * Whether the gap is a segment without batches. A `mark` has the time that `adopt` and `mirror`
-   * give it. A `rolled` one has the snapshot of its roll, and a `bare` one has neither.
+   * Whether the gap is a segment without batches. A `mark` has the time that `adopt`, `mirror`
+   * and an accepted loss give it; the markers that replace lost ones count as one too. A `rolled` one has the snapshot of its roll, and a `bare` one has neither.
    */
   readonly emptySegment: 'none' | 'mark' | 'rolled' | 'bare'
   /**
@@ -91,7 +91,7 @@ export function judgeGap(facts: GapFacts): Verdict {
   // That the log has had the offsets proves nothing where its own cleaner may have worked since.
   if (isNearRewritten && policy !== 'delete') return unproven
   if (facts.mayBeInPass) return unknown('cleaning')
-  if (checkpoint === 'in') return lost('snapshot')
+  if (checkpoint === 'in' && emptySegment !== 'mark') return lost('snapshot')
   if (isInReplica) return lost('replica')
   if (emptySegment === 'mark' || (emptySegment === 'bare' && mayBeAdopted)) return unproven
   if (snapshot === 'naming' || (hasSnapshot && isOnlyReplica)) return lost('snapshot')

@@ -263,7 +263,6 @@ describe('a reader', () => {
 
   it('of the plan of a recovery learns what that cannot bring back', async () => {
     const harmed = without(inBroker(), 900n)
-    expect((await runCommand(Recover, [harmed])).exitStatus).toBe(0)
     const run = await runCommand(Recover, [harmed, '--dry-run'])
     expect(run.stdout.replace(/\s+/g, ' ')).toContain('offsets 900 to 1349 are lost')
     expect(run.exitStatus).toBe(3)
@@ -271,7 +270,7 @@ describe('a reader', () => {
 })
 
 describe('a repair', () => {
-  it('names a loss before it removes the evidence', async () => {
+  it('refuses to remove the evidence of a loss', async () => {
     const harmed = (): string => without(alone(), 900n, '.log')
     for (const run of [
       await runCommand(Compact, [harmed(), '--config=cleanup.policy=compact']),
@@ -279,7 +278,7 @@ describe('a repair', () => {
       await runCommand(Reindex, [harmed()]),
     ]) {
       expect(run.stderr).toContain('offsets 900 to 1349 are lost')
-      expect(run.exitStatus).toBe(0)
+      expect(run.exitStatus).toBe(3)
     }
   })
 
@@ -293,17 +292,17 @@ describe('a repair', () => {
     expect(run.stderr).not.toContain('lost')
   })
 
-  it('of a log directory names a lost partition directory, and its plan fails', async () => {
+  it('of a log directory fails for a lost partition directory', async () => {
     const root = join(threeNodes(), 'node-1')
     rmSync(join(root, 'orders-0'), { recursive: true })
     const plan = await runCommand(Recover, [root, '--topic=orders', '--dry-run'])
     const done = await runCommand(Recover, [root, '--topic=orders'])
     const other = await runCommand(Recover, [root, '--topic=quiet', '--dry-run'])
-    const notes: string[] = []
-    await recover(root, { topic: 'orders', onNote: (text) => notes.push(text) })
-    for (const text of [plan.stderr, done.stderr, notes.join()])
+    const results = [await recover(root, { topic: 'orders' })].flat()
+    const errors = results.map((it) => ('error' in it ? it.error.message : ''))
+    for (const text of [plan.stdout, done.stderr, errors.join()])
       expect(text).toContain('offsets 0 to 499 are lost')
-    expect([plan, done, other].map(({ exitStatus }) => exitStatus)).toEqual([3, 0, 0])
+    expect([plan, done, other].map(({ exitStatus }) => exitStatus)).toEqual([3, 3, 0])
   })
 
   it('warns that recovery can change the outcomes beside a lost segment', async () => {

@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { PartitionError } from '../../sources/error-json.ts'
@@ -8,19 +9,24 @@ import { startProblems } from '../verify/run.ts'
 import type { OneOrList } from './each.ts'
 import type { RepairResult } from './result.ts'
 
-/** What still keeps a broker from starting on the log directories among the paths. */
-export function* startNotes(
-  { fs, paths, named }: Source,
+/** What still keeps a broker from starting on the log directories that are named as a whole, or from serving their partitions. */
+export function* startErrors(
+  { fs, paths, named, topic }: Source,
   results: OneOrList<RepairResult>,
-): Generator<string, void> {
-  const roots = paths.filter((_, i) => named[i]?.kind === 'data-root')
+): Generator<readonly [root: string, error: KafkatsError], void> {
+  const roots = paths.filter((_, i) => topic === undefined && named[i]?.kind === 'data-root')
   for (const root of roots) {
     for (const { message, file, hint } of startProblems(fs, root, roots)) {
-      const remedy = hint === undefined ? '' : `; ${hint}`
-      yield `a broker still does not start on ${root}: ${message} (${file})${remedy}`
+      const text = `${root} needs more than a recovery: ${message}`
+      yield [root, new CorruptCheckpointError(text, { file, hint, kafkaError: undefined })]
     }
     const strays = strayProblem(fs, root)
-    if (strays !== undefined) yield `${strays}${settingsHint([results].flat())}`
+    if (strays === undefined) continue
+    const hint = `${strays.hint}${settingsHint([results].flat())}`
+    yield [
+      root,
+      new CorruptCheckpointError(strays.message, { file: root, hint, kafkaError: undefined }),
+    ]
   }
 }
 

@@ -1,0 +1,26 @@
+import { dirname } from 'node:path'
+import { dataRootOf, type FileSystem, lockDataRoot, PartitionLock } from '../../storage/index.ts'
+import type { RepairTarget } from './result.ts'
+
+/** Keeps brokers and other writers out while whole files are replaced one by one, which leaves nothing half done for the next opening. */
+export function withLocks(
+  fs: FileSystem,
+  { dir, node }: RepairTarget,
+  options: Parameters<typeof lockDataRoot>[2],
+  work: () => void,
+): void {
+  const root = dataRootOf(fs, dir)
+  const locking = { ...options, lockLeftovers: node?.lockLeftoversIn(dirname(dir)) }
+  const rootLock = root === undefined ? undefined : lockDataRoot(fs, root, locking)
+  let lock: PartitionLock | undefined
+  try {
+    lock = PartitionLock.acquire(fs, dir)
+    work()
+  } finally {
+    try {
+      lock?.release()
+    } finally {
+      rootLock?.release()
+    }
+  }
+}

@@ -1,0 +1,78 @@
+import { dirname } from 'node:path'
+import {
+  findLostDirectory,
+  forgetPartition,
+  lostDirectories,
+} from '../../sources/locate/losses/lost-directories.ts'
+import type { LostLog } from '../../sources/locate/losses/loss-report.ts'
+import { lostOffsetsOf } from '../../sources/locate/losses/writer-losses.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { lockDataRoot, OverlayFileSystem } from '../../storage/index.ts'
+import { type OneOrList, repairEach, type RepairObservers } from './each.ts'
+import { type RecoverOptions, recoverPartition } from './recover.ts'
+import { withUnmendedDamage } from './remaining-damage.ts'
+import { changedFile, type RepairResult } from './result.ts'
+import { changePartition, type RepairOptions } from './run.ts'
+import { ensureAccepted } from './stakes.ts'
+import { canRepair, repairTargets } from './target.ts'
+
+/** Recovers each partition of a source, and answers for those whose directory is lost. `source` needs `takesLost`. */
+export function recoverEach(
+  source: Source,
+  options: RecoverOptions,
+  observers: RepairObservers,
+): Promise<OneOrList<RepairResult>> {
+  const named = source.named.filter((found) => found.kind === 'partition')
+  const gone = [
+    ...lostDirectories(source),
+    ...named.flatMap((path) => (path.hasLog ? [] : (findLostDirectory(path) ?? []))),
+  ].filter(({ path }) => !canRepair(path))
+  const goneByDir = new Map(gone.map((each) => [each.path.dir, each]))
+  const repair = (target: PartitionPath, own: RecoverOptions): RepairResult => {
+    const lost = goneByDir.get(target.dir)
+    if (lost !== undefined) return giveUpDirectory(lost, own)
+    return withUnmendedDamage(recoverPartition(target, own), target, own)
+  }
+  const targets = repairTargets(
+    source,
+    [...goneByDir.values()].map(({ path }) => path),
+  )
+  return repairEach(source, options, repair, observers, { targets })
+}
+
+/** A broker creates the partition again, or fetches it from another replica. */
+function giveUpDirectory({ path, absence }: LostLog, options: RepairOptions): RepairResult {
+  const { fs, dryRun } = options
+  const { dir, shown: partition } = path
+  const offsets = lostOffsetsOf(absence, partition)
+  const lost = [offsets]
+  if (!dryRun) ensureAccepted([{ partition, lost }], options)
+  const plan = new OverlayFileSystem(fs)
+  forgetPartition(plan, dir)
+  const filesChanged = plan.changes().map((change) => changedFile(path, change))
+  if (!dryRun) {
+    options.beforeChange?.()
+    changePartition(path, options, 'nothing', () => {
+      const lock = lockDataRoot(fs, dirname(dir), options)
+      try {
+        forgetPartition(fs, dir)
+      } finally {
+        lock.release()
+      }
+    })
+  }
+  return {
+    partition,
+    logStartOffset: 0n,
+    logEndOffsetBefore: 0n,
+    logEndOffset: 0n,
+    segments: 0,
+    bytesRemoved: 0,
+    lost,
+    filesChanged,
+    backup: null,
+    findings: [{ file: partition, message: offsets.message }],
+    ...(dryRun && { dryRun }),
+  }
+}

@@ -1,0 +1,211 @@
+// What the writers do with a log that has lost offsets, and what `verify` and `recover` call damage.
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
+import { recover } from '../../src/operations/index.ts'
+import { copyFixture, FIXTURES } from '../support/fixtures.ts'
+import { LOG_HARMS, LOSSES } from '../support/folders/log-harms.ts'
+import { folderState } from '../support/folders/state.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { tearLastBatch } from '../support/folders/torn.ts'
+import { partOfRow } from '../support/part.ts'
+import { runLine } from '../support/readers.ts'
+
+const ORDERS = 'orders-none-0'
+const INTACT = join(FIXTURES, 'broker-4.1.0')
+
+function harmed(harm: (dir: string) => void, partition = ORDERS): string {
+  const dir = join(copyFixture('broker-4.1.0'), partition)
+  harm(dir)
+  return dir
+}
+
+const run = (line: string, dir: string) =>
+  runLine(
+    line.replace('DIR', () => shellQuoted(dir)).replace('ROOT', () => shellQuoted(dirname(dir))),
+  )
+
+async function expectStatus(status: number, line: string, dir: string): Promise<string> {
+  const { exitStatus, output } = await run(line, dir)
+  expect(exitStatus, `${line}: ${output}`).toBe(status)
+  return output
+}
+
+const WRITERS = [
+  'recover DIR',
+  'append DIR --value v',
+  'append ROOT --topic orders-none --partitions 3 --value v',
+  'truncate DIR --before-offset 1',
+  'retain DIR --config retention.ms=-1',
+  'compact DIR --config cleanup.policy=compact --config min.compaction.lag.ms=999999999999999',
+  'erase DIR --offset 1790',
+]
+
+describe.each(Object.entries(LOSSES).map(([name, harm], row) => [name, harm, row] as const))(
+  '%s',
+  (_, harm, row) => {
+    it.each(partOfRow(row, WRITERS, 3))('%s refuses, and asks only once', async (line) => {
+      const dir = harmed(harm)
+      const before = folderState(dirname(dir))
+      const refusal = await expectStatus(3, line, dir)
+      expect(refusal).toMatch(/are lost .* up to \d+ records[^]*--from REPLICA.*--accept-loss/)
+      expect(folderState(dirname(dir))).toEqual(before)
+      await expectStatus(3, 'reindex DIR', dir)
+      expect(folderState(dirname(dir))).toEqual(before)
+
+      await expectStatus(0, `${line} --accept-loss`, dir)
+      for (const next of ['verify DIR', line, 'recover DIR --recovery-point 0', 'verify DIR'])
+        await expectStatus(0, next, dir)
+    })
+
+    it('is still repaired from a replica after a refusal', async () => {
+      const dir = harmed(harm)
+      await expectStatus(3, 'recover ROOT', dir)
+      await expectStatus(0, `recover DIR --from ${shellQuoted(INTACT)}`, dir)
+      expect(await expectStatus(0, 'read DIR --count', dir)).toBe('2000\n')
+    })
+  },
+)
+
+describe('a gap that was accepted', () => {
+  const harm = LOSSES['lost log of the middle segment']
+
+  it('can be filled from a replica that is found later', async () => {
+    const dir = harmed(harm)
+    await expectStatus(0, 'recover DIR --accept-loss', dir)
+    await expectStatus(0, `recover DIR --from ${shellQuoted(INTACT)}`, dir)
+    expect(await expectStatus(0, 'read DIR --count', dir)).toBe('2000\n')
+  })
+
+  it('is a loss again after the repair is undone', async () => {
+    const dir = harmed(harm)
+    const { backup } = (await recover(dir, { acceptLoss: true })) as { backup: string }
+    await expectStatus(0, `restore ${shellQuoted(backup)}`, dir)
+    await expectStatus(3, 'verify DIR', dir)
+  })
+
+  it.each([ORDERS, 'payments-0'])('by --from of %s is not asked about again', async (name) => {
+    const dir = harmed(harm, name)
+    await expectStatus(0, `recover DIR --accept-loss --from ${shellQuoted(copyFixture(dir))}`, dir)
+    for (const line of ['append DIR --value v', 'recover DIR']) await expectStatus(0, line, dir)
+  })
+})
+
+it.each([
+  ['truncate DIR --to-offset 900', 0],
+  ['truncate DIR --to-offset 1000', 3],
+  ['truncate DIR --to-offset 1900 --yes', 3],
+  ['truncate DIR --before-offset 1350', 0],
+  ['retain DIR --config retention.bytes=10', 0],
+  ['retain ROOT --config retention.bytes=150000 --yes', 3],
+])('%s needs consent only for lost offsets that it does not name', async (line, status) => {
+  const dir = harmed(LOSSES['lost log of the middle segment'])
+  const before = folderState(dirname(dir))
+  await expectStatus(status, line, dir)
+  if (status === 3) expect(folderState(dirname(dir))).toEqual(before)
+  else await expectStatus(0, 'verify DIR', dir)
+})
+
+it.each(WRITERS)('after a power cut, %s needs no consent', async (line) => {
+  await expectStatus(0, line, harmed(tearLastBatch))
+})
+
+describe.each(['torn last batch', 'flipped bit in the last batch'])(
+  'a %s of a closed log',
+  (name) => {
+    it.each(['append DIR --value v', 'recover DIR'])('is no torn tail to %s', async (line) => {
+      const dir = harmed(LOG_HARMS[name])
+      const before = folderState(dirname(dir))
+      expect(await expectStatus(3, line, dir)).toContain('offsets 1975 to 1999 are lost')
+      expect(folderState(dirname(dir))).toEqual(before)
+      await expectStatus(0, `${line} --accept-loss`, dir)
+      for (const next of [line, 'read DIR --count', 'verify DIR']) await expectStatus(0, next, dir)
+    })
+  },
+)
+
+function withZooKeeper(): string {
+  const root = copyFixture('releases/0.10.2.2')
+  return join(root, 't-gzip-0')
+}
+
+describe.each([
+  ['KRaft', () => join(copyFixture('broker-4.1.0'), ORDERS)],
+  ['ZooKeeper', withZooKeeper],
+])('a lost partition directory with %s', (_, make) => {
+  it.each(['recover ROOT', 'recover DIR', 'append DIR --value v'])(
+    'fails %s until it is accepted',
+    async (line) => {
+      const dir = make()
+      await expectStatus(0, 'recover ROOT', dir)
+      rmSync(dir, { recursive: true })
+      expect(await expectStatus(3, line, dir)).toContain(`are lost from ${dir}`)
+      expect(await expectStatus(3, 'verify ROOT', dir)).toContain('K26-partition-lost')
+      await expectStatus(0, `${line} --accept-loss`, dir)
+      await expectStatus(0, line.replace('recover DIR', 'recover ROOT'), dir)
+      expect((await run('verify ROOT', dir)).output).not.toContain('K26')
+    },
+  )
+
+  it('is rebuilt from a backup', async () => {
+    const dir = make()
+    const backup = copyFixture(dirname(dir))
+    rmSync(dir, { recursive: true })
+    await expectStatus(0, `recover ROOT --from ${shellQuoted(backup)}`, dir)
+    await expectStatus(0, 'verify ROOT', dir)
+  })
+})
+
+it('a partition that a broker with ZooKeeper has on its other disk is not lost', async () => {
+  const dir = withZooKeeper()
+  const other = temporaryFolder()
+  cpSync(dir, join(other, basename(dir)), { recursive: true })
+  cpSync(join(dirname(dir), 'meta.properties'), join(other, 'meta.properties'))
+  rmSync(dir, { recursive: true })
+  await expectStatus(0, `verify ROOT ${shellQuoted(other)}`, dir)
+})
+
+describe('what a broker would hide or wrongly serve', () => {
+  const abortsOf = (dir: string): string[] =>
+    readdirSync(dir)
+      .filter((name) => name.endsWith('.txnindex'))
+      .map((name) => join(dir, name))
+
+  it.each([
+    ['a lost topic id', (dir: string) => rmSync(join(dir, 'partition.metadata'))],
+    ['a lost transaction index', (dir: string) => rmSync(abortsOf(dir)[0])],
+    ['all transaction indexes lost', (dir: string) => abortsOf(dir).forEach((it) => rmSync(it))],
+  ])('%s fails verify and recover, until reindex has run', async (_, harm) => {
+    const dir = harmed(harm, 'payments-0')
+    for (const line of ['verify ROOT', 'verify DIR', 'recover ROOT', 'recover DIR'])
+      await expectStatus(3, line, dir)
+    for (const line of ['reindex ROOT', 'verify ROOT', 'recover ROOT'])
+      await expectStatus(0, line, dir)
+  })
+
+  it.each([
+    [
+      'from the recovery point on',
+      ['../.kafka_cleanshutdown', '../recovery-point-offset-checkpoint'],
+    ],
+    ['without its offset index', ['SEGMENT.index']],
+  ])('is no error in a segment that it recovers %s', async (_, names) => {
+    const dir = harmed(() => undefined, 'payments-0')
+    const [path] = abortsOf(dir)
+    rmSync(path)
+    for (const name of names)
+      rmSync(join(dir, name.replace('SEGMENT', basename(path, '.txnindex'))))
+    expect(await expectStatus(0, 'verify DIR', dir)).toContain('warning X5-missing-entry')
+  })
+})
+
+it('a rebuilt log-start-offset-checkpoint keeps deleted records deleted', async () => {
+  const dir = join(copyFixture('broker-4.1.0'), 'trimmed-0')
+  const path = join(dirname(dir), 'log-start-offset-checkpoint')
+  const before = readFileSync(path, 'utf8')
+  expect(before).toContain('trimmed 0 ')
+  writeFileSync(path, Buffer.alloc(before.length))
+  await expectStatus(0, 'reindex ROOT', dir)
+  expect(readFileSync(path, 'utf8')).toBe(before)
+})
