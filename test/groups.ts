@@ -7,7 +7,7 @@ const LONG_TESTS = [
   // Campaigns: a fault at every operation, random inputs, or every command on every kind of damage.
   '**/*.crash.test.ts',
   '**/*.property.test.ts',
-  'commands/{damaged-side-files,every-damage,every-source,every-writer,hostile-folders}.test.ts',
+  'commands/{damaged-side-files,every-consent,every-damage,every-source,every-writer,hostile-folders}.test.ts',
   'commands/{backup-histories,cluster-histories,healthy-histories,small-logs}.test.ts',
   'commands/{changing-log,wrong-checksums}.test.ts',
   'sources/read/every-byte.test.ts',
