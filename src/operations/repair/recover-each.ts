@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { absenceText } from '../../sources/locate/losses/absence.ts'
 import {
   findLostDirectory,
   forgetPartition,
@@ -45,8 +46,7 @@ export function recoverEach(
 function giveUpDirectory({ path, absence }: LostLog, options: RepairOptions): RepairResult {
   const { fs, dryRun } = options
   const { dir, shown: partition } = path
-  const offsets = lostOffsetsOf(absence, partition)
-  const lost = [offsets]
+  const lost = [lostOffsetsOf(absence, partition)]
   if (!dryRun) ensureAccepted([{ partition, lost }], options)
   const plan = new OverlayFileSystem(fs)
   forgetPartition(plan, dir)
@@ -72,7 +72,7 @@ function giveUpDirectory({ path, absence }: LostLog, options: RepairOptions): Re
     lost,
     filesChanged,
     backup: null,
-    findings: [{ file: partition, message: offsets.message }],
+    findings: [{ file: partition, message: absenceText(absence) }],
     ...(dryRun && { dryRun }),
   }
 }

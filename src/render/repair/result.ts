@@ -167,6 +167,7 @@ function closingLines(
     logEndOffsetBefore,
     lacking = [],
     lost = [],
+    isStillDamaged,
   }: RepairResult,
   isQuestion: boolean,
 ): string[] {
@@ -182,7 +183,7 @@ function closingLines(
     const verb = dryRun === true ? 'would be' : count === 1n ? 'was' : 'were'
     lines.push(`${plural(count, 'lost offset')} ${verb} given up.`)
   }
-  if (lacking.length === 0 && lost.length === 0 && !hasWork({ filesChanged }))
+  if (lacking.length + lost.length === 0 && isStillDamaged !== true && !hasWork({ filesChanged }))
     lines.push('This is not damage. A broker does the same when it recovers a healthy log.')
   if (dryRun === true) {
     const sentences = isQuestion ? [] : ['Nothing was touched.']

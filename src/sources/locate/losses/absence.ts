@@ -31,6 +31,7 @@ const REASONS = {
   snapshot: 'no segment has them, and a producer snapshot shows that one began there',
   replica: 'no segment has them, and nothing says that the topic is compacted',
   gap: 'no segment has them, and nothing shows whether compaction has removed them',
+  mark: 'no segment has them, and an earlier repair or copy has accepted the gap',
   chosen: 'the named files have a gap there',
   cleaning: 'no segment has them, but a compaction that has not finished may have removed them',
   conflict:

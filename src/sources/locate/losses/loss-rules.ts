@@ -84,7 +84,7 @@ export function judgeGap(facts: GapFacts): Verdict {
   const unproven =
     isNearRewritten && snapshot === 'none' && !mayBeErased
       ? removed('compaction')
-      : unknown(policy === 'delete' ? 'conflict' : 'gap')
+      : unknown(emptySegment === 'mark' ? 'mark' : policy === 'delete' ? 'conflict' : 'gap')
 
   if (facts.isIndexed) return lost('index')
   if (checkpoint === 'after') return removed('compaction')

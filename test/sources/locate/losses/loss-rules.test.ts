@@ -85,7 +85,7 @@ it.each<[Partial<GapFacts>, string]>([
   [{ emptySegment: 'bare' }, 'lost policy'],
   [{ emptySegment: 'bare', ...LEADER }, 'lost policy'],
   [{ emptySegment: 'bare', isOnlyReplica: true, isNamedLater: true }, 'unknown conflict'],
-  [{ emptySegment: 'mark', snapshot: 'naming', isNamedLater: true }, 'unknown conflict'],
+  [{ emptySegment: 'mark', snapshot: 'naming', isNamedLater: true }, 'unknown mark'],
 
   [{ isInReplica: true, policy: 'unknown' }, 'lost replica'],
   [{ isInReplica: true, emptySegment: 'mark' }, 'lost replica'],
