@@ -23,5 +23,5 @@ export function addressHint(
       ? `to read a topic of a running cluster, give "--bootstrap-server ${address} --topic NAME"`
       : `to ask a running cluster, give "--bootstrap-server ${address}"`
   }
-  return `this command reads a broker's log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server ${shellQuoted(address)} --once"`
+  return `this command reads a broker's log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server ${shellQuoted(address)} --once --keep 30d"`
 }

@@ -19,14 +19,13 @@ records until SIGINT or SIGTERM. It needs only the permissions of a consumer. Th
 epochs, compression and transactions of the leaders' logs. Topic ids, configs and the committed offsets of groups \
 are copied too, so "kafkats serve DIR --read-only" serves what the cluster had.
 
-Run the same command again to continue, even after a crash. Like a replica, the mirror deletes records that the \
-cluster deletes. If the cluster loses records, as in an unclean leader election, or a topic is deleted and created \
-again, the old copy is kept in a directory beside the partition.
+For a backup, give --keep a duration. Records and committed offsets then stay for that long after the cluster has \
+deleted them, and nothing is compacted. The directory remembers the duration. For a replica, which deletes what the \
+cluster deletes, give --keep 0 or --internal in each run.
 
-For a backup, add --keep. Records and committed offsets then stay for that long after the cluster has deleted them, \
-nothing is compacted, and a topic that is created again leaves the earlier one with its configs and offsets. The \
-directory remembers the choice, and --keep 0 ends it. "kafkats info DIR" says when the mirror was last complete, and \
-what it lacks.`
+Run the same command again to continue, even after a crash. If the cluster loses records, as in an unclean leader \
+election, or a topic is deleted and created again, the old copy is set aside in DIR. "kafkats info DIR" says when the \
+mirror was last complete, and what it lacks.`
   static override examples = [
     {
       description:
@@ -35,9 +34,9 @@ what it lacks.`
         '<%= config.bin %> mirror backup --bootstrap-server kafka.example:9092 --once --keep 30d',
     },
     {
-      description: 'Follow some topics at up to 20 MiB a second, until interrupted.',
+      description: 'Keep a replica of some topics, at up to 20 MiB a second, until interrupted.',
       command:
-        "<%= config.bin %> mirror copy --bootstrap-server kafka.example:9092 --topic orders --topic 'payments-.*' --rate 20MiB",
+        "<%= config.bin %> mirror copy --bootstrap-server kafka.example:9092 --topic orders --topic 'payments-.*' --keep 0 --rate 20MiB",
     },
   ]
   static override args = {
@@ -63,7 +62,7 @@ what it lacks.`
       multipleNonGreedy: true,
     }),
     internal: Flags.boolean({
-      summary: 'Copy the internal topics of groups and transactions too.',
+      summary: 'Copy the internal topics of groups and transactions too; implies --keep 0.',
       helpGroup: 'TOPIC',
     }),
     once: Flags.boolean({
@@ -71,7 +70,7 @@ what it lacks.`
     }),
     keep: Flags.custom<number>({
       summary:
-        'Keep what the cluster deletes for this long, such as 30d or forever [default: as in the last run].',
+        'Keep what the cluster deletes for this long: 30d, forever or 0 [default: the duration of the last run].',
       helpValue: 'DURATION',
       parse: (text) => Promise.resolve(parseRetention(text)),
     })(),

@@ -99,7 +99,7 @@ async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]
     onNote(
       `the mirror has lost offsets ${from} to ${to - 1n} of ${nameOf(loss)}, and copies them again`,
     )
-  // Without --keep, the mirror would now remove what the cluster has deleted.
+  // With --keep 0, the mirror would now remove what the cluster has deleted.
   const isMissed = keepMs > 0 && (!loss.isWholeLog || from === loss.to)
   // A mirror that began after the deletion has lost nothing, and no file tells where it began.
   if (keepMs > 0 && !isMissed && from > loss.from)

@@ -3,7 +3,7 @@ import { Cluster, type ClusterOptions } from '../client/cluster.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
-import { MirrorFolder, originOf } from './folder.ts'
+import { MirrorFolder, type MirrorOrigin, originOf } from './folder.ts'
 import { mendLosses } from './losses.ts'
 import { Mirroring, type MirrorOptions } from './mirroring.ts'
 import { Selection } from './selection.ts'
@@ -43,7 +43,7 @@ export async function mirror(
   const stored = originOf(root)
   // A mirror that began with Kafka's own topics always has them.
   const internal = options.internal === true || stored?.internal === true
-  const keepMs = options.keepMs ?? stored?.keepMs ?? 0
+  const keepMs = options.keepMs ?? defaultKeepMs(root, stored, options)
   if (internal && keepMs > 0) {
     throw new InvalidArgumentError(
       'a mirror cannot have both --keep and --internal, because an exact copy of __consumer_offsets deletes the offsets that the cluster deletes',
@@ -95,4 +95,25 @@ export async function mirror(
   } finally {
     await cluster.close()
   }
+}
+
+/**
+ * A duration is remembered. Zero is not, because only the user may say that a run repeats the cluster's deletions, and no
+ * duration suits every disk.
+ */
+function defaultKeepMs(
+  root: string,
+  stored: MirrorOrigin | undefined,
+  { internal }: MirrorOptions,
+): number {
+  if (stored !== undefined && stored.keepMs > 0) return stored.keepMs
+  if (internal === true) return 0
+  const hint =
+    stored?.internal === true
+      ? "a mirror with the internal topics repeats the cluster's deletions, so each run needs --internal; for a backup, name another directory and give --keep 30d"
+      : 'for a backup, give a duration such as "--keep 30d", or "--keep forever"; with "--keep 0", the mirror deletes whatever the cluster deletes, even by mistake'
+  throw new InvalidArgumentError(
+    `--keep is missing, which says how long ${root} keeps the records that the cluster deletes`,
+    { hint },
+  )
 }

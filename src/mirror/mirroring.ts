@@ -22,7 +22,7 @@ export interface MirrorOptions {
   readonly topics?: readonly string[] | undefined
   /** Also Kafka's own topics. */
   readonly internal?: boolean | undefined
-  /** How long to keep what the cluster has deleted, up to Infinity; by default as in the last run, and at first 0. */
+  /** How long to keep what the cluster has deleted, up to Infinity. It is required unless the last run had a duration, or with `internal`. */
   readonly keepMs?: number | undefined
   /** The clock of `keepMs`, and of the times that the mirror records. */
   readonly now?: (() => number) | undefined

@@ -20,7 +20,7 @@ export class Removals {
   notes(wereKept: boolean): readonly string[] {
     const why = wereKept
       ? 'because the time of --keep has passed since the cluster did'
-      : 'as the cluster did; with --keep, a mirror keeps what the cluster deletes'
+      : 'as the cluster did'
     const note = (what: string, names: ReadonlySet<string>): string[] =>
       names.size === 0
         ? []

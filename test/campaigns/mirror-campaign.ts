@@ -85,7 +85,7 @@ const said: string[] = []
 
 /** Runs `kafkats mirror` on the directory. */
 function startMirror(bootstrap: string, ...flags: readonly string[]): ChildProcess {
-  const argv = [KAFKATS, 'mirror', root, '--bootstrap-server', bootstrap, ...flags]
+  const argv = [KAFKATS, 'mirror', root, '--keep=0', '--bootstrap-server', bootstrap, ...flags]
   const child = spawn(process.execPath, argv, { stdio: ['ignore', 'ignore', 'pipe'] })
   child.stderr.setEncoding('utf8').on('data', (text: string) => said.push(text))
   return child

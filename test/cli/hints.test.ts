@@ -60,7 +60,7 @@ it.each([
   [Groups, 'to ask a running cluster, give "--bootstrap-server localhost:9092"'],
   [
     Verify,
-    'this command reads a broker\'s log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server localhost:9092 --once"',
+    'this command reads a broker\'s log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server localhost:9092 --once --keep 30d"',
   ],
   [Info, "this command reads a broker's log directory, "],
   [

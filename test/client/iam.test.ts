@@ -153,7 +153,7 @@ describe.each(MECHANISMS)('%s', (mechanism) => {
     for (const [command, ...argv] of [
       [Append, '--topic', 't'],
       [Import, saved('{"value":"b"}\n', 'in.ndjson'), '--topic', 't'],
-      [Mirror, dir, '--once'],
+      [Mirror, dir, '--once', '--keep=0'],
       [Restore, dir, '--rename', 't=u', '--yes'],
       [Copy, join(dir, 't-0'), '--topic', 'u'],
       [Export, '--topic', 't', '--format', 'ndjson'],
@@ -190,6 +190,7 @@ describe.each(MECHANISMS)('%s', (mechanism) => {
       const expected = Array.from({ length: 25 }, (_, i) => `${i}\n`).join('')
       if (name === 'mirror') {
         const running = mirror({ bootstrap: msk.address, propertiesFile }, dir, {
+          keepMs: 0,
           signal: stop.signal,
         })
         const copied = async (): Promise<string> =>

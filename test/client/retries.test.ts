@@ -130,7 +130,7 @@ it('mirror does not call a topic missing that the user may not see', async () =>
   broker.intercept('Metadata', ({ body }) =>
     body.topics?.length === 1 ? { error: 'TOPIC_AUTHORIZATION_FAILED' } : 'pass',
   )
-  const run = await runCommand(Mirror, [temporaryFolder(), ...argv, '--once'])
+  const run = await runCommand(Mirror, [temporaryFolder(), ...argv, '--once', '--keep=0'])
   expect(run.stderr).toContain('the user is not authorized')
 })
 
@@ -138,7 +138,7 @@ it('mirror names the one broker that is down, and not the addresses that it was 
   const broker = await startBroker({ advertised: { host: '127.0.0.1', port: 1 } })
   onTestFinished(() => broker.close())
   const argv = ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--retry-timeout', '0']
-  const run = await runCommand(Mirror, [temporaryFolder(), ...argv, '--once'])
+  const run = await runCommand(Mirror, [temporaryFolder(), ...argv, '--once', '--keep=0'])
   expect(run.exitStatus).toBe(1)
   expect(run.stderr).toMatch(
     /^Note: .*no topics.*\nNote: .*all groups.*\nError: broker 1 at 127.0.0.1:1 does not answer: .*\nHint: .*advertised.listeners\n$/,

@@ -289,7 +289,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
       await commit(broker, 'billing', 4n)
       const dir = temporaryFolder()
       await expectDurable(dir, () =>
-        run(dir, `mirror @/new/backup --once --bootstrap-server=${addressOf(broker)}`),
+        run(dir, `mirror @/new/backup --once --keep=0 --bootstrap-server=${addressOf(broker)}`),
       )
     },
     async 'after it has lost a segment'() {
@@ -313,14 +313,17 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
       const admin = await adminOf(addressOf(broker))
       await admin.deleteTopics({ topics: ['payments'] })
       await admin.createTopics({ topics: [{ topic: 'payments' }] })
-      await expectDurable(dir, () => run(dir, `${line} --keep=forever`))
+      await expectDurable(dir, () => run(dir, line.replace('--keep=0', '--keep=forever')))
     },
     async 'until it is stopped'() {
       const broker = await source({ dir: join(await prepared([DATA]), 'data') })
       const dir = temporaryFolder()
       await expectDurable(dir, async () => {
         const stop = new AbortController()
-        const running = mirror({ bootstrap: addressOf(broker) }, dir, { signal: stop.signal })
+        const running = mirror({ bootstrap: addressOf(broker) }, dir, {
+          keepMs: 0,
+          signal: stop.signal,
+        })
         await vi.waitUntil(() => existsSync(join(dir, 'kafkats-mirror-state.json')), {
           timeout: 60_000,
           interval: 5,
@@ -386,7 +389,7 @@ const OTHERS: Record<string, Record<string, () => Promise<void>>> = {
 async function mirrored() {
   const dir = temporaryFolder()
   const broker = await source({ dir: join(await prepared([DATA]), 'data') })
-  const line = `mirror @/backup --once --bootstrap-server=${addressOf(broker)}`
+  const line = `mirror @/backup --once --keep=0 --bootstrap-server=${addressOf(broker)}`
   await run(dir, line)
   return { broker, dir, line }
 }

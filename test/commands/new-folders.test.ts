@@ -30,7 +30,7 @@ const COMMANDS: readonly (readonly [string, typeof Command, (to: string) => read
     ['copy', Copy, (to) => [KEYED, to]],
     ['copy to a topic', Copy, (to) => [KEYED, to, '--topic', 'orders', '--partitions', '2']],
     ['import', Import, (to) => [join(to, 'orders-0'), '-']],
-    ['mirror', Mirror, (to) => [to, '--bootstrap-server', '127.0.0.1:1']],
+    ['mirror', Mirror, (to) => [to, '--keep=0', '--bootstrap-server', '127.0.0.1:1']],
     ['recover --salvage', Recover, (to) => [DAMAGED, '--salvage', to]],
     ['recover --backup-dir', Recover, (to) => [DAMAGED, '--backup-dir', to]],
     ['redact', Redact, (to) => [KEYED, '--output', to]],

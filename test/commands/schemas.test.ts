@@ -52,7 +52,7 @@ const ARGV: Readonly<Record<string, (path: string) => readonly string[]>> = {
   import: (path) => [path, lines, '--format', 'tsv', '--value-column', 'a'],
   info: (path) => [path],
   metadata: (path) => [path],
-  mirror: (path) => [path, '--bootstrap-server', '127.0.0.1:1'],
+  mirror: (path) => [path, '--keep=0', '--bootstrap-server', '127.0.0.1:1'],
   offsets: (path) => [path, '--timestamp', 'max'],
   'partition-of': (path) => [path, '--partitions', '3'],
   producers: (path) => [path],

@@ -136,7 +136,7 @@ const LINES: readonly (readonly [line: string, kinds: string, status?: number])[
   ['copy % TARGET --topic=t', FILES, 1],
   ['append @/t-0 % --input=batches --as=follower', 'segment stream', 1],
   ['restore % TARGET', NAMED],
-  ['mirror @/mirror % --once', 'cluster'],
+  ['mirror @/mirror % --once --keep=0', 'cluster'],
   ['report % --html=@/report.html --samples=100', DIRECTORIES],
   ['diff OTHER %', 'disk tar zip bucket'],
   ['stats %', FILES],
@@ -304,7 +304,7 @@ describe.each(Object.entries(PLACES))('%s', (place, offset) => {
   it('a mirror that copies a lost segment again', async () => {
     const out = temporaryFolder()
     const intact = await served({ dir: INTACT, readOnly: true })
-    const line = 'mirror @ % --once'
+    const line = 'mirror @ % --once --keep=0'
     await run(line, { words: `--bootstrap-server=${intact.bootstrapServers.join()}` }, out)
     removeSegment(nth(logsOf(join(out, 'payments-0')), 1))
     const { exitStatus, output } = await run(line, await sourceOf('cluster'), out)

@@ -238,7 +238,7 @@ test.each([
   const argv = flags(listener, lines())
   for (const run of [
     await runCommand(Read, argv),
-    await runCommand(Mirror, [temporaryFolder(), ...argv]),
+    await runCommand(Mirror, [temporaryFolder(), ...argv, '--keep=0']),
   ]) {
     expect([run.exitStatus, run.stderr]).toEqual([1, expect.stringContaining(talk)])
   }

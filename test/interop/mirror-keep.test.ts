@@ -99,7 +99,7 @@ test('a mirror tells a topic that was deleted with its ACLs from a hidden one', 
   const root = temporaryFolder()
   const topics = ['retired', 'hidden']
   const copy = (): Promise<unknown> =>
-    mirror({ bootstrap: source.bootstrap }, root, { once: true, topics })
+    mirror({ bootstrap: source.bootstrap }, root, { once: true, keepMs: 0, topics })
   for (const topic of topics) await send(topic)
   await copy()
   // An ACL of another user has the effect that a missing one has without allow.everyone.if.no.acl.found.

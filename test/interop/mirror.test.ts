@@ -88,7 +88,7 @@ async function copyOnce(
   const notes: string[] = []
   const onNote = (text: string): void => void notes.push(text)
   const target = { bootstrap: cluster.bootstrap }
-  return { ...(await mirror(target, root, { once: true, onNote, ...options })), notes }
+  return { ...(await mirror(target, root, { once: true, keepMs: 0, onNote, ...options })), notes }
 }
 
 /** What all groups have committed. */
@@ -182,7 +182,7 @@ test('a mirror that is killed continues where it was, and keeps its rate', async
   const total = bytesOf(rootOf(1), 'large-0')
   const root = temporaryFolder()
   const copied = (): number => bytesOf(root, 'large-0')
-  const argv = [KAFKATS, 'mirror', root, '--bootstrap-server', cluster.bootstrap]
+  const argv = [KAFKATS, 'mirror', root, '--keep=0', '--bootstrap-server', cluster.bootstrap]
   const killed = spawn(process.execPath, [...argv, '--topic', 'large', '--rate', '500KiB'])
   // The first answer comes at once, each later one after the time that the one before it takes.
   await expect.poll(copied, { ...WAIT, interval: 20 }).toBeGreaterThan(0)

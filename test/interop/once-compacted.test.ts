@@ -56,7 +56,7 @@ test('a topic that was once compacted is intact in a later replica, its mirror a
   const records = await live.records()
 
   const backup = temporaryFolder()
-  const night = () => succeeds(Mirror, backup, ...live.flags, '--topic=t', '--once')
+  const night = () => succeeds(Mirror, backup, ...live.flags, '--topic=t', '--once', '--keep=0')
   await night()
   expect(await live.restore(backup, '--rename=t=back')).toMatchObject({ exitStatus: 0 })
   expect(withoutOffsets(await live.records('back'))).toEqual(withoutOffsets(records))

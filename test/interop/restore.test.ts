@@ -40,6 +40,7 @@ beforeAll(async () => {
     '--bootstrap-server',
     source.bootstrap,
     '--once',
+    '--keep=0',
   ])
   archive = join(folder, 'mirror.tar.gz')
   await run('tar', ['-czf', archive, '-C', folder, 'mirror'])

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Mirror from '../../src/commands/mirror.ts'
@@ -14,6 +14,7 @@ import { DELETE_GROUPS_RESPONSE } from '../../src/protocol/messages/delete-group
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import type { Broker } from '../../src/server/index.ts'
 import { Log, REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
+import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf, commit, committed, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -24,7 +25,7 @@ const CONFIGS = new Map([['retention.ms', '-1']])
 const onDay = (day: number): { now: () => number } => ({ now: () => day * DAY_MS })
 
 /** A mirror of offsets 0 to 5, with a group at offset 4. */
-async function mirrored(keepMs?: number): Promise<{ broker: Broker; root: string }> {
+async function mirrored(keepMs = 0): Promise<{ broker: Broker; root: string }> {
   const broker = await source()
   broker.services.topics.create('orders', 1, CONFIGS)
   produce(broker, 'orders', 2)
@@ -67,14 +68,14 @@ async function expectIntact(path: string): Promise<void> {
   expect(exitStatus, stdout).toBe(0)
 }
 
-describe('without --keep', () => {
+describe('--keep 0', () => {
   it.each([6n, 8n])('says what it removes after a purge up to offset %d', async (offset) => {
     const { broker, root } = await mirrored()
     produce(broker, 'orders', 1)
     deleteRecords(broker, offset)
     await deleteGroup(broker)
     expect((await once(broker, root)).notes.slice(-2)).toEqual([
-      expect.stringMatching(/^removed the records at 6 offsets of orders-0, .*--keep/),
+      expect.stringMatching(/^removed the records at 6 offsets of orders-0, as the cluster did$/),
       expect.stringMatching(/^removed committed offsets of the group billing, /),
     ])
     expect((await once(broker, root)).notes).toEqual([])
@@ -90,6 +91,26 @@ describe('without --keep', () => {
 })
 
 describe('--keep', () => {
+  it('is required for a new mirror, and in each run of a replica', async () => {
+    const { broker, root } = await mirrored()
+    const run = (dir: string, ...flags: string[]) =>
+      runCommand(Mirror, [dir, '--bootstrap-server', addressOf(broker), '--once', ...flags])
+    const [fresh, internal] = [join(temporaryFolder(), 'new'), temporaryFolder()]
+    expect((await run(internal, '--internal')).exitStatus).toBe(0)
+    deleteRecords(broker, 6n)
+    for (const [dir, hint] of [
+      [root, /--keep 30d.*--keep 0/s],
+      [internal, /each run needs --internal/],
+    ] as const) {
+      const before = folderState(dir)
+      expect(await run(dir)).toMatchObject({ exitStatus: 2, stderr: expect.stringMatching(hint) })
+      expect(folderState(dir)).toEqual(before)
+    }
+    expect([(await run(fresh)).exitStatus, existsSync(fresh)]).toEqual([2, false])
+    expect((await run(internal, '--internal')).exitStatus).toBe(0)
+    expect(await offsetsIn(join(internal, 'orders-0'))).toBe('')
+  })
+
   it('is remembered until --keep 0, also by the mirror of an earlier release', async () => {
     const { broker, root } = await mirrored()
     const file = join(root, 'kafkats-mirror.json')
@@ -97,6 +118,7 @@ describe('--keep', () => {
     const argv = [root, '--bootstrap-server', addressOf(broker), '--once']
     deleteRecords(broker, 6n)
     await deleteGroup(broker)
+    expect((await runCommand(Mirror, argv)).exitStatus).toBe(2)
     await runCommand(Mirror, [...argv, '--keep', 'forever'])
     expect((await runCommand(Mirror, argv)).stdout).toContain('is kept forever')
     for (const wrong of [['--keep', '30'], ['--internal']])

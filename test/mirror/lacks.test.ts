@@ -8,7 +8,6 @@ import {
   type MirrorState,
   UNKNOWN_STATE,
 } from '../../src/internal-topics/placement/mirror-state.ts'
-import { mirror } from '../../src/mirror/mirror.ts'
 import type { Broker } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
@@ -153,9 +152,7 @@ it('keeps and names the configs and groups that it may no longer read', async ()
 it('fails if it cannot list the groups, after it has copied the records', async () => {
   const { broker, root } = await mirrored()
   broker.intercept('ListGroups', () => ({ error: 'UNKNOWN_SERVER_ERROR' }))
-  await expect(mirror({ bootstrap: addressOf(broker) }, root, { once: true })).rejects.toThrow(
-    'groups',
-  )
+  await expect(once(broker, root)).rejects.toThrow('groups')
   expect(committed(root, 'billing')).toBe(2n)
   expect(await info(root)).toMatchObject({
     isComplete: false,

@@ -132,8 +132,8 @@ it('does not blame the cluster for what a lost directory had kept', async () => 
   expect(stderr).not.toContain('before they were copied')
 })
 
-it('records no loss of what a plain mirror would have deleted', async () => {
-  const { root, night, baseOf, logOf, deleteBefore } = await mirrored()
+it('records no loss of what a replica would have deleted', async () => {
+  const { root, night, baseOf, logOf, deleteBefore } = await mirrored('--keep=0')
   await deleteBefore(baseOf(2) + 1n)
   rmSync(logOf(2))
   expect((await night()).exitStatus).toBe(0)

@@ -26,7 +26,7 @@ it('has the logs, topic ids, settings and groups of the cluster, and serves them
   produce(broker, 'orders', 5, 1)
   await commit(broker, 'billing', 0n)
   const copy = join(temporaryFolder(), 'copy')
-  const argv = ['--bootstrap-server', addressOf(broker), '--once', '--json']
+  const argv = ['--bootstrap-server', addressOf(broker), '--once', '--keep=0', '--json']
   const run = await runCommand(Mirror, [copy, ...argv])
   expect([run.exitStatus, run.stderr]).toEqual([0, ''])
   const result = JSON.parse(run.stdout) as MirrorResult
@@ -165,7 +165,7 @@ describe('a mirror that runs', () => {
 describe('what is refused', () => {
   it('changes nothing', async () => {
     const broker = await source({ topics: { orders: {} } })
-    const target = ['--bootstrap-server', addressOf(broker), '--once']
+    const target = ['--bootstrap-server', addressOf(broker), '--once', '--keep=0']
     const run = async (...argv: string[]): Promise<readonly [number, string]> => {
       const { exitStatus, stderr } = await runCommand(Mirror, argv)
       return [exitStatus, stderr]
@@ -182,7 +182,7 @@ describe('what is refused', () => {
     expect(await run(used, ...target)).toEqual([2, expect.stringContaining('is not a mirror')])
     await once(broker, root)
     const other = await source()
-    expect(await run(root, '--bootstrap-server', addressOf(other), '--once')).toEqual([
+    expect(await run(root, '--bootstrap-server', addressOf(other), '--once', '--keep=0')).toEqual([
       2,
       expect.stringContaining('is a mirror of the cluster'),
     ])

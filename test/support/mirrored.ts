@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
+import { originOf } from '../../src/mirror/folder.ts'
 import { mirror, type MirrorOptions, type MirrorResult } from '../../src/mirror/mirror.ts'
 import { GroupReplay } from '../../src/internal-topics/groups/replay.ts'
 import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit-request.ts'
@@ -75,6 +76,7 @@ export function logsOf(dir: string): Record<string, string> {
   return Object.fromEntries(names.map((name) => [name, readFileSync(join(dir, name), 'hex')]))
 }
 
+/** One run. The mirror is a replica, unless it has or gets a duration. */
 export async function once(
   broker: Broker,
   root: string,
@@ -84,6 +86,7 @@ export async function once(
   const onNote = (text: string): void => void notes.push(text)
   const result = await mirror({ bootstrap: addressOf(broker) }, root, {
     once: true,
+    keepMs: (originOf(root)?.keepMs ?? 0) > 0 ? undefined : 0,
     onNote,
     ...options,
   })

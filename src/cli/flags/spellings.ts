@@ -139,7 +139,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   hint(
     '-b --bootstrap-server --broker-list --zookeeper',
     '*',
-    'this command reads a broker\'s log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server HOST:PORT --once"',
+    'this command reads a broker\'s log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server HOST:PORT --once --keep 30d"',
   ),
   hint('-p --partition', '--all-topics', '--topic NAME:0,1 chooses partitions of a topic'),
   hint('-p --partition', '--read-only', 'a broker serves all partitions of its log directories'),

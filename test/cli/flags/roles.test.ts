@@ -38,7 +38,7 @@ const LINES: Readonly<Record<string, string>> = {
   erase: `${LOG} --offset=0`,
   help: 'read',
   import: `${LOG} ../in.ndjson`,
-  mirror: `../new ${CLUSTER} --once`,
+  mirror: `../new ${CLUSTER} --once --keep 0`,
   'partition-of': 'a --partitions=3',
   redact: `${LOG} --output=../new`,
   report: `${LOG} --html=../new`,

@@ -16,7 +16,7 @@ async function mirrorWithoutConfigs() {
   ]
   for (const topic of ['t', '_schemas']) await source.broker.seed(topic, [{ key: 'k', value: 'v' }])
   source.broker.intercept('DescribeConfigs', () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
-  await runCommand(Mirror, [dir, ...source.flags, '--once'])
+  await runCommand(Mirror, [dir, ...source.flags, '--once', '--keep=0'])
   return dir
 }
 

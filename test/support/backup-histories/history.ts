@@ -200,7 +200,7 @@ export class History {
 
   async #mirror(mayFail: boolean): Promise<boolean> {
     const ledger = this.#ledger
-    const argv = [this.#backup, '--once', ...(this.#keeps ? ['--keep', 'forever'] : [])]
+    const argv = [this.#backup, '--once', '--keep', this.#keeps ? 'forever' : '0']
     const run = await this.#run(Mirror, argv, this.#live, mayFail ? MIRROR_APIS : [])
     this.#backedUp = undefined
     if (/before they were copied/.test(run.stderr)) this.#mirrored.excuse(ledger)
