@@ -82,7 +82,7 @@ mirror was last complete, and what it lacks.`
     const target = connectionOf(flags['bootstrap-server'], flags)
     requireDataRoot(args.dir, diskFileSystem)
     const { mirror } = await import('../mirror/mirror.ts')
-    const result = await withSignal((signal) =>
+    const run = (signal: AbortSignal): Promise<MirrorResult> =>
       withProgress({ text: `Mirroring ${target.bootstrap}` }, (onProgress) =>
         mirror(target, args.dir, {
           topics: flags.topic,
@@ -95,8 +95,10 @@ mirror was last complete, and what it lacks.`
           onProgress,
           onNote: (text) => this.note(text),
         }),
-      ),
-    )
+      )
+    // A signal is the usual end of a mirror that keeps running. With --once it leaves the work unfinished.
+    const result = await (flags.once ? run(this.interruption.hold()) : withSignal(run))
+    this.interruption.signal.throwIfAborted()
     this.print(mirrorText(result, this.tableWidth))
     return result
   }

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { groupBy } from '../base/collections/group-by.ts'
+import { CorruptBatchError, type KafkatsError } from '../base/errors.ts'
 import {
   type LostOffsets,
   type MirroredTopicState,
@@ -32,16 +33,16 @@ export interface Progress {
 export class Completeness {
   readonly #folder: MirrorFolder
   readonly #now: () => number
-  readonly #onNote: (text: string) => void
+  readonly #onLoss: (error: KafkatsError) => void
   readonly #topics: Map<string, MirroredTopicState>
   #state: MirrorState
 
   constructor(
     folder: MirrorFolder,
     mirrored: readonly string[],
-    { now, onNote }: { readonly now: () => number; readonly onNote: (text: string) => void },
+    { now, onLoss }: { readonly now: () => number; readonly onLoss: (error: KafkatsError) => void },
   ) {
-    this.#onNote = onNote
+    this.#onLoss = onLoss
     this.#folder = folder
     this.#now = now
     this.#state = readMirrorState(diskFileSystem, folder.root) ?? UNKNOWN_STATE
@@ -132,10 +133,12 @@ export class Completeness {
    * Judges offsets that the cluster's cleaner has removed before they were copied. A tombstone stays for
    * `delete.retention.ms`, so none was among them if the copy was at the end, or empty, within that time.
    */
-  addCleaned({ topic, completeMs, emptyMs }: MirrorCopy): void {
+  addCleaned({ topic, completeMs, emptyMs, lacksLostEnd }: MirrorCopy): void {
     const { configs, lastCompleteTimestamp, startTimestamp } = this.#of(topic)
     const inThisRun = completeMs ?? emptyMs
-    const sinceMs = inThisRun ?? lastCompleteTimestamp ?? startTimestamp ?? -Infinity
+    // The recorded times do not hold for a copy that has lost its end since.
+    const recordedMs = lacksLostEnd ? null : (lastCompleteTimestamp ?? startTimestamp)
+    const sinceMs = inThisRun ?? recordedMs ?? -Infinity
     const limitMs =
       configs !== 'read' && inThisRun === undefined
         ? 0
@@ -171,9 +174,7 @@ export class Completeness {
     if (this.#of(topic).mayLackTombstones === true) return
     this.#change(topic, { mayLackTombstones: true })
     this.#save()
-    this.#onNote(
-      `${tombstonesText(topic)}; a new mirror has none of those keys, and misses no tombstone if it runs more often than delete.retention.ms`,
-    )
+    this.#onLoss(missedTombstonesError(topic))
   }
 
   #mayBeCompacted(topic: string): boolean {
@@ -212,8 +213,7 @@ export function writeMirrorState(root: string, state: MirrorState): void {
  * @returns false if they were there already
  */
 export function recordLoss(root: string, topic: string, lost: LostOffsets): boolean {
-  const { lostOffsets = [] } =
-    readMirrorState(diskFileSystem, root)?.topics.find((each) => each.topic === topic) ?? {}
+  const { lostOffsets = [] } = storedTopic(root, topic) ?? {}
   const covers = ({ partition, firstOffset, lastOffset }: LostOffsets): boolean =>
     partition === lost.partition && firstOffset <= lost.firstOffset && lastOffset >= lost.lastOffset
   if (lostOffsets.some(covers)) return false
@@ -222,6 +222,27 @@ export function recordLoss(root: string, topic: string, lost: LostOffsets): bool
     lostOffsets: [...lostOffsets, lost],
   })
   return true
+}
+
+/**
+ * Records that a closed mirror may have missed tombstones.
+ * @returns false if that was known already
+ */
+export function recordMissedTombstones(root: string, topic: string): boolean {
+  if (storedTopic(root, topic)?.mayLackTombstones === true) return false
+  changeStored(root, topic, { mayLackTombstones: true })
+  return true
+}
+
+export function missedTombstonesError(topic: string): KafkatsError {
+  return new CorruptBatchError(tombstonesText(topic), {
+    hint: 'a new mirror has none of those keys, and misses no tombstone if it runs more often than delete.retention.ms; later runs of this one do not fail for them',
+    kafkaError: undefined,
+  })
+}
+
+function storedTopic(root: string, topic: string): MirroredTopicState | undefined {
+  return readMirrorState(diskFileSystem, root)?.topics.find((each) => each.topic === topic)
 }
 
 /** Changes the account of a closed mirror. */

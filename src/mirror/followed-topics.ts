@@ -32,6 +32,8 @@ interface FollowedTopicsOptions {
   readonly losses: readonly MirrorLoss[]
   readonly now: () => number
   readonly onNote: (text: string) => void
+  /** Takes what makes the mirror incomplete for good. */
+  readonly onLoss: (error: KafkatsError) => void
   /** Called when a copy first reaches the high watermark. */
   readonly onCaughtUp: () => void
 }

@@ -13,7 +13,12 @@ import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
 import { lostOffsetsText } from '../internal-topics/placement/mirror-state.ts'
 import { diskFileSystem, lockDataRoot } from '../storage/index.ts'
-import { changeStored, recordLoss } from './completeness.ts'
+import {
+  changeStored,
+  missedTombstonesError,
+  recordLoss,
+  recordMissedTombstones,
+} from './completeness.ts'
 import type { MirrorOrigin } from './folder.ts'
 import { Holds } from './holds.ts'
 import { LostSegments } from './lost-segments.ts'
@@ -35,6 +40,8 @@ interface MendOptions extends MirrorOrigin {
   readonly root: string
   readonly now: () => number
   readonly onNote: (text: string) => void
+  /** Takes each loss that stays, and that no earlier run has recorded. */
+  readonly onLoss: (error: KafkatsError) => void
 }
 
 /**
@@ -42,17 +49,15 @@ interface MendOptions extends MirrorOrigin {
  * loaded, because loading removes the files that prove a loss.
  *
  * Throws BrokerRefusedError and BrokerUnreachableError for a failure that may pass, and PartitionLockedError.
- * @returns an error for each loss that stays, and that no earlier run has recorded
  */
 export async function mendLosses(
   losses: readonly MirrorLoss[],
   options: MendOptions,
-): Promise<KafkatsError[]> {
-  if (losses.length === 0) return []
-  const { root, internal, now, onNote } = options
+): Promise<void> {
+  if (losses.length === 0) return
+  const { root, internal, now, onNote, onLoss } = options
   const lock = lockDataRoot(diskFileSystem, root, {})
   try {
-    const errors: KafkatsError[] = []
     for (const loss of losses) {
       const { topic, partition } = loss
       if (topic === OFFSETS_TOPIC && !internal) {
@@ -65,11 +70,10 @@ export async function mendLosses(
         const dir = join(root, nameOf(loss))
         const hint = `"kafkats recover ${shellQuoted(dir)} --from COPY" takes them from another backup; later runs do not fail for them`
         if (recordLoss(root, topic, { ...lost, timestamp: now() }))
-          errors.push(new CorruptBatchError(text, { file: dir, hint, kafkaError: undefined }))
+          onLoss(new CorruptBatchError(text, { file: dir, hint, kafkaError: undefined }))
         else onNote(text)
       }
     }
-    return errors
   } finally {
     lock.release()
   }
@@ -79,7 +83,7 @@ type Span = Pick<MirrorLoss, 'from' | 'to'>
 
 /** @returns the parts that stay lost */
 async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]> {
-  const { cluster, root, keepMs, onNote } = options
+  const { cluster, root, keepMs, onNote, onLoss } = options
   const source = await sourceOf(loss, options)
   if (source === undefined) return [loss]
   const from = lowest(highest(loss.from, source.from), loss.to)
@@ -91,8 +95,12 @@ async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]
     const segments = new LostSegments(join(root, nameOf(loss)), loss.from)
     to = await segments.fetch(batches, { from, to })
     // The cluster may have removed a lost tombstone whose key an earlier segment of the mirror still has.
-    if (segments.skipsOffsets && loss.where === 'between')
-      changeStored(root, loss.topic, { mayLackTombstones: true })
+    if (
+      segments.skipsOffsets &&
+      loss.where === 'between' &&
+      recordMissedTombstones(root, loss.topic)
+    )
+      onLoss(missedTombstonesError(loss.topic))
     segments.place()
   }
   if (from < to)
@@ -101,13 +109,34 @@ async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]
     )
   // With --keep 0, the mirror would now remove what the cluster has deleted.
   const isMissed = keepMs > 0 && (!loss.isWholeLog || from === loss.to)
-  // A mirror that began after the deletion has lost nothing, and no file tells where it began.
-  if (keepMs > 0 && !isMissed && from > loss.from)
-    onNote(
-      `the mirror has lost the whole log of ${nameOf(loss)}, and with it what it had kept of offsets ${loss.from} to ${from - 1n}, which the cluster has deleted; only an older copy of the mirror may still have them`,
-    )
+  if (keepMs > 0 && !isMissed) reportKeptLog(loss, from, options)
   const deleted = isMissed ? [{ from: loss.from, to: from }] : []
   return [...deleted, { from: to, to: loss.to }].filter((each) => each.from < each.to)
+}
+
+/**
+ * Reports what only a lost log may have had. No offsets are recorded, because no file tells where the log began, and a mirror
+ * that began after the deletion has lost nothing.
+ */
+function reportKeptLog(loss: MirrorLoss, clusterStart: bigint, options: MendOptions): void {
+  const { root, now, onLoss } = options
+  const hasGap = clusterStart > loss.from
+  const policy = readMetadataImage(root)?.topicConfigs.get(loss.topic)?.get('cleanup.policy')
+  if (!hasGap && policy?.includes('compact') !== true) return
+  if (hasGap) changeStored(root, loss.topic, { lastGapTimestamp: now() })
+  const what = hasGap
+    ? `offsets ${loss.from} to ${clusterStart - 1n}, which the cluster has deleted`
+    : 'the records that the cluster has compacted away'
+  onLoss(
+    new CorruptBatchError(
+      `the mirror has lost the whole log of ${nameOf(loss)}, and with it what it had kept of ${what}`,
+      {
+        file: join(root, nameOf(loss)),
+        hint: 'only an older copy of the mirror may still have them; later runs do not fail for them',
+        kafkaError: undefined,
+      },
+    ),
+  )
 }
 
 /** The offsets that the cluster has of the same partition. Undefined if it gives none, or if a restore needs the copy as it is. */

@@ -1,6 +1,6 @@
 import { readCatalog } from '../client/catalog.ts'
 import { Cluster, type ClusterOptions } from '../client/cluster.ts'
-import { InvalidArgumentError } from '../base/errors.ts'
+import { InvalidArgumentError, type KafkatsError } from '../base/errors.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
 import { MirrorFolder, type MirrorOrigin, originOf } from './folder.ts'
@@ -33,7 +33,7 @@ export interface MirrorResult {
  * Copies partitions of a cluster into a log directory, byte for byte, with the rights of a consumer, and then what is
  * appended, until it is stopped. A later call continues where the directory ends.
  * @throws BrokerUnreachableError, BrokerRefusedError, InvalidArgumentError, PartitionLockedError, StorageIoError, and with `once`
- * CorruptBatchError for a new loss that the cluster cannot make up for; what was copied stays
+ * CorruptBatchError for records or tombstones that the mirror has newly lost or may have missed; what was copied stays
  */
 export async function mirror(
   target: ClusterOptions,
@@ -51,50 +51,54 @@ export async function mirror(
     )
   }
   const selection = new Selection(options.topics, internal)
+  const { now = Date.now, onNote = () => undefined, once = false } = options
+  // With `once`, the first loss ends the run after the rest was copied.
+  let loss: KafkatsError | undefined
+  const failures: unknown[] = []
+  const onLoss = (error: KafkatsError): void => {
+    if (once && loss === undefined) loss = error
+    else onNote([error.message, error.hint].join('; '))
+  }
   const cluster = await Cluster.connect(target)
   try {
     const catalog = await cluster.retrying(() => readCatalog(cluster))
     const image = stored && options.topics && readMetadataImage(root)
     await selection.check(cluster, catalog, [...(image?.topics.keys() ?? [])])
-    const { now = Date.now, onNote = () => undefined, once = false } = options
     const origin = { clusterId: catalog.clusterId, internal, keepMs }
-    const found = stored?.clusterId === catalog.clusterId ? options.findLosses?.() : undefined
-    const losses = await mendLosses(found ?? [], { ...origin, cluster, catalog, root, now, onNote })
-    // With `once`, the first loss ends the run after the rest was copied.
-    const failure = once ? losses.shift() : undefined
-    for (const { message } of losses) onNote(message)
+    const losses = (stored?.clusterId === catalog.clusterId && options.findLosses?.()) || []
+    await mendLosses(losses, { ...origin, cluster, catalog, root, now, onNote, onLoss })
     const folder = MirrorFolder.open(root, origin)
-    const mirroring = new Mirroring(cluster, folder, selection, { ...options, keepMs }, found)
-    const failures: unknown[] = []
-    try {
-      await mirroring.run(catalog)
-    } catch (error) {
-      failures.push(error)
-    }
+    const run = { ...options, keepMs, losses, onLoss }
+    const mirroring = new Mirroring(cluster, folder, selection, run)
+    await mirroring.run(catalog).catch((error: unknown) => failures.push(error))
     const { copies, groups, bytes } = mirroring
     const partitions = copies
       .toSorted(byTopicAndNumber)
       .map(({ name: partition, topicId, log: { logStartOffset, logEndOffset } }) => {
         return { partition, topicId, logStartOffset, logEndOffset }
       })
-    try {
-      folder.close()
-    } catch (error) {
-      failures.push(error)
+    folder.close()
+    if (loss === undefined && failures.length === 0) {
+      const { clusterId } = catalog
+      return {
+        root,
+        clusterId,
+        partitions,
+        groups,
+        bytes,
+        keepMs: keepMs === Infinity ? -1 : keepMs,
+      }
     }
-    if (failure !== undefined) failures.unshift(failure)
-    if (failures.length > 0) throw failures[0]
-    return {
-      root,
-      clusterId: catalog.clusterId,
-      partitions,
-      groups,
-      bytes,
-      keepMs: keepMs === Infinity ? -1 : keepMs,
-    }
+  } catch (error) {
+    failures.push(error)
   } finally {
     await cluster.close()
   }
+  // A loss goes before a later failure, because no other run fails for it.
+  const [failure] = failures
+  if (loss === undefined) throw failure
+  if (failure instanceof Error) onNote(failure.message)
+  throw loss
 }
 
 /**

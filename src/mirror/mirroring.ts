@@ -43,6 +43,14 @@ export interface MirrorOptions {
   readonly findLosses?: (() => readonly MirrorLoss[]) | undefined
 }
 
+interface RunOptions extends MirrorOptions {
+  readonly keepMs: number
+  /** What the mirror had lost before this run. */
+  readonly losses: readonly MirrorLoss[]
+  /** Takes what makes the mirror incomplete for good. */
+  readonly onLoss: (error: KafkatsError) => void
+}
+
 const REFRESH_MS = 30_000
 /** Leaders change in less time. */
 const REPORT_MS = 10_000
@@ -69,25 +77,21 @@ export class Mirroring {
   #reported: ReadonlySet<string> = new Set()
   bytes = 0
 
-  constructor(
-    cluster: Cluster,
-    folder: MirrorFolder,
-    selection: Selection,
-    options: MirrorOptions,
-    losses: readonly MirrorLoss[] = [],
-  ) {
+  constructor(cluster: Cluster, folder: MirrorFolder, selection: Selection, options: RunOptions) {
     const {
       once = false,
       giveUpMs = cluster.settings.retryTimeoutMs,
       now = Date.now,
       bytesPerSecond,
       onProgress,
+      losses,
+      onLoss,
     } = options
     this.#cluster = cluster
     this.#folder = folder
     this.#options = options
     this.#now = now
-    this.#deletions = new Deletions(folder.root, options.keepMs ?? 0, now)
+    this.#deletions = new Deletions(folder.root, options.keepMs, now)
     if (!selection.internal) this.#commits = new CommitCopy(folder.offsetsLog(), this.#deletions)
     this.#following = new ReplicaFetcher({
       cluster,
@@ -107,6 +111,7 @@ export class Mirroring {
       selection,
       now,
       losses,
+      onLoss,
       fetcher: this.#following,
       commits: this.#commits,
       deletions: this.#deletions,

@@ -74,6 +74,11 @@ export class MirrorCopy extends PartitionCopy {
     return this.#options.holds.pathOf(this.topicId) !== undefined
   }
 
+  /** Whether the copy has not yet regained the offsets that it has lost at its end. */
+  get lacksLostEnd(): boolean {
+    return this.log.logEndOffset < (this.#options.lostEndOffset ?? 0n)
+  }
+
   /** Whether the copy has reached every high watermark that it was told. */
   get isAtEnd(): boolean {
     return this.#target === undefined

@@ -4,6 +4,7 @@ import { AclOperationTypes, AclResourceTypes } from 'kafkajs'
 import { expect, it } from 'vitest'
 import Compact from '../../src/commands/compact.ts'
 import Info from '../../src/commands/info.ts'
+import Mirror from '../../src/commands/mirror.ts'
 import {
   type MirrorState,
   UNKNOWN_STATE,
@@ -76,6 +77,24 @@ it('says that a run was stopped, until another one reaches the end', async () =>
   hook.remove()
   await once(broker, root, at(3000))
   expect(await info(root)).toMatchObject({ isComplete: true, lastCompleteTimestamp: 3000 })
+})
+
+it.each([
+  [['--once'], 143],
+  [[], 0],
+])('ends after SIGTERM with %j and the status %i', async (flags, status) => {
+  const { broker, root } = await mirrored()
+  const argv = [root, '--bootstrap-server', addressOf(broker), '--keep=30d']
+  const hook = broker.intercept('Fetch', () => {
+    hook.remove()
+    process.emit('SIGTERM', 'SIGTERM')
+    return 'close'
+  })
+  const { exitStatus, stdout } = await runCommand(Mirror, [...argv, ...flags, '--json'])
+  expect([exitStatus, stdout.includes('KAFKATS_INTERRUPTED')]).toEqual([status, status !== 0])
+  expect((await info(root)).isComplete).toBe(false)
+  expect((await runCommand(Mirror, [...argv, '--once'])).exitStatus).toBe(0)
+  expect((await info(root)).isComplete).toBe(true)
 })
 
 it('records its progress while it runs, and not while it cannot list the topics', async () => {
@@ -189,8 +208,13 @@ it('may lack tombstones only after compaction and more than delete.retention.ms'
   rmSync(join(old, MIRROR_STATE_NAME))
   for (const timestamp of [20, 30, 40]) await seed(timestamp)
   const after = async (broker: Broker, root: string, ms: number) => {
-    const { notes } = await once(broker, root, at(ms))
-    return [(await info(root)).orders?.mayLackTombstones, notes.join().includes('tombstones')]
+    const error = await once(broker, root, at(ms)).then(
+      () => undefined,
+      (error: Error) => error,
+    )
+    const { orders, isComplete } = await info(root)
+    expect(isComplete).toBe(true)
+    return [orders?.mayLackTombstones, error?.message.includes('missed tombstones') ?? false]
   }
   expect(await after(first, uncleaned, 9000)).toEqual([false, false])
   expect(await after(first, old, 9000)).toEqual([null, false])

@@ -123,13 +123,31 @@ it.each([0, 2])(
   },
 )
 
-it('does not blame the cluster for what a lost directory had kept', async () => {
-  const { dir, night, baseOf, deleteBefore } = await mirrored('--keep=forever')
+it('fails once for what a lost directory had kept, and does not blame the cluster', async () => {
+  const { root, dir, night, baseOf, deleteBefore } = await mirrored('--keep=forever')
   await deleteBefore(baseOf(2))
   rmSync(dir, { recursive: true })
-  const { stderr } = await night()
+  const { exitStatus, stderr } = await night()
   expect(stderr).toContain(`what it had kept of offsets 0 to ${baseOf(2) - 1n}`)
   expect(stderr).not.toContain('before they were copied')
+  expect(exitStatus).toBe(3)
+  expect(await night()).toMatchObject({ exitStatus: 0, stderr: '' })
+  expect((await stateOf(root)).notes).toContain('lacks records of payments')
+})
+
+it.each([
+  ['forever', 3],
+  ['0', 0],
+])('a lost directory of a compacted topic with --keep %s gives %i', async (keep, status) => {
+  const broker = await source({ topics: { t: { config: { 'cleanup.policy': 'compact' } } } })
+  await broker.seed('t', [{ key: 'k', value: 'v' }])
+  const root = temporaryFolder()
+  const argv = [root, '--bootstrap-server', addressOf(broker), '--once', '--keep', keep]
+  await succeeds(Mirror, ...argv)
+  rmSync(join(root, 't-0'), { recursive: true })
+  expect((await runCommand(Mirror, argv)).exitStatus).toBe(status)
+  expect(await recordsIn(join(root, 't-0'))).toHaveLength(1)
+  await succeeds(Mirror, ...argv)
 })
 
 it('records no loss of what a replica would have deleted', async () => {
@@ -141,14 +159,20 @@ it('records no loss of what a replica would have deleted', async () => {
   expect(await stateOf(root)).toMatchObject({ lastGapTimestamp: null })
 })
 
-it('says that tombstones may be missing if the cluster has fewer records there', async () => {
-  const { root, night, baseOf, logOf, repair } = await mirrored('--keep=forever')
-  await repair(Erase, `--offset=${baseOf(1)}-${baseOf(1) + 9n}`)
-  rmSync(logOf(1))
-  expect((await night()).exitStatus).toBe(0)
-  await succeeds(Verify, root)
-  expect(await stateOf(root)).toMatchObject({ mayLackTombstones: true })
-})
+it.each([[[1]], [[-2, -1]]])(
+  'may lack tombstones if the cluster has fewer records in %j',
+  async (lost) => {
+    const { root, night, baseOf, logOf, repair } = await mirrored('--keep=forever')
+    const first = baseOf(lost[0] ?? 0)
+    await repair(Erase, `--offset=${first}-${first + 9n}`)
+    for (const at of lost) rmSync(logOf(at))
+    const { exitStatus, stderr } = await night()
+    expect([exitStatus, stderr]).toEqual([3, expect.stringContaining('missed tombstones')])
+    expect((await night()).exitStatus).toBe(0)
+    await succeeds(Verify, root)
+    expect(await stateOf(root)).toMatchObject({ mayLackTombstones: true })
+  },
+)
 
 it('takes no records of another history for the lost ones', async () => {
   const { night, baseOf, logOf, repair, produce } = await mirrored('--keep=forever')

@@ -51,7 +51,7 @@ const choiceFlags = {
     helpGroup: 'RANGE',
   }),
   'skip-damaged': Flags.boolean({
-    summary: 'Restore what can be read of a damaged source.',
+    summary: 'Restore what can be read of a damaged source, and topics that may lack tombstones.',
     helpGroup: 'RANGE',
   }),
   'no-compare': Flags.boolean({

@@ -119,6 +119,8 @@ export interface LackOptions {
   readonly topics?: readonly string[] | undefined
   /** False leaves out the sentences on groups. */
   readonly groups?: boolean | undefined
+  /** False leaves out the sentence on tombstones that may have been missed. */
+  readonly tombstones?: boolean | undefined
   /** Chooses among the recorded losses; all by default. */
   readonly isLost?: ((topic: string, offsets: LostOffsets) => boolean) | undefined
 }
@@ -157,7 +159,10 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
       ({ configs }) => configs === 'unknown',
       (names) => `the mirror has not recorded whether it could read the configs of ${names}`,
     ),
-    ...note(({ mayLackTombstones }) => mayLackTombstones === true, tombstonesText),
+    ...note(
+      (each) => each.mayLackTombstones === true && options.tombstones !== false,
+      tombstonesText,
+    ),
     ...note(
       ({ mayLackTombstones }) => mayLackTombstones === null,
       (names) => `the mirror has not always recorded whether it missed tombstones of ${names}`,

@@ -2,6 +2,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Mirror from '../../../src/commands/mirror.ts'
+import { recordMissedTombstones } from '../../../src/mirror/completeness.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { newTarget } from '../../support/restore.ts'
@@ -39,6 +40,21 @@ test("nor on those that an earlier release's mirror may lack", async () => {
   expect(stderr).toContain('has not recorded')
   expect(stdout).toContain('whose configs in the source are unknown')
   expect(stdout).not.toMatch(/kafka-configs.sh|last complete/)
+})
+
+test('a topic that may lack tombstones is restored only with --skip-damaged', async () => {
+  const [dir, target] = [await mirrorWithoutConfigs(), await newTarget()]
+  recordMissedTombstones(dir, 't')
+  for (const argv of [[dir], [dir, '--dry-run'], [dir, '--json'], [join(dir, 't-0')]]) {
+    const { exitStatus, stderr } = await target.restore(...argv)
+    expect(stderr).toMatch(/Error: .*tombstones of t,.*1 record.*new mirror.*--skip-damaged/s)
+    expect(exitStatus).toBe(3)
+  }
+  expect([...target.broker.services.metadata.image.topics.keys()]).toEqual([])
+  expect((await target.restore(dir, '--exclude-topic=t')).exitStatus).toBe(0)
+  const { exitStatus, stderr } = await target.restore(dir, '--topic=t', '--skip-damaged')
+  expect([exitStatus, stderr]).toEqual([0, expect.stringContaining('missed tombstones of t')])
+  expect(await target.records('t')).toHaveLength(1)
 })
 
 test('a topic without any directory is named last, and is no damage', async () => {

@@ -74,6 +74,7 @@ export async function planRestore(
     lackNotes(mirror, {
       topics: chosen.map(({ name }) => name),
       groups: options.restoresGroups,
+      tombstones: options.skipDamaged,
       isLost: stillLostIn(source.fs, around?.roots[0]?.dir ?? ''),
     })
   for (const text of lacks ?? []) onNote(text)

@@ -12,6 +12,8 @@ import {
   type KafkatsError,
   LossNotAcceptedError,
 } from '../../../base/errors.ts'
+import { tombstonesText } from '../../../internal-topics/placement/mirror-state.ts'
+import { namesText } from '../../../internal-topics/placement/notes.ts'
 import type { Source } from '../../../sources/locate/source.ts'
 import type { OperationOptions } from '../../../sources/operation.ts'
 import { commitToCluster } from '../commit-offsets.ts'
@@ -59,14 +61,9 @@ export function restoreIntoCluster(
     )
     const { summary } = plan
     options.onPlan(summary)
-    if (summary.damage.length > 0 && !options.skipDamaged) {
-      const hint =
-        'repair it first ("kafkats verify" says how), or restore the rest with --skip-damaged; the lacking records cannot be added afterwards'
-      options.onError(
-        new LossNotAcceptedError('nothing was changed, because the source is damaged', { hint }),
-      )
-      return summary
-    }
+    const refusals = options.skipDamaged ? [] : sourceRefusals(plan)
+    for (const error of refusals) options.onError(error)
+    if (refusals.length > 0) return summary
     if (options.dryRun) reportMembers(summary.offsets, options)
     if (options.dryRun || !(await options.confirms(summary))) return summary
     hold.beginWriting(plan.topics)
@@ -86,6 +83,34 @@ export function restoreIntoCluster(
       throw reworded(error, error.message, hints.flat().join('; '))
     }
   }).finally(() => hold.close())
+}
+
+/** Why the source is restored only with `--skip-damaged`. */
+function sourceRefusals({ summary, topics }: RestorePlan): KafkatsError[] {
+  const errors: KafkatsError[] = []
+  if (summary.damage.length > 0) {
+    errors.push(
+      new LossNotAcceptedError('nothing was changed, because the source is damaged', {
+        hint: 'repair it first ("kafkats verify" says how), or restore the rest with --skip-damaged; the lacking records cannot be added afterwards',
+      }),
+    )
+  }
+  const doubtful = topics.filter(({ source }) => source.mayLackTombstones)
+  if (doubtful.length > 0) {
+    const text = tombstonesText(namesText(doubtful.map(({ source }) => source.name)))
+    const count = doubtful
+      .flatMap(({ partitions }) => partitions)
+      .reduce((sum, { records }) => sum + records, 0)
+    errors.push(
+      new LossNotAcceptedError(
+        `${text} (${count} ${count === 1 ? 'record' : 'records'} in all); nothing was changed`,
+        {
+          hint: 'if the cluster still has the records, restore a new mirror of it; otherwise leave the topics out with --exclude-topic, or restore them as they are with --skip-damaged',
+        },
+      ),
+    )
+  }
+  return errors
 }
 
 async function restoreTopics(

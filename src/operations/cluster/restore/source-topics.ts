@@ -37,6 +37,8 @@ export interface SourceTopic {
   readonly topicId: string | undefined
   /** The offsets that groups have committed under its name are those of a later topic. */
   readonly isReplaced: boolean
+  /** A mirror has recorded that it may have missed tombstones. */
+  readonly mayLackTombstones: boolean
 }
 
 /** These name the brokers of the old cluster. */
@@ -92,14 +94,14 @@ export function sourceTopics(
   isWanted: (topic: string) => boolean,
 ): SourceTopic[] {
   const mirror = mirrorStateOf(source, around)
-  const mirrored = new Map(mirror?.topics.map(({ topic, configs }) => [topic, configs]))
+  const mirrored = new Map(mirror?.topics.map((each) => [each.topic, each]))
   const byName = groupBy(chosenPartitions(source, selection, isWanted), ({ topic }) => topic)
   const topics = Array.from(byName, ([name, partitions]): SourceTopic => {
     const id = onlyTopicId(partitions)
     const current = around?.node.topic(name)
     const isReplaced = current !== undefined && (id ?? current.topicId) !== current.topicId
     const state = isReplaced ? undefined : current
-    const recorded = mirror && (mirrored.get(name) ?? 'unknown')
+    const recorded = mirror && (mirrored.get(name)?.configs ?? 'unknown')
     const configs = recorded === 'unread' ? undefined : state && around?.node.configsOf(name)
     const isKnown = configs !== undefined && (recorded !== 'unknown' || configs.size > 0)
     const compaction =
@@ -115,6 +117,7 @@ export function sourceTopics(
       name,
       partitions,
       isReplaced,
+      mayLackTombstones: !isReplaced && mirrored.get(name)?.mayLackTombstones === true,
       targetName: selection.renames.get(name) ?? name,
       layout: state && {
         partitionCount: state.partitions.size,
