@@ -91,7 +91,7 @@ it('spares by the readable part of damaged metadata, and says when it has none',
   expect(await beforeQuestion(root, ALL)).toMatch(/the configs of .* are unknown/)
 })
 
-it('names a wrong time index, and removes nothing after its hint', async () => {
+it('names a wrong time index, by which a broker would go', async () => {
   const root = copyFixture('broker-4.1.0')
   appendFileSync(join(root, 'orders-none-0', timeIndexFileName(0n)), Buffer.alloc(1200))
   const argv = [
@@ -100,9 +100,11 @@ it('names a wrong time index, and removes nothing after its hint', async () => {
     '--config=retention.ms=604800000',
     '--now=2026-01-02T00:00Z',
   ]
-  expect(await beforeQuestion(...argv)).toMatch(/a time index of .* is wrong/)
-  await followHint((await runCommand(Retain, [...argv, '--dry-run'])).stderr)
-  expect(await succeeds(Retain, ...argv)).toContain('No segment is removed.')
+  const { stdout, stderr } = await runCommand(Retain, argv)
+  expect(stdout).toContain('No segment is removed.')
+  expect(stderr).toMatch(/a time index of .* is wrong/)
+  await followHint(stderr)
+  expect((await runCommand(Retain, argv)).stderr).not.toContain('time index')
 })
 
 it.each([

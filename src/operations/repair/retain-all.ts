@@ -49,7 +49,7 @@ export interface SparedPartition {
   readonly bytesRemoved: 0
   /** By how much the log exceeds `retention.bytes`, although no whole segment may be removed. */
   readonly excessBytes?: number
-  /** The time index by which `retention.ms` keeps the oldest segment contradicts its records. */
+  /** The time index of the oldest segment contradicts its records. A broker would go by that index. */
   readonly hasWrongTimeIndex?: true
 }
 

@@ -3,6 +3,7 @@ import {
   type ConfigProperties,
   type FileSystem,
   isDiskFull,
+  type Log,
   parseLogConfig,
   type PartitionWriter,
 } from '../../storage/index.ts'
@@ -25,7 +26,7 @@ export interface RetentionPass extends RepairResult {
   /** What decided, by Kafka's names. */
   readonly settings: ConfigProperties
   readonly segmentsRemoved: number
-  /** A time index by which `retention.ms` removes or keeps a segment contradicts its records. */
+  /** The time index of a segment whose age decides contradicts its records. A broker would go by that index. */
   readonly hasWrongTimeIndex?: true
 }
 
@@ -108,7 +109,8 @@ export function retainPartition(
         ]
   const config = { ...options.config, ...settings }
   let segmentsRemoved = 0
-  let isMisdated = false
+  /** Where the log is to start, if a wrong time index keeps the log from finding that itself. */
+  let ownStart: bigint | undefined
   const withLog = <T>(fs: FileSystem, work: (writer: PartitionWriter) => T): T =>
     withWriterKeepingProof(fs, target, { ...options, config }, (writer) => {
       restoreHighWatermark(fs, target, writer.log)
@@ -116,6 +118,7 @@ export function retainPartition(
     })
   const removeSegments = ({ log, offsets }: PartitionWriter): void => {
     const before = log.logStartOffset
+    if (ownStart !== undefined) expireBefore(log, ownStart)
     segmentsRemoved = log.deleteOldSegments()
     if (log.logStartOffset > before) offsets.set({ logStartOffset: log.logStartOffset })
   }
@@ -124,7 +127,8 @@ export function retainPartition(
     const { logStartOffset: logStartOffsetBefore } = log
     const reasons = retentionReasons(target, log, options.now)
     const { loadFindings: loaded } = log
-    isMisdated = reasons.isMisdated
+    if (reasons.isMisdated)
+      ownStart = log.segments[reasons.removed.length]?.baseOffset ?? log.logEndOffset
     removeSegments(writer)
     return {
       logStartOffset: log.logStartOffset,
@@ -142,7 +146,7 @@ export function retainPartition(
     ...result,
     settings,
     segmentsRemoved,
-    ...(isMisdated ? { hasWrongTimeIndex: true } : {}),
+    ...(ownStart !== undefined && { hasWrongTimeIndex: true }),
   })
   let logStartOffset = 0n
   let hasWork = false
@@ -166,6 +170,13 @@ export function retainPartition(
     isShownInFull: (planned) => isShownInFull(passOf(planned)),
   })
   return passOf(result)
+}
+
+/** Makes the log delete the segments below an offset, and none by its time indexes. */
+function expireBefore(log: Log, offset: bigint): void {
+  log.updateConfig({ ...log.config, retentionMs: -1n })
+  if (offset > (log.segments.at(-1)?.baseOffset ?? offset)) log.roll()
+  if (offset > (log.segments[0]?.baseOffset ?? offset)) log.incrementLogStartOffset(offset)
 }
 
 /** The rest of a pass whose segments are gone already. */

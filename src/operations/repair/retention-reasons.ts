@@ -1,15 +1,15 @@
 /** Why a retention pass removes each segment, and why it stops. */
 import { join } from 'node:path'
-import { type NewestRecord, newestRecord, timestampText } from '../../sources/scan/segment-age.ts'
+import { timestampText } from '../../sources/scan/segment-age.ts'
 import {
   deletableByLogStart,
   deletableBySize,
-  deletableByTime,
   type Log,
   logFileName,
   type LogSegment,
 } from '../../storage/index.ts'
 import type { RepairFinding, RepairTarget } from './result.ts'
+import { ageOf, type SegmentAge } from './retention-age.ts'
 
 export interface RetentionReasons {
   /** One for each segment that is removed. */
@@ -21,8 +21,8 @@ export interface RetentionReasons {
 }
 
 /**
- * Applies the rules in the order of `Log.deleteOldSegments`, before that is called. It reads only
- * the segments whose age decides.
+ * Applies the rules in the order of `Log.deleteOldSegments`, but goes by the age of the records and not
+ * by the time index. It reads only the segments whose age decides.
  */
 export function retentionReasons(target: RepairTarget, log: Log, now: bigint): RetentionReasons {
   const { config, logStartOffset, logEndOffset, highWatermark } = log
@@ -36,12 +36,6 @@ export function retentionReasons(target: RepairTarget, log: Log, now: bigint): R
   const remove = (segment: LogSegment, message: string): void => {
     removed.push({ file: fileOf(segment), bytes: segment.size, message })
   }
-  let isMisdated = false
-  const ageOf = (segment: LogSegment): string => {
-    const newest = newestRecord(segment)
-    isMisdated ||= newest !== undefined && newest.timestamp !== segment.largestTimestamp
-    return ageText(segment, newest)
-  }
 
   for (const segment of deletableByLogStart(log)) {
     remove(segment, `it is below the log start offset ${logStartOffset}`)
@@ -52,28 +46,33 @@ export function retentionReasons(target: RepairTarget, log: Log, now: bigint): R
       `deleted by size: the remaining segments hold at least retention.bytes=${config.retentionBytes}`,
     )
   }
-  if (!config.delete || config.retentionMs < 0n) return { removed, kept: [], isMisdated }
-  for (const segment of deletableByTime(rest(), now)) {
-    remove(segment, `${ageOf(segment)}, older than retention.ms=${config.retentionMs}`)
+  const kept: RepairFinding[] = []
+  let isMisdated = false
+  if (!config.delete || config.retentionMs < 0n) return { removed, kept, isMisdated }
+  // A limit of no bytes takes all that retention may ever remove.
+  const removable = new Set(
+    deletableBySize({ ...rest(), config: { ...config, retentionBytes: 0n } }),
+  )
+  for (const segment of rest().segments) {
+    if (segment.size === 0 && !removable.has(segment)) break
+    const age = ageOf(log.fs, segment)
+    isMisdated ||= age.timestamp !== segment.largestTimestamp
+    if (now - age.timestamp <= config.retentionMs) {
+      const future = age.timestamp > now ? ', in the future' : ''
+      const message = `this segment and all later ones are kept: ${ageText(age)}${future}`
+      if (segment.size > 0) kept.push({ file: fileOf(segment), message })
+      break
+    }
+    if (!removable.has(segment)) break
+    remove(segment, `${ageText(age)}, older than retention.ms=${config.retentionMs}`)
   }
-  const first = log.segments[removed.length]
-  if (first === undefined || first.size === 0) return { removed, kept: [], isMisdated }
-  const future = first.largestTimestamp > now ? ', in the future' : ''
-  const message = `this segment and all later ones are kept: ${ageOf(first)}${future}`
-  const isYoung = now - first.largestTimestamp <= config.retentionMs
-  return { removed, kept: isYoung ? [{ file: fileOf(first), message }] : [], isMisdated }
+  return { removed, kept, isMisdated }
 }
 
-/** What a broker goes by when it asks how old a segment is, and if that is not its newest record, why. */
-function ageText(segment: LogSegment, newest: NewestRecord | undefined): string {
-  const { largestTimestamp } = segment
-  const used = timestampText(largestTimestamp)
-  if (newest === undefined) {
-    return `its records have no timestamps, and its file was last changed at ${used}`
-  }
-  if (newest.timestamp === largestTimestamp) {
-    return `its newest record, at offset ${newest.offset}, has timestamp ${used}`
-  }
-  const { offset, timestamp } = newest
-  return `a broker uses the last time in its time index, ${used}, although its newest record, at offset ${offset}, has timestamp ${timestampText(timestamp)} ("kafkats reindex" rebuilds the index)`
+function ageText({ timestamp, origin }: SegmentAge): string {
+  const time = timestampText(timestamp)
+  if (origin === 'time-index') return `it is damaged, and its time index ends at ${time}`
+  return origin === 'file'
+    ? `its records have no timestamps, and its file was last changed at ${time}`
+    : `its newest record, at offset ${origin.offset}, has timestamp ${time}`
 }

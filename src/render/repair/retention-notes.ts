@@ -32,7 +32,7 @@ export function retentionWarnings(outlook: RetentionOutlook, command: RepairComm
     ),
     ...outlook.misdated.map(
       (dir) =>
-        `a time index of ${dir} is wrong, so retention.ms may remove recent records or keep old ones; "${command('reindex', dir)}" rebuilds it`,
+        `a time index of ${dir} is wrong, so a broker may remove recent records or keep old ones; "${command('reindex', dir)}" rebuilds it`,
     ),
   ]
 }

@@ -73,7 +73,6 @@ export function isPrintedInFull(pass: RetentionPass, { isVerbose }: TextLength):
 /** Whether more happens than that old segments go: recovery cuts the log, or a finding concerns the whole partition. */
 function needsAttention(pass: RetentionPass): boolean {
   return (
-    pass.hasWrongTimeIndex === true ||
     (pass.recordsRemoved ?? 0) > 0 ||
     pass.logEndOffset !== pass.logEndOffsetBefore ||
     pass.filesChanged.some(({ file, change }) => change === 'cut' && file.endsWith(LOG_SUFFIX)) ||
