@@ -1,6 +1,7 @@
 import { Args } from '@oclif/core'
 import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
-import { cutFlags } from '../cli/flags/repair.ts'
+import { canAsk } from '../cli/question.ts'
+import { cutFlags, type RepairFlags } from '../cli/flags/repair.ts'
 import {
   type IsShownInFull,
   refuseTieredRetention,
@@ -20,9 +21,12 @@ import {
 } from '../operations/repair/retain-all.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { eachPartition } from '../operations/repair/each.ts'
-import { type PlannedRetention, retentionOutlook } from '../operations/repair/retention-outlook.ts'
+import {
+  type PlannedRetention,
+  refuseUnknownTopics,
+  retentionOutlook,
+} from '../operations/repair/retention-outlook.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
-import type { TextLength } from '../render/repair/result.ts'
 import { isPrintedInFull, retentionText } from '../render/repair/retention.ts'
 import { heldSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'
 import type { PartitionError } from '../sources/error-json.ts'
@@ -48,7 +52,8 @@ cleaner-offset-checkpoint and the internal topics of Kafka, Connect, Streams and
 For log directories or several partitions, the command shows what each topic frees, the largest first, and asks once \
 in a terminal. It leaves compacted, internal and tiered topics untouched, whatever --config says. Topics with \
 cleanup.policy=compact,delete and the command topic of ksqlDB lose only what their own limits remove. A single topic \
-that you name, with --topic or by its directories, is treated like one partition. --json then prints a list.
+that you name, with --topic or by its directories, is treated like one partition. --json then prints a list. Without \
+a metadata log, which says what is compacted, a whole log directory needs --topic, --yes or an answer in a terminal.
 
 The removed segments are backed up in kafkats-cut-TIME inside the partition directory. No disk space is freed until \
 you delete that backup, unless you give --no-backup or a --backup-dir on another disk. With either, the command \
@@ -84,7 +89,7 @@ log-start-offset-checkpoint.`
     const options = this.optionsOf(flags)
     const source = this.sourceOf(argv, flags, options)
     if (argv.length > 1 || source.chosen[0]?.kind === 'data-root')
-      return this.#retainAll(source, options, this.layoutOf(flags))
+      return this.#retainAll(source, options, flags)
     return this.repairOne(args.dir, flags, {
       refuse: refuseTieredRetention,
       settings: retentionSettings,
@@ -106,8 +111,9 @@ log-start-offset-checkpoint.`
   async #retainAll(
     source: Source,
     options: RepairOptions,
-    length: TextLength,
+    flags: RepairFlags,
   ): Promise<RetentionList> {
+    const length = this.layoutOf(flags)
     const text = (list: RetentionList, isQuestion = false): string =>
       retentionText(
         list.flatMap((each) => ('error' in each ? [] : each)),
@@ -125,6 +131,8 @@ log-start-offset-checkpoint.`
       const plan = results.get(target.shown)
       return plan === undefined || 'error' in plan ? [] : { target, plan }
     })
+    const mayConsent = flags.yes === true || flags['accept-loss'] === true || canAsk()
+    if (!options.dryRun && !mayConsent) refuseUnknownTopics(planned)
     this.#noteOutlook(planned, options)
     const due = dueTargets(planned)
     if (!options.dryRun && due.length > 0) {

@@ -1,5 +1,7 @@
 import {
   appendFileSync,
+  copyFileSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -16,6 +18,7 @@ import { batchesIn } from '../../src/records/batches.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { logFileName, timeIndexFileName } from '../../src/storage/index.ts'
 import { copyFixture } from '../support/fixtures.ts'
+import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runLine } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -89,6 +92,42 @@ it('spares by the readable part of damaged metadata, and says when it has none',
   )
   rmSync(join(log, '..'), { recursive: true })
   expect(await beforeQuestion(root, ALL)).toMatch(/the configs of .* are unknown/)
+})
+
+it('needs a topic or consent for a whole directory without metadata', async () => {
+  const withoutMetadata = (): { root: string; metadata: string } => {
+    const [root, metadata] = [copyFixture('broker-4.1.0'), temporaryFolder()]
+    rmSync(join(root, 'cleaner-offset-checkpoint'))
+    renameSync(join(root, '__cluster_metadata-0'), join(metadata, '__cluster_metadata-0'))
+    copyFileSync(join(root, 'meta.properties'), join(metadata, 'meta.properties'))
+    return { root, metadata }
+  }
+  const { root, metadata } = withoutMetadata()
+  const before = folderState(root)
+  const dirs = readdirSync(root).flatMap((name) => (/-\d+$/.test(name) ? join(root, name) : []))
+  for (const argv of [[root], [root, '--json'], dirs]) {
+    const { exitStatus, output } = await runCommand(Retain, [...argv, ALL, '--no-backup'])
+    expect(output).toMatch(/up to \d+ records of .*compacted.*--topic.*--accept-loss/s)
+    expect(exitStatus).toBe(3)
+  }
+  await succeeds(Retain, root, ALL, '--dry-run')
+  expect(folderState(root)).toEqual(before)
+
+  // This removes only a segment below the log start.
+  await succeeds(Retain, root, '--config=retention.bytes=1000000000')
+  await succeeds(Retain, root, ALL, '--topic=keyed')
+  await succeeds(Retain, join(root, 'orders-none-0'), join(root, 'payments-0'), ALL)
+  await succeeds(Retain, root, metadata, ALL)
+  expect(await countOf(join(root, 'compacted-0'))).toBeGreaterThan(0)
+  for (const [flags, terminal] of [
+    [['--yes'], false],
+    [['--accept-loss'], false],
+    [[], true],
+  ] as const) {
+    const { root } = withoutMetadata()
+    await runCommand(Retain, [root, ALL, '--no-backup', ...flags], { terminal, stdin: 'y\n' })
+    expect(await countOf(join(root, 'compacted-0'))).toBe(0)
+  }
 })
 
 it('names a wrong time index, by which a broker would go', async () => {

@@ -1,6 +1,8 @@
 /** Retention over many partitions: all are planned before one is changed. */
 import { dirname } from 'node:path'
+import { groupBy } from '../../base/collections/group-by.ts'
 import { StorageIoError } from '../../base/errors.ts'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { groupByNode } from '../../sources/locate/nodes.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -58,6 +60,8 @@ export type RetentionOutcome = RetentionPass | SparedPartition
 export interface RetentionTarget extends PartitionPath {
   readonly settings: TopicSettings
   readonly rule: RetentionRule
+  /** The user has not chosen its topic, but only its whole log directory. */
+  readonly isUnchosen: boolean
   /** Set if the log is not even opened. */
   readonly spared: SparedPartition['spared'] | undefined
 }
@@ -88,6 +92,7 @@ export function retentionTargets(
   const isOneTopic =
     source.topic !== undefined ||
     (roots.length === 0 && new Set(partitions.map(({ topic }) => topic)).size === 1)
+  const wholeRoots = rootsNamedInParts(partitions.filter(({ dir }) => named.has(dir)))
   const targets = partitions.map((path): RetentionTarget => {
     const target = { ...path, node: nodes.get(path.root ?? '') ?? path.node }
     const settings = settingsOf(target.dir, given)
@@ -108,7 +113,8 @@ export function retentionTargets(
       : knowsRetention(config)
         ? undefined
         : 'no-limit'
-    return { ...target, settings, rule, spared }
+    const isUnchosen = !isOneTopic && (!named.has(path.dir) || wholeRoots.has(path.root))
+    return { ...target, settings, rule, spared, isUnchosen }
   })
   for (const text of withheldNotes(targets)) source.note(text)
   if (
@@ -117,6 +123,19 @@ export function retentionTargets(
   )
     throw unknownRetentionError()
   return targets
+}
+
+/** The log directories of which these partitions have every topic, as a shell's pattern names them. */
+function rootsNamedInParts(named: readonly PartitionPath[]): ReadonlySet<string | undefined> {
+  const whole = [...groupBy(named, ({ root }) => root)].filter(([root, own]) => {
+    const topics = new Set(own.map(({ topic }) => topic))
+    const isLeftOut = (name: string): boolean => {
+      const { topic = '', suffix } = parsePartitionFolder(name) ?? {}
+      return suffix === undefined && !isKafkasOwn(topic) && !topics.has(topic)
+    }
+    return root !== undefined && own[0]?.node?.foldersIn(root).some(isLeftOut) === false
+  })
+  return new Set(whole.map(([root]) => root))
 }
 
 /** The defaults of the broker or the cluster that are not applied, each once. */

@@ -1,5 +1,7 @@
 /** What a user must know about a plan of retention, beyond the segments that it removes. */
+import { LossNotAcceptedError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
 import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { backupBytesOf, deletedBytesOf, oldestSegmentOf } from './held-space.ts'
@@ -10,7 +12,7 @@ const MAX_LARGEST_LOGS = 3
 const LIMITS = ['retention.ms', 'retention.bytes']
 
 export interface PlannedRetention {
-  readonly target: PartitionPath & Partial<Pick<RetentionTarget, 'rule'>>
+  readonly target: PartitionPath & Partial<Pick<RetentionTarget, 'rule' | 'isUnchosen'>>
   readonly plan: RetentionOutcome
 }
 
@@ -51,11 +53,7 @@ export function retentionOutlook(
     metadataErrors: [
       ...new Set(all.flatMap(({ target }) => target.node?.metadata.error?.message ?? [])),
     ],
-    unknownTopics: topicsOf(
-      due.filter(
-        ({ target: { node, topic } }) => node?.despiteDamage().configsOf(topic) === undefined,
-      ),
-    ),
+    unknownTopics: topicsOf(due.filter(lacksConfigs)),
     unlimitedTopics: topicsOf(due.filter(overridesUnlimited)),
     protectedTopics: topicsOf(
       all.filter(({ target: { rule } }) =>
@@ -77,6 +75,32 @@ export function retentionOutlook(
       .slice(0, MAX_LARGEST_LOGS)
       .map(({ each, bytes }) => keptLog(each, bytes)),
   }
+}
+
+/**
+ * Throws LossNotAcceptedError if a whole log directory would lose records of topics whose configs are unknown. The limits were
+ * not meant for compacted topics, and nothing tells which those are.
+ */
+export function refuseUnknownTopics(all: readonly PlannedRetention[]): void {
+  const offsetsOf = ({ plan }: PlannedRetention): bigint =>
+    'spared' in plan || plan.removed === undefined
+      ? 0n
+      : plan.removed.lastOffset - plan.removed.firstOffset + 1n
+  const unknown = all.filter(
+    (each) => each.target.isUnchosen === true && offsetsOf(each) > 0n && lacksConfigs(each),
+  )
+  if (unknown.length === 0) return
+  const count = unknown.reduce((sum, each) => sum + offsetsOf(each), 0n)
+  throw new LossNotAcceptedError(
+    `the limits would remove up to ${count} ${count === 1n ? 'record' : 'records'} of ${namesText(topicsOf(unknown))}, which may be compacted, because no readable metadata log has the configs; nothing was changed`,
+    {
+      hint: 'if another directory of the node has the metadata log, name it too, so that compacted topics are spared; otherwise choose a topic with --topic; --accept-loss applies the limits to all of them',
+    },
+  )
+}
+
+function lacksConfigs({ target: { node, topic } }: PlannedRetention): boolean {
+  return node?.despiteDamage().configsOf(topic) === undefined
 }
 
 function topicsOf(some: readonly PlannedRetention[]): string[] {
