@@ -14,8 +14,9 @@ import {
 import type { Condition, Expression } from '../../sources/read/where/condition-syntax.ts'
 import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
+import { exclusionCorrections } from './erase-exclusions.ts'
 import { type Corrections, mismatchCorrections } from './erase-mismatches.ts'
-import { type EraseSelection, hasMatch } from './erase-search.ts'
+import { type EraseSelection, hasMatch, occursIn } from './erase-search.ts'
 
 /** What the records show to be a probable mistake in one condition. */
 interface Slips {
@@ -27,20 +28,19 @@ interface Slips {
 }
 
 /**
- * Throws InvalidArgumentError for conditions such as `stauts != paid`, `shipped < ordered` and `id != '5'`, which would erase what nobody meant.
- * All records of all sources can prove a name, a word or a kind right, even those that the other filters leave out.
- *
- * @param hasMatches whether the selection has any record
+ * Throws InvalidArgumentError for conditions such as `stauts != paid`, `status != piad`, `shipped < ordered` and `id != '5'`, which
+ * would erase what nobody meant. All records of all sources can prove a name, a word or a kind right, even those that the other filters leave out.
  */
 export async function refuseSlips(
   sources: readonly RecordSource[],
   selection: EraseSelection,
-  hasMatches: boolean,
+  selects: 'none' | 'some' | 'all',
 ): Promise<void> {
-  const all: Slips[] = []
-  for (const condition of selection.filter?.options.conditions ?? [])
-    all.push(await slipsOf(condition, sources, hasMatches))
   const { filter } = selection
+  const { conditions = [] } = filter?.options ?? {}
+  const hasMatches = selects !== 'none'
+  const all: Slips[] = []
+  for (const condition of conditions) all.push(await slipsOf(condition, sources, hasMatches))
   const mismatched: Corrections =
     hasMatches && filter ? await mismatchCorrections(sources, filter) : new Map()
   // Each of these terms is true of every record, so its opposite is false.
@@ -50,8 +50,14 @@ export async function refuseSlips(
       .map(({ comparison }) => [comparison, { kind: 'not', part: comparison }]),
   )
   const both = new Map([...absent, ...mismatched])
+  const excluding = await exclusionCorrections(
+    sources,
+    hasMatches ? conditions : [],
+    selects === 'all',
+  )
+  const every = new Map([...both, ...excluding])
   const onPurpose = all
-    .map((slips) => `--where ${shellQuoted(spelledOnPurpose(slips, both))}`)
+    .map((slips) => `--where ${shellQuoted(spelledOnPurpose(slips, every))}`)
     .join(' ')
   if (absent.size > 0 && (await hasMatch(sources, selectedByMistake(selection, absent)))) {
     throw new InvalidArgumentError(
@@ -71,6 +77,13 @@ export async function refuseSlips(
       { hint: `correct the value, or if no record needs to have its kind, give ${onPurpose}` },
     )
   }
+  if (excluding.size > 0 && (await hasMatch(sources, selectedByMistake(selection, every)))) {
+    const what = selects === 'all' ? 'every record' : 'records with a similar value'
+    throw new InvalidArgumentError(
+      `--where excludes a value that ${pathsText(excluding)} has in no record, and selects ${what}, so nothing was changed`,
+      { hint: `correct the value, or if no record needs to have it, give ${onPurpose}` },
+    )
+  }
 }
 
 async function slipsOf(
@@ -78,13 +91,7 @@ async function slipsOf(
   sources: readonly RecordSource[],
   hasMatches: boolean,
 ): Promise<Slips> {
-  const occurs = (expression: Expression): Promise<boolean> => {
-    const conditions = [{ expression, ignoreCase: condition.ignoreCase }]
-    return hasMatch(sources, {
-      offsets: [],
-      filter: new RecordFilter({ ...NO_FILTER, conditions }),
-    })
-  }
+  const occurs = (it: Expression): Promise<boolean> => occursIn(sources, it, condition.ignoreCase)
   const absent: Term[] = []
   const words: BareWord[] = []
   for (const term of termsOf(condition.expression)) {

@@ -125,7 +125,7 @@ export async function prepareErasures(
   else search.noteFindings()
   const hasMatches = [...selected.values()].some(({ runCount }) => runCount > 0)
   const note = hasMatches ? await checkSelectingAll(selected, selection) : undefined
-  await refuseSlips(sources, selection, hasMatches)
+  await refuseSlips(sources, selection, note !== undefined ? 'all' : hasMatches ? 'some' : 'none')
   if (note !== undefined) onNote(note)
   return erasures
 }

@@ -39,7 +39,7 @@ it.each([
 })
 
 it.each([
-  [['--where', 'status != piad']],
+  [['--where', '?status != piad']],
   [['--where', 'status < unpaid']],
   [['--where', 'tags IS NOT NULL']],
   [['--where', 'tags != null']],

@@ -35,8 +35,8 @@ it.each([
   ['shipped < ordered', 'shipped < "ordered"', 'a'],
   ['shipped > ordered', 'shipped > "ordered"', 'abc'],
   [' ( shipped <= ordered ) AND n = 2', '( shipped <= "ordered" ) AND n = 2', 'ac'],
-  ['NOT shipped = ordered', 'NOT shipped = "ordered"', ''],
-  ['shipped NOT IN (x, ordered )', 'shipped NOT IN (x, "ordered" )', ''],
+  ['NOT shipped = ordered', 'NOT ?shipped = "ordered"', ''],
+  ['shipped NOT IN (x, ordered )', '?shipped NOT IN (x, "ordered" )', ''],
   ['stay.to < stay.from', 'stay.to < "stay.from"', 'ac'],
   ['stay.to < from', 'stay.to < "from"', 'ac'],
   ['$.shipped > $.orderd', '$.shipped > "$.orderd"', 'a'],
@@ -49,6 +49,17 @@ it.each([
   ['stay != 5 AND n = 2', '?stay != 5 AND n = 2', 'ac'],
   ['n != paid', '?n != "paid"', ''],
   ['n != true OR hold != true', '?n != true OR ?hold != true', ''],
+  ['status != piad', '?status != piad', ''],
+  ["status <> 'sent'", "?status <> 'sent'", ''],
+  ['NOT status = sent AND n > 0', 'NOT ?status = sent AND n > 0', ''],
+  ['status NOT IN (sent, lost)', '?status NOT IN (sent, lost)', ''],
+  ['NOT status ~ ^x', 'NOT ?status ~ ^x', ''],
+  ['n = 1 OR n != 7', 'n = 1 OR ?n != 7', ''],
+  ['gone != true', '?gone != true', ''],
+  ['status != piad AND n > 1', '?status != piad AND n > 1', 'a'],
+  ['status != PAID AND n > 1', '?status != PAID AND n > 1', 'a'],
+  ['status != paidd AND n > 1', '?status != paidd AND n > 1', 'a'],
+  ['status NOT IN (paid, opem)', '?status NOT IN (paid, opem)', 'c'],
 ])('refuses %s, and takes %s from its hint', async (slip, meant, left) => {
   const dirs = await topic()
   const before = dirs.map((dir) => folderState(dir))
@@ -65,7 +76,11 @@ it.each([
 it.each([
   [['status != paid'], 'c'],
   [['status != PAID', '-i'], 'c'],
-  [['status != sent'], ''],
+  [['status != sent AND n > 1'], 'a'],
+  [['status != sent', '--key=b'], 'ac'],
+  [['status != piad AND n < 3'], 'c'],
+  [['status != sent OR n > 0'], ''],
+  [['status NOT IN (paid, laid)'], 'c'],
   [['status != paid', '--key=a'], 'bc'],
   [['status != paid', '--offset=1'], 'ac'],
   [['status >= paid'], 'ab'],
@@ -85,7 +100,7 @@ it.each([
   [['n NOT IN (1, true, none)'], 'a'],
   [['n != true', '--where=n != 1'], 'a'],
   [['paid != true', '--key=a'], 'bc'],
-  [['gone != true'], ''],
+  [['gone != true', '--key=c'], 'ab'],
 ])('erases by %j, also a second time', async (flags, left) => {
   const dirs = await topic()
   for (let run = 0; run < 2; run++) {

@@ -2,7 +2,7 @@ import { isOnlyText } from './comparison.ts'
 import type { Comparison, Expression } from './condition-syntax.ts'
 
 /** Each word that is looked for slows a search, and a list may have thousands. */
-const MAX_WORDS = 8
+export const MAX_WORDS = 8
 
 /** A comparison with its part in the whole condition. */
 export interface Term {

@@ -21,7 +21,7 @@ interface Path {
   readonly text: string
   /** Where it ends in the text of the condition. */
   readonly end: number
-  /** A question mark before it says that no record needs to have the field, or the kind of its value. After it, that could be a name such as `Paid?`. */
+  /** A question mark before it says that no record needs to have the field, its value, or the kind of that. After it, that could be a name such as `Paid?`. */
   readonly isOptional: boolean
 }
 
