@@ -484,8 +484,14 @@ describe('a search that finds nothing', () => {
       [Export, '--format csv'],
       [Erase, '--dry-run'],
     ] as const) {
-      const output = await run(command, root, `--topic t ${filter} ${flag}`)
+      const { output, exitStatus } = await runCommand(command, [
+        root,
+        ...`--topic t ${filter} ${flag}`.split(' '),
+      ])
       expect(output.split(`try ${hint}`)).toHaveLength(2)
+      // Connect's values are JSON, so a condition can be tried on them.
+      const isUntried = filter.startsWith('--where') && topic !== 'connect-base64'
+      expect(exitStatus).toBe(command === Erase && isUntried ? 2 : 0)
     }
     expect(await run(Read, root, `${filter} ${hint} --count`)).toMatch(/^[1-9]\d*\n$/)
   })

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import type { LogRecord } from '../../records/record.ts'
 import { isDamage } from '../../sources/read/damage.ts'
 import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
 import type { SelectedBatch } from '../../sources/read/record-pass.ts'
@@ -20,8 +20,6 @@ export interface Matches {
   readonly offsets: OffsetSet
   /** What could not be searched. That matters unless recovery removes it. */
   readonly damage: readonly KafkatsError[]
-  /** There were values to try the conditions on, and none was JSON. */
-  readonly isUnparsed: boolean
 }
 
 /** Whether the selection has more than offsets. */
@@ -43,29 +41,18 @@ export async function findMatches(
   selection: EraseSelection,
   onNote: (text: string) => void,
 ): Promise<Matches> {
-  const { offsets, filter } = selection
-  if (!needsSearch(selection)) {
-    return { offsets: OffsetSet.of(offsets), damage: [], isUnparsed: false }
-  }
+  if (!needsSearch(selection)) return { offsets: OffsetSet.of(selection.offsets), damage: [] }
   const selections = selectionsIn(source, selection)
   const found = new OffsetSet()
   const damage: KafkatsError[] = []
   for await (const { records } of batchesOf(source, selections, { damage, onNote })) {
     for (const { offset } of records()) found.add(offset, offset)
   }
-  // Conditions see the values of an internal topic decoded.
-  if (found.runCount > 0 || filter?.needsJson !== true || isKafkasOwn(source.topic))
-    return { offsets: found, damage, isUnparsed: false }
-  const others = filter.without({ key: false, value: true })
-  const tried = batchesOf(
-    source,
-    selections.map((each) => ({ ...each, filter: others })),
-  )
-  return { offsets: found, damage, isUnparsed: await hasNoJson(tried) }
+  return { offsets: found, damage }
 }
 
 /**
- * Whether any source has a selected record. It passes over damage, which {@link findMatches} reports if it matters.
+ * Whether any source has a selected record.
  * @param isLeftOut tells the records that do not count
  */
 export async function hasMatch(
@@ -74,15 +61,28 @@ export async function hasMatch(
   isLeftOut: (source: RecordSource, offset: bigint) => boolean = () => false,
 ): Promise<boolean> {
   for (const source of sources) {
-    for await (const { records } of batchesOf(source, selectionsIn(source, selection))) {
-      try {
-        for (const { offset } of records()) if (!isLeftOut(source, offset)) return true
-      } catch (error) {
-        if (!isDamage(error)) throw error
-      }
-    }
+    for await (const records of readableRecords(source, selection))
+      for (const { offset } of records) if (!isLeftOut(source, offset)) return true
   }
   return false
+}
+
+/** The selected records of each batch. It passes over damage, which {@link findMatches} reports if it matters. */
+export async function* readableRecords(
+  source: RecordSource,
+  selection: EraseSelection,
+): AsyncGenerator<Iterable<LogRecord>, void> {
+  for await (const batch of batchesOf(source, selectionsIn(source, selection)))
+    yield recordsUpToDamage(batch)
+}
+
+/** A batch whose records cannot be decoded gives none, because erasing it must still be possible. */
+function* recordsUpToDamage({ records }: SelectedBatch): Generator<LogRecord, void> {
+  try {
+    yield* records()
+  } catch (error) {
+    if (!isDamage(error)) throw error
+  }
 }
 
 /** Whether any record of the sources meets an expression, whatever the selection is. */
@@ -115,22 +115,6 @@ function rangesIn({ folder }: RecordSource, offsets: OffsetSet): SourceSelection
   }))
 }
 
-async function hasNoJson(batches: AsyncIterable<SelectedBatch>): Promise<boolean> {
-  let hasValues = false
-  for await (const { records } of batches) {
-    for (const { value } of records()) {
-      if (value === null) continue
-      try {
-        JSON.parse(value.toString())
-        return false
-      } catch {
-        hasValues = true
-      }
-    }
-  }
-  return hasValues
-}
-
 /** The keys whose newest committed record is among the erased ones, while an older value stays. */
 export async function revivedKeys(source: RecordSource, erased: OffsetSet): Promise<Buffer[]> {
   const keys = new Map<string, { hasValue: boolean; isNewestErased: boolean }>()
@@ -154,18 +138,12 @@ export async function revivedKeys(source: RecordSource, erased: OffsetSet): Prom
     .map(([key]) => Buffer.from(key, 'latin1'))
 }
 
-/** A batch whose records cannot be decoded gives none, because erasing it must still be possible. */
-function* committedRecords({
-  records,
-  isCommitted,
-}: SelectedBatch): Generator<{ key: string; offset: bigint; hasValue: boolean }, void> {
-  if (isCommitted?.() === false) return
-  try {
-    for (const { key, offset, value } of records()) {
-      if (key !== null) yield { key: key.toString('latin1'), offset, hasValue: value !== null }
-    }
-  } catch (error) {
-    if (!isDamage(error)) throw error
+function* committedRecords(
+  batch: SelectedBatch,
+): Generator<{ key: string; offset: bigint; hasValue: boolean }, void> {
+  if (batch.isCommitted?.() === false) return
+  for (const { key, offset, value } of recordsUpToDamage(batch)) {
+    if (key !== null) yield { key: key.toString('latin1'), offset, hasValue: value !== null }
   }
 }
 

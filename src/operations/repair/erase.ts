@@ -28,6 +28,7 @@ import {
   revivedKeys,
 } from './erase-search.ts'
 import { refuseSlips } from './erase-slips.ts'
+import { refuseUnparsed } from './erase-unparsed.ts'
 import { type OffsetRange, OffsetSet } from './offset-set.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
@@ -41,7 +42,7 @@ export interface EraseResult extends RepairResult {
   readonly erasedOffsets: readonly OffsetRange[]
   /** How many runs follow those. */
   readonly moreRanges: number
-  /** Nothing matched a condition, because no value is JSON. */
+  /** Nothing matched a condition, because no value of this partition is JSON, unlike in others of its topic. */
   readonly isUnparsed?: true
   /** Where the records may still be, and what follows from their absence, one sentence each. */
   readonly notes: readonly string[]
@@ -66,6 +67,8 @@ function refuseErasure(target: RepairTarget, options: RepairOptions): void {
 /** What is to be erased from one partition. */
 export interface PreparedErasure extends Matches {
   readonly revivedKeys: readonly Buffer[]
+  /** There were values to try the conditions on, and none was JSON. */
+  readonly isUnparsed: boolean
 }
 
 /** A partition whose selected records are known. */
@@ -82,7 +85,7 @@ interface Reading {
 /**
  * Finds the selected records of all partitions, and changes nothing.
  *
- * Throws InvalidArgumentError for an empty selection, a slip in a condition, the metadata log and a tiered partition.
+ * Throws InvalidArgumentError for an empty selection, a slip in a condition, values that it cannot read, the metadata log and a tiered partition.
  */
 export async function prepareErasures(
   targets: readonly PartitionPath[],
@@ -104,8 +107,7 @@ export async function prepareErasures(
     ({ dir }) => segmentBases(SwapView.over(given.fs, dir), dir).length > 0,
   )
   const sources = search.sourcesOf(logs.map((target) => folderSource(target)))
-  const erasures: PartitionErasure[] = []
-  let isAllUnparsed = true
+  const partitions = []
   const selected = new Map<RecordSource, OffsetSet>()
   for (const target of targets) {
     await yieldToEventLoop()
@@ -113,21 +115,23 @@ export async function prepareErasures(
     refuseErasure(target, options)
     const searched = sources[logs.indexOf(target)]
     const prepared = await prepare(target, searched, selection, options, onNote)
-    isAllUnparsed &&= prepared.isUnparsed
     if (searched !== undefined) selected.set(searched, prepared.offsets)
-    erasures.push({
-      ...target,
-      erase: ({ dryRun }) => erasePartition(target, prepared, { ...options, dryRun }),
-    })
+    partitions.push({ target, options, searched, prepared })
   }
-  // The results themselves say that no value is JSON.
-  if (isAllUnparsed) filter?.noteHint(onNote)
-  else search.noteFindings()
+  const unparsed = await refuseUnparsed(sources, selection, onNote)
+  search.noteFindings()
   const hasMatches = [...selected.values()].some(({ runCount }) => runCount > 0)
   const note = hasMatches ? await checkSelectingAll(selected, selection) : undefined
   await refuseSlips(sources, selection, note !== undefined ? 'all' : hasMatches ? 'some' : 'none')
   if (note !== undefined) onNote(note)
-  return erasures
+  return partitions.map(({ target, options, searched, prepared }) => {
+    const isUnparsed = searched !== undefined && unparsed.has(searched)
+    return {
+      ...target,
+      erase: ({ dryRun }) =>
+        erasePartition(target, { ...prepared, isUnparsed }, { ...options, dryRun }),
+    }
+  })
 }
 
 /** @param searched undefined for a partition without segments */
@@ -137,8 +141,8 @@ async function prepare(
   selection: EraseSelection,
   options: RepairOptions,
   onNote: Reading['onNote'],
-): Promise<PreparedErasure> {
-  const nothing = { offsets: new OffsetSet(), damage: [], isUnparsed: false, revivedKeys: [] }
+): Promise<Omit<PreparedErasure, 'isUnparsed'>> {
+  const nothing = { offsets: new OffsetSet(), damage: [], revivedKeys: [] }
   if (searched === undefined) return nothing
   const source = folderSource(target)
   const matches = await findMatches(searched, selection, onNote)

@@ -22,7 +22,7 @@ export function erasureText(results: readonly EraseResult[], length: TextLength 
     unparsed.length === 0
       ? ''
       : line(
-          `--where could not be tried on ${names(unparsed)}, because no value is JSON, ${unchanged}. For Avro or Protobuf, give --value-decoder and the schema, as for "kafkats read".`,
+          `--where could not be tried on ${names(unparsed)}, because no value is JSON, ${unchanged}.`,
         ),
     ...[...new Set(results.flatMap(({ notes }) => notes))].map((note) => line(sentence(note))),
   ].join('')

@@ -177,9 +177,9 @@ export class RecordFilter {
     return selectsAll(options) ? undefined : new RecordFilter(options, this.#test, this.#partition)
   }
 
-  /** Whether it selects only values that are JSON. */
-  get needsJson(): boolean {
-    return this.#test !== undefined
+  /** Whether its conditions have met a value that is not JSON. */
+  get hasUnparsed(): boolean {
+    return this.#test?.findings.hasUnparsed === true
   }
 
   /** Tells of values that were not JSON, and of fields that no record had. Call it after the search; it repeats nothing. */

@@ -51,17 +51,40 @@ it('searches a log whose torn end recovery removes', async () => {
   expect(await succeeds(Read, dir, '--template=%k')).toBe('b')
 })
 
-it('says that no value is JSON, and finds the records with a decoder', async () => {
+it('refuses a condition if no value is JSON, and finds the records with a decoder', async () => {
   const dir = await partitionOf('a|\x06ada\nb|\x06bob\n')
   const schema = join(temporaryFolder(), 'person.avsc')
   writeFileSync(schema, '{"type":"record","name":"P","fields":[{"name":"name","type":"string"}]}')
-  expect(await succeeds(Erase, dir, '--where=name = ada')).toMatch(
-    /^--where could not be tried.*no value is JSON/,
-  )
+  expect(await runCommand(Erase, [dir, '--where=name = ada'])).toMatchObject({
+    exitStatus: 2,
+    stderr: expect.stringMatching(/no value of t is JSON.*--value-decoder/s),
+  })
   const decoder = ['--value-decoder=avro', '--value-schema', schema]
   expect(await succeeds(Erase, dir, '--where=name = eve', ...decoder)).toMatch(/^No record/)
   await succeeds(Erase, dir, '--where=name = ada', ...decoder)
   expect(await succeeds(Read, dir, '--template=%k%s')).toBe('b\x06bob')
+})
+
+it('refuses a condition if some values name a schema, until they are decoded', async () => {
+  const dir = await partitionOf('a|{"name":"ada"}\nb|\0\0\0\0\x01\x06ada\nc|{"name":"eve"}\n')
+  const schema = join(temporaryFolder(), 'person.avsc')
+  writeFileSync(schema, '{"type":"record","name":"P","fields":[{"name":"name","type":"string"}]}')
+  const { exitStatus, stderr } = await runCommand(Erase, [dir, '--where=name = ada'])
+  expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('offset 1 of t-0')])
+  await succeeds(Erase, dir, '--where=name = eve', '--key=c')
+  expect(await succeeds(Read, dir, '--template=%k')).toBe('ab')
+  await succeeds(Erase, dir, '--where=name = ada', '--value-decoder=avro', '--value-schema', schema)
+  expect(await succeeds(Read, dir, '--template=%k')).toBe('')
+})
+
+it('erases from a topic of JSON although one partition has only a text', async () => {
+  const dirs = [await partitionOf('a|{"n":1}\nb|{"n":2}\n'), await partitionOf('c|poison\n')]
+  const { stdout, exitStatus } = await runCommand(Erase, [...dirs, '--where=n = 1', '--json'])
+  expect(exitStatus).toBe(0)
+  expect(JSON.parse(stdout)).toMatchObject([
+    { recordsErased: 1 },
+    { recordsErased: 0, isUnparsed: true },
+  ])
 })
 
 it.each([
