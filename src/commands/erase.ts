@@ -13,6 +13,7 @@ import {
   type PartitionErasure,
   prepareErasures,
 } from '../operations/repair/erase.ts'
+import { remainingErrors } from '../operations/repair/erase-copies.ts'
 import { erasureText } from '../render/repair/erasure.ts'
 import { pairDecoderFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodingOptionsOf } from '../cli/flags/value-decoder.ts'
@@ -34,12 +35,12 @@ DIR is a partition directory, or with --topic a log directory. All partitions ar
 The affected segments are rewritten as in compaction, including the active one. All other records keep their \
 offsets, and the log end, producers, leader epochs and the outcomes of transactions are unchanged. For a compacted \
 topic, the command names the keys whose older value becomes current again. \
-If no record matches, nothing is \
-changed and the exit status is 0.
+If no record matches, nothing is changed.
 
 The old segments are backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" puts them \
-back. That backup still holds the records, unless you give --no-backup. Brokers do not replicate an erasure, so \
-each replica needs the same command. A topic with tiered storage is refused.`
+back. With --no-backup, the older backups and the .deleted files in that directory are searched too. If they have \
+such records, the command names them and exits with 1. Brokers do not replicate an erasure, so each replica needs \
+the same command. A topic with tiered storage is refused.`
   static override examples = [
     {
       description: 'Show what one offset and a range would remove.',
@@ -104,7 +105,7 @@ each replica needs the same command. A topic with tiered storage is refused.`
     const source = this.sourceOf(paths, flags, options)
     const targets = topicTargets(source)
     source.reportLacks('partitions')
-    const onNote = (text: string): void => this.note(text)
+    const onNote = this.noteOnce
     const reading = { decoding: await decodingOf(decodingOptionsOf(flags), onNote), onNote }
     const erasures = await prepareErasures(targets, selection, options, reading)
     const layout = this.layoutOf(flags)
@@ -129,6 +130,8 @@ each replica needs the same command. A topic with tiered storage is refused.`
       )
     } finally {
       if (done.length > 0) this.print(erasureText(done, layout))
+      for (const { partition, remainingCopies = [] } of done)
+        for (const error of remainingErrors(partition, remainingCopies)) this.reportError(error)
     }
   }
 }

@@ -164,7 +164,7 @@ describe('erase', () => {
     const { stdout } = await runCommand(Erase, [dir, '--offset', '5,1999'])
     expect(stdout).toContain('The backup still holds the records')
     const [backup = ''] = readdirSync(dir).filter((name) => name.startsWith('kafkats-cut-'))
-    const again = await runCommand(Erase, [dir, '--offset', '5', '--no-backup'])
+    const again = await runCommand(Erase, [dir, '--offset', '5'])
     expect(again.stdout).toContain(`were not searched: ${join(dir, backup)}`)
     expect((await runCommand(Restore, [join(dir, backup)])).exitStatus).toBe(0)
     expect(filesOf(dir)).toEqual(before)

@@ -103,7 +103,8 @@ describe('--keep', () => {
       [internal, /each run needs --internal/],
     ] as const) {
       const before = folderState(dir)
-      expect(await run(dir)).toMatchObject({ exitStatus: 2, stderr: expect.stringMatching(hint) })
+      const { exitStatus, stderr } = await run(dir)
+      expect([exitStatus, stderr]).toEqual([2, expect.stringMatching(hint)])
       expect(folderState(dir)).toEqual(before)
     }
     expect([(await run(fresh)).exitStatus, existsSync(fresh)]).toEqual([2, false])

@@ -2,7 +2,7 @@ import { basename, dirname, join } from 'node:path'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
   BACKUP_FOLDER_PREFIX,
-  type FileSystem,
+  isFolder,
   LOG_SUFFIX,
   parseFileName,
   parsePartitionFolder,
@@ -13,7 +13,10 @@ import { isUtf8 } from 'node:buffer'
 import { repairCommand } from '../../sources/hints.ts'
 
 /** Where erased records still are. */
-export function remainingCopies({ dir, node }: RepairTarget, { backup }: RepairOptions): string[] {
+export function remainingCopyNotes(
+  { dir, node }: RepairTarget,
+  { backup }: RepairOptions,
+): string[] {
   const { topic = '', partition = 0 } = parsePartitionFolder(basename(dir)) ?? {}
   const replicas = node?.topic(topic)?.partitions.get(partition)?.replicas
   const others = replicas?.filter((id) => id !== node?.nodeId).map(String)
@@ -24,17 +27,14 @@ export function remainingCopies({ dir, node }: RepairTarget, { backup }: RepairO
         ? ' (the metadata log has no other)'
         : ` (also on ${others.length === 1 ? 'broker' : 'brokers'} ${namesText(others)})`
   return [
-    ...(backup
-      ? [
-          'the backup still holds the records: delete it when they must be gone, or erase with --no-backup',
-        ]
-      : []),
+    ...(backup ? ['the backup still holds the records: delete it when they must be gone'] : []),
     `each replica of the partition needs the same command${known}, because brokers do not replicate an erasure`,
   ]
 }
 
-/** Segments that an interrupted command has left beside the log. A run that changes anything removes them. */
-export function leftovers(fs: FileSystem, { dir, shown }: RepairTarget): string[] {
+/** Segments that an interrupted command has left beside the log. A run that changes anything removes them, and one without a backup searches them. */
+export function leftovers({ dir, shown }: RepairTarget, { fs, backup }: RepairOptions): string[] {
+  if (!backup) return []
   const names = fs
     .list(dir)
     .filter((name) => parseFileName(name)?.kind === 'log' && !name.endsWith(LOG_SUFFIX))
@@ -44,9 +44,15 @@ export function leftovers(fs: FileSystem, { dir, shown }: RepairTarget): string[
   ]
 }
 
-/** Backups of earlier commands, and directories of the same partition that a broker has set aside or is moving. */
-export function oldCopies(fs: FileSystem, { dir, shown, node }: RepairTarget): string[] {
-  const backups = fs.list(dir).filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
+/** Backups of earlier commands unless they were searched, and directories of the same partition that a broker has set aside or is moving. */
+export function unsearchedCopies(
+  { dir, shown, node }: RepairTarget,
+  { fs, backup }: RepairOptions,
+): string[] {
+  const backups = fs
+    .list(dir)
+    .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
+    .filter((name) => backup || !isFolder(fs, join(dir, name)))
   const beside = node?.foldersIn(dirname(dir)) ?? []
   const prefix = `${basename(dir)}.`
   const paths = [

@@ -51,6 +51,27 @@ export async function findMatches(
   return { offsets: found, damage }
 }
 
+/** Counts the selected records of a source, as far as they can be read. @param offsets any offset if it is empty */
+export async function countMatches(
+  source: RecordSource,
+  selection: EraseSelection,
+  offsets: OffsetSet,
+): Promise<{ readonly records: number; readonly hasDamage: boolean }> {
+  const damage: KafkatsError[] = []
+  const report = { damage, onNote: () => undefined }
+  let count = 0
+  for await (const { records } of batchesOf(source, selectionsIn(source, selection), report)) {
+    try {
+      for (const { offset } of records())
+        if (offsets.runCount === 0 || offsets.covers(offset, offset)) count++
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      damage.push(error)
+    }
+  }
+  return { records: count, hasDamage: damage.length > 0 }
+}
+
 /**
  * Whether any source has a selected record.
  * @param isLeftOut tells the records that do not count

@@ -8,17 +8,22 @@ import type { RepairResult, RepairTarget } from './result.ts'
 import { type RepairOptions, type RepairOutcome, runRepair } from './run.ts'
 import { refuseTiered } from './tiered.ts'
 import { withWriterKeepingProof } from './writer-pass.ts'
-import { folderSource, type RecordSource } from '../../sources/read/record-source.ts'
+import {
+  folderSource,
+  type RecordSource,
+  type SourcesWrapper,
+} from '../../sources/read/record-source.ts'
 import type { Decoding } from '../../sources/read/decoding.ts'
 import { RecordSearch } from '../../sources/read/record-search.ts'
 import { targetCompaction } from './compacted.ts'
 import { checkSelectingAll } from './erase-all.ts'
+import { findRemaining, type RemainingCopy } from './erase-copies.ts'
 import {
   emptyBatchNotes,
   leftovers,
-  oldCopies,
-  remainingCopies,
+  remainingCopyNotes,
   revivedKeyNotes,
+  unsearchedCopies,
 } from './erase-notes.ts'
 import {
   type EraseSelection,
@@ -44,6 +49,8 @@ export interface EraseResult extends RepairResult {
   readonly moreRanges: number
   /** Nothing matched a condition, because no value of this partition is JSON, unlike in others of its topic. */
   readonly isUnparsed?: true
+  /** With `--no-backup`: the older backups and leftover files of the partition that still have selected records, or may have. */
+  readonly remainingCopies?: readonly RemainingCopy[]
   /** Where the records may still be, and what follows from their absence, one sentence each. */
   readonly notes: readonly string[]
 }
@@ -69,6 +76,8 @@ export interface PreparedErasure extends Matches {
   readonly revivedKeys: readonly Buffer[]
   /** There were values to try the conditions on, and none was JSON. */
   readonly isUnparsed: boolean
+  /** Old copies are searched only if no backup is made. */
+  readonly remaining?: readonly RemainingCopy[]
 }
 
 /** A partition whose selected records are known. */
@@ -124,14 +133,21 @@ export async function prepareErasures(
   const note = hasMatches ? await checkSelectingAll(selected, selection) : undefined
   await refuseSlips(sources, selection, note !== undefined ? 'all' : hasMatches ? 'some' : 'none')
   if (note !== undefined) onNote(note)
-  return partitions.map(({ target, options, searched, prepared }) => {
-    const isUnparsed = searched !== undefined && unparsed.has(searched)
-    return {
-      ...target,
-      erase: ({ dryRun }) =>
-        erasePartition(target, { ...prepared, isUnparsed }, { ...options, dryRun }),
+  const erasures: PartitionErasure[] = []
+  const decoded: SourcesWrapper = (stored) => search.sourcesOf(stored)
+  for (const { target, options, searched, prepared } of partitions) {
+    const isDamaged = prepared.damage.length > 0
+    const found = {
+      ...prepared,
+      isUnparsed: searched !== undefined && unparsed.has(searched),
+      remaining: given.backup ? [] : await findRemaining(target, { selection, decoded, isDamaged }),
     }
-  })
+    erasures.push({
+      ...target,
+      erase: ({ dryRun }) => erasePartition(target, found, { ...options, dryRun }),
+    })
+  }
+  return erasures
 }
 
 /** @param searched undefined for a partition without segments */
@@ -162,7 +178,7 @@ export function erasePartition(
 ): EraseResult {
   const erased = new CountedErasure(prepared.offsets)
   const epochs = knownEpochs(options.fs, target.dir)
-  const copies = oldCopies(options.fs, target)
+  const copies = unsearchedCopies(target, options)
   const erase = (fs: FileSystem, erasure: Erasure): RepairOutcome =>
     withWriterKeepingProof(
       fs,
@@ -199,12 +215,15 @@ export function erasePartition(
   })
   const notes =
     erased.records === 0
-      ? leftovers(options.fs, target)
+      ? leftovers(target, options)
       : [
-          ...remainingCopies(target, options),
+          ...remainingCopyNotes(target, options),
           ...revivedKeyNotes(prepared.revivedKeys),
           ...emptyBatchNotes(target, erased.emptyBatches, result.logEndOffset),
         ]
+  // An erasure opens the log, which recovers it and removes the leftover files.
+  const remaining =
+    prepared.remaining?.filter((it) => it.backup !== null || erased.records === 0) ?? []
   const erasedOffsets = erased.offsets.ranges(MAX_LISTED_RANGES)
   return {
     ...result,
@@ -212,6 +231,7 @@ export function erasePartition(
     erasedOffsets,
     moreRanges: erased.offsets.runCount - erasedOffsets.length,
     ...(prepared.isUnparsed && { isUnparsed: true }),
+    ...(remaining.length > 0 && { remainingCopies: remaining }),
     notes: [...notes, ...copies],
   }
 }

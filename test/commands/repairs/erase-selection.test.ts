@@ -55,10 +55,11 @@ it('refuses a condition if no value is JSON, and finds the records with a decode
   const dir = await partitionOf('a|\x06ada\nb|\x06bob\n')
   const schema = join(temporaryFolder(), 'person.avsc')
   writeFileSync(schema, '{"type":"record","name":"P","fields":[{"name":"name","type":"string"}]}')
-  expect(await runCommand(Erase, [dir, '--where=name = ada'])).toMatchObject({
-    exitStatus: 2,
-    stderr: expect.stringMatching(/no value of t is JSON.*--value-decoder/s),
-  })
+  const { exitStatus, stderr } = await runCommand(Erase, [dir, '--where=name = ada'])
+  expect([exitStatus, stderr]).toEqual([
+    2,
+    expect.stringMatching(/no value of t is JSON.*--value-decoder/s),
+  ])
   const decoder = ['--value-decoder=avro', '--value-schema', schema]
   expect(await succeeds(Erase, dir, '--where=name = eve', ...decoder)).toMatch(/^No record/)
   await succeeds(Erase, dir, '--where=name = ada', ...decoder)

@@ -1,0 +1,106 @@
+/** With `--no-backup` the records must be gone, so the files that earlier commands have left beside the log are searched too. */
+import { join } from 'node:path'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { KafkatsError } from '../../base/errors.ts'
+import { repairCommand } from '../../sources/hints.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { SourcesWrapper } from '../../sources/read/record-source.ts'
+import { BACKUP_FOLDER_PREFIX, isFolder, LOG_SUFFIX, SWAP_SUFFIX } from '../../storage/index.ts'
+import { copySource } from './erase-copy-source.ts'
+import { countMatches, type EraseSelection } from './erase-search.ts'
+import { triedValues } from './erase-unparsed.ts'
+import { OffsetSet } from './offset-set.ts'
+
+/** A segment under any of its names, or the tail of one in a backup. */
+const LOG_COPY = /^\d{20}\.log(\.(deleted|cleaned|swap))?(\.from-\d+)?$/
+
+/** A file beside the log that has selected records, or may have. */
+export interface RemainingCopy {
+  /** Its name in the partition directory, or in the backup. */
+  readonly file: string
+  /** The name of that backup; null for a file of the partition directory itself. */
+  readonly backup: string | null
+  readonly records: number
+  /** Damaged or undecoded bytes may hold further records. */
+  readonly hasUnsearched: boolean
+}
+
+interface CopySearch {
+  readonly selection: EraseSelection
+  /** Gives sources the decoders of the search. */
+  readonly decoded: SourcesWrapper
+  /** The search of the log has met damage, which only a recovery removes. */
+  readonly isDamaged: boolean
+}
+
+/** Searches the files of a partition directory whose batches are no part of its log. */
+export async function findRemaining(
+  target: PartitionPath,
+  { selection, decoded, isDamaged }: CopySearch,
+): Promise<RemainingCopy[]> {
+  const offsets = OffsetSet.of(selection.offsets)
+  // The offsets of a copy are not those of the log, so the whole file is read.
+  const whole = { ...selection, offsets: [] }
+  const remaining: RemainingCopy[] = []
+  for (const { backup, file } of copiesIn(target, isDamaged)) {
+    const path = join(target.dir, backup ?? '', file)
+    for (const source of decoded([copySource(target, path, offsets)])) {
+      const { records, hasDamage } = await countMatches(source, whole, offsets)
+      const hasUnsearched = hasDamage || (await triedValues(source, whole)).encodedAt !== undefined
+      if (records > 0 || hasUnsearched) remaining.push({ file, backup, records, hasUnsearched })
+    }
+  }
+  return remaining
+}
+
+function copiesIn(
+  { fs, dir }: PartitionPath,
+  isDamaged: boolean,
+): Pick<RemainingCopy, 'file' | 'backup'>[] {
+  const names = fs.list(dir).sort()
+  // What a recovery would cut, and what an unfinished swap replaces, is in segments with their usual names.
+  const takesSegments = isDamaged || names.some((name) => name.endsWith(LOG_SUFFIX + SWAP_SUFFIX))
+  const beside = names
+    .filter((name) => takesSegments || !name.endsWith(LOG_SUFFIX))
+    .map((file) => ({ file, backup: null }))
+  const kept = names
+    .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX) && isFolder(fs, join(dir, name)))
+    .flatMap((backup) =>
+      fs
+        .list(join(dir, backup))
+        .sort()
+        .map((file) => ({ file, backup })),
+    )
+  return [...beside, ...kept].filter(({ file }) => LOG_COPY.test(file))
+}
+
+/** One error for each backup that still has selected records, and one for the leftover files. */
+export function remainingErrors(
+  partition: string,
+  copies: readonly RemainingCopy[],
+): KafkatsError[] {
+  return Array.from(
+    groupBy(copies, ({ backup }) => backup),
+    ([backup, own]) => {
+      const dir = join(partition, backup ?? '')
+      const count = own.reduce((sum, { records }) => sum + records, 0)
+      const what =
+        count === 0
+          ? 'selected records may be among damaged or undecoded bytes'
+          : count === 1
+            ? '1 selected record is still'
+            : `${count} selected records are still`
+      return new KafkatsError(
+        'KAFKATS_POLICY_VIOLATION',
+        `${what} in ${dir}: ${own.map(({ file }) => file).join(', ')}`,
+        {
+          file: dir,
+          hint:
+            backup === null
+              ? `"${repairCommand('recover', partition, '--no-backup')}" removes them`
+              : 'delete that backup once you no longer need its other records, or the repair that it can undo',
+        },
+      )
+    },
+  )
+}

@@ -1,0 +1,77 @@
+/** Reads a file beside a log as it is: a kept segment, the cut tail of one, or one that is renamed for deletion. */
+import { basename } from 'node:path'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { knownBaseOffset } from '../../sources/read/damage.ts'
+import type { ReadEvent, SourceSelection } from '../../sources/read/record-pass.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
+import { RecordWindow } from '../../sources/read/record-window.ts'
+import { mayHoldSelected, SelectedRecords } from '../../sources/read/selected-records.ts'
+import type { LogWalk } from '../../sources/scan/log-walk.ts'
+import { openWalk } from '../../sources/scan/segment-walk.ts'
+import type { OpenFile } from '../../storage/index.ts'
+import { mayHoldRecord } from './erase-damaged-bytes.ts'
+import type { OffsetSet } from './offset-set.ts'
+
+/**
+ * The batches of the file in their order, whatever their offsets are. Damage is an event only if it may hold a selected record.
+ * @param offsets batches without any of them are passed over, unless the set is empty
+ */
+export function copySource(
+  partition: PartitionPath,
+  path: string,
+  offsets: OffsetSet,
+): RecordSource {
+  return {
+    name: partition.name,
+    topic: partition.topic,
+    partition: partition.partition,
+    // The decoders find their schemas beside it.
+    folder: partition,
+    sizeInBytes: undefined,
+    isBeingWritten: () => false,
+    open: (selection) => {
+      const file = partition.fs.open(path, 'read')
+      const walk = openWalk(file, { read: 'checked' })
+      const events = eventsOf({ file, walk }, selection, offsets, isKafkasOwn(partition.topic))
+      return {
+        isDone: false,
+        next: () => events.next().value,
+        nextWindow: () => undefined,
+        refresh: () => undefined,
+        close: () => {
+          walk.close()
+          file.close()
+        },
+      }
+    },
+  }
+}
+
+function* eventsOf(
+  { file, walk }: { readonly file: OpenFile; readonly walk: LogWalk },
+  selection: SourceSelection,
+  offsets: OffsetSet,
+  isInternal: boolean,
+): Generator<ReadEvent, undefined, void> {
+  const window = new RecordWindow({ ...selection, startOffset: 0n, onEnd: () => undefined })
+  const segment = basename(file.path)
+  const faults = []
+  let hasCompression = false
+  for (let event = walk.next(); event !== undefined; event = walk.next()) {
+    if (event.kind !== 'batch') {
+      faults.push({ position: event.position, end: event.end, error: event.problem.error })
+      continue
+    }
+    const { batch, position } = event
+    hasCompression ||= batch.compressionType !== 'none'
+    if (offsets.runCount > 0 && !offsets.reaches(knownBaseOffset(batch), batch.lastOffset)) continue
+    if (!mayHoldSelected(batch, selection)) continue
+    const whole = walk.whole(batch)
+    const records = (): SelectedRecords => new SelectedRecords(whole, window)
+    yield { kind: 'batch', batch: whole, segment, position, records }
+  }
+  const wanted = { filter: selection.filter, offsets, isInternal }
+  const fault = faults.find((range) => mayHoldRecord({ ...range, file, hasCompression }, wanted))
+  if (fault !== undefined) yield { kind: 'damage', error: fault.error }
+}

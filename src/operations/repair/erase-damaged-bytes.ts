@@ -1,0 +1,94 @@
+/** The backup of a recovery consists of damaged bytes. They are no batch, but may still show a record that must be gone. */
+import {
+  LEGACY_HEADER_V0_BYTES,
+  MAGIC_POSITION,
+  MAGIC_VALUE_V2,
+  RECORD_BATCH_OVERHEAD,
+  COMPRESSION_MASK,
+  LAST_OFFSET_DELTA_POSITION,
+  LOG_OVERHEAD_BYTES,
+  LOW_ATTRIBUTES_POSITION,
+  OFFSET_POSITION,
+  SIZE_POSITION,
+} from '../../records/layout.ts'
+import type { RecordFilter } from '../../sources/read/filter.ts'
+import { isOnlyText, isTime, operandsOf } from '../../sources/read/where/comparison.ts'
+import { isEquality, termsOf } from '../../sources/read/where/condition-slips.ts'
+import type { Operand } from '../../sources/read/where/condition-syntax.ts'
+import { isZero, type OpenFile } from '../../storage/index.ts'
+import type { OffsetSet } from './offset-set.ts'
+
+/** More damage than this is not searched. */
+const MAX_SEARCHED_BYTES = 64 * 1024 * 1024
+
+interface DamagedBytes {
+  readonly file: OpenFile
+  readonly position: number
+  readonly end: number
+  /** An intact batch of the file is compressed. */
+  readonly hasCompression: boolean
+}
+
+interface Wanted {
+  /** The part of the filter that needs no decoder. */
+  readonly filter: RecordFilter | undefined
+  /** Any offset if it is empty. */
+  readonly offsets: OffsetSet
+  /** Conditions see the values of the topic decoded. */
+  readonly isInternal: boolean
+}
+
+/** False only if the bytes show that they have no selected record: by their header, or because they lack a text that it needs. */
+export function mayHoldRecord(
+  { file, position, end, hasCompression }: DamagedBytes,
+  { filter, offsets, isInternal }: Wanted,
+): boolean {
+  const length = end - position
+  if (length <= LEGACY_HEADER_V0_BYTES || isZero(file, position, end)) return false
+  if (length > MAX_SEARCHED_BYTES) return true
+  const bytes = Buffer.alloc(length)
+  file.read(bytes, 0, length, position)
+  const hasHeader = bytes[MAGIC_POSITION] === MAGIC_VALUE_V2
+  if (hasHeader && length <= RECORD_BATCH_OVERHEAD) return false
+  const isOneBatch = hasHeader && bytes.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES >= length
+  if (isOneBatch && offsets.runCount > 0) {
+    const first = bytes.readBigInt64BE(OFFSET_POSITION)
+    const last = first + BigInt(bytes.readInt32BE(LAST_OFFSET_DELTA_POSITION))
+    if (!offsets.reaches(first, last)) return false
+  }
+  const isCompressed =
+    hasHeader && (bytes.readUInt8(LOW_ATTRIBUTES_POSITION) & COMPRESSION_MASK) !== 0
+  if (isCompressed || (hasCompression && !isOneBatch) || filter === undefined) return true
+  return (
+    filter.mayBeIn(bytes, 0, length) &&
+    neededTexts(filter, isInternal).every((texts) =>
+      texts.some((text) => bytes.includes(Buffer.from(text))),
+    )
+  )
+}
+
+/** A selected record contains one text of each list. */
+function neededTexts({ options }: RecordFilter, isInternal: boolean): (readonly Uint8Array[])[] {
+  const ofConditions = options.conditions
+    .filter(({ ignoreCase }) => !ignoreCase && !isInternal)
+    .flatMap(({ expression }) => termsOf(expression))
+    .filter((term) => term.isRequired && isEquality(term))
+    .map(({ comparison }) => operandsOf(comparison))
+    .filter((operands) => operands.every(hasOneSpelling))
+    .map((operands) => operands.map(({ text }) => Buffer.from(text)))
+  const ofRecord = [
+    options.keys ?? [],
+    ...options.headers.map(({ name, value }) => [value ?? name]),
+  ]
+  const isExact = (texts: readonly (Uint8Array | string)[]): texts is readonly Uint8Array[] =>
+    texts.length > 0 && texts.every((text) => typeof text !== 'string')
+  return [...ofConditions, ...ofRecord.filter(isExact)]
+}
+
+/** JSON writers escape other characters, and write fractions and times in several ways. */
+function hasOneSpelling(operand: Operand): boolean {
+  const { text } = operand
+  return isOnlyText(operand)
+    ? /^[\w@. -]+$/.test(text) && !isTime(operand)
+    : /^[1-9]\d*$/.test(text)
+}

@@ -1,0 +1,156 @@
+import {
+  appendFileSync,
+  copyFileSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Append from '../../../src/commands/append.ts'
+import Erase from '../../../src/commands/erase.ts'
+import Read from '../../../src/commands/read.ts'
+import Recover from '../../../src/commands/recover.ts'
+import Retain from '../../../src/commands/retain.ts'
+import Truncate from '../../../src/commands/truncate.ts'
+import { logFileName } from '../../../src/storage/index.ts'
+import { copyFixture } from '../../support/fixtures.ts'
+import { folderState } from '../../support/folders/state.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { runLine } from '../../support/readers.ts'
+import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
+
+const LOG = logFileName(0n)
+
+/** Each of ann, bob and eve has one batch, at the offsets 0 to 2. */
+async function partition(codec = 'none'): Promise<string> {
+  const dir = join(temporaryFolder(), 't-0')
+  for (const [i, name] of ['ann', 'bob', 'eve'].entries()) {
+    const value = JSON.stringify({ id: 700 + i, name, note: 'x'.repeat(40) })
+    await succeeds(Append, dir, `--key=${name}`, `--value=${value}`, `--compression=${codec}`)
+  }
+  return dir
+}
+
+const forGood = (dir: string, ...flags: string[]) =>
+  runCommand(Erase, [dir, ...flags, '--no-backup'])
+
+function backupIn(dir: string): string {
+  return join(
+    dir,
+    readdirSync(dir).find((name) => name.startsWith('kafkats-cut-')) ?? expect.unreachable(),
+  )
+}
+
+const EVE = ['--key=eve', '--where=id = 702', '--value-regex=eve', '--offset=2']
+const NOBODY = ['--key=zed', '--where=id = 999', '--value-regex=zed', '--offset=9']
+
+it.each<[string, string, (dir: string) => Promise<unknown>]>([
+  ['an erasure', 'none', (dir) => succeeds(Erase, dir, '--key=eve')],
+  ['an erasure', 'zstd', (dir) => succeeds(Erase, dir, '--key=eve')],
+  ['a truncation', 'none', (dir) => succeeds(Truncate, dir, '--to-offset=2', '--yes')],
+  ['a truncation', 'gzip', (dir) => succeeds(Truncate, dir, '--to-offset=1', '--yes')],
+  ['retention', 'lz4', (dir) => succeeds(Retain, dir, '--config=retention.bytes=0', '--yes')],
+])(
+  'fails for the backup of %s with the codec %s, until it is deleted',
+  async (_, codec, repair) => {
+    const dir = await partition(codec)
+    await repair(dir)
+    const before = folderState(dir)
+    for (const filter of EVE) {
+      const { exitStatus, stderr } = await forGood(dir, filter)
+      expect(stderr).toContain(`1 selected record is still in ${backupIn(dir)}: ${LOG}`)
+      expect(exitStatus).toBe(1)
+    }
+    for (const filter of NOBODY)
+      expect(await forGood(dir, filter)).toMatchObject({ exitStatus: 0, stderr: '' })
+    expect((await runCommand(Erase, [dir, '--key=eve'])).exitStatus).toBe(0)
+    expect(folderState(dir)).toEqual(before)
+    rmSync(backupIn(dir), { recursive: true })
+    expect((await forGood(dir, '--key=eve')).exitStatus).toBe(0)
+  },
+)
+
+it('erases from the log although a backup has the records too, and lists it in JSON', async () => {
+  const root = copyFixture('broker-4.1.0')
+  await succeeds(Erase, join(root, 'payments-0'), '--offset=0-2000')
+  const argv = ['--topic=payments', '--key=customer-38', '--json']
+  for (const flags of [['--dry-run'], []]) {
+    const { exitStatus, stdout } = await forGood(root, ...argv, ...flags)
+    const [{ recordsErased, remainingCopies }] = JSON.parse(stdout) as [
+      { recordsErased: number; remainingCopies: { records: number }[] },
+    ]
+    expect([exitStatus, recordsErased > 0]).toEqual([1, true])
+    expect(
+      remainingCopies.reduce((sum, { records }) => sum + records, recordsErased),
+    ).toBeGreaterThanOrEqual(46)
+  }
+  expect(await succeeds(Read, join(root, 'payments-0'), '--key=customer-38', '--count')).toBe('0\n')
+})
+
+it.each(['deleted', 'cleaned'])(
+  'names a .%s file, unless the erasure removes it',
+  async (suffix) => {
+    const dir = await partition('gzip')
+    const bytes = readFileSync(join(dir, LOG))
+    const leftover = `${LOG}.${suffix}`
+    writeFileSync(join(dir, leftover), bytes)
+    expect((await forGood(dir, '--key=eve')).exitStatus).toBe(0)
+    expect(readdirSync(dir)).not.toContain(leftover)
+
+    writeFileSync(join(dir, leftover), bytes)
+    const { exitStatus, stderr } = await forGood(dir, '--key=eve')
+    expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(leftover)])
+    expect((await runLine(/"kafkats ([^"]+)"/.exec(stderr)?.[1] ?? '')).exitStatus).toBe(0)
+    expect((await forGood(dir, '--key=eve')).exitStatus).toBe(0)
+  },
+)
+
+it('names the segment that an interrupted erasure has not yet replaced', async () => {
+  const [dir, erased] = [await partition(), await partition()]
+  await forGood(erased, '--key=bob')
+  copyFileSync(join(erased, LOG), join(dir, `${LOG}.swap`))
+  const { exitStatus, stderr } = await forGood(dir, '--key=bob')
+  expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(`${dir}: ${LOG}\n`)])
+  await runLine(/"kafkats ([^"]+)"/.exec(stderr)?.[1] ?? '')
+  expect((await forGood(dir, '--key=bob')).exitStatus).toBe(0)
+})
+
+it.each([
+  ['none', [0, 0, 0, 0]],
+  ['gzip', [1, 1, 1, 0]],
+])('judges the torn tail of a batch with the codec %s by what it shows', async (codec, others) => {
+  const dir = await partition(codec)
+  truncateSync(join(dir, LOG), statSync(join(dir, LOG)).size - 5)
+  expect((await forGood(dir, '--key=eve')).stderr).toContain(`bytes in ${dir}: ${LOG}`)
+  await succeeds(Recover, dir)
+  for (const filter of EVE) {
+    const { exitStatus, stderr } = await forGood(dir, filter)
+    expect([exitStatus, stderr]).toEqual([1, expect.stringMatching(/may be among damaged.*from-/)])
+  }
+  for (const [i, filter] of NOBODY.entries())
+    expect((await forGood(dir, filter)).exitStatus, filter).toBe(others[i])
+})
+
+it('passes a tail that is too short for a record', async () => {
+  const dir = await partition('gzip')
+  appendFileSync(join(dir, LOG), readFileSync(join(dir, LOG)).subarray(0, 50))
+  await succeeds(Recover, dir)
+  expect((await forGood(dir, '--timestamp=2000-01-01', '--key=eve')).exitStatus).toBe(0)
+})
+
+it('searches a backup with the decoder, and does not pass it without one', async () => {
+  const dir = join(temporaryFolder(), 't-0')
+  const schema = join(temporaryFolder(), 'person.avsc')
+  writeFileSync(schema, '{"type":"record","name":"P","fields":[{"name":"name","type":"string"}]}')
+  await runCommand(Append, [dir], { stdin: '\0\0\0\0\x01\x06ada\n' })
+  await succeeds(Erase, dir, '--offset=0')
+  const decoder = ['--value-decoder=avro', '--value-schema', schema]
+  expect((await forGood(dir, '--where=name = ada', ...decoder)).stderr).toContain('1 selected')
+  expect((await forGood(dir, '--where=name = eve', ...decoder)).exitStatus).toBe(0)
+  expect((await forGood(dir, '--where=name = ada')).exitStatus).toBe(1)
+})
