@@ -219,15 +219,16 @@ it('timestamps before 1970 are read and appended again', async () => {
   expect((await runCommand(Read, [copy, '--format', 'ndjson'])).stdout).toBe(stdout)
 })
 
-it('a time index with unused entries makes a segment old, and that is said', async () => {
+it('a time index with unused entries makes a segment old for a broker, but not for retain', async () => {
   const root = join(cases, '15-padded-time-index', 'root')
   const limits = ['--config', 'retention.ms=604800000', '--config', 'cleanup.policy=delete']
   const now = ['--now', '1767226100000']
   const dir = join(root, 'orders-0')
   const run = await runCommand(Retain, [dir, ...limits, ...now, '--dry-run'])
   expect(run.stdout).toContain(
-    'a broker uses the last time in its time index, 1970-01-01T00:00:00.000Z, although its newest record, at offset 199, has timestamp 2026-01-01',
+    'are kept: its newest record, at offset 199, has timestamp 2026-01-01',
   )
+  expect(run.stderr).toContain('is wrong, so a broker may remove recent records')
   expect((await runCommand(Verify, [root])).stdout).toContain(
     'retention would date the newest record to 1970 and delete the segment',
   )

@@ -91,7 +91,7 @@ function sourceRefusals({ summary, topics }: RestorePlan): KafkatsError[] {
   if (summary.damage.length > 0) {
     errors.push(
       new LossNotAcceptedError('nothing was changed, because the source is damaged', {
-        hint: 'repair it first ("kafkats verify" says how), or restore the rest with --skip-damaged; the lacking records cannot be added afterwards',
+        hint: 'repair it first ("kafkats verify" on the directory says how), or restore the rest with --skip-damaged; the lacking records cannot be added afterwards',
       }),
     )
   }
