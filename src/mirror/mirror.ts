@@ -1,9 +1,9 @@
 import { readCatalog } from '../client/catalog.ts'
 import { Cluster, type ClusterOptions } from '../client/cluster.ts'
-import { InvalidArgumentError } from '../base/errors.ts'
+import { InvalidArgumentError, type KafkatsError } from '../base/errors.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
-import { MirrorFolder, originOf } from './folder.ts'
+import { MirrorFolder, type MirrorOrigin, originOf } from './folder.ts'
 import { mendLosses } from './losses.ts'
 import { Mirroring, type MirrorOptions } from './mirroring.ts'
 import { Selection } from './selection.ts'
@@ -33,7 +33,7 @@ export interface MirrorResult {
  * Copies partitions of a cluster into a log directory, byte for byte, with the rights of a consumer, and then what is
  * appended, until it is stopped. A later call continues where the directory ends.
  * @throws BrokerUnreachableError, BrokerRefusedError, InvalidArgumentError, PartitionLockedError, StorageIoError, and with `once`
- * CorruptBatchError for a new loss that the cluster cannot make up for; what was copied stays
+ * CorruptBatchError for records or tombstones that the mirror has newly lost or may have missed; what was copied stays
  */
 export async function mirror(
   target: ClusterOptions,
@@ -43,7 +43,7 @@ export async function mirror(
   const stored = originOf(root)
   // A mirror that began with Kafka's own topics always has them.
   const internal = options.internal === true || stored?.internal === true
-  const keepMs = options.keepMs ?? stored?.keepMs ?? 0
+  const keepMs = options.keepMs ?? defaultKeepMs(root, stored, options)
   if (internal && keepMs > 0) {
     throw new InvalidArgumentError(
       'a mirror cannot have both --keep and --internal, because an exact copy of __consumer_offsets deletes the offsets that the cluster deletes',
@@ -51,48 +51,73 @@ export async function mirror(
     )
   }
   const selection = new Selection(options.topics, internal)
+  const { now = Date.now, onNote = () => undefined, once = false } = options
+  // With `once`, the first loss ends the run after the rest was copied.
+  let loss: KafkatsError | undefined
+  const failures: unknown[] = []
+  const onLoss = (error: KafkatsError): void => {
+    if (once && loss === undefined) loss = error
+    else onNote([error.message, error.hint].join('; '))
+  }
   const cluster = await Cluster.connect(target)
   try {
     const catalog = await cluster.retrying(() => readCatalog(cluster))
     const image = stored && options.topics && readMetadataImage(root)
     await selection.check(cluster, catalog, [...(image?.topics.keys() ?? [])])
-    const { now = Date.now, onNote = () => undefined, once = false } = options
     const origin = { clusterId: catalog.clusterId, internal, keepMs }
-    const found = stored?.clusterId === catalog.clusterId ? options.findLosses?.() : undefined
-    const losses = await mendLosses(found ?? [], { ...origin, cluster, catalog, root, now, onNote })
-    // With `once`, the first loss ends the run after the rest was copied.
-    const failure = once ? losses.shift() : undefined
-    for (const { message } of losses) onNote(message)
+    const losses = (stored?.clusterId === catalog.clusterId && options.findLosses?.()) || []
+    await mendLosses(losses, { ...origin, cluster, catalog, root, now, onNote, onLoss })
     const folder = MirrorFolder.open(root, origin)
-    const mirroring = new Mirroring(cluster, folder, selection, { ...options, keepMs }, found)
-    const failures: unknown[] = []
-    try {
-      await mirroring.run(catalog)
-    } catch (error) {
-      failures.push(error)
-    }
+    const run = { ...options, keepMs, losses, onLoss }
+    const mirroring = new Mirroring(cluster, folder, selection, run)
+    await mirroring.run(catalog).catch((error: unknown) => failures.push(error))
     const { copies, groups, bytes } = mirroring
     const partitions = copies
       .toSorted(byTopicAndNumber)
       .map(({ name: partition, topicId, log: { logStartOffset, logEndOffset } }) => {
         return { partition, topicId, logStartOffset, logEndOffset }
       })
-    try {
-      folder.close()
-    } catch (error) {
-      failures.push(error)
+    folder.close()
+    if (loss === undefined && failures.length === 0) {
+      const { clusterId } = catalog
+      return {
+        root,
+        clusterId,
+        partitions,
+        groups,
+        bytes,
+        keepMs: keepMs === Infinity ? -1 : keepMs,
+      }
     }
-    if (failure !== undefined) failures.unshift(failure)
-    if (failures.length > 0) throw failures[0]
-    return {
-      root,
-      clusterId: catalog.clusterId,
-      partitions,
-      groups,
-      bytes,
-      keepMs: keepMs === Infinity ? -1 : keepMs,
-    }
+  } catch (error) {
+    failures.push(error)
   } finally {
     await cluster.close()
   }
+  // A loss goes before a later failure, because no other run fails for it.
+  const [failure] = failures
+  if (loss === undefined) throw failure
+  if (failure instanceof Error) onNote(failure.message)
+  throw loss
+}
+
+/**
+ * A duration is remembered. Zero is not, because only the user may say that a run repeats the cluster's deletions, and no
+ * duration suits every disk.
+ */
+function defaultKeepMs(
+  root: string,
+  stored: MirrorOrigin | undefined,
+  { internal }: MirrorOptions,
+): number {
+  if (stored !== undefined && stored.keepMs > 0) return stored.keepMs
+  if (internal === true) return 0
+  const hint =
+    stored?.internal === true
+      ? "a mirror with the internal topics repeats the cluster's deletions, so each run needs --internal; for a backup, name another directory and give --keep 30d"
+      : 'for a backup, give a duration such as "--keep 30d", or "--keep forever"; with "--keep 0", the mirror deletes whatever the cluster deletes, even by mistake'
+  throw new InvalidArgumentError(
+    `--keep is missing, which says how long ${root} keeps the records that the cluster deletes`,
+    { hint },
+  )
 }

@@ -22,7 +22,7 @@ export interface MirrorOptions {
   readonly topics?: readonly string[] | undefined
   /** Also Kafka's own topics. */
   readonly internal?: boolean | undefined
-  /** How long to keep what the cluster has deleted, up to Infinity; by default as in the last run, and at first 0. */
+  /** How long to keep what the cluster has deleted, up to Infinity. It is required unless the last run had a duration, or with `internal`. */
   readonly keepMs?: number | undefined
   /** The clock of `keepMs`, and of the times that the mirror records. */
   readonly now?: (() => number) | undefined
@@ -41,6 +41,14 @@ export interface MirrorOptions {
   readonly giveUpMs?: number | undefined
   /** Tells what an existing mirror has lost. The caller brings it, because the judge of losses belongs to the toolkit. */
   readonly findLosses?: (() => readonly MirrorLoss[]) | undefined
+}
+
+interface RunOptions extends MirrorOptions {
+  readonly keepMs: number
+  /** What the mirror had lost before this run. */
+  readonly losses: readonly MirrorLoss[]
+  /** Takes what makes the mirror incomplete for good. */
+  readonly onLoss: (error: KafkatsError) => void
 }
 
 const REFRESH_MS = 30_000
@@ -69,25 +77,21 @@ export class Mirroring {
   #reported: ReadonlySet<string> = new Set()
   bytes = 0
 
-  constructor(
-    cluster: Cluster,
-    folder: MirrorFolder,
-    selection: Selection,
-    options: MirrorOptions,
-    losses: readonly MirrorLoss[] = [],
-  ) {
+  constructor(cluster: Cluster, folder: MirrorFolder, selection: Selection, options: RunOptions) {
     const {
       once = false,
       giveUpMs = cluster.settings.retryTimeoutMs,
       now = Date.now,
       bytesPerSecond,
       onProgress,
+      losses,
+      onLoss,
     } = options
     this.#cluster = cluster
     this.#folder = folder
     this.#options = options
     this.#now = now
-    this.#deletions = new Deletions(folder.root, options.keepMs ?? 0, now)
+    this.#deletions = new Deletions(folder.root, options.keepMs, now)
     if (!selection.internal) this.#commits = new CommitCopy(folder.offsetsLog(), this.#deletions)
     this.#following = new ReplicaFetcher({
       cluster,
@@ -107,6 +111,7 @@ export class Mirroring {
       selection,
       now,
       losses,
+      onLoss,
       fetcher: this.#following,
       commits: this.#commits,
       deletions: this.#deletions,

@@ -1,11 +1,12 @@
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
-import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import type { LogRecord } from '../../records/record.ts'
 import { isDamage } from '../../sources/read/damage.ts'
-import type { RecordFilter } from '../../sources/read/filter.ts'
+import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
 import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
 import type { TimeRange } from '../../sources/read/time-range.ts'
+import type { Expression } from '../../sources/read/where/condition-syntax.ts'
 import { type OffsetRange, OffsetSet } from './offset-set.ts'
 
 /** The records to erase: those that meet all that is given. */
@@ -19,8 +20,6 @@ export interface Matches {
   readonly offsets: OffsetSet
   /** What could not be searched. That matters unless recovery removes it. */
   readonly damage: readonly KafkatsError[]
-  /** There were values to try the conditions on, and none was JSON. */
-  readonly isUnparsed: boolean
 }
 
 /** Whether the selection has more than offsets. */
@@ -42,29 +41,39 @@ export async function findMatches(
   selection: EraseSelection,
   onNote: (text: string) => void,
 ): Promise<Matches> {
-  const { offsets, filter } = selection
-  if (!needsSearch(selection)) {
-    return { offsets: OffsetSet.of(offsets), damage: [], isUnparsed: false }
-  }
+  if (!needsSearch(selection)) return { offsets: OffsetSet.of(selection.offsets), damage: [] }
   const selections = selectionsIn(source, selection)
   const found = new OffsetSet()
   const damage: KafkatsError[] = []
   for await (const { records } of batchesOf(source, selections, { damage, onNote })) {
     for (const { offset } of records()) found.add(offset, offset)
   }
-  // Conditions see the values of an internal topic decoded.
-  if (found.runCount > 0 || filter?.needsJson !== true || isKafkasOwn(source.topic))
-    return { offsets: found, damage, isUnparsed: false }
-  const others = filter.without({ key: false, value: true })
-  const tried = batchesOf(
-    source,
-    selections.map((each) => ({ ...each, filter: others })),
-  )
-  return { offsets: found, damage, isUnparsed: await hasNoJson(tried) }
+  return { offsets: found, damage }
+}
+
+/** Counts the selected records of a source, as far as they can be read. @param offsets any offset if it is empty */
+export async function countMatches(
+  source: RecordSource,
+  selection: EraseSelection,
+  offsets: OffsetSet,
+): Promise<{ readonly records: number; readonly hasDamage: boolean }> {
+  const damage: KafkatsError[] = []
+  const report = { damage, onNote: () => undefined }
+  let count = 0
+  for await (const { records } of batchesOf(source, selectionsIn(source, selection), report)) {
+    try {
+      for (const { offset } of records())
+        if (offsets.runCount === 0 || offsets.covers(offset, offset)) count++
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      damage.push(error)
+    }
+  }
+  return { records: count, hasDamage: damage.length > 0 }
 }
 
 /**
- * Whether any source has a selected record. It passes over damage, which {@link findMatches} reports if it matters.
+ * Whether any source has a selected record.
  * @param isLeftOut tells the records that do not count
  */
 export async function hasMatch(
@@ -73,15 +82,38 @@ export async function hasMatch(
   isLeftOut: (source: RecordSource, offset: bigint) => boolean = () => false,
 ): Promise<boolean> {
   for (const source of sources) {
-    for await (const { records } of batchesOf(source, selectionsIn(source, selection))) {
-      try {
-        for (const { offset } of records()) if (!isLeftOut(source, offset)) return true
-      } catch (error) {
-        if (!isDamage(error)) throw error
-      }
-    }
+    for await (const records of readableRecords(source, selection))
+      for (const { offset } of records) if (!isLeftOut(source, offset)) return true
   }
   return false
+}
+
+/** The selected records of each batch. It passes over damage, which {@link findMatches} reports if it matters. */
+export async function* readableRecords(
+  source: RecordSource,
+  selection: EraseSelection,
+): AsyncGenerator<Iterable<LogRecord>, void> {
+  for await (const batch of batchesOf(source, selectionsIn(source, selection)))
+    yield recordsUpToDamage(batch)
+}
+
+/** A batch whose records cannot be decoded gives none, because erasing it must still be possible. */
+function* recordsUpToDamage({ records }: SelectedBatch): Generator<LogRecord, void> {
+  try {
+    yield* records()
+  } catch (error) {
+    if (!isDamage(error)) throw error
+  }
+}
+
+/** Whether any record of the sources meets an expression, whatever the selection is. */
+export function occursIn(
+  sources: readonly RecordSource[],
+  expression: Expression,
+  ignoreCase: boolean,
+): Promise<boolean> {
+  const filter = new RecordFilter({ ...NO_FILTER, conditions: [{ expression, ignoreCase }] })
+  return hasMatch(sources, { offsets: [], filter })
 }
 
 function selectionsIn(
@@ -102,22 +134,6 @@ function rangesIn({ folder }: RecordSource, offsets: OffsetSet): SourceSelection
     startAt: reader.nearest(firstOffset),
     endOffset: lastOffset + 1n,
   }))
-}
-
-async function hasNoJson(batches: AsyncIterable<SelectedBatch>): Promise<boolean> {
-  let hasValues = false
-  for await (const { records } of batches) {
-    for (const { value } of records()) {
-      if (value === null) continue
-      try {
-        JSON.parse(value.toString())
-        return false
-      } catch {
-        hasValues = true
-      }
-    }
-  }
-  return hasValues
 }
 
 /** The keys whose newest committed record is among the erased ones, while an older value stays. */
@@ -143,18 +159,12 @@ export async function revivedKeys(source: RecordSource, erased: OffsetSet): Prom
     .map(([key]) => Buffer.from(key, 'latin1'))
 }
 
-/** A batch whose records cannot be decoded gives none, because erasing it must still be possible. */
-function* committedRecords({
-  records,
-  isCommitted,
-}: SelectedBatch): Generator<{ key: string; offset: bigint; hasValue: boolean }, void> {
-  if (isCommitted?.() === false) return
-  try {
-    for (const { key, offset, value } of records()) {
-      if (key !== null) yield { key: key.toString('latin1'), offset, hasValue: value !== null }
-    }
-  } catch (error) {
-    if (!isDamage(error)) throw error
+function* committedRecords(
+  batch: SelectedBatch,
+): Generator<{ key: string; offset: bigint; hasValue: boolean }, void> {
+  if (batch.isCommitted?.() === false) return
+  for (const { key, offset, value } of recordsUpToDamage(batch)) {
+    if (key !== null) yield { key: key.toString('latin1'), offset, hasValue: value !== null }
   }
 }
 

@@ -8,17 +8,22 @@ import type { RepairResult, RepairTarget } from './result.ts'
 import { type RepairOptions, type RepairOutcome, runRepair } from './run.ts'
 import { refuseTiered } from './tiered.ts'
 import { withWriter } from './writer-pass.ts'
-import { folderSource, type RecordSource } from '../../sources/read/record-source.ts'
+import {
+  folderSource,
+  type RecordSource,
+  type SourcesWrapper,
+} from '../../sources/read/record-source.ts'
 import type { Decoding } from '../../sources/read/decoding.ts'
 import { RecordSearch } from '../../sources/read/record-search.ts'
 import { targetCompaction } from './compacted.ts'
 import { checkSelectingAll } from './erase-all.ts'
+import { findRemaining, type RemainingCopy } from './erase-copies.ts'
 import {
   emptyBatchNotes,
   leftovers,
-  oldCopies,
-  remainingCopies,
+  remainingCopyNotes,
   revivedKeyNotes,
+  unsearchedCopies,
 } from './erase-notes.ts'
 import {
   type EraseSelection,
@@ -28,6 +33,7 @@ import {
   revivedKeys,
 } from './erase-search.ts'
 import { refuseSlips } from './erase-slips.ts'
+import { refuseUnparsed } from './erase-unparsed.ts'
 import { type OffsetRange, OffsetSet } from './offset-set.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
@@ -41,8 +47,10 @@ export interface EraseResult extends RepairResult {
   readonly erasedOffsets: readonly OffsetRange[]
   /** How many runs follow those. */
   readonly moreRanges: number
-  /** Nothing matched a condition, because no value is JSON. */
+  /** Nothing matched a condition, because no value of this partition is JSON, unlike in others of its topic. */
   readonly isUnparsed?: true
+  /** With `--no-backup`: the older backups and leftover files of the partition that still have selected records, or may have. */
+  readonly remainingCopies?: readonly RemainingCopy[]
   /** Where the records may still be, and what follows from their absence, one sentence each. */
   readonly notes: readonly string[]
 }
@@ -66,6 +74,10 @@ function refuseErasure(target: RepairTarget, options: RepairOptions): void {
 /** What is to be erased from one partition. */
 export interface PreparedErasure extends Matches {
   readonly revivedKeys: readonly Buffer[]
+  /** There were values to try the conditions on, and none was JSON. */
+  readonly isUnparsed: boolean
+  /** Old copies are searched only if no backup is made. */
+  readonly remaining?: readonly RemainingCopy[]
 }
 
 /** A partition whose selected records are known. */
@@ -82,7 +94,7 @@ interface Reading {
 /**
  * Finds the selected records of all partitions, and changes nothing.
  *
- * Throws InvalidArgumentError for an empty selection, a slip in a condition, the metadata log and a tiered partition.
+ * Throws InvalidArgumentError for an empty selection, a slip in a condition, values that it cannot read, the metadata log and a tiered partition.
  */
 export async function prepareErasures(
   targets: readonly PartitionPath[],
@@ -104,8 +116,7 @@ export async function prepareErasures(
     ({ dir }) => segmentBases(SwapView.over(given.fs, dir), dir).length > 0,
   )
   const sources = search.sourcesOf(logs.map((target) => folderSource(target)))
-  const erasures: PartitionErasure[] = []
-  let isAllUnparsed = true
+  const partitions = []
   const selected = new Map<RecordSource, OffsetSet>()
   for (const target of targets) {
     await yieldToEventLoop()
@@ -113,20 +124,29 @@ export async function prepareErasures(
     refuseErasure(target, options)
     const searched = sources[logs.indexOf(target)]
     const prepared = await prepare(target, searched, selection, options, onNote)
-    isAllUnparsed &&= prepared.isUnparsed
     if (searched !== undefined) selected.set(searched, prepared.offsets)
-    erasures.push({
-      ...target,
-      erase: ({ dryRun }) => erasePartition(target, prepared, { ...options, dryRun }),
-    })
+    partitions.push({ target, options, searched, prepared })
   }
-  // The results themselves say that no value is JSON.
-  if (isAllUnparsed) filter?.noteHint(onNote)
-  else search.noteFindings()
+  const unparsed = await refuseUnparsed(sources, selection, onNote)
+  search.noteFindings()
   const hasMatches = [...selected.values()].some(({ runCount }) => runCount > 0)
   const note = hasMatches ? await checkSelectingAll(selected, selection) : undefined
-  await refuseSlips(sources, selection, hasMatches)
+  await refuseSlips(sources, selection, note !== undefined ? 'all' : hasMatches ? 'some' : 'none')
   if (note !== undefined) onNote(note)
+  const erasures: PartitionErasure[] = []
+  const decoded: SourcesWrapper = (stored) => search.sourcesOf(stored)
+  for (const { target, options, searched, prepared } of partitions) {
+    const isDamaged = prepared.damage.length > 0
+    const found = {
+      ...prepared,
+      isUnparsed: searched !== undefined && unparsed.has(searched),
+      remaining: given.backup ? [] : await findRemaining(target, { selection, decoded, isDamaged }),
+    }
+    erasures.push({
+      ...target,
+      erase: ({ dryRun }) => erasePartition(target, found, { ...options, dryRun }),
+    })
+  }
   return erasures
 }
 
@@ -137,8 +157,8 @@ async function prepare(
   selection: EraseSelection,
   options: RepairOptions,
   onNote: Reading['onNote'],
-): Promise<PreparedErasure> {
-  const nothing = { offsets: new OffsetSet(), damage: [], isUnparsed: false, revivedKeys: [] }
+): Promise<Omit<PreparedErasure, 'isUnparsed'>> {
+  const nothing = { offsets: new OffsetSet(), damage: [], revivedKeys: [] }
   if (searched === undefined) return nothing
   const source = folderSource(target)
   const matches = await findMatches(searched, selection, onNote)
@@ -158,7 +178,7 @@ export function erasePartition(
 ): EraseResult {
   const erased = new CountedErasure(prepared.offsets)
   const epochs = knownEpochs(options.fs, target.dir)
-  const copies = oldCopies(options.fs, target)
+  const copies = unsearchedCopies(target, options)
   const erase = (fs: FileSystem, erasure: Erasure): RepairOutcome =>
     withWriter(
       fs,
@@ -195,12 +215,15 @@ export function erasePartition(
   })
   const notes =
     erased.records === 0
-      ? leftovers(options.fs, target)
+      ? leftovers(target, options)
       : [
-          ...remainingCopies(target, options),
+          ...remainingCopyNotes(target, options),
           ...revivedKeyNotes(prepared.revivedKeys),
           ...emptyBatchNotes(target, erased.emptyBatches, result.logEndOffset),
         ]
+  // An erasure opens the log, which recovers it and removes the leftover files.
+  const remaining =
+    prepared.remaining?.filter((it) => it.backup !== null || erased.records === 0) ?? []
   const erasedOffsets = erased.offsets.ranges(MAX_LISTED_RANGES)
   return {
     ...result,
@@ -208,6 +231,7 @@ export function erasePartition(
     erasedOffsets,
     moreRanges: erased.offsets.runCount - erasedOffsets.length,
     ...(prepared.isUnparsed && { isUnparsed: true }),
+    ...(remaining.length > 0 && { remainingCopies: remaining }),
     notes: [...notes, ...copies],
   }
 }
