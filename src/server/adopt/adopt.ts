@@ -180,7 +180,7 @@ export function* adoptInSteps(
     // Links are made without reading the segments, which is what they are for.
     const names = link ? [] : sources.map(({ name }) => name)
     const damageNotes = yield* wrongChecksumNotes(root, names)
-    store = KraftMetadataStore.open(root, wanted)
+    store = KraftMetadataStore.open(root, { ...wanted, keepsListeners: true })
     store.apply(changesFor(topics, logs, store.image))
     const partitions = sources.map(({ name, dir }) => ({
       ...adoptedPartition(name, fs.mounts?.shown(dir) ?? dir, logs),

@@ -43,7 +43,7 @@ export class BrokerConfig {
   readonly #numbers = new Map<string, { readonly text: string; readonly value: number }>()
   /** What was given to the broker when it was started, by Kafka's broker names. */
   readonly given: ReadonlyMap<string, string>
-  /** False for a mirror that keeps records: its logs expire only by their topics' own configs. */
+  /** False for a mirror: its logs expire only by their topics' own configs. */
   appliesDefaultRetention = true
   readonly #values: ReadonlyMap<string, string>
   readonly #givenDefaults: ConfigProperties

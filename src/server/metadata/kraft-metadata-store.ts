@@ -2,6 +2,7 @@ import { strict as assert } from 'node:assert'
 import { join } from 'node:path'
 import { wallClockMs } from '../../base/platform/timers.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
+import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { OFFSET_POSITION } from '../../records/layout.ts'
@@ -61,6 +62,8 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
   readonly folders?: (() => FolderTopics) | undefined
   /** The broker's `min.insync.replicas`, which a new metadata log stores for the cluster. */
   readonly minInsyncReplicas?: string | undefined
+  /** No broker is being started, so the registration keeps the listeners by which `wasRunByKafka` tells who ran the directory last. */
+  readonly keepsListeners?: boolean | undefined
   /** Of the metadata log's directory. */
   readonly lock?: LogOptions['lock']
 }
@@ -167,7 +170,8 @@ export class KraftMetadataStore implements FallibleStore {
           BOOTSTRAP_TRANSACTION,
         )
       }
-      yield* store.#lead(state, bootstrap !== undefined)
+      const former = options.keepsListeners === true ? state.brokers.get(nodeId) : undefined
+      yield* store.#lead(state, bootstrap !== undefined, former?.endPoints ?? [])
       if (found === undefined || bootstrap !== undefined) store.#readBack(fs, root)
       else {
         if (options.isTrial !== true) yield* replayAppended(fs, found)
@@ -307,7 +311,11 @@ export class KraftMetadataStore implements FallibleStore {
    * Registers the node and makes it lead every partition in a new epoch.
    * @param isNew the partitions' first records name it in a new epoch already
    */
-  *#lead(state: MetadataState, isNew: boolean): Steps<void> {
+  *#lead(
+    state: MetadataState,
+    isNew: boolean,
+    endPoints: RegisterBrokerRecord['endPoints'],
+  ): Steps<void> {
     const { nodeId: brokerId, level, directoryId } = this.#node
     const brokerEpoch = this.#log.logEndOffset
     this.#node = { ...this.#node, brokerEpoch }
@@ -318,7 +326,7 @@ export class KraftMetadataStore implements FallibleStore {
         isMigratingZkBroker: false,
         incarnationId: randomUuid(),
         brokerEpoch,
-        endPoints: [],
+        endPoints,
         features: SUPPORTED_FEATURES.map(({ name, min, max }) => ({
           name,
           minSupportedVersion: min,

@@ -5,12 +5,17 @@ import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
 import type { BrokerLogs, ConfigProperties, FileSystem } from '../../storage/index.ts'
-import { MIRROR_NAME } from '../../storage/index.ts'
 
 /** With this config no committed offset expires. */
 export const KEEPING_CONFIG: ConfigProperties = { 'offsets.retention.minutes': String(MAX_INT32) }
 
-export const KEEPING_NOTE = `this mirror keeps what its cluster has deleted, so the topics and groups that it has copied do not expire, are not compacted, and cannot be deleted; other topics expire only by their own configs; for an ordinary broker, serve a copy without ${MIRROR_NAME}`
+/** @param keepsDeleted the mirror has what its cluster has deleted */
+export function mirrorNote(keepsDeleted: boolean): string {
+  const kept = keepsDeleted
+    ? 'this mirror keeps what its cluster has deleted, so the topics and groups that it has copied do not expire, are not compacted, and cannot be deleted'
+    : 'this is a mirror, so the topics and groups that it has copied do not expire, and are not compacted'
+  return `${kept}; other topics expire only by their own configs; "kafkats adopt" makes a copy for an ordinary broker`
+}
 
 /** What a mirror has copied, and may have the only copy of. What clients add while it is served is theirs. */
 export interface MirroredContent {

@@ -47,6 +47,7 @@ import { TopicManager } from '../topics/topic-manager.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
+import { ensureNoneExpires, wasRunByKafka } from './retention.ts'
 
 /** What a start takes away from one log. */
 export interface LogLoss extends LostRecords {
@@ -98,7 +99,7 @@ export interface StartPlanOptions {
   /** `node.id` of a new directory. */
   readonly nodeId?: number | undefined
   readonly topics: Readonly<Record<string, InitialTopic>>
-  /** Start even if more is lost than kept. */
+  /** Start even if more is lost than kept, or retention would empty a partition. */
   readonly acceptLoss: boolean
   /** What the plan reads from: it knows later whether the directory is still the same. */
   readonly disk: UntouchedFileSystem
@@ -107,7 +108,7 @@ export interface StartPlanOptions {
 /**
  * Starts in memory, over the log directory as it is. So every reason to refuse the directory is found before anything of it
  * changes, and what the start takes away is known before it is gone.
- * @throws LossNotAcceptedError if that is more than what stays, and what a start throws
+ * @throws LossNotAcceptedError if that is more than what stays or retention would empty a partition, and what a start throws
  */
 export function planStart(root: string, options: StartPlanOptions): StartPlan {
   const { disk, level, nodeId, acceptLoss, metadataLog } = options
@@ -117,7 +118,9 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
   if (!acceptLoss) ensureOwnMetadata(root, disk, metadata)
   const verifiedLogs = new VerifiedLogs()
   ensureLogStarts(root, disk)
-  const opened = openAsClosed(root, options)
+  // A broker's own records expire, as in Kafka. What Kafka has left may be the only copy of an old disk.
+  const mayBeBackup = !acceptLoss && wasRunByKafka(metadataLog?.state, metadata.identity.nodeId)
+  const opened = openAsClosed(root, options, mayBeBackup)
   if (opened !== undefined) {
     const { offline, waiting } = opened
     const shortened = opened.opened.size === 0 ? [] : shortenedLogs(opened, notedEnds(root, disk))
@@ -149,6 +152,7 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
     if (!acceptLoss) ensureMoreIsKept(logs, losses, unclaimed)
     const { offline } = logs
     const waiting = new Map(logs.waiting)
+    if (mayBeBackup) ensureNoneExpires(logs)
     return { losses, shortened, strays: topics.strays, verifiedLogs, offline, waiting }
   } finally {
     logs.abandon()
@@ -229,13 +233,18 @@ function ensureOwnMetadata(
  * Opens the logs of a root that was closed cleanly, for good: they need no second opening.
  * @returns undefined if a start would change more than the metadata log
  */
-function openAsClosed(root: string, options: StartPlanOptions): LogManager | undefined {
+function openAsClosed(
+  root: string,
+  options: StartPlanOptions,
+  mayBeBackup: boolean,
+): LogManager | undefined {
   const { disk } = options
   const logs = LogManager.openUntouched(root, { ...options.logs, fs: disk, acceptLoss: true })
   if (logs === undefined) return undefined
   let isAsClosed = false
   try {
     const { losses } = planTopics(logs, new OverlayFileSystem(disk), options)
+    if (mayBeBackup && losses.length === 0) ensureNoneExpires(logs)
     isAsClosed = losses.length === 0 && !disk.hasRefused
   } catch (error) {
     if (!(error instanceof ChangeRefused)) throw error

@@ -3,7 +3,7 @@ import { statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
-import { performance, wallClockMs } from '../../base/platform/timers.ts'
+import { performance } from '../../base/platform/timers.ts'
 import {
   type BrokerLogs,
   diskFileSystem,
@@ -35,7 +35,7 @@ import { SingleNode } from '../nodes.ts'
 import { brokerConfigOf, createDispatcher, logOptionsOf } from './common.ts'
 import { addedPartitionNotes, formatNotes } from './format-notes.ts'
 import { lossText, shortenedText, strayText } from './keep.ts'
-import { KEEPING_CONFIG, KEEPING_NOTE, mirroredGroups, mirroredTopics } from './kept-mirror.ts'
+import { KEEPING_CONFIG, mirroredGroups, mirroredTopics, mirrorNote } from './kept-mirror.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
 import { notedEnds, planStart, shortenedLogs } from './plan.ts'
 import { retentionNotes } from './retention.ts'
@@ -51,7 +51,7 @@ import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
 import { DEFAULT_HOST, DEFAULT_PORT } from '../listen.ts'
 import { bindListeners, checkListeners, type NamedListener } from '../pending-listener.ts'
-import { keepsDeleted } from '../../internal-topics/placement/mirror-state.ts'
+import { keepsDeleted, readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { unappliedOptions } from './unapplied-options.ts'
 import {
@@ -97,13 +97,14 @@ async function startOnce(
   { fs, dirs }: ServedSource,
 ): Promise<BrokerParts> {
   const readOnly = options.readOnly === true
-  const keepsRecords = !readOnly && keepsDeleted(fs, options.dir)
+  const isMirror = !readOnly && readMirrorState(fs, options.dir) !== undefined
+  const keepsRecords = isMirror && keepsDeleted(fs, options.dir)
   const config = brokerConfigOf(
-    keepsRecords
+    isMirror
       ? { ...options, brokerConfig: { ...options.brokerConfig, ...KEEPING_CONFIG } }
       : options,
   )
-  config.appliesDefaultRetention = !keepsRecords
+  config.appliesDefaultRetention = !isMirror
   const listeners = checkedListeners(options)
   refuseClusterDirectory(fs, options.dir)
   const startedAt = performance.now()
@@ -129,7 +130,7 @@ async function startOnce(
   let onLateFailure: LogManagerOptions['onLateFailure']
   const noConfigs: ReadonlyMap<string, string> = new Map()
   config.useDynamic(() => (metadata?.image ?? found)?.brokerConfigs ?? noConfigs)
-  const hasTopic = keepsRecords ? mirroredTopics(fs, options.dir, found) : undefined
+  const hasTopic = isMirror ? mirroredTopics(fs, options.dir, found) : undefined
   const logOptions: LogManagerOptions = {
     ...logOptionsOf(config, options),
     fs,
@@ -210,7 +211,10 @@ async function startOnce(
       replicas,
       producerIds,
       keepsRecords,
-      mirrored: hasTopic && { hasTopic, hasGroup: mirroredGroups(logs, store.image, hasTopic) },
+      mirrored:
+        keepsRecords && hasTopic
+          ? { hasTopic, hasGroup: mirroredGroups(logs, store.image, hasTopic) }
+          : undefined,
       metadata: store,
       node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },
       nodes: new SingleNode(isLed, () => store.image),
@@ -276,7 +280,7 @@ async function startOnce(
       ...freeLogNotes(fs, dirs),
       ...(readOnly ? shortenedLogs(logs, ends).map(shortenedText) : []),
       ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),
-      ...(keepsRecords ? [KEEPING_NOTE] : []),
+      ...(isMirror ? [mirrorNote(keepsRecords)] : []),
       ...unappliedOptions(services, topics),
     ]
     const losses = [
@@ -284,10 +288,7 @@ async function startOnce(
       ...(plan?.shortened ?? []).map(shortenedText),
       ...strays.map(strayText),
     ]
-    const upcoming =
-      planned === undefined || keepsRecords
-        ? []
-        : retentionNotes(planned.logs, BigInt(wallClockMs()))
+    const upcoming = planned === undefined || isMirror ? [] : retentionNotes(planned.logs)
     return {
       services,
       logs,
