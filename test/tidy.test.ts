@@ -64,6 +64,11 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
 /** Layers that other layers take only through a door, and which file that is. */
 const DOORS: Readonly<Record<string, string>> = { storage: 'storage/index.ts' }
 
+/** The broker does not repeat the rules for what is lost, so one of its files may import one of the toolkit's. */
+const EXCEPTIONS: Readonly<Record<string, string>> = {
+  'server/start/prior-losses.ts': 'sources/locate/losses/root-losses.ts',
+}
+
 /** A handler returns steps and declares its cost. It neither runs them nor chooses a lane. */
 const SCHEDULER_FILES = [
   'base/concurrency/scheduler.ts',
@@ -154,6 +159,7 @@ function problemOf({ from, to, specifier }: Import): string | undefined {
   if (target === layer) {
     return rankOf(to) > rankOf(from) ? `${partOf(from)} may not import ${partOf(to)}` : undefined
   }
+  if (EXCEPTIONS[from] === to) return undefined
   if (LAYERS[layer]?.includes(target) !== true) return `${layer} may not import ${target}`
   const door = DOORS[target]
   if (door !== undefined && to !== door) return `${layer} takes ${target} through src/${door} only`

@@ -27,7 +27,7 @@ import { openedLines } from '../render/opened-logs.ts'
 import type { ServedSource } from '../server/start/single-node.ts'
 import { diskFileSystem, freeLogsIn, hasLiveWriter } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
-import { noteUnserved } from '../sources/locate/losses/root-losses.ts'
+import { findUnserved, unservedNote } from '../sources/locate/losses/root-losses.ts'
 
 const READABLE_BY_OTHERS = 0o077
 
@@ -41,9 +41,12 @@ Kafka.
 
 When it is ready, the broker prints "listening on HOST:PORT" on stdout. SIGTERM, SIGINT and SIGHUP shut it down \
 cleanly, and a second signal ends it at once. After a crash it recovers as Kafka does, by truncating each log at \
-the first damage. It reports what was lost and keeps a backup in the partition directory. If more would be lost \
-than kept, a single node changes nothing and exits, unless you give --accept-loss. A broker in a cluster fetches \
-the lost records from the leader.
+the first damage. It reports what was lost and keeps a backup in the partition directory. A broker in a cluster \
+fetches the lost records from the leader.
+
+A single node changes nothing and exits with status 3 if it would lose more than it keeps, if it would hide that \
+records are lost, or if retention would empty a partition of a directory that Kafka ran last. --accept-loss starts \
+it anyway.
 
 With --read-only, nothing is written or locked, so DIR may be a backup or a read-only mount. Records are served up \
 to the checkpointed high watermark, or with --to-end up to the log end.
@@ -152,9 +155,7 @@ The users file has one name:password or name:verifier on each line.`
     if (addressFiles.length > 0 && !isRefused()) removeAddressFiles(announcement)
     if (source !== undefined && flags.adopt !== undefined)
       await this.#adopt(source, flags.adopt, flags)
-    if (!isRead)
-      for (const each of [dir, ...moreDirs])
-        noteUnserved(diskFileSystem, each, (text) => lines.tell(text, 'warn'))
+    if (settings.controllers !== undefined) noteUnserved([dir, ...moreDirs], lines)
     let fail = (): void => undefined
     const failed = new Promise<void>((done) => (fail = done))
     const onFatal = (): void => {
@@ -201,6 +202,7 @@ The users file has one name:password or name:verifier on each line.`
         releaseVersion: flags['release-version'],
         acceptLoss: flags['accept-loss'],
         onNote,
+        losses: from.losses,
       },
       this.interruption,
     )
@@ -256,6 +258,14 @@ function noteReadOnly(source: Source, { fs, dirs }: ServedSource): void {
   const except = dirs.flatMap((dir) => freeLogsIn(fs, dir).map((name) => join(dir, name)))
   source.notePassedOver({ except })
   source.reportLacks('logs')
+}
+
+/** A broker of a cluster fetches from the leader what it has lost, so it needs no consent. */
+function noteUnserved(dirs: readonly string[], lines: LogLines): void {
+  for (const dir of dirs) {
+    const { absences, notes } = findUnserved(dir)
+    for (const text of [...absences.map(unservedNote), ...notes]) lines.tell(text, 'warn')
+  }
 }
 
 /** Node cannot start a thread in a working directory that was removed. */

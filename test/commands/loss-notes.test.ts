@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { noteLosses } from '../../src/sources/locate/losses/loss-report.ts'
-import { noteUnserved } from '../../src/sources/locate/losses/root-losses.ts'
+import { findUnserved, unservedNote } from '../../src/sources/locate/losses/root-losses.ts'
 import {
   diskFileSystem as fs,
   logFileName,
@@ -39,8 +39,7 @@ it.each([
 })
 
 it('names the lost segments of a log directory that is to be served', () => {
-  const notes: string[] = []
-  noteUnserved(fs, withLostEnd(), (text) => notes.push(text))
+  const notes = findUnserved(withLostEnd()).absences.map(unservedNote)
   expect(notes).toEqual([expect.stringMatching(LOSS)])
 })
 
@@ -51,8 +50,7 @@ it.each([
   const root = copyFixture('broker-4.1.0')
   for (const nameOf of [logFileName, offsetIndexFileName, timeIndexFileName])
     rmSync(join(root, 'orders-none-0', nameOf(base)))
-  const notes: string[] = []
-  noteUnserved(fs, root, (text) => notes.push(text))
+  const notes = findUnserved(root).absences.map(unservedNote)
   expect(notes).toEqual([expect.stringContaining(`offsets ${base} to ${last} are lost`)])
 })
 

@@ -53,7 +53,7 @@ export const serveFlags = {
     dependsOn: ['read-only'],
   }),
   'accept-loss': Flags.boolean({
-    summary: 'Start even if more records would be lost than kept.',
+    summary: 'Start even if records are lost, or would be.',
     exclusive: ['read-only'],
   }),
   'no-backup': Flags.boolean({ summary: 'Keep no backup of what recovery truncates.' }),

@@ -39,7 +39,7 @@ import {
 } from '../../internal-topics/placement/topic-configs.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { StagedCopies } from './staged-copies.ts'
-import { wrongChecksumNotes } from './wrong-checksums.ts'
+import { type CopiedDamage, damageNote, ensureNoDamage, findDamage } from './wrong-checksums.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { olderSourceNotes, plannedLevel, wantedNode } from './node.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
@@ -55,7 +55,7 @@ export interface AdoptOptions {
   readonly nodeId?: number | undefined
   /** The cluster id of a new root; default: a random one. An existing root must have it. */
   readonly clusterId?: string | undefined
-  /** Adopt a partition without the valid records that recovery removes because they follow damage. */
+  /** Adopt a partition with a wrong checksum, or without the valid records that recovery removes because they follow damage. */
   readonly acceptLoss?: boolean | undefined
   /** Receives what is damaged of the metadata of the partitions, and done without. */
   readonly onNote?: ((text: string) => void) | undefined
@@ -114,7 +114,7 @@ interface PlannedTopic extends AdoptedTopic {
  *
  * Retention is off for the adopted topics, because old records would be deleted at once.
  * @param dirs partition directories
- * @throws LossNotAcceptedError if valid records would go, and KafkatsError for a root that cannot be written to, or that has
+ * @throws LossNotAcceptedError if valid records would go or a batch is damaged, and KafkatsError for a root that cannot be written to, or that has
  * one of the partitions; nothing is changed
  */
 export function adopt(dirs: readonly string[], root: string, options: AdoptOptions = {}): Adoption {
@@ -142,8 +142,8 @@ export function* adoptInSteps(
   const configOf = (topic: string): ConfigProperties =>
     configs.get(topic) ?? Object.fromEntries(image?.topicConfigs.get(topic) ?? [])
   const { acceptLoss = false, onRefused } = options
-  const removed = tryLogs(named, root, { configOf, acceptLoss, onRefused })
-  const isWhole = ({ name }: Source): boolean => removed.has(name)
+  const tried = tryLogs(named, root, { configOf, acceptLoss, onRefused })
+  const isWhole = ({ name }: Source): boolean => tried.has(name)
   const sources = named.filter(isWhole)
   const topics = planned
     .map((topic) => ({ ...topic, sources: topic.sources.filter(isWhole) }))
@@ -160,6 +160,14 @@ export function* adoptInSteps(
   let store: KraftMetadataStore | undefined
   try {
     yield* copies.write(link)
+    const damage: CopiedDamage[] = []
+    // Links are made without reading the segments, which is what they are for.
+    for (const source of link ? [] : sources) {
+      const log = tried.get(source.name)
+      const found = log && (yield* findDamage(source, copies.pathOf(source.name), log))
+      if (found !== undefined) damage.push(found)
+    }
+    if (!acceptLoss) ensureNoDamage(damage)
     logs = LogManager.open(root, {
       acceptLoss: true,
       alwaysRebuilds: true,
@@ -177,21 +185,18 @@ export function* adoptInSteps(
     })
     const [failure] = logs.offline.values()
     if (failure !== undefined) throw failure.error
-    // Links are made without reading the segments, which is what they are for.
-    const names = link ? [] : sources.map(({ name }) => name)
-    const damageNotes = yield* wrongChecksumNotes(root, names)
     store = KraftMetadataStore.open(root, { ...wanted, keepsListeners: true })
     store.apply(changesFor(topics, logs, store.image))
     const partitions = sources.map(({ name, dir }) => ({
       ...adoptedPartition(name, fs.mounts?.shown(dir) ?? dir, logs),
-      recordsRemoved: removed.get(name) ?? 0,
+      recordsRemoved: tried.get(name)?.records ?? 0,
     }))
     store.close()
     logs.close({ brokerEpoch: store.brokerEpoch })
     const { nodeId, clusterId } = store.image
     const node = { nodeId, clusterId, releaseVersion: releaseOfLevel(level) ?? String(level) }
     const notes = [
-      ...damageNotes,
+      ...damage.map((each) => damageNote(each, root)),
       ...guessedCountNotes(topics, store.image),
       ...(namesBefore?.has(META_PROPERTIES_NAME) === true || wanted.level !== undefined
         ? []

@@ -38,7 +38,7 @@ export class StagedCopies {
     const lock = lockDataRoot(diskFileSystem, this.#root, {})
     try {
       for (const { fs, dir, name, topicId } of this.#copies) {
-        const staged = this.#stagedPath(name)
+        const staged = this.pathOf(name)
         removeTree(diskFileSystem, staged)
         this.#made.push(staged)
         yield* copyFiles(fs, dir, staged, { topicId, link })
@@ -53,7 +53,7 @@ export class StagedCopies {
     for (const { name } of this.#copies) {
       const to = join(this.#root, name)
       removeTree(diskFileSystem, to)
-      diskFileSystem.rename(this.#stagedPath(name), to)
+      diskFileSystem.rename(this.pathOf(name), to)
       this.#made.push(to)
     }
   }
@@ -62,8 +62,8 @@ export class StagedCopies {
     for (const dir of this.#made) tryRemoveTree(diskFileSystem, dir)
   }
 
-  /** It is the same in each run, so that a run replaces what a killed one has left. */
-  #stagedPath(name: string): string {
+  /** Where a copy is until it gets its name. It is the same in each run, so that a run replaces what a killed one has left. */
+  pathOf(name: string): string {
     const id = createHash('sha256').update(name).digest().toString('base64url', 0, 16)
     return join(this.#root, asideName(name, id, STRAY_FOLDER_SUFFIX))
   }

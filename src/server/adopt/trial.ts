@@ -30,24 +30,33 @@ export interface TrialOptions {
   readonly onRefused: OnRefused | undefined
 }
 
+/** A partition as its copy will be when it has been opened. */
+export interface TriedLog {
+  /** How many valid records it will lack. */
+  readonly records: number
+  readonly segments: readonly { readonly baseOffset: bigint; readonly size: number }[]
+  readonly logStartOffset: bigint
+  readonly logEndOffset: bigint
+}
+
 /**
  * Opens in memory all logs that the adoption recovers, those to be adopted and those that the root has, so that nothing is written
  * if it would lose records.
- * @returns how many valid records each copy will lack, by `topic-partition`; refused partitions are not among them
+ * @returns the copies by `topic-partition`; refused partitions are not among them
  * @throws LossNotAcceptedError, and without `onRefused` what `Log.open` throws for a partition that is to be adopted
  */
 export function tryLogs(
   sources: readonly Source[],
   root: string,
   options: TrialOptions,
-): ReadonlyMap<string, number> {
+): ReadonlyMap<string, TriedLog> {
   const { configOf, acceptLoss, onRefused } = options
   const areClosed = sources.every(({ from }) => from.wasClosed)
   const cleanShutdown = areClosed && existsSync(join(root, CLEAN_SHUTDOWN_NAME))
   const copies = sources.flatMap((source) => {
     const config = configOf(source.topic)
     try {
-      return { ...source, records: recordsLost(source, { config, cleanShutdown }) }
+      return { ...source, ...tryLog(source, { config, cleanShutdown }) }
     } catch (error) {
       if (onRefused === undefined || !isDataError(error)) throw error
       onRefused(source, error)
@@ -59,14 +68,13 @@ export function tryLogs(
     return advice`${kafkats('recover', { dirs: folders, flags: ['--salvage', 'DIR'] })} copies them, to be adopted instead; --accept-loss adopts the rest`
   })
   if (existsSync(root)) ensureRootKeeps(root, areClosed, options)
-  return new Map(copies.map(({ name, records }) => [name, records]))
+  return new Map(copies.map((copy) => [copy.name, copy]))
 }
 
-/** How many valid records the copy of a partition loses when it is opened. */
-function recordsLost(
+function tryLog(
   { fs: below, dir, name, from }: Source,
   options: { readonly config: ConfigProperties; readonly cleanShutdown: boolean },
-): number {
+): TriedLog {
   const fs = new OverlayFileSystem(below)
   for (const file of fs.list(dir)) {
     if (!isPartOfLog(file) && fs.stat(join(dir, file))?.isFile === true) fs.remove(join(dir, file))
@@ -84,7 +92,12 @@ function recordsLost(
     }),
   )
   try {
-    return lostRecords(below, log.loadFindings).records
+    return {
+      records: lostRecords(below, log.loadFindings).records,
+      segments: log.segments.map(({ baseOffset, size }) => ({ baseOffset, size })),
+      logStartOffset: log.logStartOffset,
+      logEndOffset: log.logEndOffset,
+    }
   } finally {
     log.abandon()
   }

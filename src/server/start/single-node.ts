@@ -38,6 +38,7 @@ import { lossText, shortenedText, strayText } from './keep.ts'
 import { KEEPING_CONFIG, mirroredGroups, mirroredTopics, mirrorNote } from './kept-mirror.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
 import { notedEnds, planStart, shortenedLogs } from './plan.ts'
+import { priorLosses, settleLosses } from './prior-losses.ts'
 import { retentionNotes } from './retention.ts'
 import { openRest, runInBackground } from '../scheduling/background.ts'
 import { registryOptionsOf } from '../registry/options.ts'
@@ -154,6 +155,14 @@ async function startOnce(
         acceptLoss: options.acceptLoss === true,
         disk,
       })
+  const prior =
+    plan &&
+    (await priorLosses(options.dir, node, plan, options.acceptLoss === true).catch(
+      (error: unknown) => {
+        plan.opened?.abandon()
+        throw error
+      },
+    ))
   const planned =
     plan &&
     openPlanned(options.dir, plan, {
@@ -233,6 +242,11 @@ async function startOnce(
     createInitialTopics(services, topics)
     const initialTopics = hadTopics ? undefined : topicsToRecreate(store.image)
     isOpen = true
+    if (plan && planned && prior && prior.names.size + plan.losses.length > 0) {
+      await settleLosses(planned.logs, prior.names).catch((error: unknown) =>
+        options.onTaskFailure?.('checkpoint', error),
+      )
+    }
     const openMs = performance.now() - startedAt
     const interceptors = new Interceptors()
     const bound = await openListeners(listeners, services, { ...options, interceptors })
@@ -272,6 +286,7 @@ async function startOnce(
     })
     const { onClosed } = options
     const notes = [
+      ...(prior?.notes ?? []),
       ...formatting,
       ...added,
       ...metadataNotes(fs, options.dir, readable.found, authorizer !== undefined),
@@ -285,7 +300,10 @@ async function startOnce(
     ]
     const losses = [
       ...(plan?.losses ?? []).map((loss) => lossText(loss, planned?.kept.get(loss.name))),
-      ...(plan?.shortened ?? []).map(shortenedText),
+      ...(prior?.texts ?? []),
+      ...(plan?.shortened ?? [])
+        .filter(({ name }) => prior?.names.has(name) !== true)
+        .map(shortenedText),
       ...strays.map(strayText),
     ]
     const upcoming = planned === undefined || isMirror ? [] : retentionNotes(planned.logs)

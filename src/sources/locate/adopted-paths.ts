@@ -9,6 +9,9 @@ import type { DataRootPath, PartitionPath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { lossError } from './losses/absence.ts'
+import { lostLogs } from './losses/loss-report.ts'
+import type { LogAbsence } from './losses/root-losses.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { MissingOffsets } from './losses/missing-offsets.ts'
 import { intactBatches } from './intact-batches.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -29,6 +32,8 @@ export interface AdoptedPaths {
   readonly clusters: ReadonlyMap<string, ClusterLayout>
   /** The log start of each replica that has missed a deletion, by its absolute path. */
   readonly logStarts: ReadonlyMap<string, bigint>
+  /** What the source lacks. The new log directory has other checkpoints, so it may not show that. */
+  readonly absences: readonly LogAbsence[]
 }
 
 /** The partition directories that an adoption takes of a source, after notes on what it leaves out. Throws NotAPartitionError for a file. */
@@ -54,7 +59,6 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
   const stale = taken
     .flatMap(({ replicas }) => replicas)
     .filter((each) => each.keptStartOffset > each.logStartOffset)
-  if (!acceptLoss) checkLosses(source, (dir) => named.has(dir) && !instead.has(dir))
   const adopted = new Set(dirs.map((dir) => instead.get(dir) ?? dir))
   const paths = source.chosen.flatMap(partitionsAt).filter(({ shown }) => adopted.has(shown))
   return {
@@ -63,15 +67,22 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
     sources: new Map(paths.map((path) => [`${path.topic}-${path.partition}`, path])),
     clusters: source.layouts,
     logStarts: new Map(stale.map((each) => [each.path.dir, each.keptStartOffset])),
+    absences: absencesIn(source, (dir) => named.has(dir) && !instead.has(dir)),
   }
 }
 
-/** The new log directory has other checkpoints, so it may not show what its source has lost. */
-function checkLosses(source: Source, isAdopted: (dir: string) => boolean): void {
-  source.checkLostLogs()
-  for (const each of source.best().flatMap(partitionsAt))
-    if (isAdopted(each.shown) && each.hasLog && each.topic !== METADATA_TOPIC)
-      source.losses.check(each)
+function absencesIn(source: Source, isAdopted: (dir: string) => boolean): LogAbsence[] {
+  const inLogs = source
+    .best()
+    .flatMap(partitionsAt)
+    .filter(({ shown, hasLog, topic }) => isAdopted(shown) && hasLog && topic !== METADATA_TOPIC)
+    .flatMap((path) =>
+      (ifReadable(() => new MissingOffsets(path).within()) ?? []).map((absence) => ({
+        path,
+        absence,
+      })),
+    )
+  return [...lostLogs(source, source.chooses), ...inLogs]
 }
 
 /**

@@ -1,0 +1,48 @@
+/** What the logs of a directory had lost before a single node starts on it. No other replica could give it back. */
+import { ifReadable } from '../../base/machine-failure.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { LogManager } from '../../storage/index.ts'
+import type { StartPlan } from './plan.ts'
+
+export interface PriorLosses {
+  /** The partitions that have lost offsets, as `topic-partition`. */
+  readonly names: ReadonlySet<string>
+  /** Which offsets they lack, a sentence each. */
+  readonly texts: readonly string[]
+  /** What else the directory has that is not served, a sentence each. */
+  readonly notes: readonly string[]
+}
+
+/**
+ * Asks the toolkit, which decides for every command what is lost. It is loaded only for a directory that has something in it.
+ * @throws LossNotAcceptedError if the start would remove the proof of a loss, or give the lost offsets to new records
+ */
+export async function priorLosses(
+  root: string,
+  node: NodeLayout,
+  { offline, strays }: StartPlan,
+  acceptLoss: boolean,
+): Promise<PriorLosses> {
+  const { fs } = node
+  if (!ifReadable(() => fs.list(root))?.length) return { names: new Set(), texts: [], notes: [] }
+  const { ensureNoneLost, findUnserved, unservedNote } =
+    await import('../../sources/locate/losses/root-losses.ts')
+  const { notes, absences } = findUnserved(root, node)
+  // Nothing is appended to the logs that are offline or strays, and the plan has judged the metadata log.
+  const unserved = new Set([METADATA_FOLDER, ...offline.keys(), ...strays.map(({ name }) => name)])
+  if (!acceptLoss) {
+    ensureNoneLost(
+      absences.filter(({ path }) => !unserved.has(path.name)),
+      '--read-only serves what is left, and --accept-loss starts the broker without them',
+    )
+  }
+  const names = new Set(absences.map(({ path }) => path.name))
+  return { names, texts: absences.map(unservedNote), notes }
+}
+
+/** Loads the logs that have lost offsets and checkpoints their ends, so that a start after a kill does not ask about them again. */
+export function settleLosses(logs: LogManager, names: Iterable<string>): Promise<void> {
+  for (const name of names) logs.logs.get(name)
+  return logs.checkpoint()
+}

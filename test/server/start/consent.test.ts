@@ -1,0 +1,262 @@
+/** What a single node and an adoption refuse unless the loss is accepted. */
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { statSync, truncateSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, vi } from 'vitest'
+import { LossNotAcceptedError } from '../../../src/base/errors.ts'
+import Adopt from '../../../src/commands/adopt.ts'
+import Recover from '../../../src/commands/recover.ts'
+import Serve from '../../../src/commands/serve.ts'
+import { batchesIn } from '../../../src/records/batches.ts'
+import { Broker, startBroker, type StartOptions } from '../../../src/server/index.ts'
+import { logFileName } from '../../../src/storage/index.ts'
+import { copyFixture } from '../../support/fixtures.ts'
+import { folderBytes } from '../../support/folders/repaired.ts'
+import { folderState } from '../../support/folders/state.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { once, produce, source } from '../../support/mirrored.ts'
+import { runCommand } from '../../support/run-command.ts'
+import { served } from '../../support/server/served.ts'
+
+const FOREVER = { brokerConfig: { 'log.retention.ms': '-1' } }
+const QUICK = { 'log.retention.check.interval.ms': '5', 'log.initial.task.delay.ms': '0' }
+const MARKER = '.kafka_cleanshutdown'
+
+const newRoot = (): string => join(temporaryFolder(), 'new')
+
+async function start(dir: string, options: StartOptions = {}): Promise<readonly string[]> {
+  await using broker = await startBroker({ dir, ...options })
+  return broker.losses
+}
+
+/** The error of a start that changes nothing. */
+async function refusal(dir: string, options: StartOptions = {}): Promise<LossNotAcceptedError> {
+  const before = folderState(dir)
+  const error = await start(dir, options).catch((reason: unknown) => reason)
+  expect(error).toBeInstanceOf(LossNotAcceptedError)
+  expect(folderState(dir)).toEqual(before)
+  return error as LossNotAcceptedError
+}
+
+describe('a directory that Kafka ran last, and whose records are old', () => {
+  it.each(['closed', 'killed'])('is refused once if it was %s', async (how) => {
+    const root = copyFixture('broker-4.1.0')
+    if (how === 'killed') {
+      rmSync(join(root, MARKER))
+      rmSync(join(root, 'replication-offset-checkpoint'))
+    }
+    const { message, hint } = await refusal(root)
+    expect(message).toMatch(/retention would delete up to \d{5} records and empty appendtime-0, /)
+    expect(hint).toMatch(/^--read-only .* "kafkats adopt .* --accept-loss /)
+    await start(root, { readOnly: true })
+    await refusal(root)
+    await start(root, { acceptLoss: true })
+    await start(root)
+  })
+
+  it('gives status 3', async () => {
+    const run = await runCommand(Serve, [copyFixture('broker-4.1.0'), '--', 'true'])
+    expect(run).toMatchObject({
+      exitStatus: 3,
+      stderr: expect.stringContaining('retention') as string,
+    })
+  })
+
+  it('starts if retention keeps them', async () => {
+    expect(await start(copyFixture('broker-4.1.0'), FOREVER)).toEqual([])
+  })
+
+  it('is still refused after a partition was adopted into it', async () => {
+    const root = copyFixture('broker-4.1.0')
+    const dir = join(copyFixture('crash'), 'ledger-0')
+    expect((await runCommand(Adopt, [dir, '--into', root])).exitStatus).toBe(0)
+    await refusal(root)
+  })
+})
+
+it('a served mirror that follows deletions does not expire', async () => {
+  const live = await source({ topics: { orders: {} } })
+  produce(live, 'orders', 2)
+  const root = newRoot()
+  await once(live, root, { keepMs: 0 })
+  const topics = { own: { config: { 'retention.ms': '1' } } }
+  const broker = await served({ dir: root, topics, brokerConfig: QUICK })
+  produce(broker, 'own', 1)
+  const startOf = (name: string): bigint | undefined =>
+    broker.logs.logs.get(name)?.log.logStartOffset
+  await vi.waitUntil(() => startOf('own-0') === 3n, { timeout: 60_000 })
+  expect(startOf('orders-0')).toBe(0n)
+})
+
+/** Removes those files of a segment of `orders-none-0` that match. */
+const removing = (base: bigint, suffix: RegExp) => (root: string) => {
+  const dir = join(root, 'orders-none-0')
+  for (const name of readdirSync(dir))
+    if (name.startsWith(logFileName(base).slice(0, 20)) && suffix.test(name))
+      rmSync(join(dir, name))
+}
+
+const LOSSES: readonly (readonly [string, (root: string) => void, string])[] = [
+  ['the first segment', removing(0n, /log$/), '0 to 449'],
+  ['a segment', removing(900n, /log$/), '900 to 1349'],
+  ['a segment with its indexes', removing(900n, /(log|index)$/), '900 to 1349'],
+  ['the last segment', removing(1800n, /log$/), '1800 to 1999'],
+  ['all files of the last segment', removing(1800n, /./), '1800 to 1999'],
+  [
+    'the end',
+    (root) => truncateSync(join(root, 'orders-none-0', logFileName(1800n)), 100),
+    '1800 to 1999',
+  ],
+  [
+    'the partition',
+    (root) => rmSync(join(root, 'orders-none-0'), { recursive: true }),
+    '0 to 1999',
+  ],
+  [
+    'all segments',
+    (root) => [0n, 450n, 900n, 1350n, 1800n].forEach((base) => removing(base, /./)(root)),
+    '0 to 1999',
+  ],
+]
+
+describe.each(LOSSES)('after the loss of %s', (_, lose, offsets) => {
+  const lost = (): string => {
+    const root = copyFixture('broker-4.1.0')
+    lose(root)
+    return root
+  }
+  const text = `offsets ${offsets} are lost`
+
+  it('a start is refused, and after consent not even a kill makes it ask again', async () => {
+    const dir = lost()
+    const { message, hint } = await refusal(dir, FOREVER)
+    expect(message).toMatch(new RegExp(`^up to \\d+ records are lost, .*${text}`))
+    expect(hint).toMatch(/^"kafkats recover .* --from REPLICA".* --read-only .* --accept-loss /)
+    const broker = await Broker.start({ dir, port: 0, ...FOREVER, acceptLoss: true })
+    await broker.halt('crash')
+    expect(broker.losses.join()).toContain(text)
+    await start(dir, FOREVER)
+  })
+
+  it('nothing is adopted from it or into it without consent', async () => {
+    const [dir, root] = [lost(), newRoot()]
+    const before = folderState(dir)
+    for (const run of [
+      await runCommand(Adopt, [dir, '--into', root]),
+      await runCommand(Serve, [dir, '--adopt', root, '--', 'true']),
+      await runCommand(Adopt, [join(copyFixture('crash'), 'ledger-0'), '--into', dir]),
+    ]) {
+      expect(run).toMatchObject({ exitStatus: 3, stderr: expect.stringContaining(text) as string })
+    }
+    expect(existsSync(root)).toBe(false)
+    expect(folderState(dir)).toEqual(before)
+    const accepted = await runCommand(Adopt, [
+      dir,
+      '--topic',
+      'orders-none',
+      '--into',
+      root,
+      '--accept-loss',
+    ])
+    // Without its directory there is nothing to adopt of the topic.
+    if (existsSync(join(dir, 'orders-none-0'))) expect(accepted.exitStatus, accepted.output).toBe(0)
+  })
+})
+
+describe('a broker that was killed with unflushed records', () => {
+  async function killed(partitions = 1): Promise<{ dir: string; file: string }> {
+    const dir = temporaryFolder()
+    const broker = await Broker.start({ dir, port: 0, topics: { orders: { partitions } } })
+    produce(broker, 'orders', 200)
+    await broker.services.logs.checkpointAsync()
+    await broker.halt('crash')
+    return { dir, file: join(dir, 'orders-0', logFileName(0n)) }
+  }
+
+  it.each([0, 30])(
+    'needs no consent after a power cut that leaves %i bytes of a batch',
+    async (torn) => {
+      const { dir, file } = await killed()
+      const sizes = Array.from(batchesIn(readFileSync(file)), ({ sizeInBytes }) => sizeInBytes)
+      truncateSync(file, sizes.slice(0, 120).reduce((a, b) => a + b) + torn)
+      const copy = newRoot()
+      cpSync(dir, copy, { recursive: true })
+      expect((await served({ dir })).logs.logs.get('orders-0')?.log.logEndOffset).toBe(360n)
+      expect((await runCommand(Serve, [copy, '--adopt', newRoot(), '--', 'true'])).exitStatus).toBe(
+        0,
+      )
+    },
+  )
+
+  it('needs consent if a whole segment is gone', async () => {
+    const { dir, file } = await killed()
+    rmSync(file)
+    expect((await refusal(dir)).message).toContain('offsets 0 to 599 are lost')
+  })
+})
+
+it('a lost end is found among logs that a start opens later', async () => {
+  const dir = temporaryFolder()
+  const broker = await Broker.start({ dir, port: 0, topics: { orders: { partitions: 101 } } })
+  produce(broker, 'orders', 2, 77)
+  await broker.close()
+  truncateSync(join(dir, 'orders-77', logFileName(0n)))
+  expect((await refusal(dir)).message).toContain('offsets 0 to 5 are lost')
+  await start(dir, { acceptLoss: true })
+  await start(dir)
+})
+
+describe('a wrong checksum in a closed log', () => {
+  function damaged(): string {
+    const root = copyFixture('broker-4.1.0')
+    const file = join(root, 'orders-none-0', logFileName(900n))
+    const bytes = readFileSync(file)
+    bytes.writeUInt8(bytes.readUInt8(200) ^ 0xff, 200)
+    writeFileSync(file, bytes)
+    return root
+  }
+
+  it('is not adopted, and the hint works', async () => {
+    const [from, root] = [damaged(), newRoot()]
+    const existing = temporaryFolder()
+    await start(existing, { topics: { other: {} } })
+    const dir = join(from, 'orders-none-0')
+    const before = [
+      readdirSync(existing),
+      folderBytes(existing),
+      statSync(join(existing, MARKER)).ino,
+    ]
+    for (const run of [
+      await runCommand(Adopt, [from, '--into', root]),
+      await runCommand(Adopt, [dir, '--into', existing]),
+      await runCommand(Serve, [from, '--adopt', root, '--', 'true']),
+    ]) {
+      expect(run.exitStatus).toBe(3)
+      expect(run.stderr).toMatch(
+        /0900\.log, and miss up to 1100 records.*\n.*--salvage DIR.*--accept-loss/,
+      )
+    }
+    expect(existsSync(root)).toBe(false)
+    expect([
+      readdirSync(existing),
+      folderBytes(existing),
+      statSync(join(existing, MARKER)).ino,
+    ]).toEqual(before)
+    const salvaged = newRoot()
+    await runCommand(Recover, [dir, '--salvage', salvaged])
+    expect((await runCommand(Adopt, [salvaged, '--into', root])).exitStatus).toBe(0)
+  })
+
+  it.each(['--accept-loss', '--link'])('is adopted with %s', async (flag) => {
+    const run = await runCommand(Adopt, [
+      damaged(),
+      '--topic',
+      'orders-none',
+      '--into',
+      newRoot(),
+      flag,
+    ])
+    expect(run.exitStatus).toBe(0)
+    expect(run.stderr.includes('is damaged')).toBe(flag === '--accept-loss')
+  })
+})
