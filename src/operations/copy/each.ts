@@ -46,19 +46,20 @@ export async function copyEach<S extends PartitionName & Pick<RecordSource, 'fol
   const inputs = new Inputs(sources.map(({ folder }) => folder?.dir))
   const { fs = diskFileSystem, flag } = destination
   const created = new NewPartitions(fs, dirs, inputs, flag)
-  const placeOf = (shown: string): CopyPlace => {
-    const dir = created.begin(shown)
+  const placeOf = (shown: string, from: NonNullable<RecordSource['folder']>): CopyPlace => {
+    const [dir = ''] = created.begin([shown], [from])
     return { dir, shown, fs: created.fileSystemOf([dir]) }
   }
   try {
     const copies: T[] = []
     for (const [i, source] of sources.entries()) {
       const shown = dirs[i] ?? ''
-      assert(source.folder !== undefined, `${source.name} is no directory`)
+      const { folder } = source
+      assert(folder !== undefined, `${source.name} is no directory`)
       try {
         // A copy that continued after deleted segments would have a gap, so it begins again.
         copies.push(
-          await waitOnListing(source.folder, (listed) => copy(source, listed, placeOf(shown))),
+          await waitOnListing(folder, (listed) => copy(source, listed, placeOf(shown, folder))),
         )
       } catch (error) {
         if (!(error instanceof PartitionDeletedError)) throw error
@@ -100,7 +101,10 @@ export async function copyToTopic(
   )
   const created = new NewPartitions(fs, dirs, inputs)
   try {
-    const staged = dirs.map((dir) => created.begin(dir))
+    const staged = created.begin(
+      dirs,
+      from.sources.flatMap(({ folder }) => folder ?? []),
+    )
     const writing = created.fileSystemOf(staged)
     // An append creates the log of a partition that gets no record only if its directory is missing.
     for (const dir of staged) fs.removeDirectory(dir)

@@ -112,7 +112,8 @@ export function salvagePartition(
   requireEmpty(fs, folder)
   if (options.dryRun) return { ...salvageInto(undefined, target, salvaged, options), dryRun: true }
   try {
-    const result = salvageInto(created.begin(salvaged), target, salvaged, options)
+    const [staged] = created.begin([salvaged], [{ fs, dir: target.dir }])
+    const result = salvageInto(staged, target, salvaged, options)
     options.beforeChange?.()
     created.finish()
     return result

@@ -5,6 +5,7 @@ import {
   asideName,
   diskFileSystem,
   type FileSystem,
+  limitForCopy,
   lockDataRoot,
   makeDurableDirectory,
   removeTree,
@@ -34,14 +35,21 @@ export class StagedCopies {
   }
 
   *write(link: boolean): Steps<void> {
+    const isNew = !diskFileSystem.exists(this.#root)
     makeDurableDirectory(diskFileSystem, this.#root)
+    // Its metadata log will have the configs and the ACLs of the sources.
+    if (isNew) limitForCopy(this.#copies, this.#root)(this.#root)
     const lock = lockDataRoot(diskFileSystem, this.#root, {})
     try {
       for (const { fs, dir, name, topicId } of this.#copies) {
         const staged = this.pathOf(name)
         removeTree(diskFileSystem, staged)
         this.#made.push(staged)
+        const limit = limitForCopy([{ fs, dir }], this.#root)
+        diskFileSystem.makeDirectory(staged)
+        limit(staged)
         yield* copyFiles(fs, dir, staged, { topicId, link })
+        limit(staged)
       }
     } finally {
       lock.release()

@@ -9,6 +9,7 @@ import {
   isDataRoot,
   isFolder,
   isInEmptyFolder,
+  limitForCopy,
   makeDurableDirectory,
   MANY_PARTITIONS,
   removeTree,
@@ -41,6 +42,8 @@ export class NewPartitions {
   readonly #staged = new Map<string, string>()
   /** Directories that go again if they are empty, the deepest first. */
   readonly #created = new Set<string>()
+  /** Closes a staged directory to those who cannot read its sources. */
+  readonly #limits = new Map<string, (dir: string) => void>()
   readonly #syncs: DeferredSyncs
 
   /**
@@ -73,8 +76,20 @@ export class NewPartitions {
     }
   }
 
-  /** An empty directory in which to write one of them. */
-  begin(dir: string): string {
+  /**
+   * An empty directory in which to write each of some of them.
+   * @param sources the partitions that their records come from; they are no more readable than those
+   */
+  begin(dirs: readonly string[], sources: Parameters<typeof limitForCopy>[0]): string[] {
+    const staged = dirs.map((dir) => this.#makeEmpty(dir))
+    const holders = [...new Set(staged.map((dir) => dirname(dir)))]
+    const limit = limitForCopy(sources, holders[0] ?? '')
+    for (const holder of holders) limit(holder)
+    for (const dir of staged) this.#limits.set(dir, limit)
+    return staged
+  }
+
+  #makeEmpty(dir: string): string {
     const staged = this.#staged.get(resolve(dir))
     assert(staged !== undefined, `${dir} was not named`)
     refuseOtherCase(staged)
@@ -106,6 +121,7 @@ export class NewPartitions {
     this.#syncs.sync()
     const changed = new Set<string>()
     for (const [path, staged] of this.#staged) {
+      this.#limits.get(staged)?.(staged)
       const exists = fs.exists(path)
       if (!exists) fs.rename(staged, path)
       else for (const name of fs.list(staged)) fs.rename(join(staged, name), join(path, name))

@@ -1,7 +1,10 @@
 /** Who may use a new file or directory. The broker often runs as another user than the operator who repairs its log. */
 import * as fs from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { isSystemError } from '../../base/platform/system-errors.ts'
+import type { FileSystem } from './file-system.ts'
 import {
   LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
@@ -68,6 +71,64 @@ export function limitPermissions(path: string, { original }: { readonly original
       setPermissions(fd, { uid, gid, mode })
     })
   })
+}
+
+/**
+ * Finds who cannot read some partitions, which may be in an archive or made of renamed files. The function that it returns closes a
+ * directory of their copy, and the files in it, to those users. The copy keeps its owner.
+ *
+ * @param place an existing directory that the copy is in
+ */
+export function limitForCopy(
+  sources: readonly { readonly fs: FileSystem; readonly dir: string }[],
+  place: string,
+): (dir: string) => void {
+  /** The groups that can read one file or another, where not everybody can. Undefined stands for no group. */
+  const groups = new Set<number | undefined>()
+  for (const [dir, files] of groupBy(sources.flatMap(originalsOf), dirname)) {
+    const passed = new Map<number, number>()
+    for (const file of files) {
+      ifAllowed(() => {
+        const stats = fs.statSync(file)
+        const { gid } = stats
+        passed.set(gid, passed.get(gid) ?? passedBits(dir, place, gid))
+        const allowed = stats.mode & (passed.get(gid) ?? 0)
+        if (stats.isFile() && (allowed & 0o004) === 0)
+          groups.add((allowed & 0o040) === 0 ? undefined : gid)
+      })
+    }
+  }
+  const close = (path: string): void =>
+    withFile(path, (fd) => {
+      const own = fs.fstatSync(fd)
+      // A hard link is the original itself.
+      if (own.isFile() && own.nlink > 1) return
+      const isOfGroup = groups.size === 1 && groups.has(own.gid)
+      fs.fchmodSync(fd, own.mode & (isOfGroup ? 0o7770 : 0o7700))
+    })
+  return (dir) => {
+    if (groups.size === 0) return
+    ifAllowed(() => {
+      close(dir)
+      for (const entry of fs.readdirSync(dir, { withFileTypes: true }))
+        if (entry.isFile()) close(join(dir, entry.name))
+    })
+  }
+}
+
+/** The files on the disk that have the records of a partition. */
+function originalsOf(source: { readonly fs: FileSystem; readonly dir: string }): string[] {
+  const {
+    dir,
+    fs: { mounts },
+  } = source
+  const archive = mounts?.archiveOf?.(dir)
+  if (archive !== undefined) return [archive]
+  // A broker may have deleted it meanwhile, which the copy reports.
+  const names = ifReadable(() => source.fs.list(dir)) ?? []
+  return names
+    .filter((name) => name.endsWith(LOG_SUFFIX))
+    .map((name) => mounts?.looseFileAt?.(join(dir, name))?.shown ?? join(dir, name))
 }
 
 /** The mode bits of those who can pass the directories that are above `original` and not above `backup`. */
