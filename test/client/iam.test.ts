@@ -283,7 +283,9 @@ describe('the identity', () => {
     [ROLE, 'missing', 'the AWS profile missing'],
     [ROLE, undefined, 'cannot be assumed: AWS responded with status 403 (AccessDenied)'],
   ])('never falls back from %s with AWS_PROFILE %s', async (options, AWS_PROFILE, message) => {
-    setEnv({ AWS_PROFILE, DEBUG: 'kafkats', ...container(), ...webIdentity() })
+    // Keys and a web identity go before the variable, but not before an option.
+    const before = AWS_PROFILE === undefined ? webIdentity() : { AWS_ACCESS_KEY_ID: undefined }
+    setEnv({ AWS_PROFILE, DEBUG: 'kafkats', ...container(), ...before })
     sts.isDenying = true
     const { exitStatus, output } = await topics(fileOf(options))
     expect([exitStatus, output, msk.logins]).toEqual([1, expect.stringContaining(message), []])
@@ -294,7 +296,6 @@ describe('the identity', () => {
   it.each([
     [`role_arn=${ARN}\nsource_profile=gone`, `the role ${ARN} of the AWS profile default cannot`],
     ['credential_process=exit 1', 'its credential_process has failed'],
-    ['region=eu-north-1', `the role ${ARN} of the default AWS identity cannot`],
   ])(
     'names what failed with the default profile %j, and does not fall back',
     async (lines, message) => {
@@ -303,7 +304,6 @@ describe('the identity', () => {
         AWS_ACCESS_KEY_ID: undefined,
         AWS_SHARED_CREDENTIALS_FILE: file,
         ...container(),
-        ...webIdentity(),
       })
       sts.isDenying = true
       const { exitStatus, output } = await topics()
@@ -311,14 +311,30 @@ describe('the identity', () => {
     },
   )
 
-  it('is that of the default profile beside a web identity, with one note', async () => {
+  it.each([{ AWS_PROFILE: 'work' }, {}])(
+    'is chosen as in Java beside the profile %j',
+    async (profile) => {
+      const file = saved(keysOf('default', 'OWN') + keysOf('work', 'WORK'))
+      setEnv({ AWS_SHARED_CREDENTIALS_FILE: file, ...profile, ...webIdentity() })
+      expect((await topics()).stderr).not.toContain('Note')
+      setEnv({ AWS_ACCESS_KEY_ID: undefined })
+      await topics()
+      expect(keysSeen()).toEqual(['ENV', 'ROLE1'])
+    },
+  )
+
+  it('does not fall back from a web identity', async () => {
     const file = saved(keysOf('default', 'OWN'))
-    setEnv({ AWS_ACCESS_KEY_ID: undefined, AWS_SHARED_CREDENTIALS_FILE: file })
-    expect((await topics()).stderr).not.toContain('web identity')
-    setEnv(webIdentity())
-    const { exitStatus, stderr } = await topics()
-    expect([exitStatus, keysSeen(), sts.requests]).toEqual([0, ['OWN'], []])
-    expect(stderr.match(/Java would use the web identity/g)).toHaveLength(1)
+    setEnv({
+      AWS_ACCESS_KEY_ID: undefined,
+      AWS_SHARED_CREDENTIALS_FILE: file,
+      ...container(),
+      ...webIdentity(),
+    })
+    sts.isDenying = true
+    const { exitStatus, output } = await topics()
+    const message = `the role ${ARN} of the default AWS identity cannot`
+    expect([exitStatus, output, msk.logins]).toEqual([1, expect.stringContaining(message), []])
   })
 
   it('does not change with awsShouldUseFips=false', async () => {

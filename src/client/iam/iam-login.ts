@@ -31,9 +31,9 @@ export async function iamLoginOf(
       hint: 'remove it; awsProfileName or awsRoleArn in sasl.jaas.config chooses who logs in',
     })
   }
-  const identity = identityOf(options, onNote)
+  const identity = identityOf(options)
   const settings = await awsSettings(onNote, identity.profile)
-  const source = new KeySource(identity, settings, onNote)
+  const source = new KeySource(identity, settings)
   const regionOf = regionFinder(identity.profile, settings)
   const signed = mechanism === 'OAUTHBEARER' ? signedToken : signedPayload
   return {

@@ -21,9 +21,11 @@ export interface AwsRole {
   readonly stsRegion: string | undefined
 }
 
-/** Who logs in. The keys, or else the profile, or else the default credentials assume the role if there is one. */
+/** Who logs in. The keys, the web identity or the profile, or else the default credentials assume the role if there is one. */
 export interface AwsIdentity {
   readonly keys?: AwsKeys | undefined
+  /** The role of the web identity in the environment. */
+  readonly webRole?: string | undefined
   readonly profile?: string | undefined
   readonly role?: AwsRole | undefined
 }
@@ -34,7 +36,7 @@ export interface AwsIdentity {
  * aws-msk-iam-auth: internals/MSKCredentialProvider.java
  * @throws InvalidConfigError
  */
-export function identityOf(options: ConfigValues, onNote: (text: string) => void): AwsIdentity {
+export function identityOf(options: ConfigValues): AwsIdentity {
   const unknown = options.names().find((name) => /^aws/i.test(name) && !KNOWN.test(name))
   if (unknown !== undefined) {
     throw invalid(
@@ -52,12 +54,17 @@ export function identityOf(options: ConfigValues, onNote: (text: string) => void
     throw invalid('awsAddDefaultProviders is false, and neither a profile nor a role is named')
   }
   const keys = role && keysOf(options)
-  const { AWS_PROFILE, AWS_ACCESS_KEY_ID } = process.env
-  // Java would take the keys, and the SDK takes the profile for S3.
-  if (keys === undefined && AWS_PROFILE && AWS_ACCESS_KEY_ID) {
-    onNote('kafkats ignores AWS_ACCESS_KEY_ID, because AWS_PROFILE is set')
-  }
-  return { keys, profile: AWS_PROFILE || undefined, role }
+  return { ...(keys === undefined ? identityOfEnvironment() : { keys }), role }
+}
+
+/** The order is that of AWS's library for Java. The SDK would take a profile first. */
+function identityOfEnvironment(): AwsIdentity {
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = process.env
+  const { AWS_SESSION_TOKEN: sessionToken, AWS_PROFILE: profile } = process.env
+  if (accessKeyId && secretAccessKey)
+    return { keys: { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) } }
+  const { AWS_WEB_IDENTITY_TOKEN_FILE: tokenFile, AWS_ROLE_ARN: webRole } = process.env
+  return tokenFile && webRole ? { webRole } : { profile: profile || undefined }
 }
 
 /** Names an identity in a message. */

@@ -1,5 +1,6 @@
 import { fromIni } from '@aws-sdk/credential-provider-ini'
 import { defaultProvider } from '@aws-sdk/credential-provider-node'
+import { fromTokenFile } from '@aws-sdk/credential-provider-web-identity'
 import { getDefaultRoleAssumer } from '@aws-sdk/nested-clients/sts'
 import { parseKnownFiles } from '@smithy/core/config'
 import { BrokerUnreachableError, type KafkatsError } from '../../base/errors.ts'
@@ -22,21 +23,15 @@ const UNDATED_MS = 10_000
 export class KeySource {
   readonly #identity: AwsIdentity
   readonly #requestHandler: AwsSettings['requestHandler']
-  readonly #onNote: (text: string) => void
   #profile: string | undefined
   #keys: AwsKeys | undefined
   #renewAtMs = 0
   #renewal: Promise<AwsKeys> | undefined
 
-  constructor(
-    identity: AwsIdentity,
-    { requestHandler }: AwsSettings,
-    onNote: (text: string) => void,
-  ) {
+  constructor(identity: AwsIdentity, { requestHandler }: AwsSettings) {
     this.#identity = identity
     this.#profile = identity.profile
     this.#requestHandler = requestHandler
-    this.#onNote = onNote
   }
 
   /**
@@ -77,15 +72,8 @@ export class KeySource {
 
   async #find(region: string): Promise<AwsKeys> {
     const profiles = await parseKnownFiles({ ignoreCache: true })
-    const { AWS_WEB_IDENTITY_TOKEN_FILE, AWS_ROLE_ARN } = process.env
-    const webRole = AWS_WEB_IDENTITY_TOKEN_FILE && AWS_ROLE_ARN
-    if (this.#profile === undefined && usesDefaultProfile(profiles)) {
-      this.#profile = 'default'
-      if (webRole)
-        this.#onNote(
-          `kafkats uses the AWS profile default, where Java would use the web identity ${webRole}`,
-        )
-    }
+    const { webRole } = this.#identity
+    if (webRole === undefined && usesDefaultProfile(profiles)) this.#profile ??= 'default'
     const profile = this.#profile
     const init = {
       ignoreCache: true,
@@ -93,7 +81,8 @@ export class KeySource {
       parentClientConfig: { region: () => Promise.resolve(region), ...(profile && { profile }) },
     }
     try {
-      // After a profile that fails, the default chain would go on to the identity of the container or the machine.
+      // After a failure, the default chain would go on to the identity of the container or the machine.
+      if (webRole !== undefined) return await fromTokenFile(init)()
       if (profile === undefined) return await defaultProvider(init)()
       checkRoles(profiles, profile)
       return await fromIni({ ...init, profile })()

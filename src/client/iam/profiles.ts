@@ -3,8 +3,6 @@ type Profiles = Readonly<Record<string, Readonly<Record<string, string | undefin
 
 /** Whether the default profile says who logs in. The SDK would go on to the container or the machine if it failed. */
 export function usesDefaultProfile(profiles: Profiles): boolean {
-  const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = process.env
-  if (AWS_ACCESS_KEY_ID && AWS_SECRET_ACCESS_KEY) return false
   return Object.keys(profiles['default'] ?? {}).some((name) =>
     /^(aws_access_key_id|role_arn|credential_process|sso_role_name|login_session)$/.test(name),
   )
