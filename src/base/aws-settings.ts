@@ -36,7 +36,7 @@ export async function awsSettings(
   return {
     profile,
     regionOfEnvironment: env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || undefined,
-    requestHandler: new RoutedHandler(new HttpRoutes({ authorities, onNote })),
+    requestHandler: new RoutedHandler(new HttpRoutes({ authorities })),
   }
 }
 

@@ -21,6 +21,7 @@ import { paint } from '../render/color.ts'
 import { wrap, wrapHint } from '../render/wrap.ts'
 import { errorCodeOf } from '../base/platform/system-errors.ts'
 import { type ErrorJson, errorJsonOf } from '../sources/error-json.ts'
+import { withoutSecrets } from './secrets.ts'
 
 /** How a command ends. Scripts depend on these, so they are a contract. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, corrupt: 3, different: 4 } as const
@@ -58,6 +59,17 @@ export function exitStatusFor(error: unknown): ExitStatus {
 
 /** What `--json` prints of an error, which may be one of oclif's parser. */
 export function errorToJson(error: unknown): ErrorJson {
+  const json = jsonOf(error)
+  const { message, file, hint } = json
+  return {
+    ...json,
+    message: withoutSecrets(message),
+    ...(file !== undefined && { file: withoutSecrets(file) }),
+    ...(hint !== undefined && { hint: withoutSecrets(hint) }),
+  }
+}
+
+function jsonOf(error: unknown): ErrorJson {
   // A command adds hints to the errors of oclif and of the system too.
   const hint =
     error instanceof Error && 'hint' in error && typeof error.hint === 'string'

@@ -106,7 +106,7 @@ async function loginOf(
       hint: `it supports ${PASSWORD_MECHANISMS.join(', ')}, OAUTHBEARER and AWS_MSK_IAM`,
     })
   }
-  if (mechanism === undefined) return tokenLoginOf(get, options, onNote)
+  if (mechanism === undefined) return tokenLoginOf(get, options)
   const user = options.exact('username') ?? get('sasl.username')
   const password = options.exact('password') ?? get('sasl.password')
   if (user === undefined || password === undefined) {

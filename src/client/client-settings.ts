@@ -6,6 +6,8 @@ export interface GivenSettings {
   readonly propertiesFile?: string | undefined
   /** Connect with TLS even without {@link tlsCa}. */
   readonly tls?: boolean | undefined
+  /** The protocol with TLS that an address begins with. It does not switch TLS on, but forbids a connection without. */
+  readonly tlsProtocol?: string | undefined
   /** PEM of the authorities to trust; given, connections use TLS. */
   readonly tlsCa?: Buffer | undefined
   readonly sasl?: GivenLogin | undefined

@@ -1,10 +1,14 @@
 import { isUtf8 } from 'node:buffer'
+import { findFile } from '../base/platform/file-identity.ts'
 import { parseProperties } from '../storage/index.ts'
 import { decodeText, readSmallFile } from '../base/text/text-file.ts'
 
 const ONLY_LIBRDKAFKA =
   /^(metadata\.broker\.list|enable\.ssl\.|ssl\.(ca|certificate|key)\.(location|pem)|sasl\.(mechanisms|username|password|oauthbearer\.(method|client\.(id|secret))))/
 const ONLY_JAVA = /^(sasl\.jaas\.config|ssl\.truststore\.|ssl\.keystore\.(type|key))/
+
+/** A pipe can be read only once, and both a cluster and a registry may need it. */
+const PIPES = new Map<string, Buffer>()
 
 /**
  * Reads the settings of a client from a file or a pipe. The names tell whether it has the syntax of Java or of kcat, which differ in
@@ -13,7 +17,8 @@ const ONLY_JAVA = /^(sasl\.jaas\.config|ssl\.truststore\.|ssl\.keystore\.(type|k
  * @throws CorruptCheckpointError for an escape that Java refuses
  */
 export function readConfigFile(file: string): ReadonlyMap<string, string> {
-  const bytes = readSmallFile(file)
+  const bytes = PIPES.get(file) ?? readSmallFile(file)
+  if (findFile(file)?.isFile() !== true) PIPES.set(file, bytes)
   const latin1 = bytes.toString('latin1')
   // Java reads one byte as a character. That would hide the first setting behind a byte order mark, and all of them in UTF-16.
   const isMarked = /^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/.test(latin1) || latin1.includes('\0')

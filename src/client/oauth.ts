@@ -26,11 +26,7 @@ const DEFAULT_LIFETIME_S = 60
  * @param options of `sasl.jaas.config`
  * @throws InvalidConfigError
  */
-export async function tokenLoginOf(
-  get: Setting,
-  options: ConfigValues,
-  onNote?: (text: string) => void,
-): Promise<TokenLogin> {
+export async function tokenLoginOf(get: Setting, options: ConfigValues): Promise<TokenLogin> {
   const login = { mechanism: 'OAUTHBEARER', extensions: extensionsOf(get, options) } as const
   const endpoint = get(ENDPOINT) ?? options.exact('oauth.token.endpoint.uri')
   if (endpoint === undefined) {
@@ -80,7 +76,7 @@ export async function tokenLoginOf(
       (name.startsWith('https.') ? get(name) : undefined),
     'https.ca',
   )
-  const routes = new HttpRoutes({ authorities: ca && (() => ca), onNote })
+  const routes = new HttpRoutes({ authorities: ca && (() => ca) })
   return { ...login, token: cached(() => requestToken(request, routes, secret)) }
 }
 

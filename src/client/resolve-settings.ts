@@ -1,3 +1,4 @@
+import { InvalidArgumentError } from '../base/errors.ts'
 import { systemAuthorities } from '../base/platform/system-authorities.ts'
 import type { ClientSettings, GivenSettings } from './client-settings.ts'
 
@@ -18,8 +19,17 @@ export async function resolveSettings(given: GivenSettings): Promise<ClientSetti
     file === undefined
       ? {}
       : await (await import('./client-properties.ts')).readClientProperties(file, given)
+  const tlsCa = found.tlsCa ?? given.tlsCa ?? (given.tls === true ? systemAuthorities() : undefined)
+  if (given.tlsProtocol !== undefined && tlsCa === undefined) {
+    throw new InvalidArgumentError(
+      `the address begins with ${given.tlsProtocol}://, but the connection would not be encrypted`,
+      {
+        hint: 'give --tls or --tls-ca FILE, or set security.protocol in the file of --command-config',
+      },
+    )
+  }
   return {
-    tlsCa: given.tlsCa ?? (given.tls === true ? systemAuthorities() : undefined),
+    tlsCa,
     sasl: sasl && { ...sasl, mechanism: sasl.mechanism ?? 'SCRAM-SHA-512' },
     ...found,
     retryTimeoutMs: given.retryTimeoutMs ?? found.retryTimeoutMs ?? RETRY_TIMEOUT_MS,

@@ -232,7 +232,7 @@ describe('a registry', () => {
   })
 
   test('is reached through a proxy', async () => {
-    const host = await registry(() => 401)
+    const host = 'registry.invalid'
     const proxy = await registry(({ url = '' }) =>
       url.startsWith(`http://${host}/`) ? { schema: one('a') } : 400,
     )

@@ -6,15 +6,18 @@ import { connect, isIP, type Socket } from 'node:net'
 import { unescape } from 'node:querystring'
 import { connect as connectTls } from 'node:tls'
 import { getProxyForUrl } from 'proxy-from-env'
+import { isLoopback } from './loopback.ts'
 
 /** This is shorter than the timeouts of requests, so that a silent proxy is named as such. */
 const CONNECT_TIMEOUT_MS = 8000
 
 /**
  * The proxy that `http_proxy`, `https_proxy` and `no_proxy` choose for a URL. Two rules are those of the AWS command line and not of
- * the library: a domain in `no_proxy` covers the hosts in it, and a proxy without a scheme speaks plain HTTP.
+ * the library: a domain in `no_proxy` covers the hosts in it, and a proxy without a scheme speaks plain HTTP. Loopback has no proxy,
+ * because that would reach its own machine.
  */
 export function findProxy({ protocol, host, hostname }: URL): string | undefined {
+  if (isLoopback(hostname.replace(/^\[|\]$/g, ''))) return undefined
   const labels = isIP(hostname) === 0 ? host.split('.') : [host]
   const domains = labels.map((_, i) => `${protocol}//${labels.slice(i).join('.')}`)
   const found = domains.filter((each) => URL.canParse(each)).map((each) => getProxyForUrl(each))

@@ -26,6 +26,11 @@ export function withoutListener(text: string): string {
   return text.replace(/^[\w.-]+:\/\//, '')
 }
 
+/** The `SSL` or `SASL_SSL` before one of some addresses. Whoever writes that expects the connection to be encrypted. */
+export function findTlsProtocol(addresses: readonly string[]): string | undefined {
+  return addresses.flatMap((each) => /^(?:SASL_)?SSL(?=:\/\/)/i.exec(each) ?? [])[0]
+}
+
 export function isHostPort(text: string): boolean {
   return HOST_PORT.test(text)
 }

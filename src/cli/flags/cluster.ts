@@ -1,7 +1,7 @@
 import { Flags, type Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { commaList } from '../../base/text/comma-list.ts'
-import { isHostPort, withoutListener } from '../../base/text/host-port.ts'
+import { findTlsProtocol, isHostPort, withoutListener } from '../../base/text/host-port.ts'
 import { pemBlocks, pemText } from '../../base/text/pem.ts'
 import { readTextFile } from '../../base/text/text-file.ts'
 import { printNote } from '../note.ts'
@@ -137,6 +137,12 @@ export const clusterFlags = {
   }),
   partition: topicFlags.partition,
   ...connectionFlags,
+  'command-config': Flags.string({
+    summary: 'Connect to the cluster or the registry with this client.properties or kcat.conf.',
+    helpValue: 'FILE',
+    helpGroup: 'CLUSTER',
+    relationships: [{ type: 'some', flags: ['bootstrap-server', 'schema-registry'] }],
+  }),
 }
 
 interface LoginFlags {
@@ -175,6 +181,7 @@ export interface Connection extends Pick<Credentials, 'tlsCa'> {
   readonly bootstrap: string
   readonly propertiesFile: string | undefined
   readonly tls: boolean | undefined
+  readonly tlsProtocol: string | undefined
   /** Without a mechanism, the file may name it. */
   readonly sasl:
     (Omit<Login, 'mechanism'> & { readonly mechanism: Mechanism | undefined }) | undefined
@@ -235,7 +242,7 @@ export function connectionOf(
   const addresses = commaList(bootstrap).map(withoutListener)
   if (addresses.length === 0 || !addresses.every(isHostPort)) {
     throw new InvalidArgumentError(
-      `"${bootstrap}" is not the address of a ${flag === 'bootstrap-server' ? 'broker' : 'controller'}: give --${flag} HOST:PORT`,
+      `"${bootstrap.replace(/^([\w.-]+:\/\/)?.*@/s, '$1***@')}" is not the address of a ${flag === 'bootstrap-server' ? 'broker' : 'controller'}: give --${flag} HOST:PORT`,
     )
   }
   const { tlsCa, sasl } = credentialsOf(flags)
@@ -244,6 +251,7 @@ export function connectionOf(
     bootstrap: addresses.join(),
     propertiesFile: flags['command-config'],
     tls: flags.tls,
+    tlsProtocol: findTlsProtocol(commaList(bootstrap)),
     tlsCa,
     sasl: sasl && { ...sasl, mechanism: flags['sasl-mechanism'] },
     retryTimeoutMs: seconds === undefined ? undefined : 1000 * seconds,

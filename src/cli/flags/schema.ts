@@ -70,7 +70,10 @@ export type SchemaFlags = Omit<Interfaces.InferredFlags<typeof schemaFlags>, 'js
 
 /** Finds the schemas of the flags; undefined if they name none. Throws InvalidArgumentError and SchemaRegistryError. */
 export async function schemaEncodingOf(
-  flags: SchemaFlags & { readonly 'dry-run'?: boolean },
+  flags: SchemaFlags & {
+    readonly 'dry-run'?: boolean
+    readonly 'command-config'?: string | undefined
+  },
   target: Destination,
   onNote: (text: string) => void,
 ): Promise<RecordEncoding | undefined> {
@@ -93,7 +96,17 @@ export async function schemaEncodingOf(
   const { 'already-decoded': isDecoded, 'already-encrypted': isEncrypted } = flags
   return recordEncodingOf(
     { key, value },
-    { ...placeOf(target), registry, registers, isDryRun, notation, isDecoded, isEncrypted, onNote },
+    {
+      ...placeOf(target),
+      registry,
+      loginFile: flags['command-config'],
+      registers,
+      isDryRun,
+      notation,
+      isDecoded,
+      isEncrypted,
+      onNote,
+    },
   )
 }
 

@@ -47,6 +47,13 @@ export const decoderFlags = {
     helpValue: 'URL',
     helpGroup: 'FORMAT',
   }),
+  // A command that can read a cluster replaces it with that of `clusterFlags`.
+  'command-config': Flags.string({
+    summary: "Take the registry's login from this client.properties.",
+    helpValue: 'FILE',
+    helpGroup: 'FORMAT',
+    dependsOn: ['schema-registry'],
+  }),
 }
 
 export interface DecoderFlags {
@@ -57,6 +64,7 @@ export interface DecoderFlags {
   readonly 'value-schema'?: string | undefined
   readonly 'key-schema'?: string | undefined
   readonly 'schema-registry'?: string | undefined
+  readonly 'command-config'?: string | undefined
 }
 
 export function decodingOptionsOf(flags: DecoderFlags): DecodingOptions {
@@ -69,6 +77,7 @@ export function decodingOptionsOf(flags: DecoderFlags): DecodingOptions {
     valueSchema: flags['value-schema'],
     keySchema: flags['key-schema'],
     schemaRegistry: flags['schema-registry'],
+    loginFile: flags['command-config'],
   })
 }
 

@@ -26,6 +26,11 @@ export interface DecodingOptions {
   readonly keySchema?: string | undefined
   /** The URL of a registry to ask for schemas, or those of its servers with commas between them. */
   readonly schemaRegistry?: string | undefined
+  /**
+   * The file of `--command-config`, which may have the registry's login.
+   * @internal
+   */
+  readonly loginFile?: string | undefined
 }
 
 /** The choices of `decoder` that name the decoder of both keys and values. */
@@ -67,7 +72,12 @@ async function decodersWith(
   ): Promise<DecoderFactory> | undefined =>
     typeof name !== 'string'
       ? undefined
-      : decoderOf(name, { schema, registry: options.schemaRegistry, findings: findings.of(part) })
+      : decoderOf(name, {
+          schema,
+          registry: options.schemaRegistry,
+          loginFile: options.loginFile,
+          findings: findings.of(part),
+        })
   const key = await create(
     'key',
     options.keyDecoder,

@@ -1,5 +1,7 @@
 import { basicAuthorization } from '../../client/http-request.ts'
-import { InvalidArgumentError } from '../../base/errors.ts'
+import { readConfigFile } from '../../client/config-file.ts'
+import { ConfigValues } from '../../client/config-values.ts'
+import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 
 /** The login ends at the last `@`, because a password may hold any character and few people escape it. */
 const WITH_LOGIN =
@@ -15,13 +17,27 @@ export interface RegistryServer {
   readonly headers: Readonly<Record<string, string>>
 }
 
-/** Reads a list of URLs, as `schema.registry.url` has it. Each has its own login. Throws InvalidArgumentError. */
-export function registryServersOf(urls: string): RegistryServer[] {
+/**
+ * Reads a list of URLs, as `schema.registry.url` has it. Throws InvalidArgumentError and InvalidConfigError.
+ * @param loginFile a client's config, whose login is for the URLs that have none of their own
+ */
+export function registryServersOf(urls: string, loginFile?: string): RegistryServer[] {
+  const login = loginFile === undefined ? undefined : authorizationIn(loginFile)
   const [first = '', ...others] = urls.trim().split(SEPARATOR)
-  return [first, ...others.filter((url) => url !== '')].map(serverOf)
+  return [first, ...others.filter((url) => url !== '')].map((url) => serverOf(url, login))
 }
 
-function serverOf(url: string): RegistryServer {
+/** Confluent's clients have both names for the login. */
+function authorizationIn(file: string): string | undefined {
+  const { get } = new ConfigValues(readConfigFile(file))
+  const login = get('basic.auth.user.info') ?? get('schema.registry.basic.auth.user.info')
+  if (login === undefined) return undefined
+  const [, user, password = ''] = /^([^:]*):(.*)$/s.exec(login) ?? []
+  if (user !== undefined) return basicAuthorization(user, password)
+  throw new InvalidConfigError('basic.auth.user.info is not of the form USER:PASSWORD', { file })
+}
+
+function serverOf(url: string, ofFile: string | undefined): RegistryServer {
   const { scheme = '', user, password = '', rest = '' } = WITH_LOGIN.exec(url)?.groups ?? {}
   const base = `${scheme}${rest.replace(/\/?$/, '/')}`
   if (!URL.canParse(base)) {
@@ -29,13 +45,9 @@ function serverOf(url: string): RegistryServer {
       hint: 'give http://HOST:PORT, or https://USER:PASSWORD@HOST with a login; commas separate several URLs',
     })
   }
-  const headers = {
-    accept: MEDIA_TYPE,
-    ...(user !== undefined && {
-      authorization: basicAuthorization(unescaped(user), unescaped(password)),
-    }),
-  }
-  return { base, headers }
+  const authorization =
+    user === undefined ? ofFile : basicAuthorization(unescaped(user), unescaped(password))
+  return { base, headers: { accept: MEDIA_TYPE, ...(authorization && { authorization }) } }
 }
 
 /** A text whose `%` are no valid escapes was not escaped. */

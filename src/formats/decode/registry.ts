@@ -26,7 +26,8 @@ const OWN_ERROR_CODE = /^4\d{4}$/
 interface RegistryOptions {
   /** How long a request is repeated while the registry is busy or away. */
   readonly retryTimeoutMs?: number
-  readonly onNote?: ((text: string) => void) | undefined
+  /** The file of `--command-config`, which may have the login. */
+  readonly loginFile?: string | undefined
 }
 
 /**
@@ -67,9 +68,9 @@ export class Registry {
   /** A response has shown that this is a registry. */
   #isProven = false
 
-  constructor(urls: string, { retryTimeoutMs = RETRY_TIMEOUT_MS, onNote }: RegistryOptions) {
-    this.#servers = registryServersOf(urls)
-    this.#options = { routes: new HttpRoutes({ onNote }), retryTimeoutMs }
+  constructor(urls: string, { retryTimeoutMs = RETRY_TIMEOUT_MS, loginFile }: RegistryOptions) {
+    this.#servers = registryServersOf(urls, loginFile)
+    this.#options = { routes: new HttpRoutes(), retryTimeoutMs }
   }
 
   withReferences(schema: RegisteredSchema): Promise<Schema> {
@@ -100,7 +101,7 @@ export class Registry {
     const message = `${origin}${pathname} answered ${status}: ${status === 200 ? 'it is not a schema' : reason}`
     if (status === 401 || status === 403) {
       throw new SchemaRegistryError(`the schema registry refuses the login: ${message}`, {
-        hint: `give a user and password that may ${body === undefined ? 'read' : 'read and add'} schemas, as in https://USER:PASSWORD@HOST`,
+        hint: `give a user and password that may ${body === undefined ? 'read' : 'read and add'} schemas, as basic.auth.user.info=USER:PASSWORD in the file of --command-config, or as in https://USER:PASSWORD@HOST`,
       })
     }
     if (!REFUSALS.includes(status)) throw new SchemaRegistryError(message)

@@ -26,6 +26,8 @@ export interface DecoderOptions {
   /** A file, a directory of schemas by id, or a directory with a registry's topic. For Protobuf `#Message` may follow a file. */
   readonly schema: string | undefined
   readonly registry: string | undefined
+  /** The file that may have the registry's login. */
+  readonly loginFile?: string | undefined
   readonly dialect?: Dialect
   readonly findings: DecoderFindings
 }
@@ -40,7 +42,7 @@ type Compile = (schema: Schema, onNote: NoteOnce) => Promise<Decode>
  */
 export async function schemaDecoders(
   format: 'avro' | 'protobuf',
-  { schema, registry, findings, dialect }: DecoderOptions,
+  { schema, registry, loginFile, findings, dialect }: DecoderOptions,
 ): Promise<DecoderFactory> {
   const [path, message] = format === 'protobuf' ? (schema?.split('#') ?? []) : [schema]
   const compile: Compile = (found, onNote) => {
@@ -74,7 +76,7 @@ export async function schemaDecoders(
   } else if (registry !== undefined) {
     const source = findings.isCopy
       ? giveUp
-      : (await import('./registry.ts')).schemasAt(registry, { onNote })
+      : (await import('./registry.ts')).schemasAt(registry, { loginFile })
     decoder = decoderWith(source, compile, findings)
   }
   const decoderFor: DecoderFactory = ({ folder }) => {

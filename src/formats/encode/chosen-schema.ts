@@ -30,6 +30,8 @@ export interface SchemaChoice {
 
 export interface SchemaOptions {
   readonly registry: string | undefined
+  /** The file that may have the registry's login. */
+  readonly loginFile?: string | undefined
   /** A file that the registry lacks is added to it. */
   readonly registers: boolean
   readonly isDryRun: boolean
@@ -153,8 +155,8 @@ async function findSubjects(
   options: SchemaOptions,
   registers = false,
 ): Promise<Subjects | undefined> {
-  const { registry, beside: dir, onNote } = options
-  if (registry !== undefined) return new RegistrySubjects(registry, onNote, registers)
+  const { registry, loginFile, beside: dir, onNote } = options
+  if (registry !== undefined) return new RegistrySubjects(registry, loginFile, registers)
   const fs = diskFileSystem
   const partition = dir && schemasBeside({ fs, dir, node: nodeAround(fs, dir) })
   return partition === undefined ? undefined : subjectsInTopic(partition, onNote)

@@ -27,9 +27,9 @@ export class RegistrySubjects implements Subjects {
   readonly #skipsOtherContexts: boolean
 
   /** @param registers a schema that only another context has then counts as missing */
-  constructor(urls: string, onNote: (text: string) => void, registers = false) {
+  constructor(urls: string, loginFile: string | undefined, registers = false) {
     this.#skipsOtherContexts = registers && !urls.includes('/contexts/')
-    this.#registry = new Registry(urls, { onNote })
+    this.#registry = new Registry(urls, { loginFile })
   }
 
   async findVersion(subject: string, version?: number): Promise<SchemaWithId | undefined> {

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import { SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
-import { isLoopback } from '../security/listener-rules.ts'
+import { isLoopback } from '../../base/platform/loopback.ts'
 import { hasPageHeaders, requestedHost } from '../security/web-pages.ts'
 import type { BrokerCalls, RegistrySetup } from './calls.ts'
 import { RegistryError } from './errors.ts'

@@ -12,7 +12,7 @@ import {
   interveneNext,
   type Intervention,
 } from '../interceptors/intervention.ts'
-import { isLoopback } from '../security/listener-rules.ts'
+import { isLoopback } from '../../base/platform/loopback.ts'
 import { hasPageHeaders, requestedHost } from '../security/web-pages.ts'
 import { formatHostPort, type HostPort } from '../../base/text/host-port.ts'
 import type { TestCluster } from './cluster.ts'

@@ -234,8 +234,6 @@ function errorOf(
       `the server has a certificate that is not trusted: ${message}`,
       'set AWS_CA_BUNDLE to the PEM file of the CA certificate that signed it',
     )
-  if (status === 407)
-    return failed('the proxy asks for a login', 'set http_proxy to http://USER:PASSWORD@HOST:PORT')
   if (status === 403) {
     const hint =
       noSignRequest === true

@@ -33,7 +33,7 @@ function outputAfter(script: string, argv: readonly string[]): string {
   return stdout
 }
 
-test('a user needs no account, HOME or SHELL, and the command of serve gets only NODE_ENV', () => {
+test('a user needs no account, HOME or SHELL, and the command of serve gets its environment', () => {
   const withoutAccount = `
     const os = require('node:os')
     os.userInfo = os.homedir = () => { throw new Error('no account') }`
@@ -42,9 +42,7 @@ test('a user needs no account, HOME or SHELL, and the command of serve gets only
     '-p',
     '["HOME", "SHELL", "NODE_ENV"].flatMap((name) => process.env[name] ?? []).join()',
   ]
-  expect(outputAfter(withoutAccount, ['serve', temporaryFolder(), '--', ...child])).toBe(
-    'production\n',
-  )
+  expect(outputAfter(withoutAccount, ['serve', temporaryFolder(), '--', ...child])).toBe('\n')
 })
 
 test('on Windows no process is started to find the shell', () => {

@@ -69,12 +69,16 @@ it('reads a public bucket, in the library too', async () => {
   expect(offsets).toEqual([0n, 1n])
 })
 
-it('goes through a proxy, and notes one that fails', async () => {
+it('goes through a proxy, but not to loopback', async () => {
   vi.stubEnv('HTTP_PROXY', other.endpoint)
-  expect(await count()).toBe('2\n')
-  expect(await s3.reset()).toEqual([])
+  vi.stubEnv('no_proxy', 'other.test')
+  expect(await count({ ...s3, endpoint: 'http://s3.invalid' })).toBe('2\n')
   await other.reset([{ match: '', error: [502, 'BadGateway'] }])
-  expect(await count()).toMatch(/^Note: [^\n]* is reached directly[^\n]*\n2\n$/)
+  expect(await count()).toBe('2\n')
+  vi.stubEnv('HTTP_PROXY', 'socks5://127.0.0.1:1')
+  expect(await count({ ...s3, endpoint: 'http://s3.invalid' })).toMatch(
+    /the proxy socks5:.*no_proxy/,
+  )
 })
 
 it('lists all of a server without tokens, and fails if the rest never comes', async () => {

@@ -9,10 +9,15 @@ export interface Certificate {
   readonly key: Buffer
 }
 
-/** Makes a certificate for localhost and 127.0.0.1 that is signed by itself. */
+/** Makes a certificate for localhost, server.test and 127.0.0.1 that is signed by itself. */
 export function makeCertificate(folder: string, type: 'ec' | 'rsa' = 'ec'): Certificate {
   const [certFile, keyFile] = [join(folder, 'cert.pem'), join(folder, 'key.pem')]
-  const names = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost,IP:127.0.0.1']
+  const names = [
+    '-subj',
+    '/CN=localhost',
+    '-addext',
+    'subjectAltName=DNS:localhost,DNS:server.test,IP:127.0.0.1',
+  ]
   const option = type === 'ec' ? 'ec_paramgen_curve:prime256v1' : 'rsa_keygen_bits:2048'
   const key = ['-newkey', type, '-pkeyopt', option, '-nodes']
   execFileSync(
