@@ -15,7 +15,7 @@ import { addressFilesOf } from '../cli/serve/address-files.ts'
 import { removeAddressFiles, runServed } from '../cli/serve/run.ts'
 import { type ServeFlags, settingsOf } from '../cli/serve/settings.ts'
 import { keepHeapSmall } from '../cli/serve/heap.ts'
-import { startServed } from '../cli/serve/start.ts'
+import { accessCheckOf, startServed } from '../cli/serve/start.ts'
 import { ifReadable } from '../base/machine-failure.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { adoptedPaths } from '../sources/locate/adopted-paths.ts'
@@ -24,6 +24,7 @@ import type { Source } from '../sources/locate/source.ts'
 import { hasFileModes } from '../base/platform/system.ts'
 import { adoptionText } from '../render/adoption.ts'
 import { openedLines } from '../render/opened-logs.ts'
+import type { AdoptOptions } from '../server/index.ts'
 import type { ServedSource } from '../server/start/single-node.ts'
 import { diskFileSystem, freeLogsIn, hasLiveWriter } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
@@ -60,8 +61,9 @@ free port. When the command ends, the broker stops and exits with the command's 
 --config-file reads a Kafka server.properties. With process.roles=broker the node joins a cluster, and with \
 broker,controller it runs alone. Configs that have no effect are named on stderr.
 
-Only this machine can connect unless --listen names another address, which needs --sasl-users or --allow-anonymous. \
-The users file has one name:password or name:verifier on each line.`
+Only this machine can connect unless --listen or the config file names another address, which needs users or \
+--allow-anonymous. The file of --sasl-users has one name:password or name:verifier on each line. The broker does \
+not start if it would ignore a config or an ACL that keeps clients out.`
   static override examples = [
     {
       description: 'Start a broker for tests on a free port.',
@@ -154,7 +156,7 @@ The users file has one name:password or name:verifier on each line.`
     const addressFiles = [readyFile, controlFile].flatMap((file) => file?.path ?? [])
     if (addressFiles.length > 0 && !isRefused()) removeAddressFiles(announcement)
     if (source !== undefined && flags.adopt !== undefined)
-      await this.#adopt(source, flags.adopt, flags)
+      await this.#adopt(source, flags.adopt, flags, await accessCheckOf(settings))
     if (settings.controllers !== undefined) noteUnserved([dir, ...moreDirs], lines)
     let fail = (): void => undefined
     const failed = new Promise<void>((done) => (fail = done))
@@ -191,7 +193,12 @@ The users file has one name:password or name:verifier on each line.`
     }
   }
 
-  async #adopt(from: Source, to: string, flags: ServeFlags): Promise<void> {
+  async #adopt(
+    from: Source,
+    to: string,
+    flags: ServeFlags,
+    onPlanned: AdoptOptions['onPlanned'],
+  ): Promise<void> {
     requireDataRoot(to, diskFileSystem)
     const { adoptEach } = await import('../cli/adopt.ts')
     const onNote = (text: string): void => this.note(text)
@@ -202,6 +209,7 @@ The users file has one name:password or name:verifier on each line.`
         releaseVersion: flags['release-version'],
         acceptLoss: flags['accept-loss'],
         onNote,
+        onPlanned,
         losses: from.losses,
       },
       this.interruption,

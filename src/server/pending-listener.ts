@@ -1,20 +1,13 @@
 import type { BrokerOptions } from './broker-options.ts'
-import {
-  type BoundListener,
-  DEFAULT_HOST,
-  listen,
-  type ListenerShares,
-  sharesOf,
-} from './listen.ts'
+import { type BoundListener, listen, type ListenerShares, sharesOf } from './listen.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { Endpoint } from './network/listener.ts'
 import type { RequestDispatcher } from './network/request-dispatcher.ts'
-import { checkListener } from './security/listener-rules.ts'
 
 /** A listener with its name in `listeners`. */
 export interface NamedListener extends Pick<
   BrokerOptions,
-  'advertised' | 'allowAnonymous' | 'host' | 'port' | 'sasl' | 'tls'
+  'advertised' | 'host' | 'port' | 'sasl' | 'tls'
 > {
   readonly name: string
 }
@@ -32,21 +25,6 @@ export interface PendingListener {
 }
 
 type SharedOptions = Pick<BrokerOptions, 'onFailure' | 'onTaskFailure' | 'schemaRegistry'>
-
-/** @throws InvalidArgumentError; see {@link checkListener} */
-export function checkListeners(
-  listeners: readonly NamedListener[],
-  { allowAnonymous }: Pick<BrokerOptions, 'allowAnonymous'>,
-): void {
-  for (const listener of listeners) {
-    checkListener({
-      host: listener.host ?? DEFAULT_HOST,
-      isAdvertised: listener.advertised !== undefined,
-      hasUsers: listener.sasl !== undefined,
-      allowAnonymous: allowAnonymous === true || listener.allowAnonymous === true,
-    })
-  }
-}
 
 /** Binds all listeners of a broker, or none. Rejects with the system's error, such as EADDRINUSE. */
 export async function bindListeners(

@@ -5,7 +5,7 @@ import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts
 import { ifReadable } from '../../base/machine-failure.ts'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
-import { readMetadataImage } from '../../internal-topics/metadata/read-metadata-image.ts'
+import { readMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { releaseOfLevel } from '../../internal-topics/metadata/releases.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
@@ -38,6 +38,8 @@ import {
   uncopiedDefaultNotes,
 } from '../../internal-topics/placement/topic-configs.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
+import type { StoredAccess } from '../security/access.ts'
+import { aclNotes, aclsToAdopt } from './acls.ts'
 import { StagedCopies } from './staged-copies.ts'
 import { type CopiedDamage, damageNote, ensureNoDamage, findDamage } from './wrong-checksums.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -61,6 +63,11 @@ export interface AdoptOptions {
   readonly onNote?: ((text: string) => void) | undefined
   /** Receives a partition whose log cannot be opened, and the others are adopted. Without it nothing is, and the error is thrown. */
   readonly onRefused?: OnRefused | undefined
+  /**
+   * Receives what the root will say about access, before anything is written. It may refuse the adoption.
+   * @internal
+   */
+  readonly onPlanned?: ((access: StoredAccess) => void) | undefined
 }
 
 export interface AdoptedPartition {
@@ -134,7 +141,7 @@ export function* adoptInSteps(
   if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
   ensureWholeNode(root, new NodeLayout([root], { fs: diskFileSystem }), false)
   const level = plannedLevel(root, wanted)
-  const image = readMetadataImage(root)
+  const { image, state } = readMetadata(root, diskFileSystem) ?? {}
   for (const source of named) ensureOwnTopic(source, root, image)
   const planned = planTopics(named, image, options)
   ensureRoom(root, image !== undefined, named)
@@ -149,6 +156,12 @@ export function* adoptInSteps(
     .map((topic) => ({ ...topic, sources: topic.sources.filter(isWhole) }))
     .filter((topic) => topic.sources.length > 0)
   if (sources.length === 0) return { root, topics, partitions: [] }
+  const present = state && [...state.accessControl.values()]
+  const acls = aclsToAdopt(topics, present, level)
+  options.onPlanned?.({
+    configs: image?.brokerConfigs,
+    aclCount: acls.length + (present?.length ?? 0),
+  })
   yield
   const namesBefore = existsSync(root) ? new Set(readdirSync(root)) : undefined
   const copies = new StagedCopies(
@@ -186,7 +199,10 @@ export function* adoptInSteps(
     const [failure] = logs.offline.values()
     if (failure !== undefined) throw failure.error
     store = KraftMetadataStore.open(root, { ...wanted, keepsListeners: true })
-    store.apply(changesFor(topics, logs, store.image))
+    store.apply([
+      ...acls.map((entry) => ({ kind: 'add-acl' as const, entry })),
+      ...changesFor(topics, logs, store.image),
+    ])
     const partitions = sources.map(({ name, dir }) => ({
       ...adoptedPartition(name, fs.mounts?.shown(dir) ?? dir, logs),
       recordsRemoved: tried.get(name)?.records ?? 0,
@@ -197,6 +213,7 @@ export function* adoptInSteps(
     const node = { nodeId, clusterId, releaseVersion: releaseOfLevel(level) ?? String(level) }
     const notes = [
       ...damage.map((each) => damageNote(each, root)),
+      ...aclNotes(acls),
       ...guessedCountNotes(topics, store.image),
       ...(namesBefore?.has(META_PROPERTIES_NAME) === true || wanted.level !== undefined
         ? []

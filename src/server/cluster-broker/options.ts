@@ -4,30 +4,33 @@ import type { OpenConnection } from '../../client/open-connection.ts'
 import { InvalidConfigError } from '../../base/errors.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { checkListeners, type NamedListener } from '../pending-listener.ts'
+import type { NamedListener } from '../pending-listener.ts'
+import { type AccessOptions, checkAccess, type StoredAccess } from '../security/access.ts'
 import type { ResetOffsets } from '../replicas/reset-offsets.ts'
 import { brokerConfigOf } from '../start/common.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { protectionOf } from './security-protocol.ts'
 
-export interface ClusterBrokerOptions extends Pick<
-  BrokerOptions,
-  | 'advertised'
-  | 'allowAnonymous'
-  | 'backup'
-  | 'brokerConfig'
-  | 'clock'
-  | 'config'
-  | 'dir'
-  | 'host'
-  | 'onClosed'
-  | 'onFailure'
-  | 'onTaskFailure'
-  | 'onWritability'
-  | 'port'
-  | 'sasl'
-  | 'tls'
-> {
+export interface ClusterBrokerOptions
+  extends
+    AccessOptions,
+    Pick<
+      BrokerOptions,
+      | 'advertised'
+      | 'backup'
+      | 'brokerConfig'
+      | 'clock'
+      | 'config'
+      | 'dir'
+      | 'host'
+      | 'onClosed'
+      | 'onFailure'
+      | 'onTaskFailure'
+      | 'onWritability'
+      | 'port'
+      | 'sasl'
+      | 'tls'
+    > {
   /** The controllers to contact first. */
   readonly controllers: readonly Address[]
   /** No other node of the cluster may have this id. */
@@ -72,6 +75,8 @@ export interface BrokerSetup {
   readonly dirs: readonly string[]
   /** The inter-broker listener comes first. */
   readonly listeners: readonly NamedListener[]
+  /** Judges the listeners with what the metadata adds to the options. */
+  readonly checkAccess: (stored: StoredAccess) => void
   readonly listenerName: string
   readonly credentials: Credentials
   readonly controllerCredentials: Credentials
@@ -87,21 +92,24 @@ const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareReplicaSel
 export function setupOf(options: ClusterBrokerOptions): BrokerSetup {
   const { credentials = {}, controllerCredentials = credentials } = options
   const { protocol, sasl } = protectionOf(options, credentials)
-  const { host, port, advertised, allowAnonymous, tls, listenerName = protocol } = options
+  const { host, port, advertised, tls, listenerName = protocol } = options
   const config = brokerConfigOf(options, { isMember: true })
   checkSelector(config)
   // Parsing certificates blocks the event loop, so it is done while no client waits.
   if (credentials.tlsCa !== undefined) secureContextOf(credentials.tlsCa)
   const listeners: readonly NamedListener[] = [
-    { host, port, advertised, allowAnonymous, tls, sasl, name: listenerName },
+    { host, port, advertised, tls, sasl, name: listenerName },
     ...(options.clientListeners ?? []),
   ]
-  checkListeners(listeners, options)
+  const forClients = listeners.slice(options.hidesInterBrokerListener === true ? 1 : 0)
+  // What needs no metadata is refused before the controllers are asked.
+  checkAccess(forClients, config, options)
   let hasFailed = false
   return {
     options,
     config,
     listeners,
+    checkAccess: (stored) => checkAccess(forClients, config, options, stored),
     listenerName,
     credentials,
     controllerCredentials,

@@ -70,6 +70,7 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
   onFailedStart(() => metadata.close())
   onFailedStart(() => controllers.closeChannels())
   config.useDynamic(() => metadata.image.brokerConfigs)
+  setup.checkAccess({ configs: metadata.image.brokerConfigs })
   const directories = await identify(setup, controllers)
   const authorizer = await authorizerOf(config, () => metadata.now, controllers.newChannel())
 

@@ -1,5 +1,6 @@
+import type { SecureVersion } from 'node:tls'
 import { InvalidConfigError } from '../../base/errors.ts'
-import type { ListenerProperties } from './listener-properties.ts'
+import { commaList } from '../../base/text/comma-list.ts'
 import type { PropertyReader } from './property-reader.ts'
 
 const OLDEST_TLS = ['TLSv1.2', 'TLSv1.3'] as const
@@ -14,42 +15,20 @@ export interface Keystore {
   readonly source:
     { readonly location: string } | { readonly certificateChain: string; readonly key: string }
   readonly passphrase: string | undefined
-  readonly minVersion: (typeof OLDEST_TLS)[number]
 }
 
 /**
- * Reads the `ssl.` settings of a listener. Java's own key stores, client certificates and lists of ciphers are refused.
+ * Reads the `ssl.` settings of a listener. Java's own key stores are refused.
  *
  * Kafka: common/security/ssl/DefaultSslEngineFactory.java
  * @throws InvalidConfigError
  */
-export function keystoreOf(
-  properties: PropertyReader,
-  { name: listener, protocol }: Pick<ListenerProperties, 'name' | 'protocol'>,
-): Keystore {
+export function keystoreOf(properties: PropertyReader, listener: string): Keystore {
   const get = (name: string): string | undefined => properties.ofListener(listener, name)
-  for (const name of ['ssl.cipher.suites', 'ssl.engine.factory.class']) {
-    if (get(name) !== undefined) {
-      throw new InvalidConfigError(`kafkats does not support ${name}`)
-    }
-  }
-  // With SASL, only the listener's own setting counts.
-  const clientAuth =
-    protocol === 'SASL_SSL'
-      ? properties.ofListenerAlone(listener, 'ssl.client.auth')
-      : get('ssl.client.auth')
-  if (clientAuth?.toLowerCase() === 'required') {
-    throw new InvalidConfigError(
-      'ssl.client.auth is required, and kafkats asks clients for no certificates',
-      { hint: 'authenticate clients with SASL instead' },
-    )
-  }
-  const protocols = (get('ssl.enabled.protocols') ?? '').split(',').map((each) => each.trim())
-  const minVersion = OLDEST_TLS.find((each) => protocols.includes(each)) ?? OLDEST_TLS[0]
   const location = get('ssl.keystore.location')
   const passphrase = get('ssl.key.password')
   needPem('ssl.keystore.type', get('ssl.keystore.type'), location)
-  if (location !== undefined) return { source: { location }, passphrase, minVersion }
+  if (location !== undefined) return { source: { location }, passphrase }
   const certificateChain = get('ssl.keystore.certificate.chain')
   const key = get('ssl.keystore.key')
   if (certificateChain === undefined || key === undefined) {
@@ -57,7 +36,16 @@ export function keystoreOf(
       hint: 'ssl.keystore.location names a PEM file with certificate and key',
     })
   }
-  return { source: { certificateChain, key }, passphrase, minVersion }
+  return { source: { certificateChain, key }, passphrase }
+}
+
+/** The oldest version of TLS that a listener takes, wherever its certificate comes from. */
+export function oldestTlsOf(
+  properties: PropertyReader,
+  listener: string,
+): SecureVersion | undefined {
+  const enabled = commaList(properties.ofListener(listener, 'ssl.enabled.protocols') ?? '')
+  return OLDEST_TLS.find((each) => enabled.includes(each))
 }
 
 /**

@@ -32,7 +32,7 @@ export function acceptedLogins(properties: PropertyReader, listener: string): Sa
   const users = [...options]
     .filter(([name]) => name.startsWith(USER))
     .map(([name, password]) => ({ name: name.slice(USER.length), password, isOfPlain: true }))
-  return { users, mechanisms, allowCleartextPasswords: hasPlain }
+  return { users, mechanisms, allowCleartextPasswords: hasPlain, isOfFile: true }
 }
 
 /**

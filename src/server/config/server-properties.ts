@@ -1,10 +1,17 @@
+import type { SecureVersion } from 'node:tls'
 import { CorruptCheckpointError, InvalidConfigError } from '../../base/errors.ts'
 import { type ConfigProperties, parseProperties } from '../../storage/index.ts'
 import { byteOrderMarkProblem } from '../../base/text/charset.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { SaslOptions } from '../security/authentication.ts'
 import { isServed, overridden } from './broker-config.ts'
-import { type Keystore, keystoreOf, type Truststore, truststoreOf } from './keystore-properties.ts'
+import {
+  type Keystore,
+  keystoreOf,
+  oldestTlsOf,
+  type Truststore,
+  truststoreOf,
+} from './keystore-properties.ts'
 import {
   brokerListeners,
   controllerListener,
@@ -13,7 +20,7 @@ import {
 } from './listener-properties.ts'
 import { PropertyReader } from './property-reader.ts'
 import { acceptedLogins, type Login, ownLogin } from './sasl-properties.ts'
-import { isKafkas, refuseUnsafe, unusedNotes } from './unused-configs.ts'
+import { isKafkas, refuseMisspelt, refuseUnsafe, unusedNotes } from './unused-configs.ts'
 
 /** What a `server.properties` of Kafka asks for, as far as kafkats can do it. */
 export interface ServerProperties {
@@ -23,13 +30,14 @@ export interface ServerProperties {
   /** `log.dirs`, else `log.dir`; empty without both. */
   readonly logDirs: readonly string[]
   readonly listener: ListenerProperties
-  /** The file has `listeners`, not Kafka's default. */
-  readonly isListenerNamed: boolean
   readonly rack: string | undefined
   /** Settings that the broker has a use for. */
   readonly brokerConfig: ConfigProperties
+  /** The other settings, by which the start decides whether it may go without them. */
+  readonly unservedConfig: ReadonlyMap<string, string>
   /** Of a listener with TLS. */
   readonly keystore: Keystore | undefined
+  readonly minVersion: SecureVersion | undefined
   /** Of a listener with SASL. */
   readonly sasl: SaslOptions | undefined
   /** Further listeners. */
@@ -44,7 +52,10 @@ export interface ServerProperties {
 }
 
 /** A listener that other brokers do not use. */
-export type ClientListenerProperties = Pick<ServerProperties, 'keystore' | 'listener' | 'sasl'>
+export type ClientListenerProperties = Pick<
+  ServerProperties,
+  'keystore' | 'listener' | 'minVersion' | 'sasl'
+>
 
 /** How a broker connects to another node. */
 export interface Connecting {
@@ -64,6 +75,9 @@ export interface ServerPropertiesOptions {
   readonly hasUsers?: boolean | undefined
 }
 
+/** That of UTF-8, in a file whose bytes are characters. Joined files have one for each part. */
+const BYTE_ORDER_MARKS = /^\xef\xbb\xbf/gm
+
 const SECRET = /(password|sasl\.jaas\.config|ssl\.keystore\.key)$/
 
 /**
@@ -75,25 +89,14 @@ export function readServerProperties(
   options: ServerPropertiesOptions,
 ): ServerProperties {
   const { file } = options
-  const markProblem = byteOrderMarkProblem(Buffer.from(text.slice(0, 4), 'latin1'))
-  let inFile: ConfigProperties = {}
+  const unmarked = text.replace(BYTE_ORDER_MARKS, '')
   try {
-    inFile = Object.fromEntries(parseProperties(text))
-    const found = interpret(inFile, options)
-    if (markProblem === undefined) return found
-    const note = `${file}: its first line has no effect, because ${markProblem}`
-    return { ...found, notes: [note, ...found.notes] }
+    return interpret(Object.fromEntries(parseProperties(unmarked)), options)
   } catch (error) {
     if (!(error instanceof InvalidConfigError || error instanceof CorruptCheckpointError))
       throw error
-    // What is missing may be there, misspelt.
-    const hints = [
-      ...(markProblem === undefined
-        ? unknownNote(Object.keys(inFile).filter((name) => !isKafkas(name)))
-        : [markProblem]),
-      error.hint,
-    ]
-    const hint = hints.filter((each) => each !== undefined).join('; ')
+    const markProblem = byteOrderMarkProblem(Buffer.from(unmarked.slice(0, 4), 'latin1'))
+    const hint = [markProblem, error.hint].filter((each) => each !== undefined).join('; ')
     throw new InvalidConfigError(error.message, {
       file: error.file ?? file,
       cause: error,
@@ -104,12 +107,13 @@ export function readServerProperties(
 
 function interpret(inFile: ConfigProperties, options: ServerPropertiesOptions): ServerProperties {
   const values = overridden(inFile, options.given ?? {})
+  refuseMisspelt(Object.keys(values))
   const properties = new PropertyReader(new Map(Object.entries(values)))
   const isMember = !isOwnController(properties)
   const nodeId = nodeIdOf(properties)
   const controllers = controllersOf(properties, isMember)
   const [main, ...others] = listenersOf(properties, isMember)
-  const { listener, keystore, sasl } = protectedBy(properties, main, options)
+  const { listener, keystore, minVersion, sasl } = protectedBy(properties, main, options)
   const clientListeners = others.map((other) =>
     protectedBy(properties, other, isMember ? {} : options),
   )
@@ -131,12 +135,13 @@ function interpret(inFile: ConfigProperties, options: ServerPropertiesOptions): 
     controllers: isMember ? controllers : undefined,
     logDirs: logDirs ?? [],
     listener,
-    isListenerNamed: properties.get('listeners') !== undefined,
     rack,
     brokerConfig: Object.fromEntries(
       unread.filter(isServed).map((name) => [name, (values[name] ?? '').trim()]),
     ),
+    unservedConfig: new Map(Object.entries(values).filter(([name]) => !isServed(name))),
     keystore,
+    minVersion,
     sasl,
     clientListeners,
     toBrokers,
@@ -230,7 +235,8 @@ function protectedBy(
   const hasSasl = protocol.startsWith('SASL_') && given.hasUsers !== true
   return {
     listener,
-    keystore: hasTls ? keystoreOf(properties, listener) : undefined,
+    keystore: hasTls ? keystoreOf(properties, name) : undefined,
+    minVersion: hasTls || given.hasTls === true ? oldestTlsOf(properties, name) : undefined,
     sasl: hasSasl ? acceptedLogins(properties, name) : undefined,
   }
 }

@@ -7,7 +7,7 @@ import { readSmallFile, readTextFile } from '../../base/text/text-file.ts'
 import type { TlsIdentity } from '../broker-options.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { SaslOptions } from '../security/authentication.ts'
-import { isEveryAddress } from '../security/listener-rules.ts'
+import { isEveryAddress } from '../security/access.ts'
 import type { Keystore } from './keystore-properties.ts'
 import type { ListenerProperties } from './listener-properties.ts'
 import type { Login } from './sasl-properties.ts'
@@ -29,7 +29,6 @@ export interface NodeCredentials {
 export interface NamedListener extends Endpoint {
   readonly name: string
   readonly advertised: Endpoint | undefined
-  readonly allowAnonymous: boolean
   readonly tls: TlsIdentity | undefined
   readonly sasl: SaslOptions | undefined
 }
@@ -49,6 +48,8 @@ export interface BrokerSettings {
   readonly clientListeners?: readonly NamedListener[] | undefined
   readonly rack?: string | undefined
   readonly brokerConfig: ConfigProperties
+  /** The configs of a file that the broker has no use for. */
+  readonly unservedConfig?: ReadonlyMap<string, string> | undefined
   readonly allowAnonymous: boolean
   readonly tls?: TlsIdentity | undefined
   readonly sasl?: SaslOptions | undefined
@@ -97,18 +98,17 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
     nodeId: found.nodeId,
     controllers: found.controllers,
     listenerName: listener.name,
-    // Who names a listener without authentication wants it so.
     clientListeners: found.clientListeners.map((each) => ({
       name: each.listener.name,
       host: each.listener.host,
       port: each.listener.port,
       advertised: advertisedBy(each.listener),
-      allowAnonymous: true,
       ...securityOf(each, found, given),
     })),
     rack: found.rack,
     brokerConfig: found.brokerConfig,
-    allowAnonymous: given.allowAnonymous || (listen === undefined && found.isListenerNamed),
+    unservedConfig: found.unservedConfig,
+    allowAnonymous: given.allowAnonymous,
     ...securityOf(found, found, given),
     credentials: given.credentials ?? credentialsOf(found.toBrokers),
     controllerCredentials: given.controllerCredentials ?? credentialsOf(found.toControllers),
@@ -122,7 +122,7 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
  * they are for the listeners whose protocol needs them. If none does, they are for all, so that no listener stays open unnoticed.
  */
 function securityOf(
-  { listener, keystore, sasl }: ClientListenerProperties,
+  { listener, keystore, minVersion, sasl }: ClientListenerProperties,
   file: ServerProperties,
   given: BrokerSettings,
 ): Pick<NamedListener, 'sasl' | 'tls'> {
@@ -133,8 +133,9 @@ function securityOf(
       needsIt(listener) || ![file, ...file.clientListeners].some((each) => needsIt(each.listener))
     )
   }
+  const tls = (takesGiven('SSL') ? given.tls : undefined) ?? (keystore && identityIn(keystore))
   return {
-    tls: (takesGiven('SSL') ? given.tls : undefined) ?? (keystore && identityIn(keystore)),
+    tls: tls && minVersion ? { minVersion, ...tls } : tls,
     sasl: (takesGiven('SASL') ? given.sasl : undefined) ?? sasl,
   }
 }
@@ -168,12 +169,11 @@ function advertisedAddress(
   return at?.host === '' ? { host: hostname(), port: at.port } : at
 }
 
-function identityIn({ source, passphrase, minVersion }: Keystore): TlsIdentity {
-  const common = { passphrase, minVersion }
+function identityIn({ source, passphrase }: Keystore): TlsIdentity {
   if ('key' in source)
-    return { ...common, cert: asPem(source.certificateChain), key: asPem(source.key) }
+    return { passphrase, cert: asPem(source.certificateChain), key: asPem(source.key) }
   const both = Buffer.from(asPem(readTextFile(source.location)))
-  return { ...common, cert: both, key: both }
+  return { passphrase, cert: both, key: both }
 }
 
 function credentialsOf(connecting: Connecting | undefined): NodeCredentials | undefined {

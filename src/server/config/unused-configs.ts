@@ -28,14 +28,15 @@ const FILE_ONLY: readonly { readonly names: RegExp; readonly values?: RegExp; re
   { names: /^advertised\.listeners$/, use: '--advertise, or the option advertised' },
   { names: /^(log\.dirs?|metadata\.log\.dir)$/, use: 'the argument DIR, or the option dir' },
   { names: /^process\.roles$/, values: /^[^,]*$/, use: '--bootstrap-controller to join a cluster' },
-  { names: /^ssl\.(keystore\.|truststore\.|key\.|cipher\.|enabled\.|engine\.)/, use: '--tls-cert, or the option tls' },
-  { names: /^ssl\.client\.auth$/, values: /required/i, use: '--sasl-users, or the option sasl, because kafkats asks clients for no certificates' },
+  { names: /^ssl\.(keystore\.|truststore\.|key\.|enabled\.)/, use: '--tls-cert, or the option tls' },
   { names: /\bsasl\.(enabled\.mechanisms|jaas\.config|mechanism\.)/, use: '--sasl-users, or the option sasl' },
   { names: /^(listener\.security\.protocol\.map|security\.inter\.broker\.protocol)$/, values: /SSL|SASL/i, use: '--tls-cert and --sasl-users, or the options tls and sasl' },
 ]
 
 /** So many letters of a name may be mistyped. */
 const MAX_TYPOS = 3
+/** A name in a file that differs by more is taken for the setting of a plug-in or of an older Kafka. */
+const MAX_TYPOS_IN_FILE = 2
 
 /** Whether Kafka's brokers have a setting. */
 export function isKafkas(name: string): boolean {
@@ -90,12 +91,35 @@ export function unusedNotes(names: Iterable<string>): string[] {
   return unused.length > 0 ? [`these configs have no effect in kafkats: ${unused.join(', ')}`] : []
 }
 
+/** @throws InvalidConfigError for a name of a file that is nearly one of Kafka's, because the config that was meant may keep people out */
+export function refuseMisspelt(names: readonly string[]): void {
+  for (const name of names) {
+    const meant = isServed(name) || isKafkas(name) ? undefined : findMeant(name, MAX_TYPOS_IN_FILE)
+    if (meant === undefined) continue
+    throw new InvalidConfigError(`kafkats does not know the broker config ${name}`, {
+      hint: `did you mean ${meant}?`,
+    })
+  }
+}
+
 function hintForUnknown(name: string): string {
-  const [nearest] = [...Object.keys(BROKER_SETTINGS), ...brokerSettingsAt(NEWEST_LEVEL).keys()]
-    .map((known) => ({ known, typos: editDistance(name, known) }))
-    .filter(({ typos }) => typos <= MAX_TYPOS)
+  const meant = findMeant(name, MAX_TYPOS)
+  return meant === undefined ? 'docs/serve-settings.md lists the configs' : `did you mean ${meant}?`
+}
+
+/** The nearest known name, also behind the prefix of a listener or of its mechanism. Case and invisible characters do not count. */
+function findMeant(name: string, maxTypos: number): string | undefined {
+  const typed = name.replace(/[^!-~]/g, '').toLowerCase()
+  const parts = typed.split('.').slice(2)
+  const prefixes = [1, 2]
+    .filter((count) => count < parts.length)
+    .map((count) => `listener.name.${parts.slice(0, count).join('.')}.`)
+  const bases = [...Object.keys(BROKER_SETTINGS), ...brokerSettingsAt(NEWEST_LEVEL).keys()]
+  const [nearest] = ['', ...prefixes]
+    .flatMap((prefix) => bases.map((base) => prefix + base))
+    .filter(({ length }) => Math.abs(length - typed.length) <= maxTypos)
+    .map((known) => ({ known, typos: editDistance(typed, known) }))
+    .filter(({ typos }) => typos <= maxTypos)
     .sort((a, b) => a.typos - b.typos)
-  return nearest === undefined
-    ? 'docs/serve-settings.md lists the configs'
-    : `did you mean ${nearest.known}?`
+  return nearest?.known
 }

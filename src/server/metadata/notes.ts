@@ -31,7 +31,7 @@ export function metadataNotes(
     const { newerRecords, accessControlEntries: entries } = found
     const newer = `a newer Kafka wrote metadata records that are left out: ${newerRecords.toString()}`
     const count = `${entries} access control ${entries === 1 ? 'entry' : 'entries'}`
-    const open = `the metadata has ${count}, which a single node does not enforce: every client that can connect may do everything`
+    const open = `the metadata has ${count}, but without authorizer.class.name every client that can connect may do everything`
     return [
       ...(newerRecords.isEmpty ? [] : [newer]),
       ...(entries === 0 || hasAuthorizer ? [] : [open]),

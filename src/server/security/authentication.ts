@@ -19,6 +19,11 @@ export interface SaslOptions {
   readonly mechanisms?: readonly SaslMechanism[] | undefined
   /** Allow PLAIN without TLS, although passwords can then be read on the network. */
   readonly allowCleartextPasswords?: boolean | undefined
+  /**
+   * These come from a config file, so its other configs about logins count too.
+   * @internal
+   */
+  readonly isOfFile?: boolean | undefined
 }
 
 /** `sasl.server.max.receive.size` */

@@ -116,7 +116,7 @@ export class Authorizer {
   }
 }
 
-const STANDARD_AUTHORIZER = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+export const STANDARD_AUTHORIZER = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
 
 /**
  * The authorizer that `authorizer.class.name` switches on; undefined without that config.

@@ -3,6 +3,8 @@ import { statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
+import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { performance } from '../../base/platform/timers.ts'
 import {
   type BrokerLogs,
@@ -16,6 +18,7 @@ import {
 } from '../../storage/index.ts'
 import { awaitInSteps } from '../../base/concurrency/steps.ts'
 import { BackgroundWork } from '../scheduling/background-work.ts'
+import { type AccessOptions, checkAccess, type StoredAccess } from '../security/access.ts'
 import { configuredAuthorizer } from '../security/authorizer.ts'
 import { type BrokerServices, createServices } from '../services.ts'
 import { createInitialTopics } from '../initial-topics.ts'
@@ -51,7 +54,7 @@ import { TopicManager, topicProperties } from '../topics/topic-manager.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
 import { DEFAULT_HOST, DEFAULT_PORT } from '../listen.ts'
-import { bindListeners, checkListeners, type NamedListener } from '../pending-listener.ts'
+import { bindListeners, type NamedListener } from '../pending-listener.ts'
 import { keepsDeleted, readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { unappliedOptions } from './unapplied-options.ts'
@@ -74,7 +77,9 @@ export interface ServedSource {
 }
 
 /** The options of a single node, with those that only a config file can give. */
-export interface SingleNodeOptions extends BrokerOptions {
+export interface SingleNodeOptions extends BrokerOptions, AccessOptions {
+  /** Of the first listener; its security protocol by default. */
+  readonly listenerName?: string | undefined
   /** The listeners after the first, each with its own security. */
   readonly moreListeners?: readonly NamedListener[] | undefined
 }
@@ -106,13 +111,11 @@ async function startOnce(
       : options,
   )
   config.appliesDefaultRetention = !isMirror
-  const listeners = checkedListeners(options)
+  const listeners = listenersOf(options)
+  for (const { tls } of listeners) if (tls !== undefined) createSecureContext(tls)
   refuseClusterDirectory(fs, options.dir)
   const startedAt = performance.now()
-  for (const { host = DEFAULT_HOST, port = DEFAULT_PORT } of listeners)
-    await ensureFree({ host, port })
   const registry = registryOptionsOf(options)
-  if (registry?.port) await ensureFree({ host: options.host ?? DEFAULT_HOST, port: registry.port })
   const { nodeId, releaseVersion, topics = {} } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
   const disk = new UntouchedFileSystem(fs)
@@ -123,8 +126,19 @@ async function startOnce(
     ? node.metadata
     : { found: readMetadata(options.dir, disk, metadataLog), notes: [], error: undefined }
   const found = readable.found?.image
+  // What can be read of a damaged metadata log shows whether the cluster had ACLs.
+  const state =
+    readable.error === undefined
+      ? readable.found?.state
+      : ifReadable(() => readDamagedMetadata(fs, node.metadataDir ?? options.dir))
+  checkNodeAccess(options, { configs: found?.brokerConfigs, aclCount: state?.accessControl.size })
+  for (const { host = DEFAULT_HOST, port = DEFAULT_PORT } of listeners)
+    await ensureFree({ host, port })
+  if (registry?.port) await ensureFree({ host: options.host ?? DEFAULT_HOST, port: registry.port })
   if (!readOnly) ensureWholeNode(options.dir, node, options.acceptLoss === true)
-  const acls = readable.found?.state.accessControl ?? new AccessControlList()
+  // The damaged part may have removed a permission. So the rest counts only where no ACL would let everybody in.
+  const isTrusted = found !== undefined || config.boolean('allow.everyone.if.no.acl.found')
+  const acls = (isTrusted ? state?.accessControl : undefined) ?? new AccessControlList()
   const authorizer = configuredAuthorizer(config, () => acls)
   let metadata: MetadataStore | undefined
   let isOpen = false
@@ -330,13 +344,18 @@ async function startOnce(
   }
 }
 
-function checkedListeners(options: SingleNodeOptions): readonly NamedListener[] {
+/** {@link checkAccess} for a single node. */
+export function checkNodeAccess(options: SingleNodeOptions, stored: StoredAccess): void {
+  checkAccess(listenersOf(options, options.listenerName), brokerConfigOf(options), options, stored)
+}
+
+function listenersOf(
+  options: SingleNodeOptions,
+  name: string = securityProtocolOf(options),
+): readonly NamedListener[] {
   const { host, port, advertised, tls, sasl, moreListeners = [] } = options
-  const first = { host, port, advertised, tls, sasl, name: securityProtocolOf(options) }
-  const listeners = [first, ...moreListeners]
-  checkListeners(listeners, options)
-  for (const each of listeners) if (each.tls !== undefined) createSecureContext(each.tls)
-  return listeners
+  const first = { host, port, advertised, tls, sasl, name }
+  return [first, ...moreListeners]
 }
 
 async function openListeners(

@@ -2,7 +2,9 @@ import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 import type { BrokerOptions, InitialTopic } from '../broker-options.ts'
 import { DEFAULT_HOST } from '../listen.ts'
 import { registryOptionsOf } from '../registry/options.ts'
-import { checkListener } from '../security/listener-rules.ts'
+import { BrokerConfig } from '../config/broker-config.ts'
+import { checkAccess } from '../security/access.ts'
+import { securityProtocolOf } from '../security/protocol.ts'
 import {
   BROKER_OPTION_TYPES,
   checkedOptions,
@@ -110,14 +112,10 @@ export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
   if (brokers < 1 || brokers > MAX_BROKERS) {
     throw new InvalidArgumentError(`a test cluster has 1 to ${MAX_BROKERS} brokers, not ${brokers}`)
   }
-  const { advertised, allowAnonymous = false, sasl } = options
+  const { advertised, sasl, tls } = options
   // Each broker checks this too, but only after the controller has written its directory.
-  checkListener({
-    host,
-    allowAnonymous,
-    isAdvertised: advertised !== undefined,
-    hasUsers: sasl !== undefined,
-  })
+  const listener = { name: securityProtocolOf(options), host, advertised, sasl, tls }
+  checkAccess([listener], new BrokerConfig(options.brokerConfig), options)
   registryOptionsOf(options)
   for (const first of [port, advertised?.port ?? 0]) {
     if (Number(first) + brokers - 1 <= MAX_PORT) continue

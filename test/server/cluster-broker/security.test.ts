@@ -1,5 +1,6 @@
 import { type Admin, Kafka, logLevel, type Producer } from 'kafkajs'
 import { beforeAll, expect, test } from 'vitest'
+import { setupOf } from '../../../src/server/cluster-broker/options.ts'
 import type { Credentials } from '../../../src/client/credentials.ts'
 import type { ClusterBrokerOptions } from '../../../src/server/cluster-broker/options.ts'
 import { startClusterBroker } from '../../../src/server/cluster-broker/start.ts'
@@ -141,8 +142,11 @@ test('a further listener can be open to everybody, if that is intended', async (
   const open = { name: 'OPEN', host: '0.0.0.0', port: 0, advertised: { host: 'a', port: 1 } }
   const refused = started(controller, 2, { clientListeners: [open] })
   await expect(refused).rejects.toThrow('other machines could reach 0.0.0.0 without authentication')
-  await started(controller, 2, { clientListeners: [{ ...open, allowAnonymous: true }] })
-  expect(controller.registrations).toMatchObject([{ listeners: [{}, { name: 'OPEN' }] }])
+  const options = { dir: 'unused', nodeId: 2, controllers: [], clientListeners: [open] }
+  expect(setupOf({ ...options, allowAnonymous: true }).listeners).toMatchObject([
+    {},
+    { name: 'OPEN' },
+  ])
 })
 
 test('refuses to start with half of what a protocol needs', async () => {

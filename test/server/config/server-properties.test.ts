@@ -37,7 +37,7 @@ describe('a server.properties', () => {
         ...{ name: 'PLAINTEXT', protocol: 'PLAINTEXT', host: '', port: 9092 },
         advertised: { host: 'kafka.example', port: 19_092 },
       },
-      isListenerNamed: true,
+      unservedConfig: expect.any(Map) as unknown,
       rack: undefined,
       brokerConfig: {},
       clientListeners: [],
@@ -69,7 +69,6 @@ describe('a server.properties', () => {
   it('has the listener of Kafka if it names none', () => {
     expect(read(MEMBER)).toMatchObject({
       listener: { name: 'PLAINTEXT', host: '', port: 9092 },
-      isListenerNamed: false,
     })
   })
 
@@ -129,7 +128,6 @@ describe('a server.properties', () => {
     expect(read([...lines, ...inFile]).keystore).toEqual({
       source: { location: '/key.pem' },
       passphrase: undefined,
-      minVersion: 'TLSv1.2',
     })
     const inline = [
       ...['ssl.keystore.type=PEM', 'ssl.key.password=secret', 'ssl.enabled.protocols=TLSv1.3'],
@@ -138,10 +136,9 @@ describe('a server.properties', () => {
     expect(read([...lines, ...inline]).keystore).toEqual({
       source: { certificateChain: '-a-b', key: '-c-\nd' },
       passphrase: 'secret',
-      minVersion: 'TLSv1.3',
     })
+    expect(read([...lines, ...inline]).minVersion).toBe('TLSv1.3')
     expect(() => read([...lines, 'ssl.keystore.location=/key.jks'])).toThrow('is JKS')
-    expect(() => read([...lines, ...inline, 'ssl.client.auth=required'])).toThrow('certificates')
     expect(read([...lines, 'ssl.keystore.location=/key.jks'], { hasTls: true }).keystore).toBe(
       undefined,
     )
@@ -160,8 +157,6 @@ describe('a server.properties', () => {
       `${plain}=X required username="four" password="4" user_four="4" user_alice="a";`,
       `${controller}=X required username="broker" password="b";`,
     ]
-    const own = 'listener.name.sasl_ssl.ssl.client.auth=required'
-    expect(() => read([...MEMBER, ...lines, own])).toThrow('certificates')
     // Of all listeners it does not concern those with SASL.
     expect(read([...MEMBER, ...lines, 'ssl.client.auth=required'])).toMatchObject({
       notes: ['server.properties: these configs have no effect in kafkats: ssl.client.auth'],
@@ -190,10 +185,8 @@ describe('a server.properties', () => {
   it('is refused with the misspelt setting', () => {
     expect(() => read(['proces.roles=broker', 'MIIEvQIBADANBgkq=='])).toThrow(
       expect.objectContaining({
-        message: expect.stringContaining('process.roles is missing') as string,
-        hint: expect.stringMatching(
-          /^Kafka has no broker config proces\.roles; use process\.roles=broker to join/,
-        ) as string,
+        message: expect.stringContaining('config proces.roles') as string,
+        hint: 'did you mean process.roles?',
       }),
     )
   })

@@ -1,0 +1,118 @@
+/** The configs with which Kafka keeps clients out of a listener, and which kafkats cannot apply. */
+import { InvalidConfigError } from '../../base/errors.ts'
+import { isServed } from '../config/broker-config.ts'
+import type { NamedListener } from '../pending-listener.ts'
+
+type Configs = ReadonlyMap<string, string>
+
+interface Rule {
+  /** The values that ask for nothing but what kafkats does. */
+  readonly harmless?: RegExp
+  /** Whether Kafka would apply it to a listener. @param isOwn the name has the prefix of that listener */
+  readonly appliesTo: (listener: NamedListener, isOwn: boolean) => boolean
+  /** What kafkats does instead. */
+  readonly reason: string
+  /** It decides who a client is, so users that are given to the broker take its place. */
+  readonly isOfLogin?: true
+}
+
+const hasTls = ({ tls }: NamedListener): boolean => tls !== undefined
+const hasSasl = ({ sasl }: NamedListener): boolean => sasl !== undefined
+const RUNS_NO_JAVA = 'runs no classes of Java'
+/** The classes that Kafka takes by default. */
+const KAFKAS_OWN = /^org\.apache\.kafka\.common\.security\.(authenticator|plain|scram|ssl)\./
+
+const RULES: ReadonlyMap<string, Rule> = new Map(
+  Object.entries<Rule>({
+    'ssl.client.auth': {
+      harmless: /^(none|requested)$/i,
+      // With SASL, only the listener's own config counts.
+      appliesTo: (listener, isOwn) => hasTls(listener) && (isOwn || !hasSasl(listener)),
+      reason: 'asks clients for no certificates',
+      isOfLogin: true,
+    },
+    'ssl.engine.factory.class': {
+      harmless: KAFKAS_OWN,
+      appliesTo: hasTls,
+      reason: RUNS_NO_JAVA,
+      isOfLogin: true,
+    },
+    'principal.builder.class': {
+      harmless: KAFKAS_OWN,
+      appliesTo: () => true,
+      reason: RUNS_NO_JAVA,
+      isOfLogin: true,
+    },
+    'sasl.server.callback.handler.class': {
+      harmless: KAFKAS_OWN,
+      appliesTo: hasSasl,
+      reason: RUNS_NO_JAVA,
+      isOfLogin: true,
+    },
+    'connections.max.reauth.ms': {
+      harmless: /^0+$/,
+      appliesTo: hasSasl,
+      reason: 'does not ask a connection to log in again',
+      isOfLogin: true,
+    },
+    'ssl.cipher.suites': { appliesTo: hasTls, reason: 'offers the ciphers of Node' },
+    // Only a limit of 0 keeps a client out.
+    'max.connections.per.ip.overrides': {
+      harmless: /^(?!.*:\s*0+\s*(,|$))/,
+      appliesTo: () => true,
+      reason: 'has the same limit for all addresses',
+    },
+    'max.connections': {
+      harmless: /[1-9]/,
+      appliesTo: (_, isOwn) => isOwn,
+      reason: 'has the same limit for all listeners',
+    },
+  }),
+)
+
+const PREFIXED =
+  /^listener\.name\.(?<listener>[^.]+)\.(?:(?<mechanism>[^.]+)\.(?=sasl\.))?(?<base>.*)$/
+
+/**
+ * @param configs.given by a flag or an option; no file says which listeners they mean, so they count for all
+ * @param configs.stored the dynamic configs, which an empty value of the others overrides
+ * @throws InvalidConfigError for a config that the listener would ignore
+ */
+export function refuseUnenforced(
+  listener: NamedListener,
+  configs: {
+    readonly given: Configs
+    readonly inFile: Configs | undefined
+    readonly stored: Configs | undefined
+  },
+): void {
+  const { given, inFile = [], stored = [] } = configs
+  const own = new Map([...inFile, ...given])
+  const merged = new Map([...own, ...stored].filter(([name]) => own.get(name)?.trim() !== ''))
+  const hasGivenUsers = listener.sasl !== undefined && listener.sasl.isOfFile !== true
+  for (const [name, text] of merged) {
+    const rule = RULES.get(PREFIXED.exec(name)?.groups?.['base'] ?? name)
+    if (rule === undefined || isServed(name) || text.trim() === '') continue
+    if (rule.harmless?.test(text.trim()) === true || (rule.isOfLogin && hasGivenUsers)) continue
+    if (!given.has(name) && !isFor(listener, name, rule, merged)) continue
+    const where = own.get(name) === text ? '' : ', a dynamic config in the metadata,'
+    const users = rule.isOfLogin
+      ? 'authenticate the clients of that listener with --sasl-users FILE, or the option sasl; '
+      : ''
+    throw new InvalidConfigError(
+      `${name}${where} would have no effect on the listener ${listener.name}, which is unsafe: kafkats ${rule.reason}`,
+      { hint: `${users}--broker-config ${name}= goes without the config` },
+    )
+  }
+}
+
+function isFor(listener: NamedListener, name: string, rule: Rule, all: Configs): boolean {
+  const ownName = listener.name.toLowerCase()
+  const { listener: named, mechanism } = PREFIXED.exec(name)?.groups ?? {}
+  if (named === undefined)
+    return !all.has(`listener.name.${ownName}.${name}`) && rule.appliesTo(listener, false)
+  const isEnabled =
+    mechanism === undefined ||
+    listener.sasl?.mechanisms?.some((each) => each === mechanism.toUpperCase()) !== false
+  return named.toLowerCase() === ownName && isEnabled && rule.appliesTo(listener, true)
+}
