@@ -2,6 +2,7 @@ import { join, resolve } from 'node:path'
 import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
 import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
 import { countUpTo } from '../../../base/collections/count-while.ts'
+import { highest } from '../../../base/collections/highest.ts'
 import { LossNotAcceptedError } from '../../../base/errors.ts'
 import { advice, adviceOf } from '../../../base/text/advice.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
@@ -95,6 +96,10 @@ export function findUnserved(
 function hiddenByLoading(missing: MissingOffsets): readonly Absence[] {
   if (missing.former.bases.length === 0) return reportedPart(missing.atEnd(0n))
   if (losesProof(missing)) return missing.within()
+  const { bases, snapshots, root } = missing.former
+  // Without a file that names an offset in the last segment, reading that segment could prove nothing.
+  const named = highest(0n, snapshots.at(-1), root?.recoveryPoint, root?.highWatermark)
+  if (named <= (bases.at(-1) ?? 0n)) return []
   // The broker itself names a log that only may have been longer.
   return reportedPart(missing.atEnd()).filter(({ fate }) => fate === 'lost')
 }
