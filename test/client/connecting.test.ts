@@ -313,11 +313,14 @@ describe('SASL', () => {
   })
 })
 
-it.each(['PLAINTEXT', 'SASL_SSL', 'my-listener'])('takes addresses after %s://', async (name) => {
-  const address = `${name}://127.0.0.1:${await broker()}`
-  const argv = ['--bootstrap-server', `${address}, ${address}`, '--topic', 't']
-  expect((await runCommand(Append, argv, { stdin: 'a\n' })).output).toMatch(APPENDED)
-})
+it.each(['PLAINTEXT', 'SASL_PLAINTEXT', 'my-listener'])(
+  'takes addresses after %s://',
+  async (name) => {
+    const address = `${name}://127.0.0.1:${await broker()}`
+    const argv = ['--bootstrap-server', `${address}, ${address}`, '--topic', 't']
+    expect((await runCommand(Append, argv, { stdin: 'a\n' })).output).toMatch(APPENDED)
+  },
+)
 
 it('names in one note the ignored settings that could matter', async () => {
   const harmless = ['linger.ms=5', 'acks=all', 'ssl.truststore.type=JKS', 'compression.type=none']

@@ -82,7 +82,7 @@ describe('a second run', () => {
     const log = Log.open(join(dir, 'orders-0'))
     log.truncateTo(6n)
     log.close()
-    const second = await source({ dir })
+    const second = await source({ dir, acceptLoss: true })
     produce(second, 'orders', 1)
     const { notes } = await once(second, root)
     expect(notes).toEqual([

@@ -277,7 +277,11 @@ it('gives a copied topic an id of its own, in the way that verify names', async 
       readFileSync(join(into, name, 'partition.metadata'), 'utf8'),
     )
     expect(ids[0]).not.toBe(ids[1])
-    const broker = await Broker.start({ dir: into, port: 0 })
+    const broker = await Broker.start({
+      dir: into,
+      port: 0,
+      brokerConfig: { 'log.retention.ms': '-1' },
+    })
     expect([...broker.services.metadata.image.topics.keys()]).toEqual(
       expect.arrayContaining(['keyed', 'second']),
     )

@@ -141,7 +141,9 @@ test('a further listener can be open to everybody, if that is intended', async (
   const controller = await MiniController.start()
   const open = { name: 'OPEN', host: '0.0.0.0', port: 0, advertised: { host: 'a', port: 1 } }
   const refused = started(controller, 2, { clientListeners: [open] })
-  await expect(refused).rejects.toThrow('other machines could reach 0.0.0.0 without authentication')
+  await expect(refused).rejects.toThrow(
+    'other machines could reach 0.0.0.0 of the listener OPEN without authentication',
+  )
   const options = { dir: 'unused', nodeId: 2, controllers: [], clientListeners: [open] }
   expect(setupOf({ ...options, allowAnonymous: true }).listeners).toMatchObject([
     {},

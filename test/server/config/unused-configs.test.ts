@@ -29,7 +29,7 @@ describe.each([
     ['create.topic.policy.class.name', 'a.Policy', 'remove the config'],
     ['listeners', 'SASL_SSL://127.0.0.1:0', '--listen'],
     ['log.dirs', 'data', 'the option dir'],
-    ['listener.name.host.ssl.client.auth', 'required', 'no certificates'],
+    ['listener.name.host.ssl.client.auth', 'required', '--sasl-users'],
     ['ssl.keystore.location', 'key.pem', '--tls-cert'],
     ['listener.name.host.plain.sasl.jaas.config', 'module required;', '--sasl-users'],
     ['listener.security.protocol.map', 'PLAINTEXT:SSL', '--tls-cert'],

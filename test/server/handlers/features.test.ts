@@ -7,7 +7,11 @@ import { RawClient } from '../../support/server/raw-client.ts'
 const SOFTWARE = { clientSoftwareName: 'raw', clientSoftwareVersion: '1', nodeId: -1 }
 
 it('names all finalized features of the log, and a greater epoch after each change', async () => {
-  const broker = await startBroker({ dir: copyFixture('releases/4.2.1'), port: 0 })
+  const broker = await startBroker({
+    dir: copyFixture('releases/4.2.1'),
+    acceptLoss: true,
+    port: 0,
+  })
   onTestFinished(() => broker.close())
   const client = await RawClient.connect(broker.address.port)
   onTestFinished(() => client.close())

@@ -34,7 +34,7 @@ const ABSENT_NOTES: unknown[] = [
   expect.stringContaining('the partitions that are not here have no leader'),
 ]
 const ACL_NOTE =
-  'the metadata has 2 access control entries, which a single node does not enforce: every client that can connect may do everything'
+  'the metadata has 2 access control entries, but without authorizer.class.name every client that can connect may do everything'
 
 /** A root of Kafka 4.4.0, stopped cleanly, with a deleted file that a start removes. */
 function kafkaRoot(): string {
@@ -279,7 +279,7 @@ it('the advice for a copied partition directory works', async () => {
 it.each([true, false])('ACLs, which have no effect, are noted (readOnly: %s)', async (readOnly) => {
   const root = kafkaRoot()
   for (let start = 1; start <= 2; start++) {
-    const broker = await Broker.start({ dir: root, port: 0, readOnly })
+    const broker = await Broker.start({ dir: root, port: 0, readOnly, acceptLoss: true })
     expect(broker.notes, `start ${start}`).toEqual([ACL_NOTE, ...(readOnly ? ABSENT_NOTES : [])])
     await broker.close()
   }
@@ -348,7 +348,7 @@ describe('the directories of Kafka releases', () => {
     await mount.close()
 
     expect(planMetadata(root).level).toBe(level)
-    const writer = await Broker.start({ dir: root, port: 0 })
+    const writer = await Broker.start({ dir: root, port: 0, acceptLoss: true })
     expect(writer.services.metadata.image.features.get('metadata.version')).toBe(level)
     await writer.close()
     const again = await Broker.start({ dir: root, port: 0 })

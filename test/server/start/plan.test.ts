@@ -152,7 +152,7 @@ describe('a start that cuts the end of a log', () => {
 
 it('a start without damage reports nothing, and a directory that is in the way is refused untouched', async () => {
   const root = copyRoot('broker-4.1.0')
-  expect(await losses(root)).toEqual([])
+  expect(await losses(root, { brokerConfig: { 'log.retention.ms': '-1' } })).toEqual([])
   rmSync(join(root, 'keyed-1'), { recursive: true })
   writeFileSync(join(root, 'keyed-1'), 'a file with the name of a partition')
   const before = folderState(root)
@@ -178,7 +178,7 @@ it('a partition.metadata that cannot be read is refused with a way out that work
 
 it('the directory of a broker of a cluster, whose controllers have the metadata, begins no cluster of its own', async () => {
   const root = copyRoot('broker-4.1.0')
-  await losses(root)
+  await losses(root, { brokerConfig: { 'log.retention.ms': '-1' } })
   rmSync(join(root, '__cluster_metadata-0'), { recursive: true })
   const before = folderState(root)
   await expect(losses(root)).rejects.toThrow(/is node 1 of a cluster, or has lost its metadata log/)

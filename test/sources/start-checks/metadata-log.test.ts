@@ -277,8 +277,8 @@ it('a log directory without metadata keeps its records, whatever their age', asy
 })
 
 it('a start says which partitions retention will empty', async () => {
-  await using broker = await startBroker({ dir: root, port: 0 })
-  expect(broker.upcoming.join()).toMatch(/^retention will empty .* and \d+ other partitions: /)
+  await using broker = await startBroker({ dir: root, port: 0, acceptLoss: true })
+  expect(broker.upcoming.join()).toMatch(/^retention will empty .* and \d+ more: /)
 })
 
 it('a log directory without its metadata log needs one from elsewhere', async () => {
