@@ -384,8 +384,8 @@ describe('every file of src', () => {
   })
 
   it('prints through the functions that escape control characters', () => {
-    // The stream reader is a program of its own, which prints a port for its parent.
-    const allowed = ['operations/bench/stream-reader.ts']
+    // The first only filters what others print. The stream reader is a program of its own, which prints a port for its parent.
+    const allowed = ['cli/secrets.ts', 'operations/bench/stream-reader.ts']
     // An example in a comment may print.
     const printing = /^(?! *\* ).*(\bprocess\.std(out|err)\.write\b|\bconsole\.(log|error|warn)\()/m
     const found = files.filter((file) => printing.test(readFileSync(join(SRC, file), 'utf8')))

@@ -141,7 +141,7 @@ describe.each(RELEASES)('Kafka %s', (name) => {
     'serve takes the root over, and the broker takes it back',
     async () => {
       const written = join(folder, 'written')
-      const served = await ServedFolder.start(root)
+      const served = await ServedFolder.start(root, '', { 'log.retention.ms': '-1' })
       try {
         await served.ask({ cmd: 'create', topic: 't-later' })
         const { bootstrap } = served

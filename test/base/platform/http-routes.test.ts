@@ -18,11 +18,11 @@ let lookups: string[]
 beforeEach(() => {
   lookups = []
   const { lookup } = dns
-  vi.spyOn(dns, 'lookup').mockImplementation(((name: string, ...rest: unknown[]) => {
+  vi.spyOn(dns, 'lookup').mockImplementation((name: string, ...rest: unknown[]) => {
     if (name === '127.0.0.1') return Reflect.apply(lookup, dns, [name, ...rest]) as unknown
     lookups.push(name)
     return process.nextTick(rest.at(-1) as () => void, new Error('no such name'))
-  }) as typeof lookup)
+  })
 })
 
 afterEach(() => {

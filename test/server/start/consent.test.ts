@@ -164,9 +164,9 @@ describe.each(LOSSES)('after the loss of %s', (_, lose, offsets) => {
 })
 
 describe('a broker that was killed with unflushed records', () => {
-  async function killed(partitions = 1): Promise<{ dir: string; file: string }> {
+  async function killed(): Promise<{ dir: string; file: string }> {
     const dir = temporaryFolder()
-    const broker = await Broker.start({ dir, port: 0, topics: { orders: { partitions } } })
+    const broker = await Broker.start({ dir, port: 0, topics: { orders: {} } })
     produce(broker, 'orders', 200)
     await broker.services.logs.checkpointAsync()
     await broker.halt('crash')
@@ -187,6 +187,13 @@ describe('a broker that was killed with unflushed records', () => {
       )
     },
   )
+
+  it('needs no consent after a power cut before the first checkpoint of recovery points', async () => {
+    const { dir, file } = await killed()
+    rmSync(join(dir, 'recovery-point-offset-checkpoint'))
+    truncateSync(file, statSync(file).size - 30)
+    expect((await start(dir)).join()).toContain('offsets 597 to 599')
+  })
 
   it('needs consent if a whole segment is gone', async () => {
     const { dir, file } = await killed()

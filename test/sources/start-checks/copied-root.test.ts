@@ -24,8 +24,12 @@ beforeEach(() => {
   root = join(folder, '4.3.1/clean')
 })
 
-async function start(): Promise<readonly string[]> {
-  await using broker = await startBroker({ dir: root, port: 0 })
+async function start(acceptLoss = false): Promise<readonly string[]> {
+  await using broker = await startBroker({
+    dir: root,
+    acceptLoss,
+    brokerConfig: { 'log.retention.ms': '-1' },
+  })
   return broker.losses
 }
 
@@ -40,7 +44,8 @@ it('a partition of which the files are missing has lost its records, as one chec
   expect(errors.map(({ message }) => message)).toEqual([
     'offsets 0 to 399 are lost: the log had reached them when it was closed or flushed',
   ])
-  expect((await start()).join()).toContain('t-zstd-0 ends at offset 0, but its checkpoint says')
+  await expect(start()).rejects.toThrow('offsets 0 to 399 are lost')
+  expect((await start(true)).join()).toContain('offsets 0 to 399 are lost')
 })
 
 it('offsets that are missing between two segments are a lost segment, unless the topic is compacted', () => {

@@ -36,8 +36,12 @@ function found(...roots: readonly string[]): readonly string[] {
     .map(({ severity, code, message }) => `${severity} ${code}: ${message}`)
 }
 
-async function losses(dir: string): Promise<readonly string[]> {
-  await using broker = await startBroker({ dir, port: 0 })
+async function losses(dir: string, acceptLoss = false): Promise<readonly string[]> {
+  await using broker = await startBroker({
+    dir,
+    acceptLoss,
+    brokerConfig: { 'log.retention.ms': '-1' },
+  })
   return broker.losses
 }
 
@@ -193,9 +197,8 @@ describe('a partition directory that the metadata log', () => {
     expect(found(root)).toEqual([
       'error K26-partition-lost: the directory t-none-0 is gone, and with it all records below offset 400: a broker creates it empty',
     ])
-    expect(await losses(root)).toEqual([
-      't-none-0 begins empty: its directory was missing, and its checkpoint says that it ended at offset 400',
-    ])
+    await expect(losses(root)).rejects.toThrow('offsets 0 to 399 are lost')
+    expect(await losses(root, true)).toEqual([expect.stringContaining('offsets 0 to 399 are lost')])
   })
 
   it('has, and of which only the log start is known, is a loss', () => {
@@ -230,8 +233,9 @@ it.each([true, false])(
   async (closed) => {
     if (!closed) rmSync(join(root, '.kafka_cleanshutdown'))
     rmSync(join(root, 't-none-0', '00000000000000000283.log'))
-    expect(await losses(root)).toEqual([
-      't-none-0 ends at offset 283, but its checkpoint says that it ended at offset 400: a segment may be missing',
+    await expect(losses(root)).rejects.toThrow('offsets 283 to 399 are lost')
+    expect(await losses(root, true)).toEqual([
+      expect.stringContaining('offsets 283 to 399 are lost'),
     ])
   },
 )
@@ -240,7 +244,8 @@ describe('a log that does not end where it was closed is recovered', () => {
   it('after its last batch was cut off', async () => {
     const path = join(root, 't-retain-0', '00000000000000000397.log')
     truncateSync(path, statSync(path).size - 30)
-    const [line] = await losses(root)
+    await expect(losses(root)).rejects.toThrow('offsets 397 to 399 are lost')
+    const [line] = await losses(root, true)
     expect(line).toMatch(/^t-retain-0 lost offsets 397 to 399, among them 0 intact records: /)
   })
 

@@ -130,12 +130,19 @@ export function ensureNoneLost(absences: readonly LogAbsence[], ways: string): v
   )
 }
 
-/** A broker checkpoints the high watermark without a flush, so after a power cut it can lie beyond the end of the last segment. */
+/**
+ * A broker checkpoints the high watermark without a flush, so after a power cut it can lie beyond the end of the last segment. A
+ * recovery point, a snapshot or the index of a later segment cannot.
+ */
 function mayBeUnflushed({ path, absence }: LogAbsence): boolean {
-  if (absence.evidence !== 'high-watermark' || absence.gzipped !== undefined) return false
-  const { lostBases, root } = new FormerLog(path)
+  const { where, evidence, gzipped, from } = absence
+  if (where !== 'end' || evidence === 'directory' || gzipped !== undefined) return false
+  const { bases, lostBases, snapshots, root } = new FormerLog(path)
   return (
-    (root?.recoveryPoint ?? 0n) <= absence.from && lostBases.every((base) => base < absence.from)
+    root?.cleanShutdown === false &&
+    bases.length > 0 &&
+    highest(0n, root.recoveryPoint, snapshots.at(-1)) <= from &&
+    lostBases.every((base) => base < from)
   )
 }
 
