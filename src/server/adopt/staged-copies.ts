@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto'
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import {
   asideName,
   diskFileSystem,
   type FileSystem,
+  isDataRoot,
   limitForCopy,
   lockDataRoot,
   makeDurableDirectory,
@@ -39,13 +41,16 @@ export class StagedCopies {
     makeDurableDirectory(diskFileSystem, this.#root)
     // Its metadata log will have the configs and the ACLs of the sources.
     if (isNew) limitForCopy(this.#copies, this.#root)(this.#root)
+    // A group that may write to a log directory is that of its broker.
+    const isOfGroup =
+      isDataRoot(diskFileSystem, this.#root) && (statSync(this.#root).mode & 0o020) !== 0
     const lock = lockDataRoot(diskFileSystem, this.#root, {})
     try {
       for (const { fs, dir, name, topicId } of this.#copies) {
         const staged = this.pathOf(name)
         removeTree(diskFileSystem, staged)
         this.#made.push(staged)
-        const limit = limitForCopy([{ fs, dir }], this.#root)
+        const limit = limitForCopy([{ fs, dir }], this.#root, isOfGroup)
         diskFileSystem.makeDirectory(staged)
         limit(staged)
         yield* copyFiles(fs, dir, staged, { topicId, link })

@@ -78,10 +78,12 @@ export function limitPermissions(path: string, { original }: { readonly original
  * directory of their copy, and the files in it, to those users. The copy keeps its owner.
  *
  * @param place an existing directory that the copy is in
+ * @param keepsGroup the group of the copy stays as it is, because a broker depends on it
  */
 export function limitForCopy(
   sources: readonly { readonly fs: FileSystem; readonly dir: string }[],
   place: string,
+  keepsGroup = false,
 ): (dir: string) => void {
   /** The groups that can read one file or another, where not everybody can. Undefined stands for no group. */
   const groups = new Set<number | undefined>()
@@ -103,7 +105,7 @@ export function limitForCopy(
       const own = fs.fstatSync(fd)
       // A hard link is the original itself.
       if (own.isFile() && own.nlink > 1) return
-      const isOfGroup = groups.size === 1 && groups.has(own.gid)
+      const isOfGroup = keepsGroup || (groups.size === 1 && groups.has(own.gid))
       fs.fchmodSync(fd, own.mode & (isOfGroup ? 0o7770 : 0o7700))
     })
   return (dir) => {

@@ -137,7 +137,10 @@ it.each([
     const text = await succeeds(Truncate, dir, '--to-epoch=0')
     await succeeds(Restore, /removed is in (.*)/.exec(text)?.[1] ?? '')
     await succeeds(Retain, join(root, 'keyed-0'), '--config=retention.bytes=0')
-    await succeeds(Adopt, foreign, '--into', root)
     expect(kinds()).toEqual(before)
+    // Its source is in a private directory, so only the broker keeps its rights.
+    await succeeds(Adopt, foreign, '--into', root)
+    const closed = [...before].map((kind) => kind.replace(/\d /, '0 '))
+    expect(kinds()).toEqual(new Set([...before, ...closed]))
   },
 )
