@@ -211,7 +211,7 @@ describe('--execute', () => {
 
   it('is refused beside a running broker', async () => {
     const dir = copyFixture('broker-4.1.0')
-    await served({ dir })
+    await served({ dir, brokerConfig: { 'log.retention.ms': '-1' } })
     const { stdout, exitStatus } = await reset(
       [dir],
       '--all-topics',

@@ -162,7 +162,14 @@ describe('kafkats serve', () => {
     )
     expect(run.stderr).toContain(`${dir}: 1 topic, 3 partitions; `)
     expect(readFileSync(join(dir, 'meta.properties'), 'latin1')).toContain('node.id=7\n')
-    const other = await runCommand(Serve, ['--config-file', file, '--node-id', '8'])
+    const other = await runCommand(Serve, [
+      '--config-file',
+      file,
+      '--node-id',
+      '8',
+      '--listen',
+      '127.0.0.1:0',
+    ])
     expect(other).toMatchObject({ exitStatus: 2 })
     expect(other.stderr).toContain('belongs to node 7, not to node 8')
     writeFileSync(file, lines.join('\n').replace(',controller', ''))

@@ -130,7 +130,10 @@ describe('reindex of a log directory', () => {
       expect({ stderr, exitStatus }).toEqual({ stderr: '', exitStatus: 0 })
       expect(stdout).toContain('node 1 of the metadata log, with the new cluster id')
       expect(lines()).toEqual(original)
-      await using broker = await startBroker({ dir: root })
+      await using broker = await startBroker({
+        dir: root,
+        brokerConfig: { 'log.retention.ms': '-1' },
+      })
       expect(broker.services.metadata.image.topics.size).toBeGreaterThan(10)
     }
   })

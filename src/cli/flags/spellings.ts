@@ -166,7 +166,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   ),
   hint(
     '-X --consumer-property --command-property',
-    '--command-config',
+    '--tls',
     "--command-config FILE takes the properties of Kafka's clients; --tls-ca, --sasl-user and --sasl-password-file also say how to connect",
   ),
   hint(

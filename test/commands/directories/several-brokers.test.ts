@@ -101,7 +101,7 @@ it("adopt takes the number of partitions from a controller's metadata", async ()
   for (const dir of ['b1/keyed-0', 'b1/keyed-1', 'b2/keyed-1', 'b3'])
     rmSync(join(top, dir), { recursive: true })
   const root = temporaryFolder()
-  await runLine(`adopt '${top}' --into '${root}'`)
+  await runLine(`adopt '${top}' --into '${root}' --accept-loss`)
   expect(await topics(root)).toMatchObject([{ partitionsOfCluster: 2 }])
 })
 

@@ -43,7 +43,10 @@ export async function followHints(
       const command = COMMANDS.get(name)
       if (tried.has(line) || command === undefined) continue
       tried.add(line)
-      const run = await trial.follow(command, argv)
+      let run = await trial.follow(command, argv)
+      // Another partition may have lost records, and the refusal names the way on.
+      if (run.stderr.includes('--accept-loss adopts the rest'))
+        run = await trial.follow(command, [...argv, '--accept-loss'])
       if (run.exitStatus === 0) continue
       const mended = command === Adopt && existsSync(trial.adopted) ? trial.adopted : copy
       const place = finding.file.replace(copy, mended)

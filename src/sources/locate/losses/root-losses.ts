@@ -10,6 +10,7 @@ import {
   diskFileSystem,
   type FileSystem,
   freeLogsIn,
+  isDataRoot,
   isLivePartitionFolder,
   parsePartitionFolder,
   type TopicPartition,
@@ -87,7 +88,7 @@ export function findUnserved(
     return found ?? []
   })
   const gone =
-    node.absentPartitions().length === 0
+    !isDataRoot(fs, root) || node.absentPartitions().length === 0
       ? []
       : lostLogs(new Source(fs, [root]), () => true).filter(({ path }) => !fs.exists(path.dir))
   return { notes: passedOverNotes(fs, search.found), absences: [...absences, ...gone] }
