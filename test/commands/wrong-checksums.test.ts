@@ -145,7 +145,7 @@ const LINES: readonly (readonly [line: string, kinds: string, status?: number])[
 
 /** The manual says that these pass damage on. Their copies must keep the wrong checksum. */
 const PASSING: readonly (readonly [line: string, kinds: string])[] = [
-  ['adopt % --into=@/copy', DIRECTORIES],
+  ['adopt % --into=@/copy --accept-loss', DIRECTORIES],
   ['redact % --output=@/copy', FILES],
   ['stream % --to=-', FILES],
 ]
