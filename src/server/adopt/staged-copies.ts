@@ -1,10 +1,13 @@
 import { createHash } from 'node:crypto'
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import {
   asideName,
   diskFileSystem,
   type FileSystem,
+  isDataRoot,
+  limitForCopy,
   lockDataRoot,
   makeDurableDirectory,
   removeTree,
@@ -34,14 +37,24 @@ export class StagedCopies {
   }
 
   *write(link: boolean): Steps<void> {
+    const isNew = !diskFileSystem.exists(this.#root)
     makeDurableDirectory(diskFileSystem, this.#root)
+    // Its metadata log will have the configs and the ACLs of the sources.
+    if (isNew) limitForCopy(this.#copies, this.#root)(this.#root)
+    // A group that may write to a log directory is that of its broker.
+    const isOfGroup =
+      isDataRoot(diskFileSystem, this.#root) && (statSync(this.#root).mode & 0o020) !== 0
     const lock = lockDataRoot(diskFileSystem, this.#root, {})
     try {
       for (const { fs, dir, name, topicId } of this.#copies) {
-        const staged = this.#stagedPath(name)
+        const staged = this.pathOf(name)
         removeTree(diskFileSystem, staged)
         this.#made.push(staged)
+        const limit = limitForCopy([{ fs, dir }], this.#root, isOfGroup)
+        diskFileSystem.makeDirectory(staged)
+        limit(staged)
         yield* copyFiles(fs, dir, staged, { topicId, link })
+        limit(staged)
       }
     } finally {
       lock.release()
@@ -53,7 +66,7 @@ export class StagedCopies {
     for (const { name } of this.#copies) {
       const to = join(this.#root, name)
       removeTree(diskFileSystem, to)
-      diskFileSystem.rename(this.#stagedPath(name), to)
+      diskFileSystem.rename(this.pathOf(name), to)
       this.#made.push(to)
     }
   }
@@ -62,8 +75,8 @@ export class StagedCopies {
     for (const dir of this.#made) tryRemoveTree(diskFileSystem, dir)
   }
 
-  /** It is the same in each run, so that a run replaces what a killed one has left. */
-  #stagedPath(name: string): string {
+  /** Where a copy is until it gets its name. It is the same in each run, so that a run replaces what a killed one has left. */
+  pathOf(name: string): string {
     const id = createHash('sha256').update(name).digest().toString('base64url', 0, 16)
     return join(this.#root, asideName(name, id, STRAY_FOLDER_SUFFIX))
   }

@@ -3,7 +3,9 @@ import { statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
-import { performance, wallClockMs } from '../../base/platform/timers.ts'
+import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { performance } from '../../base/platform/timers.ts'
 import {
   type BrokerLogs,
   diskFileSystem,
@@ -16,6 +18,7 @@ import {
 } from '../../storage/index.ts'
 import { awaitInSteps } from '../../base/concurrency/steps.ts'
 import { BackgroundWork } from '../scheduling/background-work.ts'
+import { type AccessOptions, checkAccess, type StoredAccess } from '../security/access.ts'
 import { configuredAuthorizer } from '../security/authorizer.ts'
 import { type BrokerServices, createServices } from '../services.ts'
 import { createInitialTopics } from '../initial-topics.ts'
@@ -35,9 +38,10 @@ import { SingleNode } from '../nodes.ts'
 import { brokerConfigOf, createDispatcher, logOptionsOf } from './common.ts'
 import { addedPartitionNotes, formatNotes } from './format-notes.ts'
 import { lossText, shortenedText, strayText } from './keep.ts'
-import { KEEPING_CONFIG, KEEPING_NOTE, mirroredGroups, mirroredTopics } from './kept-mirror.ts'
+import { KEEPING_CONFIG, mirroredGroups, mirroredTopics, mirrorNote } from './kept-mirror.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
 import { notedEnds, planStart, shortenedLogs } from './plan.ts'
+import { priorLosses, settleLosses } from './prior-losses.ts'
 import { retentionNotes } from './retention.ts'
 import { openRest, runInBackground } from '../scheduling/background.ts'
 import { registryOptionsOf } from '../registry/options.ts'
@@ -50,8 +54,8 @@ import { TopicManager, topicProperties } from '../topics/topic-manager.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
 import { DEFAULT_HOST, DEFAULT_PORT } from '../listen.ts'
-import { bindListeners, checkListeners, type NamedListener } from '../pending-listener.ts'
-import { keepsDeleted } from '../../internal-topics/placement/mirror-state.ts'
+import { bindListeners, type NamedListener } from '../pending-listener.ts'
+import { keepsDeleted, readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { unappliedOptions } from './unapplied-options.ts'
 import {
@@ -73,7 +77,9 @@ export interface ServedSource {
 }
 
 /** The options of a single node, with those that only a config file can give. */
-export interface SingleNodeOptions extends BrokerOptions {
+export interface SingleNodeOptions extends BrokerOptions, AccessOptions {
+  /** Of the first listener; its security protocol by default. */
+  readonly listenerName?: string | undefined
   /** The listeners after the first, each with its own security. */
   readonly moreListeners?: readonly NamedListener[] | undefined
 }
@@ -97,20 +103,19 @@ async function startOnce(
   { fs, dirs }: ServedSource,
 ): Promise<BrokerParts> {
   const readOnly = options.readOnly === true
-  const keepsRecords = !readOnly && keepsDeleted(fs, options.dir)
+  const isMirror = !readOnly && readMirrorState(fs, options.dir) !== undefined
+  const keepsRecords = isMirror && keepsDeleted(fs, options.dir)
   const config = brokerConfigOf(
-    keepsRecords
+    isMirror
       ? { ...options, brokerConfig: { ...options.brokerConfig, ...KEEPING_CONFIG } }
       : options,
   )
-  config.appliesDefaultRetention = !keepsRecords
-  const listeners = checkedListeners(options)
+  config.appliesDefaultRetention = !isMirror
+  const listeners = listenersOf(options)
+  for (const { tls } of listeners) if (tls !== undefined) createSecureContext(tls)
   refuseClusterDirectory(fs, options.dir)
   const startedAt = performance.now()
-  for (const { host = DEFAULT_HOST, port = DEFAULT_PORT } of listeners)
-    await ensureFree({ host, port })
   const registry = registryOptionsOf(options)
-  if (registry?.port) await ensureFree({ host: options.host ?? DEFAULT_HOST, port: registry.port })
   const { nodeId, releaseVersion, topics = {} } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
   const disk = new UntouchedFileSystem(fs)
@@ -121,15 +126,26 @@ async function startOnce(
     ? node.metadata
     : { found: readMetadata(options.dir, disk, metadataLog), notes: [], error: undefined }
   const found = readable.found?.image
+  // What can be read of a damaged metadata log shows whether the cluster had ACLs.
+  const state =
+    readable.error === undefined
+      ? readable.found?.state
+      : ifReadable(() => readDamagedMetadata(fs, node.metadataDir ?? options.dir))
+  checkNodeAccess(options, { configs: found?.brokerConfigs, aclCount: state?.accessControl.size })
+  for (const { host = DEFAULT_HOST, port = DEFAULT_PORT } of listeners)
+    await ensureFree({ host, port })
+  if (registry?.port) await ensureFree({ host: options.host ?? DEFAULT_HOST, port: registry.port })
   if (!readOnly) ensureWholeNode(options.dir, node, options.acceptLoss === true)
-  const acls = readable.found?.state.accessControl ?? new AccessControlList()
+  // The damaged part may have removed a permission. So the rest counts only where no ACL would let everybody in.
+  const isTrusted = found !== undefined || config.boolean('allow.everyone.if.no.acl.found')
+  const acls = (isTrusted ? state?.accessControl : undefined) ?? new AccessControlList()
   const authorizer = configuredAuthorizer(config, () => acls)
   let metadata: MetadataStore | undefined
   let isOpen = false
   let onLateFailure: LogManagerOptions['onLateFailure']
   const noConfigs: ReadonlyMap<string, string> = new Map()
   config.useDynamic(() => (metadata?.image ?? found)?.brokerConfigs ?? noConfigs)
-  const hasTopic = keepsRecords ? mirroredTopics(fs, options.dir, found) : undefined
+  const hasTopic = isMirror ? mirroredTopics(fs, options.dir, found) : undefined
   const logOptions: LogManagerOptions = {
     ...logOptionsOf(config, options),
     fs,
@@ -153,6 +169,14 @@ async function startOnce(
         acceptLoss: options.acceptLoss === true,
         disk,
       })
+  const prior =
+    plan &&
+    (await priorLosses(options.dir, node, plan, options.acceptLoss === true).catch(
+      (error: unknown) => {
+        plan.opened?.abandon()
+        throw error
+      },
+    ))
   const planned =
     plan &&
     openPlanned(options.dir, plan, {
@@ -210,7 +234,10 @@ async function startOnce(
       replicas,
       producerIds,
       keepsRecords,
-      mirrored: hasTopic && { hasTopic, hasGroup: mirroredGroups(logs, store.image, hasTopic) },
+      mirrored:
+        keepsRecords && hasTopic
+          ? { hasTopic, hasGroup: mirroredGroups(logs, store.image, hasTopic) }
+          : undefined,
       metadata: store,
       node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },
       nodes: new SingleNode(isLed, () => store.image),
@@ -229,6 +256,11 @@ async function startOnce(
     createInitialTopics(services, topics)
     const initialTopics = hadTopics ? undefined : topicsToRecreate(store.image)
     isOpen = true
+    if (plan && planned && prior && prior.names.size + plan.losses.length > 0) {
+      await settleLosses(planned.logs, prior.names).catch((error: unknown) =>
+        options.onTaskFailure?.('checkpoint', error),
+      )
+    }
     const openMs = performance.now() - startedAt
     const interceptors = new Interceptors()
     const bound = await openListeners(listeners, services, { ...options, interceptors })
@@ -268,6 +300,7 @@ async function startOnce(
     })
     const { onClosed } = options
     const notes = [
+      ...(prior?.notes ?? []),
       ...formatting,
       ...added,
       ...metadataNotes(fs, options.dir, readable.found, authorizer !== undefined),
@@ -276,18 +309,18 @@ async function startOnce(
       ...freeLogNotes(fs, dirs),
       ...(readOnly ? shortenedLogs(logs, ends).map(shortenedText) : []),
       ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),
-      ...(keepsRecords ? [KEEPING_NOTE] : []),
+      ...(isMirror ? [mirrorNote(keepsRecords)] : []),
       ...unappliedOptions(services, topics),
     ]
     const losses = [
       ...(plan?.losses ?? []).map((loss) => lossText(loss, planned?.kept.get(loss.name))),
-      ...(plan?.shortened ?? []).map(shortenedText),
+      ...(prior?.texts ?? []),
+      ...(plan?.shortened ?? [])
+        .filter(({ name }) => prior?.names.has(name) !== true)
+        .map(shortenedText),
       ...strays.map(strayText),
     ]
-    const upcoming =
-      planned === undefined || keepsRecords
-        ? []
-        : retentionNotes(planned.logs, BigInt(wallClockMs()))
+    const upcoming = planned === undefined || isMirror ? [] : retentionNotes(planned.logs)
     return {
       services,
       logs,
@@ -311,13 +344,18 @@ async function startOnce(
   }
 }
 
-function checkedListeners(options: SingleNodeOptions): readonly NamedListener[] {
+/** {@link checkAccess} for a single node. */
+export function checkNodeAccess(options: SingleNodeOptions, stored: StoredAccess): void {
+  checkAccess(listenersOf(options, options.listenerName), brokerConfigOf(options), options, stored)
+}
+
+function listenersOf(
+  options: SingleNodeOptions,
+  name: string = securityProtocolOf(options),
+): readonly NamedListener[] {
   const { host, port, advertised, tls, sasl, moreListeners = [] } = options
-  const first = { host, port, advertised, tls, sasl, name: securityProtocolOf(options) }
-  const listeners = [first, ...moreListeners]
-  checkListeners(listeners, options)
-  for (const each of listeners) if (each.tls !== undefined) createSecureContext(each.tls)
-  return listeners
+  const first = { host, port, advertised, tls, sasl, name }
+  return [first, ...moreListeners]
 }
 
 async function openListeners(
