@@ -2,7 +2,7 @@ import { rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
-import { noteLosses } from '../../src/sources/locate/losses/loss-report.ts'
+import { WriterLosses } from '../../src/sources/locate/losses/writer-losses.ts'
 import { findUnserved, unservedNote } from '../../src/sources/locate/losses/root-losses.ts'
 import {
   diskFileSystem as fs,
@@ -56,9 +56,9 @@ it.each([
 it('names the loss of the only segment, and nothing of a new partition', () => {
   const root = copyFixture('broker-4.1.0')
   rmSync(join(root, 'keyed-0', logFileName(0n)))
-  const notes: string[] = []
-  for (const name of ['keyed-0', 'keyed-1', 'new-0'])
-    noteLosses({ fs, dir: join(root, name), shown: name }, (text) => notes.push(text))
+  const notes = ['keyed-0', 'keyed-1', 'new-0'].flatMap(
+    (name) => new WriterLosses({ fs, dir: join(root, name), shown: name }).notes,
+  )
   expect(notes).toEqual([expect.stringMatching(/^offsets 0 to \d+ are lost from keyed-0/)])
 })
 

@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { recover } from '../../src/operations/index.ts'
+import { startBroker } from '../../src/server/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { LOG_HARMS, LOSSES } from '../support/folders/log-harms.ts'
 import { folderState } from '../support/folders/state.ts'
@@ -57,6 +58,13 @@ describe.each(Object.entries(LOSSES).map(([name, harm], row) => [name, harm, row
       await expectStatus(0, `${line} --accept-loss`, dir)
       for (const next of ['verify DIR', line, 'recover DIR --recovery-point 0', 'verify DIR'])
         await expectStatus(0, next, dir)
+    })
+
+    it('is not asked about again after a broker has accepted it', async () => {
+      const dir = harmed(harm)
+      const brokerConfig = { 'log.retention.ms': '-1' }
+      await (await startBroker({ dir: dirname(dir), brokerConfig, acceptLoss: true })).close()
+      for (const line of ['verify DIR', 'recover DIR']) await expectStatus(0, line, dir)
     })
 
     it('is still repaired from a replica after a refusal', async () => {

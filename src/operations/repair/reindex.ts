@@ -284,7 +284,7 @@ function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem, losses: WriterL
   if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, shown)
   const cutAt = trial?.changesLogs === true ? trial.logEndOffset : undefined
   if (trial?.lost.records === 0 && losses.atStake(cutAt).length > 0)
-    return consentHintOfRecover([], { dir: shown, records: 0 })
+    return consentHintOfRecover({ dir: shown, records: 0 })
   // Recovery does not see damage below the recovery point.
   if (trial?.changesLogs !== true) return salvageHint(shown)
   const { records, endOffset } = trial.lost

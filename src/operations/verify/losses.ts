@@ -35,10 +35,10 @@ export function insteadAfterLoss(log: LogPlace, report: PartitionReport): Instea
       missing.atStart(),
       ...gaps.map((gap) => missing.between(gap)),
       isEndKnown ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
-    ].some((each) => each !== undefined && isAtStake(each, missing))
+    ].some((each) => each !== undefined && isAtStake(each, missing.former))
   }
   if (isTooDeep || ifReadable(isLost) !== true) return instead
-  const cure = consentHintOfRecover([], { dir: log.dir, records: 0 })
+  const cure = consentHintOfRecover({ dir: log.dir, records: 0 })
   const keep = (own: Cure | undefined): Cure =>
     own === undefined || own.by === 'recover' ? cure : own
   return { ...instead, recover: keep(instead.recover), reindex: keep(instead.reindex) }

@@ -63,7 +63,7 @@ export function tryLogs(
       return []
     }
   })
-  ensureLossAccepted(copies, acceptLoss, (dirs) => {
+  ensureLossAccepted(copies, acceptLoss, (_, dirs) => {
     const folders = dirs.length === 1 ? dirs : [...new Set(dirs.map((dir) => dirname(dir)))]
     return advice`${kafkats('recover', { dirs: folders, flags: ['--salvage', 'DIR'] })} copies them, to be adopted instead; --accept-loss adopts the rest`
   })

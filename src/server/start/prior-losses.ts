@@ -12,33 +12,39 @@ export interface PriorLosses {
   readonly texts: readonly string[]
   /** What else the directory has that is not served, a sentence each. */
   readonly notes: readonly string[]
+  /** Throws LossNotAcceptedError if the start would remove the proof of a loss, or give the lost offsets to new records. */
+  ensureAccepted(plan: StartPlan): void
 }
 
 /**
- * Asks the toolkit, which decides for every command what is lost. It is loaded only for a directory that has something in it.
- * @throws LossNotAcceptedError if the start would remove the proof of a loss, or give the lost offsets to new records
+ * Asks the toolkit, which decides for every command what is lost. It is loaded only for a directory
+ * that has something in it. An accepted loss is given up at once, so that no later command asks about it.
  */
 export async function priorLosses(
   root: string,
   node: NodeLayout,
-  { offline, strays }: StartPlan,
   acceptLoss: boolean,
-): Promise<PriorLosses> {
-  const { fs } = node
-  if (!ifReadable(() => fs.list(root))?.length) return { names: new Set(), texts: [], notes: [] }
-  const { ensureNoneLost, findUnserved, unservedNote } =
+): Promise<PriorLosses | undefined> {
+  if (!ifReadable(() => node.fs.list(root))?.length) return undefined
+  const { ensureNoneLost, findUnserved, giveUpLost, unservedNote } =
     await import('../../sources/locate/losses/root-losses.ts')
-  const { notes, absences } = findUnserved(root, node)
-  // Nothing is appended to the logs that are offline or strays, and the plan has judged the metadata log.
-  const unserved = new Set([METADATA_FOLDER, ...offline.keys(), ...strays.map(({ name }) => name)])
-  if (!acceptLoss) {
+  const { notes, absences } = findUnserved(root, node, acceptLoss)
+  if (acceptLoss) giveUpLost(root, absences)
+  const ensureAccepted = ({ offline, strays }: StartPlan): void => {
+    if (acceptLoss) return
+    // Nothing is appended to the logs that are offline or strays, and the plan has judged the metadata log.
+    const unserved = new Set([
+      METADATA_FOLDER,
+      ...offline.keys(),
+      ...strays.map(({ name }) => name),
+    ])
     ensureNoneLost(
       absences.filter(({ path }) => !unserved.has(path.name)),
       '--read-only serves what is left, and --accept-loss starts the broker without them',
     )
   }
   const names = new Set(absences.map(({ path }) => path.name))
-  return { names, texts: absences.map(unservedNote), notes }
+  return { names, texts: absences.map(unservedNote), notes, ensureAccepted }
 }
 
 /** Loads the logs that have lost offsets and checkpoints their ends, so that a start after a kill does not ask about them again. */

@@ -156,6 +156,9 @@ async function startOnce(
       topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
     onLateFailure: (name, failure) => onLateFailure?.(name, failure),
   }
+  const prior = readOnly
+    ? undefined
+    : await priorLosses(options.dir, node, options.acceptLoss === true)
   // Refuses a directory before anything of it changes.
   const plan = readOnly
     ? undefined
@@ -169,14 +172,12 @@ async function startOnce(
         acceptLoss: options.acceptLoss === true,
         disk,
       })
-  const prior =
-    plan &&
-    (await priorLosses(options.dir, node, plan, options.acceptLoss === true).catch(
-      (error: unknown) => {
-        plan.opened?.abandon()
-        throw error
-      },
-    ))
+  try {
+    if (plan !== undefined) prior?.ensureAccepted(plan)
+  } catch (error) {
+    plan?.opened?.abandon()
+    throw error
+  }
   const planned =
     plan &&
     openPlanned(options.dir, plan, {

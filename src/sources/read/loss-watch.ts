@@ -67,7 +67,11 @@ export class LossWatch {
             const absence = this.#missing.atEnd(logEndOffset)
             report(reportedPart(absence, rest))
             // A plain recovery refuses a tail that stands in the place of lost offsets.
-            if (event !== undefined && absence !== undefined && isAtStake(absence, this.#missing))
+            if (
+              event !== undefined &&
+              absence !== undefined &&
+              isAtStake(absence, this.#missing.former)
+            )
               Object.assign(event.error, FROM_REPLICA_HINT)
           }
           waiting.push(event)

@@ -23,7 +23,7 @@ export interface Stake {
 }
 
 /** Says what to do about the directories that have something at stake. */
-export type ConsentHint = (dirs: readonly string[], first: Stake) => Advice
+export type ConsentHint = (first: Stake, dirs: readonly string[]) => Advice
 
 /**
  * Throws LossNotAcceptedError if something is at stake and the user has not accepted that. Call it
@@ -41,8 +41,8 @@ export function ensureLossAccepted(
   throw new LossNotAcceptedError(`${facts.join('; ')}; nothing was changed`, {
     file: first.dir,
     ...(hintOf?.(
-      losing.map(({ dir }) => dir),
       first,
+      losing.map(({ dir }) => dir),
     ) ?? consentHint(first)),
   })
 }
@@ -63,7 +63,7 @@ function consentHint(
 }
 
 /** {@link consentHint} for a command that has no `--accept-loss` of its own. */
-export function consentHintOfRecover(_: readonly string[], stake: Stake): Advice {
+export function consentHintOfRecover(stake: Stake): Advice {
   const accepting = kafkats('recover', { dirs: [stake.dir], flags: ['--accept-loss'] })
   return consentHint(stake, advice`${accepting}`)
 }

@@ -130,7 +130,7 @@ describe.each(LOSSES)('after the loss of %s', (_, lose, offsets) => {
   it('a start is refused, and after consent not even a kill makes it ask again', async () => {
     const dir = lost()
     const { message, hint } = await refusal(dir, FOREVER)
-    expect(message).toMatch(new RegExp(`^up to \\d+ records are lost, .*${text}`))
+    expect(message).toMatch(new RegExp(`^${text}.* up to \\d+ records`))
     expect(hint).toMatch(/^"kafkats recover .* --from REPLICA".* --read-only .* --accept-loss /)
     const broker = await Broker.start({ dir, port: 0, ...FOREVER, acceptLoss: true })
     await broker.halt('crash')

@@ -10,6 +10,7 @@ import { markGap } from './writer-losses.ts'
  * log directory has neither the earlier configs of a topic nor the checkpoints of its other replicas, which explained the gap.
  *
  * @param sources by the name of their copy
+ * @param acceptLoss the gaps that are lost in the source are marked too
  */
 export function markUnprovenGaps(
   {
@@ -17,6 +18,7 @@ export function markUnprovenGaps(
     partitions,
   }: { readonly root: string; readonly partitions: readonly { readonly partition: string }[] },
   sources: ReadonlyMap<string, PartitionPath>,
+  acceptLoss = false,
 ): void {
   const node = new NodeLayout([resolve(root)], { fs })
   for (const { partition: name } of partitions) {
@@ -24,7 +26,7 @@ export function markUnprovenGaps(
     if (source === undefined) continue
     for (const gap of new MissingOffsets(partitionPath(fs, dir, dir, node)).within()) {
       if (gap.where !== 'between' || gap.fate !== 'lost') continue
-      if (new MissingOffsets(source).between(gap)?.fate === 'lost') continue
+      if (!acceptLoss && new MissingOffsets(source).between(gap)?.fate === 'lost') continue
       markGap(fs, dir, gap.from)
     }
   }

@@ -11,7 +11,6 @@ import {
   withGzipped,
 } from './absence.ts'
 import type { ClusterPaths } from '../cluster-paths.ts'
-import type { LogPlace } from '../former-log.ts'
 import { lostPartitions, type PartitionFilter } from './lost-partitions.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import {
@@ -60,25 +59,6 @@ export class LossReport {
   tolerate(): void {
     for (const { message } of this.errors.splice(0)) this.#onNote(message)
   }
-}
-
-/**
- * Names the lost and the possibly lost offsets of a partition. A writer calls it before it opens
- * the log, because opening removes the indexes and snapshots that prove a loss. It changes nothing,
- * and is silent about a directory that is missing or cannot be read.
- *
- * @param known from a caller that has judged the same log
- */
-export function noteLosses(
-  log: LogPlace & { readonly shown?: string },
-  onNote: (text: string) => void,
-  known?: MissingOffsets,
-): void {
-  const absences = ifReadable(() => {
-    const missing = known ?? new MissingOffsets(log)
-    return missing.former.bases.length === 0 ? reportedPart(missing.atEnd(0n)) : missing.within()
-  })
-  for (const absence of absences ?? []) onNote(absenceNote(absence, log.shown ?? log.dir))
 }
 
 /** The offsets of a partition whose whole log is gone. */

@@ -1,21 +1,24 @@
 import { join, resolve } from 'node:path'
 import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
-import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
+import { METADATA_FOLDER, METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
 import { countUpTo } from '../../../base/collections/count-while.ts'
 import { highest } from '../../../base/collections/highest.ts'
-import { LossNotAcceptedError } from '../../../base/errors.ts'
-import { advice, adviceOf } from '../../../base/text/advice.ts'
+import { advice } from '../../../base/text/advice.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import {
   diskFileSystem,
+  ensureLossAccepted,
   type FileSystem,
   freeLogsIn,
   isDataRoot,
   isLivePartitionFolder,
+  lockDataRoot,
   parsePartitionFolder,
   type TopicPartition,
 } from '../../../storage/index.ts'
-import { type Absence, absenceNote, lossError, reportedPart } from './absence.ts'
+import { type Absence, absenceNote, reportedPart } from './absence.ts'
+import { refillHint } from '../../hints.ts'
+import { isAtStake, lostOffsetsOf, WriterLosses } from './writer-losses.ts'
 import { FormerLog } from '../former-log.ts'
 import { lostLogs } from './loss-report.ts'
 import { MissingOffsets } from './missing-offsets.ts'
@@ -63,10 +66,14 @@ export interface Unserved {
   readonly absences: readonly LogAbsence[]
 }
 
-/** Looks at the end of each log, and at all of a log only if loading removes the proof of a loss. More would slow down every start. */
+/**
+ * Looks at the end of each log, and at all of a log only if loading removes the proof of a loss. More would slow down every start.
+ * @param isThorough looks at all of every log
+ */
 export function findUnserved(
   root: string,
   node = new NodeLayout([resolve(root)], { fs: diskFileSystem }),
+  isThorough = false,
 ): Unserved {
   const { fs } = node
   const names = ifReadable(() => fs.list(root)) ?? []
@@ -83,7 +90,7 @@ export function findUnserved(
       const missing = new MissingOffsets({ fs, dir, node })
       const path = partitionPath(fs, resolve(dir), dir, node, missing.former)
       search.addResolved(path)
-      return hiddenByLoading(missing).map((absence) => ({ path, absence }))
+      return hiddenByLoading(missing, isThorough).map((absence) => ({ path, absence }))
     })
     return found ?? []
   })
@@ -94,9 +101,9 @@ export function findUnserved(
   return { notes: passedOverNotes(fs, search.found), absences: [...absences, ...gone] }
 }
 
-function hiddenByLoading(missing: MissingOffsets): readonly Absence[] {
+function hiddenByLoading(missing: MissingOffsets, isThorough: boolean): readonly Absence[] {
   if (missing.former.bases.length === 0) return reportedPart(missing.atEnd(0n))
-  if (losesProof(missing)) return missing.within()
+  if (isThorough || losesProof(missing)) return missing.within()
   const { bases, snapshots, root } = missing.former
   // Without a file that names an offset in the last segment, reading that segment could prove nothing.
   const named = highest(0n, snapshots.at(-1), root?.recoveryPoint, root?.highWatermark)
@@ -116,35 +123,33 @@ export function unservedNote({ path, absence }: LogAbsence): string {
  * @throws LossNotAcceptedError
  */
 export function ensureNoneLost(absences: readonly LogAbsence[], ways: string): void {
-  const lost = absences.filter((each) => each.absence.fate === 'lost' && !mayBeUnflushed(each))
-  const [first] = lost
-  if (first === undefined) return
-  const records = lost.reduce((sum, { absence }) => sum + absence.to - absence.from, 0n)
-  const others = lost.length - 1
-  const more =
-    others === 0 ? '' : `; ${others} more ${others === 1 ? 'range is' : 'ranges are'} lost`
-  const error = lossError(first.path, first.absence)
-  const repair = adviceOf(error)
-  throw new LossNotAcceptedError(
-    `up to ${records} records are lost, and going on would hide that: ${error.message}${more}; nothing was changed`,
-    { file: error.file, ...(repair === undefined ? { hint: ways } : advice`${repair}; ${ways}`) },
+  const stakes = absences.filter(needsConsent).map(({ path, absence }) => ({
+    dir: path.shown,
+    records: 0,
+    lost: [lostOffsetsOf(absence, path.shown)],
+  }))
+  // Nothing in a bucket or an archive can be repaired.
+  const isOnDisk = absences.every(({ path }) => path.fs.mounts === undefined)
+  ensureLossAccepted(stakes, false, ({ dir }) =>
+    isOnDisk ? advice`${refillHint([dir])}; ${ways}` : { hint: ways },
   )
 }
 
-/**
- * A broker checkpoints the high watermark without a flush, so after a power cut it can lie beyond the end of the last segment. A
- * recovery point, a snapshot or the index of a later segment cannot.
- */
-function mayBeUnflushed({ path, absence }: LogAbsence): boolean {
-  const { where, evidence, gzipped, from } = absence
-  if (where !== 'end' || evidence === 'directory' || gzipped !== undefined) return false
-  const { bases, lostBases, snapshots, root } = new FormerLog(path)
-  return (
-    root?.cleanShutdown === false &&
-    bases.length > 0 &&
-    highest(0n, root.recoveryPoint, snapshots.at(-1)) <= from &&
-    lostBases.every((base) => base < from)
-  )
+/** Gives up those of the absences in a log directory that need consent, because loading leaves some of their proof. */
+export function giveUpLost(root: string, absences: readonly LogAbsence[]): void {
+  const lost = absences.filter((each) => each.path.name !== METADATA_FOLDER && needsConsent(each))
+  const logs = new Map(lost.map(({ path }) => [path.dir, path]))
+  if (logs.size === 0) return
+  const lock = lockDataRoot(diskFileSystem, root, { brokerIsStopped: true })
+  try {
+    for (const path of logs.values()) new WriterLosses(path).giveUp(diskFileSystem)
+  } finally {
+    lock.release()
+  }
+}
+
+function needsConsent({ path, absence }: LogAbsence): boolean {
+  return absence.evidence === 'directory' || isAtStake(absence, new FormerLog(path))
 }
 
 /** Loading removes the indexes and snapshots that have no log, and the epochs before the first. */

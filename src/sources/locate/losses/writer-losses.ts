@@ -47,7 +47,9 @@ export class WriterLosses {
       missing?.former.bases.length === 0 ? reportedPart(missing.atEnd(0n)) : missing?.within()
     this.missing = missing
     this.absences = ifReadable(find) ?? []
-    this.proven = this.absences.filter((each) => missing !== undefined && isAtStake(each, missing))
+    this.proven = this.absences.filter(
+      (each) => missing !== undefined && isAtStake(each, missing.former),
+    )
   }
 
   /** One sentence for each absence. */
@@ -72,7 +74,7 @@ export class WriterLosses {
   #findLossAfter(from: bigint): Absence | undefined {
     if (this.missing === undefined) return undefined
     const absence = this.missing.atEnd(from, true)
-    if (absence !== undefined && isAtStake(absence, this.missing)) return absence
+    if (absence !== undefined && isAtStake(absence, this.missing.former)) return absence
     // A program's own recovery point counts only while the header of its batch is still there.
     const { fs, dir, root } = this.missing.former
     const batch = storedOffsetsOf(fs, dir, root).stored?.recoveryPoint?.batch
@@ -107,13 +109,15 @@ export class WriterLosses {
 }
 
 /** Whether a writer needs consent to give the offsets up. */
-export function isAtStake(absence: Absence, { former }: MissingOffsets): boolean {
+export function isAtStake(absence: Absence, former: FormerLog): boolean {
   const name = basename(former.dir)
   const { suffix } = parsePartitionFolder(name) ?? {}
   if (absence.fate !== 'lost' || suffix === '-delete' || suffix === '-stray') return false
   // A snapshot may replace the start of the metadata log.
   if (absence.where === 'start') return name !== METADATA_FOLDER
-  return absence.where === 'between' || wasSynced(former, absence.from)
+  const mayBeTail =
+    absence.where === 'end' && absence.gzipped === undefined && former.bases.length > 0
+  return !mayBeTail || wasSynced(former, absence.from)
 }
 
 export function lostOffsetsOf(absence: Absence, shown: string): LostOffsets {
