@@ -15,8 +15,8 @@ export default defineConfig(({ mode }) => ({
       ...filesOf(mode).exclude,
       ...(IS_LINUX ? [] : LINUX_TESTS),
     ],
-    // Many tests damage a log on purpose.
-    execArgv: ['--disable-warning=KAFKATS_RECORDS_LOST'],
+    // Many tests give the library a damaged or partial log on purpose.
+    execArgv: ['--disable-warning=KAFKATS_LOG_NOTE'],
     globalSetup: ['test/support/before-all.ts', 'test/support/bundle-ahead.ts'],
     setupFiles: ['test/support/setup.ts', 'test/support/bundled-workers.ts'],
     // Tests end in seconds. The limits only end what hangs, on a machine with other work too.

@@ -3,30 +3,14 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { CorruptObjectError } from '../../src/base/errors.ts'
-import {
-  exportRecords,
-  groups,
-  info,
-  readRecords,
-  recover,
-  topics,
-  verify,
-} from '../../src/operations/index.ts'
+import { exportRecords, readRecords, recover, topics, verify } from '../../src/operations/index.ts'
 import Append from '../../src/commands/append.ts'
-import {
-  checkedPaths,
-  type FunctionName,
-  OPTION_NAMES,
-} from '../../src/operations/library/options.ts'
 import { diskFileSystem } from '../../src/storage/index.ts'
-import { nameLike } from '../../src/base/text/name-like.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
-import { processWarnings } from '../support/process-warnings.ts'
-import { commandNamed } from '../support/readers.ts'
 import { TieredSet } from '../support/remote/tiered-fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -103,7 +87,7 @@ it('an archive that is cut short is a finding, a note or an error', async () => 
 })
 
 describe('an unknown option', () => {
-  it.each(['dryrun', 'dry_run', 'dry-run', 'dryRn', 'salvage', 'noBackup'])(
+  it.each(['dryrun', 'dry_run', 'dry-run', 'dryRn', 'salvage', 'noBackup', 'remote'])(
     '%s is refused before anything changes',
     async (name) => {
       const root = copyFixture('damaged/flip-mid-segment/before')
@@ -115,7 +99,7 @@ describe('an unknown option', () => {
     },
   )
 
-  it.each(['isolationLevel', 'maxRecords', 'topics'])(
+  it.each(['isolationLevel', 'maxRecords', 'topics', 'limit', 'startOffset', 'readCommitted'])(
     '%s is refused by readRecords',
     async (name) => {
       await expect(readRecords(ROOT, { [name]: 1 }).next()).rejects.toThrow(
@@ -124,74 +108,25 @@ describe('an unknown option', () => {
     },
   )
 
-  it.each(['jobId', 'keep', 'verbose', 'onError'])('%s gets a warning', async (name) => {
-    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-    atEndOfTest(() => warn.mockRestore())
-    expect((await verify(join(ROOT, 'keyed-0'), { [name]: true })).ok).toBe(true)
-    expect(warn.mock.calls).toEqual([
-      [`verify has no option ${name}, and ignores it`, { code: 'KAFKATS_UNKNOWN_OPTION' }],
-    ])
-  })
-
-  it('that another function has is refused only where a dry run would write', () => {
-    processWarnings()
-    const all = new Set(Object.values(OPTION_NAMES).flatMap(({ known }) => known))
-    const refused = Object.keys(OPTION_NAMES).flatMap((name) =>
-      [...all].flatMap((option) => {
-        try {
-          checkedPaths(name as FunctionName, ROOT, { [option]: 1, topic: 't' })
-          return []
-        } catch {
-          return `${name} ${option}`
-        }
-      }),
+  it('is refused if only another function has it, but not if it is undefined', async () => {
+    const partition = join(ROOT, 'keyed-0')
+    await expect(verify(partition, { onError: vi.fn() } as object)).rejects.toThrow(
+      'verify has no option onError, only topic, partition',
     )
-    expect(refused).toEqual(['exportRecords dryRun'])
+    expect((await verify(partition, { onError: undefined } as object)).ok).toBe(true)
   })
+})
 
-  it('that makes no difference leaves the result as it is', async () => {
-    processWarnings()
-    const root = copyFixture('broker-4.1.0')
-    const own = { topic: 'keyed', now: 1_795_230_000_000n }
-    const shared = {
-      ...own,
-      dryRun: true,
-      brokerIsStopped: true,
-      yes: true,
-      tls: true,
-      group: null,
-    }
-    for (const call of [groups, topics, info])
-      expect(await call(root, shared)).toEqual(await call(root, own))
-    const ofReaders = { ...shared, remote: temporaryFolder(), s3Endpoint: 'unused' }
-    expect(await recover(root, ofReaders)).toHaveLength(4)
-    await expect(recover(root, { ...ofReaders, from: ROOT })).rejects.toThrow('no option remote')
-  })
-
-  it.each(Object.entries(OPTION_NAMES))(
-    'of %s is refused if it is a flag that changes the result',
-    async (name, { known, refused }) => {
-      const { flags } = await commandNamed(name.replace('Records', ''))
-      const withoutEffect = ['format', 'template', 'verbose', 'quiet', 'now', 'threads']
-      const permissions = ['yes', 'follow-links', 'broker-is-stopped']
-      const ofResets = ['all-groups', 'all-topics', 'export', 'execute', 'dry-run']
-      const ofClusters = Object.keys(flags).filter((flag) =>
-        /^(tls|sasl-|command-config|retry-)/.test(flag),
-      )
-      const names = [
-        ...known,
-        // It becomes keyDecoder and valueDecoder before the names are checked.
-        'decoder',
-        ...refused.keys(),
-        ...withoutEffect,
-        ...permissions,
-        ...ofResets,
-        ...ofClusters,
-      ]
-      const options = Object.keys(flags).map((flag) =>
-        flag.replace(/remote-key|header-decoder/, '$&s'),
-      )
-      expect(options.filter((flag) => nameLike(flag, names) === undefined)).toEqual([])
-    },
+it('a note is a process warning unless onNote takes it', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  atEndOfTest(() => warn.mockRestore())
+  const { first } = jbodNode()
+  const onNote = vi.fn()
+  await topics(first, { onNote })
+  expect(onNote).toHaveBeenCalled()
+  expect(warn).not.toHaveBeenCalled()
+  await topics(first)
+  expect(warn.mock.calls).toEqual(
+    onNote.mock.calls.map(([text]) => [text, { type: 'KafkatsWarning', code: 'KAFKATS_LOG_NOTE' }]),
   )
 })

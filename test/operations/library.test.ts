@@ -131,7 +131,7 @@ describe.each<[string, (root: string, options: OperationOptions) => Promise<unkn
   test('reports progress, and prints nothing', async () => {
     const writes = [vi.spyOn(process.stdout, 'write'), vi.spyOn(process.stderr, 'write')]
     const seen: Progress[] = []
-    await operation(jbodNode().second, {})
+    await operation(jbodNode().second, { onNote: () => undefined })
     await operation(ROOT, { onProgress: (progress) => seen.push(progress) })
     const written = writes.flatMap((write) => write.mock.calls.map(([text]) => String(text)))
     for (const write of writes) write.mockRestore()
@@ -241,14 +241,15 @@ describe('readRecords', () => {
 })
 
 test.each([
-  [undefined, 'output'],
-  ['orders.csv', 'output'],
-  [{ output: 7 }, 'output'],
-  [{ output: outputFile('orders.csv'), format: 'xlsx' }, 'format'],
-])('exportRecords names the option that is wrong, case %#', async (options, name) => {
+  [undefined, 'must be an object such as { output }'],
+  ['orders.csv', 'must be an object such as { output }'],
+  [{}, 'the option output must'],
+  [{ output: 7 }, 'the option output must'],
+  [{ output: outputFile('orders.csv'), format: 'xlsx' }, 'the option format must'],
+])('exportRecords names the option that is wrong, case %#', async (options, text) => {
   const exported = exportRecords(ORDERS, options as never)
   await expect(exported).rejects.toThrow(InvalidArgumentError)
-  await expect(exported).rejects.toThrow(`the option ${name} must`)
+  await expect(exported).rejects.toThrow(text)
 })
 
 test('an export that was aborted can be resumed', async () => {

@@ -1,4 +1,5 @@
 import { type GroupSummary, listGroups, type ListGroupsOptions } from '../summary/groups.ts'
+import { optionsOf } from './options.ts'
 import { type ReadingOptions, withSource } from './source.ts'
 
 export interface GroupsOptions extends ReadingOptions, ListGroupsOptions {}
@@ -6,8 +7,9 @@ export interface GroupsOptions extends ReadingOptions, ListGroupsOptions {}
 /** The groups in the log directories of a node or a cluster, with their lag. Rejects with InvalidArgumentError for other paths. */
 export async function groups(
   path: string | readonly string[],
-  options: GroupsOptions = {},
+  given: GroupsOptions = {},
 ): Promise<readonly GroupSummary[]> {
+  const options = optionsOf('groups', given)
   const { onError } = options
   const call = { name: 'groups', path, options, onError, onDamage: onError } as const
   return withSource(call, (source, onShownError) =>

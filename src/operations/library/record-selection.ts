@@ -7,7 +7,7 @@ import { NO_FILTER, RecordFilter, wantedText } from '../../sources/read/filter.t
 import type { Encodings } from '../../sources/read/record-json.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
 import { RecordSearch } from '../../sources/read/record-search.ts'
-import { checkChoice, type FunctionName } from './options.ts'
+import type { FunctionName } from './options.ts'
 import type { Call, ReadingOptions, WithTopics } from './source.ts'
 
 /** Which records are read, and how their bytes become text. The names are those of the flags of `kafkats read`. */
@@ -55,7 +55,8 @@ export async function recordCallOf(
   options: WithTopics<RecordsOptions>,
 ): Promise<Call> {
   const onDamage: Call['onDamage'] = ({ message }) => options.onNote?.(message)
-  const topics = await topicsOption(options.topic)
+  const topics =
+    options.topic === undefined ? undefined : await TopicSelection.of([options.topic].flat())
   return {
     name,
     path,
@@ -63,17 +64,6 @@ export async function recordCallOf(
     topics,
     onDamage: options.skipDamaged === true ? onDamage : undefined,
   }
-}
-
-/** A program without types may pass null for all topics, or anything else. */
-async function topicsOption(topic: unknown): Promise<TopicSelection | undefined> {
-  if (topic === undefined || topic === null) return undefined
-  const values: unknown[] = [topic].flat()
-  if (values.length > 0 && values.every((each) => typeof each === 'string'))
-    return TopicSelection.of(values)
-  throw new InvalidArgumentError(
-    'the option topic must be a name, an expression, or a list of them',
-  )
 }
 
 /** Throws InvalidArgumentError for an invalid option. */
@@ -92,18 +82,11 @@ export async function recordRequestOf(
     if (options[`${part}Schema`] === undefined || options[`${part}Decoder`] !== undefined) continue
     throw new InvalidArgumentError(`the option ${part}Schema needs the option ${part}Decoder`)
   }
-  const { headerDecoders = {} } = options
-  if (typeof headerDecoders !== 'object' || Symbol.iterator in Object(headerDecoders))
-    throw new InvalidArgumentError(
-      "the option headerDecoders must be an object, such as { attempts: 'int' }",
-    )
-  checkChoice('isolation', options.isolation, ['read_uncommitted', 'read_committed'])
-  checkChoice('encoding', encoding, ['utf8', 'base64', 'hex'])
   const selection = {
-    startAt: int64Option(options, 'offset'),
-    endOffset: int64Option(options, 'untilOffset'),
-    startTimestamp: int64Option(options, 'timestamp'),
-    endTimestamp: int64Option(options, 'untilTimestamp'),
+    startAt: options.offset,
+    endOffset: options.untilOffset,
+    startTimestamp: options.timestamp,
+    endTimestamp: options.untilTimestamp,
     isolation: options.isolation ?? (latestPerKey === true ? 'read_committed' : undefined),
     corrects: skipDamaged,
     filter: RecordFilter.from({
@@ -126,14 +109,4 @@ export async function recordRequestOf(
   })
   const encodings = { key: encoding, value: encoding }
   return { search, selection, encodings, isLabelled: source.isList, skipDamaged, onNote }
-}
-
-/** A program without types may pass a number. */
-function int64Option(
-  options: WithTopics<RecordsOptions>,
-  name: 'offset' | 'untilOffset' | 'timestamp' | 'untilTimestamp',
-): bigint | undefined {
-  const value = options[name]
-  if (value === undefined || typeof value === 'bigint') return value
-  throw new InvalidArgumentError(`the option ${name} must be a bigint, such as 42n`)
 }

@@ -48,10 +48,10 @@ export interface Call {
   readonly onDamage?: ((error: KafkatsError) => void) | undefined
 }
 
-/** Checks the arguments of a call, and opens what they name. Close it. */
+/** Opens what the arguments of a call name. Close it. */
 export function sourceOfCall(call: Call): Promise<OpenedSource> {
   const { name, path, options, topics, onDamage } = call
-  const paths = checkedPaths(name, path, options)
+  const paths = checkedPaths(path)
   const topic = topics === undefined ? (options as ReadingOptions).topic : undefined
   const { partition, remote, remoteKeys, s3Endpoint, signal, onNote } = options
   signal?.throwIfAborted()
@@ -63,7 +63,7 @@ export function sourceOfCall(call: Call): Promise<OpenedSource> {
     signal,
     topics,
     byNameOnly: name === 'verify' ? entryTest(paths) : () => name === 'recover',
-    // A program without types may pass null or false for none.
+    // An unset variable of the environment often arrives as an empty string.
     remote: remote || undefined,
     s3Endpoint: s3Endpoint || undefined,
     allReplicas: options.allReplicas,

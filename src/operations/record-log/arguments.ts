@@ -1,13 +1,27 @@
 /** Checks the arguments of `openLog` and of its log, because a program may have no compiler. */
-import { inspect, types } from 'node:util'
+import { types } from 'node:util'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { queueMicrotask } from '../../base/platform/timers.ts'
+import {
+  BOOLEAN,
+  checkArgument,
+  checkedOptions,
+  FUNCTION,
+  isPlain,
+  OBJECT,
+  oneOf,
+  type OptionType,
+  type OptionTypes,
+  PATH,
+  SIGNAL,
+  wrongArgument,
+} from '../../base/text/options.ts'
 import { COMPRESSION_TYPES } from '../../records/compression.ts'
 import { isBytes } from '../../records/new-record.ts'
 import type { RecordInput } from '../../records/record.ts'
 import type { SourceSelection } from '../../sources/read/record-pass.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
-import { checkChoice } from '../library/options.ts'
+import { warn } from '../library/notes.ts'
 import type { TruncateGoal } from '../repair/truncate.ts'
 import type {
   DeleteRecordsOptions,
@@ -32,33 +46,45 @@ export interface Selection extends SourceSelection {
 
 export type EndGoal = Exclude<TruncateGoal, { kind: 'before-offset' }>
 
+const OPEN_TYPES: OptionTypes<OpenLogOptions> = {
+  sync: BOOLEAN,
+  compression: oneOf(COMPRESSION_TYPES),
+  config: OBJECT,
+  cleanupIntervalMs: {
+    expected: `a number from 1 to ${MAX_INT32}`,
+    // Node takes a longer interval for 1 ms.
+    accepts: (value) => typeof value === 'number' && value >= 1 && value <= MAX_INT32,
+  },
+  readOnly: BOOLEAN,
+  acceptLoss: BOOLEAN,
+  onNote: FUNCTION,
+}
+
+const INTEGER: OptionType = {
+  expected: 'a bigint or a safe integer',
+  accepts: (value) => typeof value === 'bigint' || Number.isSafeInteger(value),
+}
+const TIME: OptionType = {
+  expected: `a valid Date, ${INTEGER.expected}`,
+  accepts: (value) => INTEGER.accepts(types.isDate(value) ? value.getTime() : value),
+}
+
+const READ_TYPES: OptionTypes<ReadLogOptions> = {
+  offset: INTEGER,
+  last: INTEGER,
+  untilOffset: INTEGER,
+  timestamp: TIME,
+  untilTimestamp: TIME,
+  isolation: oneOf(['read_uncommitted', 'read_committed']),
+  follow: BOOLEAN,
+  signal: SIGNAL,
+}
+
 export function settingsOf(dir: string, options: OpenLogOptions): LogSettings {
-  if (typeof dir !== 'string' || dir === '') throw wrong('the directory', 'a path', dir)
-  checkNames(
-    options,
-    'openLog',
-    'sync compression config cleanupIntervalMs readOnly acceptLoss onNote',
-  )
+  checkArgument(dir, 'the directory', PATH)
+  checkedOptions(options, 'openLog', OPEN_TYPES)
   const { sync = true, compression = 'none', readOnly = false, acceptLoss = false } = options
   const { config: given = {}, onNote = warn, cleanupIntervalMs } = options
-  // Node takes a longer interval for 1 ms.
-  if (
-    cleanupIntervalMs !== undefined &&
-    !(
-      typeof cleanupIntervalMs === 'number' &&
-      cleanupIntervalMs >= 1 &&
-      cleanupIntervalMs <= MAX_INT32
-    )
-  )
-    throw wrong(
-      'the option cleanupIntervalMs',
-      `a number from 1 to ${MAX_INT32}`,
-      cleanupIntervalMs,
-    )
-  checkBooleans({ sync, readOnly, acceptLoss })
-  checkChoice('compression', compression, COMPRESSION_TYPES)
-  if (typeof onNote !== 'function') throw wrong('the option onNote', 'a function', onNote)
-  if (!isPlain(given)) throw wrong('the option config', 'an object', given)
   const config = Object.fromEntries(
     Object.entries(given).map(([name, value]) => [name, String(value)]),
   )
@@ -68,25 +94,13 @@ export function settingsOf(dir: string, options: OpenLogOptions): LogSettings {
   return { sync, compression, config, cleanupIntervalMs, readOnly, acceptLoss, onNote: noteLater }
 }
 
-function warn(text: string): void {
-  process.emitWarning(text, { type: 'KafkatsWarning', code: 'KAFKATS_LOG_NOTE' })
-}
-
 export function selectionOf(options: ReadLogOptions): Selection {
-  checkNames(
-    options,
-    'read',
-    'offset last untilOffset timestamp untilTimestamp isolation follow signal',
-  )
-  const { isolation, follow = false, signal } = options
-  if (signal !== undefined && typeof signal?.aborted !== 'boolean')
-    throw wrong('the option signal', 'an AbortSignal', signal)
-  checkBooleans({ follow })
-  checkChoice('isolation', isolation, ['read_uncommitted', 'read_committed'])
+  const { isolation, follow = false } = checkedOptions(options, 'read', READ_TYPES)
   const optional = (name: keyof ReadLogOptions, convert: typeof timeOf): bigint | undefined =>
     options[name] === undefined ? undefined : convert(options[name], `the option ${name}`)
   const last = optional('last', integerOf)
-  if (last !== undefined && last < 0n) throw wrong('the option last', 'at least 0', options.last)
+  if (last !== undefined && last < 0n)
+    throw wrongArgument('the option last', 'at least 0', options.last)
   if (last !== undefined && (options.offset ?? options.timestamp) !== undefined)
     throw new InvalidArgumentError('read takes the option last only without offset and timestamp')
   return {
@@ -101,8 +115,10 @@ export function selectionOf(options: ReadLogOptions): Selection {
 }
 
 export function goalOf(options: TruncateLogOptions): EndGoal {
-  checkNames(options, 'truncate', 'toOffset toEpoch')
-  const { toOffset, toEpoch } = options
+  const { toOffset, toEpoch } = checkedOptions(options, 'truncate', {
+    toOffset: INTEGER,
+    toEpoch: INTEGER,
+  })
   if ((toOffset === undefined) === (toEpoch === undefined))
     throw new InvalidArgumentError('truncate needs either toOffset or toEpoch')
   return toEpoch === undefined
@@ -111,7 +127,7 @@ export function goalOf(options: TruncateLogOptions): EndGoal {
 }
 
 export function newStartOf(options: DeleteRecordsOptions): bigint {
-  checkNames(options, 'deleteRecords', 'beforeOffset')
+  checkedOptions(options, 'deleteRecords', { beforeOffset: INTEGER })
   return integerOf(options.beforeOffset, 'the option beforeOffset')
 }
 
@@ -166,13 +182,13 @@ export function inputOf(record: RecordToAppend): RecordInput {
 function refuseOther(record: object): void {
   const members = ['then', 'next', Symbol.iterator, Symbol.asyncIterator]
   if (isPlain(record) && !members.some((name) => name in record)) return
-  throw wrong('a record', 'an object such as { key, value }', record)
+  throw wrongArgument('a record', 'an object such as { key, value }', record)
 }
 
 function headersOf(headers: unknown): NonNullable<RecordInput['headers']> {
   const isList = typeof headers === 'object' && headers !== null && Symbol.iterator in headers
   if (!isList && !isPlain(headers))
-    throw wrong('the headers of a record', 'an object or a list', headers)
+    throw wrongArgument('the headers of a record', 'an object or a list', headers)
   const list = isList ? (headers as Iterable<unknown>) : Object.entries(headers as object)
   return Array.from(list, (header) => {
     const isPair = Array.isArray(header) && header.length === 2
@@ -181,7 +197,7 @@ function headersOf(headers: unknown): NonNullable<RecordInput['headers']> {
     ) as Record<string, unknown>
     const name = bytesOf(key, 'the key of a header')
     if (name === null || Object.keys(others).length > 0)
-      throw wrong('a header', '{ key, value } or [key, value]', header)
+      throw wrongArgument('a header', '{ key, value } or [key, value]', header)
     return { key: name, value: bytesOf(value, 'the value of a header') }
   })
 }
@@ -202,36 +218,11 @@ function bytesOf(field: unknown, what: string): Uint8Array | null {
 }
 
 export function timeOf(value: unknown, what: string): bigint {
-  return integerOf(types.isDate(value) ? value.getTime() : value, what, 'a valid Date, ')
+  checkArgument(value, what, TIME)
+  return BigInt(types.isDate(value) ? value.getTime() : (value as bigint | number))
 }
 
-export function integerOf(value: unknown, what: string, other = ''): bigint {
-  if (typeof value === 'bigint') return value
-  if (Number.isSafeInteger(value)) return BigInt(value as number)
-  throw wrong(what, `${other}a bigint or a safe integer`, value)
-}
-
-/** Any unknown option is refused, because ignoring one such as `limit` gives a wrong result. */
-function checkNames(options: object, owner: string, names: string): void {
-  const known = names.split(' ')
-  if (!isPlain(options))
-    throw wrong(`the options of ${owner}`, `an object such as { ${known[0]} }`, options)
-  for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || known.includes(name)) continue
-    throw new InvalidArgumentError(`${owner} has no option ${name}, only ${known.join(', ')}`)
-  }
-}
-
-function checkBooleans(options: Readonly<Record<string, unknown>>): void {
-  for (const [name, value] of Object.entries(options))
-    if (typeof value !== 'boolean') throw wrong(`the option ${name}`, 'true or false', value)
-}
-
-function isPlain(value: unknown): boolean {
-  return Object.prototype.toString.call(value) === '[object Object]'
-}
-
-function wrong(what: string, expected: string, value: unknown): InvalidArgumentError {
-  const found = inspect(value, { depth: 0, maxStringLength: 40, maxArrayLength: 3 })
-  return new InvalidArgumentError(`${what} must be ${expected}, but it is ${found}`)
+export function integerOf(value: unknown, what: string): bigint {
+  checkArgument(value, what, INTEGER)
+  return BigInt(value as bigint | number)
 }

@@ -1,0 +1,130 @@
+/** Checks the arguments of the library's entry points, because a program may have no compiler. */
+import { inspect } from 'node:util'
+import { InvalidArgumentError } from '../errors.ts'
+import { editDistance } from './edit-distance.ts'
+import { nameLike } from './name-like.ts'
+
+/** What the value of an option has to be. */
+export interface OptionType {
+  /** It follows "must be" in a message. */
+  readonly expected: string
+  readonly accepts: (value: unknown) => boolean
+  /** The call is refused without it. */
+  readonly isRequired?: true
+  /** Only kafkats itself gives it, so no message proposes it. */
+  readonly isInternal?: true
+}
+
+/** The compiler requires a type for each option, so that a new one cannot be forgotten. */
+export type OptionTypes<Options> = { readonly [Name in keyof Options]-?: OptionType }
+
+export const BOOLEAN = ofType('boolean', 'true or false')
+export const STRING = ofType('string', 'a string')
+export const BIGINT = ofType('bigint', 'a bigint, such as 42n')
+export const FUNCTION = ofType('function', 'a function')
+export const OBJECT: OptionType = { expected: 'an object', accepts: isPlain }
+export const WHOLE_NUMBER: OptionType = {
+  expected: 'a whole number from 0 on',
+  accepts: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
+}
+export const PATH: OptionType = {
+  expected: 'a path',
+  accepts: (value) => typeof value === 'string' && value !== '',
+}
+export const SIGNAL: OptionType = {
+  expected: 'an AbortSignal',
+  accepts: (value) => typeof (value as AbortSignal | null)?.aborted === 'boolean',
+}
+
+function ofType(type: string, expected: string): OptionType {
+  return { expected, accepts: (value) => typeof value === type }
+}
+
+export function oneOf(choices: readonly string[]): OptionType {
+  return {
+    expected: `one of ${choices.join(', ')}`,
+    accepts: (value) => choices.some((choice) => choice === value),
+  }
+}
+
+export function required(type: OptionType): OptionType {
+  return { ...type, isRequired: true }
+}
+
+export function internal(type: OptionType): OptionType {
+  return { ...type, isInternal: true }
+}
+
+/**
+ * Refuses any unknown option, because ignoring one such as `limit` gives a wrong result, and any
+ * value of a wrong type, because `'false'` would count as true. An undefined value is no option.
+ *
+ * @param owner the function, for messages
+ * @returns the options that are defined
+ * @throws InvalidArgumentError
+ */
+export function checkedOptions<Options>(
+  options: Options,
+  owner: string,
+  types: Readonly<Record<string, OptionType>>,
+): Options {
+  if (!isPlain(options)) {
+    const example = `an object such as { ${publicNames(types)[0]} }`
+    throw wrongArgument(`the options of ${owner}`, example, options)
+  }
+  const given = options as Readonly<Record<string, unknown>>
+  for (const name in given) {
+    if (given[name] !== undefined && !Object.hasOwn(types, name))
+      throw unknownOption(name, owner, publicNames(types))
+  }
+  const checked: Record<string, unknown> = {}
+  for (const name in types) {
+    const value = given[name]
+    const type = types[name] as OptionType
+    if (value === undefined && type.isRequired !== true) continue
+    if (!type.accepts(value)) throw wrongArgument(`the option ${name}`, type.expected, value)
+    checked[name] = value
+  }
+  return checked as Options
+}
+
+/** @throws InvalidArgumentError unless the value has the type */
+export function checkArgument(value: unknown, what: string, type: OptionType): void {
+  if (!type.accepts(value)) throw wrongArgument(what, type.expected, value)
+}
+
+export function wrongArgument(
+  what: string,
+  expected: string,
+  value: unknown,
+): InvalidArgumentError {
+  // The contents of an object, a list or a URL are left out, because they may have a login.
+  const found = inspect(value, { depth: -1, maxStringLength: 40 })
+  return new InvalidArgumentError(`${what} must be ${expected}, but it is ${found}`)
+}
+
+export function isPlain(value: unknown): boolean {
+  return Object.prototype.toString.call(value) === '[object Object]'
+}
+
+function publicNames(types: Readonly<Record<string, OptionType>>): string[] {
+  return Object.keys(types).filter((name) => types[name]?.isInternal !== true)
+}
+
+function unknownOption(name: string, owner: string, known: readonly string[]): Error {
+  const meant = misspelled(name, known)
+  const message = `${owner} has no option ${name}`
+  return meant === undefined
+    ? new InvalidArgumentError(`${message}, only ${known.join(', ')}`)
+    : new InvalidArgumentError(message, { hint: `did you mean ${meant}?` })
+}
+
+/** Short words differ in few letters without being meant for each other, as `keep` and `deep` do. */
+export function misspelled(name: string, known: readonly string[]): string | undefined {
+  const isNear = (option: string): boolean => {
+    const typos = editDistance(name.toLowerCase(), option.toLowerCase())
+    if (option.length >= 8) return typos <= 2
+    return typos <= 1 && name.length >= 4 && name[0] === option[0]
+  }
+  return nameLike(name, known) ?? known.find(isNear)
+}
