@@ -75,3 +75,10 @@ export function batchAt(buffer: Buffer, file?: string, position?: number): Batch
     ? new LegacyBatch(buffer, file, position)
     : new RecordBatch(buffer, file, position)
 }
+
+/** A batch with bytes of its own. */
+export function copyOfBatch({ buffer, place, isProven }: Batch): Batch {
+  const copy = batchAt(Buffer.from(buffer), place.file, place.position)
+  copy.isProven = isProven
+  return copy
+}

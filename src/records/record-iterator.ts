@@ -1,4 +1,4 @@
-import { type CursorBatch, NO_SEQUENCE, type ReadRecordsOptions } from './batch.ts'
+import { type Batch, NO_SEQUENCE, type ReadRecordsOptions } from './batch.ts'
 import type { LogRecord, RecordCursor } from './record.ts'
 import { incrementSequence } from './sequences.ts'
 
@@ -10,7 +10,7 @@ type Step = IteratorResult<LogRecord, void>
  */
 export class RecordIterator implements Generator<LogRecord, void, void> {
   /** It is undefined once the work has begun. */
-  #batch: CursorBatch | undefined
+  #batch: Batch | undefined
   #cursor: RecordCursor | undefined
   readonly #options: ReadRecordsOptions | undefined
   #baseSequence = NO_SEQUENCE
@@ -21,7 +21,7 @@ export class RecordIterator implements Generator<LogRecord, void, void> {
     Object.setPrototypeOf(this.prototype, Object.getPrototypeOf(ofArrays) as object)
   }
 
-  constructor(batch: CursorBatch, options: ReadRecordsOptions | undefined) {
+  constructor(batch: Batch, options: ReadRecordsOptions | undefined) {
     this.#batch = batch
     this.#options = options
   }
