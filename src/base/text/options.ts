@@ -20,6 +20,7 @@ export type OptionTypes<Options> = { readonly [Name in keyof Options]-?: OptionT
 
 export const BOOLEAN = ofType('boolean', 'true or false')
 export const STRING = ofType('string', 'a string')
+export const NUMBER = ofType('number', 'a number')
 export const BIGINT = ofType('bigint', 'a bigint, such as 42n')
 export const FUNCTION = ofType('function', 'a function')
 export const OBJECT: OptionType = { expected: 'an object', accepts: isPlain }

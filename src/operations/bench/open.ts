@@ -81,10 +81,10 @@ export class OpenSubject implements BenchSubject {
   #open(partition: string, content: Tally): number {
     const { state = 'clean' } = this.mode
     const options = { config: logConfigOf(this.mode), create: false }
-    if (state !== 'clean') leaveAsACrash(Log.open(partition, options), state)
+    if (state !== 'clean') leaveAsACrash(Log.load(partition, options), state)
     assert.equal(wasClosedCleanly(diskFileSystem, partition), state === 'clean', partition)
     const startedAt = performance.now()
-    const log = Log.open(partition, options)
+    const log = Log.load(partition, options)
     const ms = performance.now() - startedAt
     try {
       assert.equal(log.logEndOffset, BigInt(content.records), 'recovery keeps every record')

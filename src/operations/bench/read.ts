@@ -25,7 +25,7 @@ export class ReadSubject implements BenchSubject {
     const { folder, watch } = this.#resources
     const partition = folder.nextPartition(this.mode.size)
     this.#bytes = (await writePartition(partition, this.mode, this.#resources)).bytes
-    this.#log = Log.open(partition, { readOnly: true })
+    this.#log = Log.load(partition, { readOnly: true })
     const warmUp = new Tally()
     const bytes = warmUpBytes(this.mode)
     await walk(this.#pass(this.#log), warmUp, { text: 'Warming up', watch, bytes })
@@ -62,7 +62,7 @@ export class ReadSubject implements BenchSubject {
 
 function* decodeRecords(log: Log): Generator<Step, void, void> {
   const step = { bytes: 0, records: 0 }
-  for (const batch of log.batches({ reuseBuffer: true })) {
+  for (const batch of log.uncheckedBatches()) {
     let records = 0
     for (const record of batch.records()) {
       if (record.value !== null) records++

@@ -150,7 +150,7 @@ export async function writePartition(
   { workloads, watch }: BenchResources,
 ): Promise<Tally> {
   const workload = workloads.of(mode)
-  const log = Log.open(partition, { config: logConfigOf(mode) })
+  const log = Log.load(partition, { config: logConfigOf(mode) })
   try {
     const { tally } = await repeat(
       (prepared) => {

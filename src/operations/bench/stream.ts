@@ -139,7 +139,7 @@ class StreamLog {
       { bench: 'read', size, recordSize, recordsPerBatch, compression },
       { folder, watch, workloads: new BenchWorkloads() },
     )
-    return new StreamLog(Log.open(partition, { readOnly: true }), content)
+    return new StreamLog(Log.load(partition, { readOnly: true }), content)
   }
 
   close(): void {

@@ -81,7 +81,7 @@ export class WriteSubject implements BenchSubject {
     const step = appendStep(mode, this.#workload, logs)
     const tally = new Tally()
     for (const partition of this.#partitions) {
-      logs.push(Log.open(partition, { config: logConfigOf(mode) }))
+      logs.push(Log.load(partition, { config: logConfigOf(mode) }))
       // The first append to a log syncs its leader epoch, so each log gets a batch, however short the warm-up is.
       step(tally)
       await watch.yieldToEventLoop()

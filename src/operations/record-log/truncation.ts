@@ -25,7 +25,7 @@ export function truncationOffset(log: Log, goal: EndGoal, epoch: number): bigint
       },
     )
   }
-  const [batch] = log.batches({ startOffset: offset })
+  const [batch] = log.uncheckedBatches({ startOffset: offset })
   if (batch === undefined || batch.baseOffset >= offset || offset === start) return offset
   const { baseOffset, lastOffset } = batch
   const first = highest(baseOffset, start)
@@ -59,6 +59,6 @@ export function truncateOpenLog(
 function wouldEndBelowStart(log: Log, offset: bigint): boolean {
   const { logStartOffset, segments } = log
   if (logStartOffset <= (segments[0]?.baseOffset ?? 0n)) return false
-  const [batch] = log.batches({ startOffset: logStartOffset - 1n })
+  const [batch] = log.uncheckedBatches({ startOffset: logStartOffset - 1n })
   return batch !== undefined && batch.lastOffset >= offset
 }

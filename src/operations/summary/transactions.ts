@@ -253,7 +253,7 @@ function firstTimestamp(
   log: Log,
   { firstOffset, producerId }: OpenTransaction,
 ): bigint | undefined {
-  for (const batch of log.batches({ startOffset: firstOffset, reuseBuffer: true })) {
+  for (const batch of log.uncheckedBatches({ startOffset: firstOffset })) {
     if (batch.baseOffset !== firstOffset || batch.producerId !== producerId) return undefined
     for (const { timestamp } of batch.records()) return timestamp
     return batch.maxTimestamp

@@ -1,5 +1,5 @@
 /**
- * Kafka, a plain `Log` and earlier releases change a log without its `kafkats-checkpoint`. So an
+ * Kafka and a plain `Log` truncate a log without its `kafkats-checkpoint`. So an
  * offset in that file counts only as far as the log confirms it.
  */
 import { highest, lowest } from '../../base/collections/highest.ts'

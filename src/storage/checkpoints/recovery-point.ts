@@ -7,7 +7,7 @@ import { offsetIndexFileName, timeIndexFileName } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { segmentBases } from '../files/segment-bases.ts'
 import { endsInZeroSlot } from '../files/zeros.ts'
-import type { Log } from '../log/log.ts'
+import type { CheckpointedLog } from './checkpointed-log.ts'
 import { OFFSET_INDEX_ENTRY_BYTES } from '../segments/offset-index.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { TIME_INDEX_ENTRY_BYTES } from '../segments/time-index.ts'
@@ -21,7 +21,10 @@ const INDEXES = [
 ] as const
 
 /** The first batch that ends at or above an offset; undefined if there is none, or damage hides it. */
-export function identifyBatch({ segments }: Log, offset: bigint): BatchIdentity | undefined {
+export function identifyBatch(
+  { segments }: CheckpointedLog,
+  offset: bigint,
+): BatchIdentity | undefined {
   const first = segments.findLastIndex(({ baseOffset }) => baseOffset <= offset)
   for (const segment of segments.slice(Math.max(first, 0))) {
     const batch = ifReadable(() => identifyIn(segment, offset))
@@ -50,7 +53,7 @@ function identifyIn(segment: LogSegment, offset: bigint): BatchIdentity | undefi
 }
 
 /** The log end as a recovery point, which holds once the log and its indexes are synced. */
-export function recoveryPointAtEnd(log: Log): RecoveryPoint | undefined {
+export function recoveryPointAtEnd(log: CheckpointedLog): RecoveryPoint | undefined {
   const batch = identifyBatch(log, log.logEndOffset - 1n)
   const segment = log.segments.findLast(({ baseOffset }) => baseOffset === batch?.segment)
   if (batch === undefined || segment === undefined) return undefined

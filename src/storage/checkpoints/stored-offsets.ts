@@ -3,13 +3,13 @@
  * In a log directory only its checkpoints count, as they do for Kafka. Outside one, the partition
  * has them in its own `kafkats-checkpoint`.
  */
-import { basename, join } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { replaceFile, replaceFileAside } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { checkpointedName, isCheckpointedFolder, OWN_CHECKPOINT_NAME } from '../files/names.ts'
-import { readRootState, type RootState } from '../locks/data-root.ts'
-import type { Log } from '../log/log.ts'
+import { dataRootOf, type RootState } from '../locks/data-root.ts'
+import type { CheckpointedLog } from './checkpointed-log.ts'
 import { type ConfirmedOffsets, endPositionOf, readConfirmedOffsets } from './confirmed-offsets.ts'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
@@ -35,12 +35,15 @@ export function storedOffsetsOf(
     : { logStartOffset: root.logStartOffset }
 }
 
-/** Throws CorruptCheckpointError for a checkpoint of a log directory that cannot be read. */
+/** Throws CorruptCheckpointError if the `log-start-offset-checkpoint` of a log directory cannot be read. */
 export function readStoredStart(fs: FileSystem, dir: string): bigint | undefined {
-  return storedOffsetsOf(fs, dir, readRootState(fs, dir)).logStartOffset
+  const root = dataRootOf(fs, dir)
+  if (root === undefined) return readConfirmedOffsets(fs, dir).logStartOffset
+  const name = checkpointedName(basename(resolve(dir)))
+  return offsetIn(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME), name)
 }
 
-type OffsetUpdate = (before: bigint | undefined) => bigint | undefined
+export type OffsetUpdate = (before: bigint | undefined) => bigint | undefined
 
 /** Changes the offset of a partition in a checkpoint; `next` gives undefined for none. Writes nothing if it stays. */
 export function updateCheckpoint(
@@ -87,10 +90,10 @@ export interface StoredOffsets {
 export class RootOffsets implements StoredOffsets {
   readonly #fs: FileSystem
   readonly #root: string
-  readonly #log: Log
+  readonly #log: CheckpointedLog
   readonly #name: string
 
-  constructor(fs: FileSystem, root: string, log: Log) {
+  constructor(fs: FileSystem, root: string, log: CheckpointedLog) {
     this.#fs = fs
     this.#root = root
     this.#log = log
@@ -139,11 +142,11 @@ export class RootOffsets implements StoredOffsets {
 
 /** The offsets in `kafkats-checkpoint`. Only a program creates that file. */
 export class PartitionOffsets implements StoredOffsets {
-  readonly #log: Log
+  readonly #log: CheckpointedLog
   readonly #path: string
   #offsets: OffsetChanges
 
-  constructor(log: Log, confirmed: OffsetChanges) {
+  constructor(log: CheckpointedLog, confirmed: OffsetChanges) {
     this.#log = log
     this.#path = join(log.dir, OWN_CHECKPOINT_NAME)
     this.#offsets = confirmed
@@ -194,8 +197,8 @@ export class PartitionOffsets implements StoredOffsets {
   }
 
   /** Replaces the file at once. */
-  write(): void {
-    replaceFile(this.#log.fs, this.#path, this.#encode(this.#with({})))
+  write(changes: OffsetChanges = {}): void {
+    replaceFile(this.#log.fs, this.#path, this.#encode(this.#with(changes)))
   }
 
   /** A repair may have moved the batches that confirm the offsets. Otherwise the file stays as it is. */
@@ -245,6 +248,6 @@ function atMost(offset: bigint | undefined, bound: bigint): bigint | undefined {
   return offset === undefined ? undefined : lowest(offset, bound)
 }
 
-function activeBaseOf({ segments }: Log): bigint {
+function activeBaseOf({ segments }: CheckpointedLog): bigint {
   return segments.at(-1)?.baseOffset ?? 0n
 }

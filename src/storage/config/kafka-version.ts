@@ -71,6 +71,10 @@ type Release = keyof typeof RELEASES
 /** A release whose engine kafkats can follow. */
 export type KafkaVersion = Exclude<Release, '3.9' | '4.0'>
 
+export const KAFKA_VERSIONS = (Object.keys(RELEASES) as Release[]).filter(
+  (release): release is KafkaVersion => RELEASES[release].engine !== undefined,
+)
+
 /** The release that the engine follows unless another is asked for. */
 export const DEFAULT_KAFKA_VERSION: KafkaVersion = '4.1'
 
@@ -90,10 +94,7 @@ export function dumpRulesOf(text: string): DumpRules {
 
 /** The release that a text such as `4.4` or `4.4.0` names. Throws InvalidArgumentError for one whose engine is not followed. */
 export function parseKafkaVersion(text: string): KafkaVersion {
-  const followed = (Object.keys(RELEASES) as Release[]).filter(
-    (release): release is KafkaVersion => RELEASES[release].engine !== undefined,
-  )
-  return releaseOf(text, followed)
+  return releaseOf(text, KAFKA_VERSIONS)
 }
 
 function releaseOf<R extends Release>(text: string, known: readonly R[]): R {

@@ -110,7 +110,8 @@ export function parseLogConfig(properties: ConfigProperties = {}): LogConfig {
 }
 
 function parse(properties: ConfigProperties): LogConfig {
-  const left = new Map(Object.entries(properties))
+  // A program without types may give numbers and booleans.
+  const left = new Map(Object.entries(properties).map(([name, value]) => [name, String(value)]))
   const take = (name: string): string | undefined => {
     const value = left.get(name)
     left.delete(name)

@@ -179,6 +179,13 @@ export function offsetOfFileName(name: string): bigint | undefined {
   return BigInt.asIntN(64, offset) === offset ? offset : undefined
 }
 
+/** The offsets in the names that end with a suffix, rising. */
+export function offsetsOfFiles(names: readonly string[], suffix: string): bigint[] {
+  return names
+    .flatMap((name) => (name.endsWith(suffix) ? (offsetOfFileName(name) ?? []) : []))
+    .sort((a, b) => (a < b ? -1 : 1))
+}
+
 /** Whether Kafka's loader takes a file of this name for a segment. */
 export function isLogName(name: string): boolean {
   return name.endsWith(LOG_SUFFIX) && offsetOfFileName(name) !== undefined

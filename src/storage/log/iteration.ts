@@ -1,79 +1,132 @@
+import { highest } from '../../base/collections/highest.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Batch } from '../../records/batch.ts'
-import { batchAt } from '../../records/batches.ts'
+import { copyOfBatch } from '../../records/batches.ts'
+import type { IterateOptions, UncheckedOptions } from '../opening/options.ts'
 import { AbortedFilter } from '../segments/aborted-filter.ts'
 import { collectAbortedTxns } from '../segments/fetch.ts'
-import { abortedTxnAt } from '../segments/txn-index.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import type { LogSegments } from '../segments/segments.ts'
-import { advice, kafkats } from '../../base/text/advice.ts'
+import { abortedTxnAt } from '../segments/txn-index.ts'
+import { beginsAtOrAbove, CheckedBatches, lossError } from './checked-batches.ts'
+import type { LogState } from './state.ts'
 
-export interface IterationParams {
-  readonly segments: LogSegments
+type Batches = Generator<Batch, void, void>
+
+interface Range {
   readonly startOffset: bigint
   /** Batches that begin at or above it are left out; undefined: everything in the files. */
   readonly endOffset: bigint | undefined
-  readonly logEndOffset: bigint
-  /** Leaves out batches of aborted transactions. */
+  /** Leaves out the batches of aborted transactions. */
   readonly committedOnly: boolean
-  readonly missesNothing: boolean
-  readonly reuseBuffer: boolean
 }
 
-/** Walks batches over all segments in offset order; see `Log.batches`. */
-export function* iterateBatches(params: IterationParams): Generator<Batch, void, void> {
-  const { segments, startOffset, endOffset } = params
+/** See `Log.batches`. The range is fixed by the call, and not by the first step. */
+export function iterateBatches(state: LogState, options: IterateOptions): Batches {
+  const { startOffset = 0n, checkCrcs = true, reuseBuffer = false } = options
+  const bound = state.isolationEnd(options.isolation ?? 'log_end')
+  // The end of a log that is only read may lie before damage, which the walk has to meet.
+  const isWhole = state.context.readOnly && bound === state.logEndOffset
+  const range = rangeOf(
+    options,
+    highest(startOffset, state.logStartOffset),
+    isWhole ? undefined : bound,
+  )
+  return checkedBatches(state, range, { wantedFrom: startOffset, checkCrcs, reuseBuffer })
+}
+
+function* checkedBatches(
+  state: LogState,
+  range: Range,
+  how: { readonly wantedFrom: bigint; readonly checkCrcs: boolean; readonly reuseBuffer: boolean },
+): Batches {
+  const { segments } = state.local
+  const { proof } = state
+  const { checkCrcs, reuseBuffer } = how
+  const { endOffset } = range
+  let { startOffset } = range
   let segment = segments.floor(startOffset) ?? segments.first
-  while (segment !== undefined) {
-    const filter = params.committedOnly ? abortedFilter(segment, params) : undefined
-    const start = startPosition(segment, startOffset)
-    if (start !== undefined) {
-      const scanner = segment.scanner({ start, read: 'whole' })
-      let nextOffset = segment.baseOffset
-      try {
-        for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-          if (endOffset !== undefined && beginsAtOrAbove(batch, endOffset)) return
-          if (params.missesNothing) nextOffset = batch.lastOffset + 1n
-          if (filter?.isAborted(batch) !== true) yield params.reuseBuffer ? batch : copyOf(batch)
-        }
-        const { position } = scanner
-        const isCutShort = params.missesNothing && position < scanner.end
-        if (isCutShort && nextOffset < endOf(segment, params)) {
-          throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
-            file: segment.logPath,
-            position,
-            ...advice`${kafkats('verify')} shows how much of the file is intact`,
-          })
-        }
-      } finally {
-        scanner.close()
+  if (segment?.baseOffset === state.logStartOffset && how.wantedFrom < segment.baseOffset) {
+    const loss = proof.findLostSegment(0n, segment.baseOffset)
+    if (loss !== undefined) throw lossError(loss)
+  }
+  // A writer knows its end, so a poll there reads nothing.
+  if (how.wantedFrom > 0n && startOffset >= state.logEndOffset && !state.context.readOnly) return
+  while (segment !== undefined && (endOffset === undefined || startOffset < endOffset)) {
+    const limit = segments.higher(segment.baseOffset)?.baseOffset
+    const filter = range.committedOnly ? abortedFilter(state, segment, startOffset) : undefined
+    const batches = new CheckedBatches(segment, limit, { startOffset, endOffset, checkCrcs, proof })
+    try {
+      for (let batch = batches.next(); batch !== undefined; batch = batches.next()) {
+        if (filter?.isAborted(batch) !== true) yield reuseBuffer ? batch : copyOfBatch(batch)
       }
+    } finally {
+      batches.close()
     }
-    segment = segments.higher(segment.baseOffset)
+    if (limit === undefined) return
+    // The loop's own program may have compacted or deleted the segments meanwhile.
+    startOffset = highest(limit, state.logStartOffset)
+    segment = segments.floor(startOffset)
   }
 }
 
-function copyOf({ buffer, place }: Batch): Batch {
-  return batchAt(Buffer.from(buffer), place.file, place.position)
+/** See `Log.uncheckedBatches`. */
+export function iterateUnchecked(state: LogState, options: UncheckedOptions): Batches {
+  const bound = state.isolationEnd(options.isolation ?? 'log_end')
+  const range = rangeOf(options, options.startOffset ?? state.logStartOffset, bound)
+  return uncheckedBatches(state, range, options.needsWholeSegments === true)
 }
 
-/** Where in the segment to begin; undefined if all of it lies below. */
-function startPosition(segment: LogSegment, startOffset: bigint): number | undefined {
-  return startOffset <= segment.baseOffset ? 0 : segment.translateOffset(startOffset)?.position
+function* uncheckedBatches(state: LogState, range: Range, needsWholeSegments: boolean): Batches {
+  const { segments } = state.local
+  const { startOffset, endOffset } = range
+  const { logEndOffset } = state
+  let segment = segments.floor(startOffset) ?? segments.first
+  for (; segment !== undefined; segment = segments.higher(segment.baseOffset)) {
+    const filter = range.committedOnly ? abortedFilter(state, segment, startOffset) : undefined
+    const start =
+      startOffset <= segment.baseOffset ? 0 : segment.translateOffset(startOffset)?.position
+    if (start === undefined) continue
+    const scanner = segment.scanner({ start, read: 'whole' })
+    let nextOffset = segment.baseOffset
+    try {
+      for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+        if (endOffset !== undefined && beginsAtOrAbove(batch, endOffset)) return
+        if (needsWholeSegments) nextOffset = batch.lastOffset + 1n
+        if (filter?.isAborted(batch) !== true) yield batch
+      }
+    } finally {
+      scanner.close()
+    }
+    const { position } = scanner
+    const end = segments.higher(segment.baseOffset)?.baseOffset ?? logEndOffset
+    if (needsWholeSegments && position < scanner.end && nextOffset < end) {
+      throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
+        file: segment.logPath,
+        position,
+        ...advice`${kafkats('verify')} shows how much of the file is intact`,
+      })
+    }
+  }
 }
 
-function beginsAtOrAbove(batch: Batch, offset: bigint): boolean {
-  // the first offset of a compressed legacy batch costs a decompression, so the last one is checked first
-  return batch.lastOffset >= offset && batch.baseOffset >= offset
+/** @param bound where the isolation ends */
+function rangeOf(
+  { endOffset, isolation }: Pick<IterateOptions, 'endOffset' | 'isolation'>,
+  startOffset: bigint,
+  bound: bigint | undefined,
+): Range {
+  const isEarlier = endOffset !== undefined && (bound === undefined || endOffset < bound)
+  return {
+    startOffset,
+    endOffset: isEarlier ? endOffset : bound,
+    committedOnly: isolation === 'read_committed',
+  }
 }
 
-function endOf(segment: LogSegment, { segments, logEndOffset }: IterationParams): bigint {
-  return segments.higher(segment.baseOffset)?.baseOffset ?? logEndOffset
-}
-
-function abortedFilter(segment: LogSegment, params: IterationParams): AbortedFilter {
-  const { segments, startOffset } = params
-  const from = startOffset > segment.baseOffset ? startOffset : segment.baseOffset
-  const end = endOf(segment, params)
+function abortedFilter(state: LogState, segment: LogSegment, startOffset: bigint): AbortedFilter {
+  const { segments } = state.local
+  const from = highest(startOffset, segment.baseOffset)
+  const end = segments.higher(segment.baseOffset)?.baseOffset ?? state.logEndOffset
   return new AbortedFilter(collectAbortedTxns(segments, segment, from, end, abortedTxnAt))
 }

@@ -1,6 +1,6 @@
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import type { AsyncAppends } from './append-async.ts'
-import { roll } from './roll.ts'
+import { flush, roll } from './roll.ts'
 import type { LogState } from './state.ts'
 import {
   deletableByLogStart,
@@ -14,8 +14,8 @@ import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { learnTimestamps } from '../segments/timestamp-lookup.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
-/** Moves the log start forward; see `Log.incrementLogStartOffset`. */
-export function incrementLogStartOffset(state: LogState, offset: bigint): boolean {
+/** Whether the log start would move to an offset. Throws OffsetOutOfRangeError above the high watermark. */
+function movesStart(state: LogState, offset: bigint): boolean {
   state.ensureWritable()
   if (offset > state.highWatermark) {
     throw new OffsetOutOfRangeError(
@@ -23,7 +23,22 @@ export function incrementLogStartOffset(state: LogState, offset: bigint): boolea
       { offset, file: state.context.dir },
     )
   }
-  if (offset <= state.logStartOffset) return false
+  return offset > state.logStartOffset
+}
+
+/** See `Log.deleteRecords`. */
+export function deleteRecords(state: LogState, offset: bigint): boolean {
+  if (state.updateStoredStart !== undefined && movesStart(state, offset)) {
+    // After a power cut the log must not end below its stored start.
+    flush(state)
+    state.updateStoredStart(() => offset)
+  }
+  return incrementLogStartOffset(state, offset)
+}
+
+/** Moves the log start forward; see `Log.incrementLogStartOffset`. */
+export function incrementLogStartOffset(state: LogState, offset: bigint): boolean {
+  if (!movesStart(state, offset)) return false
   state.logStartOffset = offset
   if (state.flusher?.isSettled !== false) state.local.raiseRecoveryPoint(offset)
   state.leaderEpochs.truncateFromStart(offset, state.flusher !== undefined)
@@ -133,6 +148,7 @@ function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: 
     const first = doomed.slice(0, most)
     deleteSegments(segments, first)
     for (const { baseOffset } of first) state.producerState.removeSnapshotOf(baseOffset)
+    state.proof.removeIndexes((base) => base < (segments.first?.baseOffset ?? 0n))
     state.flusher?.writeEpochs()
   })
   return Math.min(candidates.length, most)

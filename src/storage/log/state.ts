@@ -3,6 +3,8 @@ import { isTransientFailure } from '../../base/machine-failure.ts'
 import { LogFlusher } from '../flush/log-flusher.ts'
 import type { OffsetMetadata } from '../segments/fetch.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
+import type { OffsetUpdate } from '../checkpoints/stored-offsets.ts'
+import type { LossProof } from '../segments/loss-proof.ts'
 import { LocalLog } from '../segments/local-log.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import type { OpenedLog } from '../opening/opener.ts'
@@ -34,6 +36,9 @@ export class LogState {
   flushDueAt: bigint | undefined
   /** See `LogOptions`. */
   readonly alwaysRebuilds: boolean
+  readonly proof: LossProof
+  /** Undefined if the caller of `Log.load` stores the log start itself. */
+  readonly updateStoredStart: ((next: OffsetUpdate) => void) | undefined
   readonly #followsLogEnd: boolean
   readonly #lock: PartitionLock | undefined
   #producerState: ProducerState
@@ -53,6 +58,7 @@ export class LogState {
   constructor(
     opened: OpenedLog,
     options: Pick<LogOptions, 'highWatermark' | 'backgroundSync' | 'alwaysRebuilds'>,
+    updateStoredStart?: (next: OffsetUpdate) => void,
   ) {
     const { logStartOffset } = opened
     this.context = opened.context
@@ -63,6 +69,8 @@ export class LogState {
     this.#producerStateIsLoaded = opened.producerStateIsLoaded
     this.flusher = options.backgroundSync && new LogFlusher(this, options.backgroundSync)
     this.alwaysRebuilds = options.alwaysRebuilds === true
+    this.proof = opened.proof
+    this.updateStoredStart = updateStoredStart
     this.#lock = opened.lock
     this.#isAsClosed = opened.isAsClosed
     this.#logStartOffset = logStartOffset

@@ -1,11 +1,10 @@
+import { lowest } from '../../base/collections/highest.ts'
 import { InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
 import { rebuildProducerState } from '../opening/producer-state-loader.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { OffsetMetadata } from '../segments/fetch.ts'
-import { readLargestTimestamp } from '../segments/segment-end.ts'
+import { endBelow, readLargestTimestamp } from '../segments/segment-end.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
-import type { LogSegment } from '../segments/segment.ts'
 import type { TimestampOffset } from '../segments/time-index.ts'
 import { flush } from './roll.ts'
 import { deleteBelowStart } from './start.ts'
@@ -204,29 +203,6 @@ function unshareNewEnd(state: LogState, offset: bigint): void {
   state.local.segments.floor(offset)?.unshare()
 }
 
-/** Where a segment ends once it is cut at an offset. That is earlier inside a batch, and after a gap. */
-export function endBelow(segment: LogSegment | undefined, offset: bigint): bigint {
-  if (segment === undefined) return 0n
-  const read = (): bigint => {
-    let end = segment.baseOffset
-    if (offset === end) return end
-    const scanner = segment.scanner({
-      start: segment.indexedPosition(offset - 1n),
-      read: 'headers',
-    })
-    try {
-      for (let batch; end < offset && (batch = scanner.nextLazy()) !== undefined;) {
-        if (batch.lastOffset >= offset) break
-        end = batch.lastOffset + 1n
-      }
-      return end
-    } finally {
-      scanner.close()
-    }
-  }
-  return ifReadable(read) ?? offset
-}
-
 /** Snapshots go before their records, because one beyond the log end would prove a loss after a crash. */
 function removeSnapshotsAbove({ producerState, context }: LogState, offset: bigint): void {
   const doomed = producerState.snapshotOffsets.filter((each) => each > offset)
@@ -243,10 +219,12 @@ function cut(
   const { context, local, leaderEpochs } = state
   const hadNoProducers = state.alwaysRebuilds ? false : HAD_NO_PRODUCERS.get(local.logEnd)
   context.beforeTruncation?.(offset, lowestEnd)
+  lowerStoredStart(state, lowestEnd)
   state.endCleaning()
   state.writing(() => {
     settle(state)
     removeSnapshotsAbove(state, offset)
+    state.proof.removeIndexes((base) => base >= lowestEnd)
     cutSegments()
     leaderEpochs.truncateFromEnd(offset)
     if (offset < state.logStartOffset) state.logStartOffset = offset
@@ -265,10 +243,12 @@ export function truncateFullyAndStartAt(
   logStartOffset: bigint,
 ): void {
   state.context.beforeTruncation?.(offset, 0n)
+  lowerStoredStart(state, logStartOffset)
   state.endCleaning()
   state.writing(() => {
     settle(state)
     removeSnapshotsAbove(state, -1n)
+    state.proof.removeIndexes(() => true)
     state.local.truncateFullyAndStartAt(offset)
     state.leaderEpochs.clear()
     state.producerState.truncateFullyAndStartAt(offset)
@@ -276,6 +256,12 @@ export function truncateFullyAndStartAt(
     state.rebuildProducerState(offset)
     state.updateHighWatermark(state.logEndOffset)
   })
+}
+
+/** A stored start beyond the log end would hide the next records. */
+function lowerStoredStart(state: LogState, endOffset: bigint): void {
+  if (endOffset >= state.logStartOffset) return
+  state.updateStoredStart?.((stored) => (stored === undefined ? stored : lowest(stored, endOffset)))
 }
 
 /** What other threads sync does not count after a truncation, so it is done here. */

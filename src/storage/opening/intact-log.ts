@@ -1,7 +1,7 @@
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { CorruptBatchError, InvalidRecordError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { LOG_SUFFIX, logFileName, offsetOfFileName } from '../files/names.ts'
+import { LOG_SUFFIX, logFileName, offsetsOfFiles } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import { ensureValid } from '../segments/recovery.ts'
@@ -26,9 +26,7 @@ export interface UnflushedLog {
  */
 export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolean {
   const { names, recoveryPoint, verifiedLogs } = log
-  const bases = names
-    .flatMap((name) => (name.endsWith(LOG_SUFFIX) ? (offsetOfFileName(name) ?? []) : []))
-    .sort((a, b) => (a < b ? -1 : 1))
+  const bases = offsetsOfFiles(names, LOG_SUFFIX)
   const first = bases.findLastIndex((base) => base <= recoveryPoint)
   const unflushed = bases.slice(Math.max(first, 0))
   if (unflushed.length > MAX_SEGMENTS) return false

@@ -52,8 +52,8 @@ export interface LoadParams {
   readonly syncedPart?: SyncedPart | undefined
   /** Throw LossNotAcceptedError rather than take bytes from the log. */
   readonly refusesLoss: boolean
-  /** Called before bytes are taken from the log. */
-  readonly beforeLoss: (finding: LoadFinding) => void
+  /** Called before bytes are taken from the log, because of damage or because it ends below its start. */
+  readonly beforeLoss: (finding: LoadFinding, isBelowStart: boolean) => void
 }
 
 /** Something the loader changed, and why. */
@@ -89,6 +89,7 @@ export class LogLoader {
   readonly #recovered = new Set<LogSegment>()
   /** Of the segment that was recovered last, until something else removes a snapshot. */
   #replayed: ProducerState | undefined
+  #endsBelowStart = false
 
   constructor(params: LoadParams) {
     this.#params = params
@@ -146,7 +147,7 @@ export class LogLoader {
       })
     }
     const finding: LoadFinding = { file: path, message, ...cut, bytes, isLoss: true }
-    this.#params.beforeLoss(finding)
+    this.#params.beforeLoss(finding, this.#endsBelowStart)
     this.#findings.push(finding)
   }
 
@@ -403,6 +404,7 @@ export class LogLoader {
     const logEndOffset = segments.last?.readNextOffset()
     if (logEndOffset === undefined) return undefined
     if (logEndOffset >= logStartOffsetCheckpoint) return logEndOffset
+    this.#endsBelowStart = true
     this.#deleteSegments(
       [...segments.all],
       `the log ends at ${logEndOffset}, below its start ${logStartOffsetCheckpoint}`,

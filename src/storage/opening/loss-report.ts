@@ -2,9 +2,9 @@ import { LossNotAcceptedError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { LoadFinding } from './loader.ts'
-import { lostRecords } from './lost-records.ts'
+import { type LostRecords, lostRecords } from './lost-records.ts'
 
-/** The valid records that the recovery of a log removes, because they follow damage. A torn last batch is not among them. */
+/** The valid records that the recovery of a log removes. A torn last batch is not among them. */
 export interface RecoveryLoss {
   /** The partition directory. */
   readonly dir: string
@@ -16,63 +16,78 @@ export interface RecoveryLoss {
 /** What happens when the recovery of a log would remove valid records. */
 export interface LossOptions {
   /**
-   * Kafka truncates a log at its first damaged batch, and the valid records after it go too. By default kafkats does the same
-   * and reports it to {@link onLoss}, or else as a process warning with the code `KAFKATS_RECORDS_LOST`. `false` throws
-   * LossNotAcceptedError instead and changes nothing. `true` leaves out the warning.
+   * Recovers as Kafka does, which truncates a log at its first damaged batch, and empties one that
+   * ends below its start. No backup is kept. Without it, a log that would lose valid records, or
+   * whose end is lost, is refused with LossNotAcceptedError, and nothing changes.
    */
   readonly acceptLoss?: boolean | undefined
-  /** Called instead of the process warning, after the records were removed. */
+  /** With `acceptLoss`, it is called after valid records were removed. */
   readonly onLoss?: ((loss: RecoveryLoss) => void) | undefined
 }
 
-/** Counts the valid records that one opening of a log removes. */
+interface ReportOptions extends LossOptions {
+  readonly logStartOffset?: bigint | undefined
+  readonly isTrial?: boolean | undefined
+}
+
+/** Counts the valid records that one opening of a log removes, and refuses that unless it is accepted. */
 export class LossReport {
   readonly #fs: FileSystem
   readonly #dir: string
-  readonly #logStartOffset: bigint | undefined
+  readonly #options: ReportOptions
   readonly #findings: LoadFinding[] = []
   #records = 0
+  /** The log reached up to its start before recovery cut it, so the records below were deleted on purpose. */
+  #hasReachedStart = false
+  #endsBelowStart = false
 
-  /** @param logStartOffset the records below it were deleted before, and do not count */
-  constructor(fs: FileSystem, dir: string, logStartOffset: bigint | undefined) {
+  constructor(fs: FileSystem, dir: string, options: ReportOptions) {
     this.#fs = fs
     this.#dir = dir
-    this.#logStartOffset = logStartOffset
+    this.#options = options
   }
 
-  /** Reads the bytes of the finding, so it must be called before they go. */
-  add(finding: LoadFinding): void {
+  /**
+   * Reads the bytes of the finding, so it must be called before they go.
+   * @param isBelowStart they go because the log ends below its start
+   */
+  add(finding: LoadFinding, isBelowStart: boolean): void {
+    const { logStartOffset: start = 0n, acceptLoss, onLoss, isTrial } = this.#options
+    if (acceptLoss === true && onLoss === undefined) return
+    const lostFrom = (from: bigint): LostRecords => lostRecords(this.#fs, [finding], from)
+    this.#endsBelowStart = isBelowStart && !this.#hasReachedStart
+    if (start > 0n && lostFrom(start - 1n).endOffset !== undefined) this.#hasReachedStart = true
     this.#findings.push(finding)
-    this.#records += lostRecords(this.#fs, [finding], this.#logStartOffset).records
+    this.#records += lostFrom(this.#endsBelowStart ? 0n : start).records
+    if (acceptLoss !== true && isTrial !== true) this.conclude()
   }
 
-  /** @throws LossNotAcceptedError if there are any */
-  refuse(): void {
-    const [first] = this.#findings
-    if (first === undefined || this.#records === 0) return
-    throw new LossNotAcceptedError(`recovery would remove ${this.#what}; nothing was changed`, {
-      file: first.file,
-      position: first.position,
-      hint: `readOnly opens the log as it is, and "kafkats recover ${shellQuoted(this.#dir)} --salvage DIR" copies the records`,
-    })
+  /** Calls `onLoss` if valid records are gone, or throws LossNotAcceptedError. */
+  conclude(): void {
+    const [dir, records, findings] = [this.#dir, this.#records, this.#findings]
+    const { acceptLoss, onLoss, logStartOffset = 0n } = this.#options
+    if (records === 0) return
+    if (acceptLoss === true) return onLoss?.({ dir, records, findings })
+    if (this.#endsBelowStart) throw startBeyondEnd(dir, logStartOffset)
+    const what = records === 1 ? '1 valid record' : `${records} valid records`
+    throw new LossNotAcceptedError(
+      `recovery would remove ${what} after damage in ${dir}; nothing was changed`,
+      {
+        file: findings[0]?.file,
+        position: findings[0]?.position,
+        hint: `"kafkats verify ${shellQuoted(dir)}" names the repair; readOnly: true reads up to the damage, and acceptLoss: true removes the records`,
+      },
+    )
   }
+}
 
-  deliver(onLoss: LossOptions['onLoss']): void {
-    if (this.#records === 0) return
-    if (onLoss !== undefined) {
-      onLoss({ dir: this.#dir, records: this.#records, findings: this.#findings })
-      return
-    }
-    process.emitWarning(`recovery has removed ${this.#what}, as Kafka would`, {
-      type: 'KafkatsWarning',
-      code: 'KAFKATS_RECORDS_LOST',
-      detail:
-        'With { acceptLoss: false } or { readOnly: true }, opening a log removes no valid record.',
-    })
-  }
-
-  get #what(): string {
-    const records = this.#records === 1 ? '1 valid record' : `${this.#records} valid records`
-    return `${records} after damage in ${this.#dir}`
-  }
+export function startBeyondEnd(dir: string, logStartOffset: bigint): LossNotAcceptedError {
+  return new LossNotAcceptedError(
+    `the log start ${logStartOffset} lies beyond the end of ${dir}, so all its records would count as deleted; nothing was changed`,
+    {
+      file: dir,
+      offset: logStartOffset,
+      hint: 'Log.open with logStartOffset: 0n keeps the records, and acceptLoss: true does without them',
+    },
+  )
 }

@@ -20,7 +20,6 @@ import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { makeDurableDirectory } from '../files/file-operations.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
-import { OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { damageOf, topicIdIn } from '../checkpoints/damaged-files.ts'
 import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
@@ -34,6 +33,7 @@ import { PartitionLock } from '../locks/partition-lock.ts'
 import { readPartitionMetadata, writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import { ProducerState } from '../producers/state.ts'
 import { LogSegment, type SegmentContext } from '../segments/segment.ts'
+import { LossProof, provingFilesIn } from '../segments/loss-proof.ts'
 import { LogSegments } from '../segments/segments.ts'
 import { wasClosedCleanly } from './shutdown-state.ts'
 import { SwapView } from './swap-view.ts'
@@ -49,6 +49,7 @@ export interface OpenedLog {
   readonly producerStateIsLoaded: boolean
   /** Undefined if the log is read only. */
   readonly lock: PartitionLock | undefined
+  readonly proof: LossProof
   readonly logStartOffset: bigint
   readonly recoveryPoint: bigint
   readonly logEndOffset: bigint
@@ -62,17 +63,14 @@ export interface OpenedLog {
 
 /** Opens a partition directory for {@link Log}; see `Log.open`. If that fails, no file stays open. */
 export function* openLog(dir: string, options: LogOptions): Steps<OpenedLog> {
-  const { acceptLoss, onLoss, logStartOffset } = options
-  if (acceptLoss === false && options.readOnly !== true) yield* refuseLoss(dir, options)
   const fs = new OpeningFileSystem(options.fs ?? diskFileSystem, dir)
-  const isWanted = acceptLoss !== true || onLoss !== undefined
-  const losses = isWanted ? new LossReport(fs, dir, logStartOffset) : undefined
+  const losses = new LossReport(fs, dir, options)
   let opened: OpenedLog | undefined
   try {
     try {
       opened = yield* open(fs, dir, options, losses)
     } finally {
-      losses?.deliver(onLoss)
+      losses.conclude()
     }
     fs.succeed()
     return opened
@@ -83,24 +81,11 @@ export function* openLog(dir: string, options: LogOptions): Steps<OpenedLog> {
   }
 }
 
-/** Recovers the log in memory first, so that a refusal leaves every file as it is. */
-function* refuseLoss(dir: string, options: LogOptions): Steps<void> {
-  const fs = new OpeningFileSystem(new OverlayFileSystem(options.fs ?? diskFileSystem), dir)
-  const losses = new LossReport(fs, dir, options.logStartOffset)
-  try {
-    const { lock } = yield* open(fs, dir, { ...options, beforeLoad: undefined }, losses)
-    lock?.release()
-  } finally {
-    fs.closeAll()
-    losses.refuse()
-  }
-}
-
 function* open(
   fs: FileSystem,
   dir: string,
   options: LogOptions,
-  losses: LossReport | undefined,
+  losses: LossReport,
 ): Steps<OpenedLog> {
   const readOnly = options.readOnly === true
   const context: SegmentContext = {
@@ -138,7 +123,12 @@ function* open(
 }
 
 function isParsed(config: ConfigProperties | LogConfig | undefined): config is LogConfig {
-  return config !== undefined && typeof config['segmentBytes'] === 'number'
+  // A program that writes only `{ segmentBytes }` has misspelled Kafka's name.
+  return (
+    typeof config?.['segmentBytes'] === 'number' &&
+    typeof config['segmentMs'] === 'bigint' &&
+    'compact' in config
+  )
 }
 
 function newProducerState(
@@ -165,7 +155,7 @@ function newProducerState(
 function* openForWriting(
   context: SegmentContext,
   options: LogOptions,
-  losses: LossReport | undefined,
+  losses: LossReport,
 ): Steps<OpenedLog> {
   const { fs, dir } = context
   // One that is there is that of a writer who did not know of the log directory, or a dead one's.
@@ -175,7 +165,8 @@ function* openForWriting(
   try {
     options.beforeLoad?.()
     const hadCleanShutdown =
-      options.cleanShutdown ?? (lock?.tookOver !== true && wasClosedCleanly(fs, dir))
+      options.cleanShutdown ??
+      (lock?.tookOver !== true && (options.looksClosed ?? wasClosedCleanly(fs, dir)))
     const leaderEpochs = LeaderEpochs.open(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME))
     const producerState = newProducerState(context, options)
     const loaded = yield* new LogLoader({
@@ -187,11 +178,11 @@ function* openForWriting(
       hadCleanShutdown,
       logStartOffsetCheckpoint: options.logStartOffset ?? 0n,
       isTiered: options.isTiered,
-      keptProof: options.keptProof,
+      keptProof: options.keptProof ?? options.lostSegments,
       recoveryPointCheckpoint: options.recoveryPoint ?? 0n,
       syncedPart: options.syncedPart,
       refusesLoss: options.refusesLoss === true,
-      beforeLoss: (finding) => losses?.add(finding),
+      beforeLoss: (finding, isBelowStart) => losses.add(finding, isBelowStart),
     }).load()
     locateFirstUnstable(segments, producerState, loaded)
     const topicId =
@@ -201,7 +192,8 @@ function* openForWriting(
     // An empty log may have just got its files. A broker syncs their names with `partition.metadata`.
     const mayBeNew = loaded.logEndOffset === 0n && options.rootIsLocked !== true
     const isAsClosed = hadCleanShutdown && loaded.findings.length === 0 && !mayBeNew
-    return { context, segments, ...state, lock, ...loaded, topicId, isAsClosed }
+    const proof = new LossProof(fs, dir, { lostSegments: options.lostSegments ?? [] })
+    return { context, segments, ...state, lock, proof, ...loaded, topicId, isAsClosed }
   } catch (error) {
     lock?.abandon()
     throw error
@@ -287,6 +279,7 @@ function openReadOnly(given: SegmentContext, options: LogOptions): OpenedLog {
     producerState: newProducerState(context, options),
     producerStateIsLoaded: false,
     lock: undefined,
+    proof: new LossProof(fs, dir, provingFilesIn(names, checkpoint)),
     logStartOffset:
       options.isTiered === true || checkpoint > first.baseOffset ? checkpoint : first.baseOffset,
     recoveryPoint: options.recoveryPoint ?? 0n,

@@ -6,6 +6,7 @@ import {
   OFFSET_INDEX_SUFFIX,
   SNAPSHOT_SUFFIX,
   offsetOfFileName,
+  offsetsOfFiles,
 } from '../files/names.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { endsInZeroSlot } from '../files/zeros.ts'
@@ -17,13 +18,8 @@ import { readConfirmedOffsets } from '../checkpoints/confirmed-offsets.ts'
  * a complete batch, and if there is data a producer snapshot covers all of it. A writer that dies leaves at
  * least one of these otherwise; a broker's log directory has a separate file for it.
  */
-export function wasClosedCleanly(fs: FileSystem, dir: string): boolean {
-  const names = fs.list(dir)
-  const logs = names
-    .filter((name) => name.endsWith(LOG_SUFFIX))
-    .map((name) => offsetOfFileName(name))
-    .filter((offset) => offset !== undefined)
-    .sort((a, b) => (a < b ? -1 : 1))
+export function wasClosedCleanly(fs: FileSystem, dir: string, names = fs.list(dir)): boolean {
+  const logs = offsetsOfFiles(names, LOG_SUFFIX)
   const last = logs.at(-1)
   if (last === undefined) return true
   for (const name of names) {
@@ -33,7 +29,7 @@ export function wasClosedCleanly(fs: FileSystem, dir: string): boolean {
     )
       return false
   }
-  const end = completeEnd(fs, dir, last)
+  const end = completeEnd(fs, dir, last)?.offset
   if (end === undefined) return false
   if (end === last && logs.length === 1) return true
   const hasSnapshot = names.some((name) => {
@@ -45,8 +41,19 @@ export function wasClosedCleanly(fs: FileSystem, dir: string): boolean {
   return hasSnapshot || readConfirmedOffsets(fs, dir).logStartOffset === end
 }
 
-/** The offset after the last batch of a segment; undefined if the file does not end with a complete batch. */
-function completeEnd(fs: FileSystem, dir: string, baseOffset: bigint): bigint | undefined {
+interface CompleteEnd {
+  /** The offset after the last batch. */
+  readonly offset: bigint
+  /** The index names no later offset. */
+  readonly fitsIndex: boolean
+}
+
+/** Undefined if a segment does not end with a complete batch. */
+export function completeEnd(
+  fs: FileSystem,
+  dir: string,
+  baseOffset: bigint,
+): CompleteEnd | undefined {
   const stem = join(dir, baseOffset.toString().padStart(20, '0'))
   const index = OffsetIndex.open(fs, stem + OFFSET_INDEX_SUFFIX, { baseOffset, writable: false })
   let file: OpenFile | undefined
@@ -65,7 +72,8 @@ function completeEnd(fs: FileSystem, dir: string, baseOffset: bigint): bigint | 
     } finally {
       scanner.close()
     }
-    return scanner.position === file.size() ? end : undefined
+    const fitsIndex = index.entries === 0 || index.lastOffset < end
+    return scanner.position === file.size() ? { offset: end, fitsIndex } : undefined
   } finally {
     index.close()
     file?.close()

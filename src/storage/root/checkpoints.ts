@@ -14,6 +14,7 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
+import { type OffsetUpdate, updateCheckpoint } from '../checkpoints/stored-offsets.ts'
 import type { RootCheckpoint } from '../flush/log-flusher.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import { awaitInSteps, runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
@@ -114,6 +115,12 @@ export class Checkpoints {
     if (!isAside) return this.#writeAtOnce(runToCompletion(checkpoints()))
     // A write that took the place of this one may have failed.
     while (!this.#isClosed && !(yield* awaitInSteps(this.#writeAside(checkpoints()))));
+  }
+
+  /** Changes the start of one log at once. No other thread may be writing the file. */
+  updateLogStart(name: string, next: OffsetUpdate): void {
+    this.addName(name)
+    updateCheckpoint(this.#fs, join(this.#root, LOG_START_OFFSET_CHECKPOINT_NAME), name, next)
   }
 
   writeHighWatermarks(): void {

@@ -11,6 +11,8 @@ import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { LogManagerOptions, ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 import type { OpenLogs } from './open-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
+import { openWithoutLoss } from '../opening/without-loss.ts'
+import type { Log } from '../log/log.ts'
 import { segmentLimit } from '../segments/segment-limit.ts'
 import { openRecoveredInMemory } from '../log/recovered-view.ts'
 import { topicIdIn } from '../checkpoints/damaged-files.ts'
@@ -154,28 +156,37 @@ export class LogOpener {
     const dir = pathIn(this.#parts.root, name)
     const highWatermark = this.#parts.startup.highWatermarks.get(name)
     const changesBefore = this.#configChanges
-    const log = yield* (writeFailure === undefined ? openAsLeft : openRecoveredInMemory)(dir, {
-      config: configOf(topic),
-      highWatermark:
-        highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
-      readOnly,
-      rootIsLocked: readOnly !== true,
-      fs,
-      now,
-      clockSkew: this.#parts.options.clockSkew,
-      producerIdExpirationMs: this.#parts.options.producerIdExpirationMs,
-      alwaysRebuilds: this.#parts.options.alwaysRebuilds,
-      acceptLoss: this.#parts.options.acceptLoss,
-      onLoss: this.#parts.options.onLoss,
-      backgroundSync: this.backgroundSyncOf(topic, name),
-      hasTooManySegments: this.#parts.options.onSegmentLimit && this.#segmentLimit(name),
-      beforeTruncation: (offset, lowestEnd = offset) => {
-        this.#parts.checkpoints.lowerCommitted(name, lowestEnd)
-        if (this.#parts.cleaner.lowerTo(name, offset))
-          runToCompletion(this.#parts.checkpoints.writeSome('cleaner', false))
+    const log = yield* (writeFailure === undefined ? openUnlessLosing : openRecoveredInMemory)(
+      dir,
+      {
+        config: configOf(topic),
+        highWatermark:
+          highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
+        readOnly,
+        rootIsLocked: readOnly !== true,
+        fs,
+        now,
+        clockSkew: this.#parts.options.clockSkew,
+        producerIdExpirationMs: this.#parts.options.producerIdExpirationMs,
+        alwaysRebuilds: this.#parts.options.alwaysRebuilds,
+        acceptLoss: this.#parts.options.acceptLoss,
+        onLoss: this.#parts.options.onLoss,
+        ignoresLostOffsets: this.#parts.options.ignoresLostOffsets,
+        // A broker must not wait for the disk there, and stores the start with its next checkpoint.
+        updateLogStart:
+          this.#parts.options.backgroundSync === true
+            ? undefined
+            : (_, next) => this.#parts.checkpoints.updateLogStart(name, next),
+        backgroundSync: this.backgroundSyncOf(topic, name),
+        hasTooManySegments: this.#parts.options.onSegmentLimit && this.#segmentLimit(name),
+        beforeTruncation: (offset, lowestEnd = offset) => {
+          this.#parts.checkpoints.lowerCommitted(name, lowestEnd)
+          if (this.#parts.cleaner.lowerTo(name, offset))
+            runToCompletion(this.#parts.checkpoints.writeSome('cleaner', false))
+        },
+        ...options,
       },
-      ...options,
-    })
+    )
     try {
       if (this.#configChanges !== changesBefore) log.updateConfig(parseLogConfig(configOf(topic)))
       if (highWatermark !== undefined) log.updateHighWatermark(highWatermark)
@@ -194,4 +205,8 @@ export class LogOpener {
     const checkpoint = this.#parts.checkpoints.of(name)
     return { run: (job) => this.#parts.disk.run(topic, job), onFailure, checkpoint, newTopicId }
   }
+}
+
+function openUnlessLosing(dir: string, options: LogOptions): Steps<Log> {
+  return openWithoutLoss(dir, options, openAsLeft)
 }

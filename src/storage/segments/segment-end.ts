@@ -1,6 +1,7 @@
 /** What a segment ends with, found by walking the headers that follow the last entries of its indexes. */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { offsetAfter } from '../../records/batches.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
@@ -77,4 +78,27 @@ export function* endsWithWholeBatch(segment: WalkedSegment): Steps<boolean> {
   } finally {
     scanner.close()
   }
+}
+
+/** Where a segment ends once it is cut at an offset. That is earlier inside a batch, and after a gap. */
+export function endBelow(segment: IndexedSegment | undefined, offset: bigint): bigint {
+  if (segment === undefined) return 0n
+  const read = (): bigint => {
+    let end = segment.baseOffset
+    if (offset === end) return end
+    const scanner = segment.scanner({
+      start: segment.indexedPosition(offset - 1n),
+      read: 'headers',
+    })
+    try {
+      for (let batch; end < offset && (batch = scanner.nextLazy()) !== undefined;) {
+        if (batch.lastOffset >= offset) break
+        end = batch.lastOffset + 1n
+      }
+      return end
+    } finally {
+      scanner.close()
+    }
+  }
+  return ifReadable(read) ?? offset
 }

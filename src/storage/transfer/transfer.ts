@@ -3,6 +3,13 @@ import type { Writable } from 'node:stream'
 import { getSystemErrorName } from 'node:util'
 import { InvalidArgumentError, TransferFailedError } from '../../base/errors.ts'
 import { performance } from '../../base/platform/timers.ts'
+import {
+  checkedOptions,
+  oneOf,
+  type OptionTypes,
+  required,
+  SIGNAL,
+} from '../../base/text/options.ts'
 import { storageIoError } from '../files/io-errors.ts'
 import type { LogSlice } from '../segments/segment.ts'
 import { SendfileThread } from './sendfile-thread.ts'
@@ -34,6 +41,16 @@ export interface TransferOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+const OPTION_TYPES: OptionTypes<TransferOptions> = {
+  to: required({
+    expected: 'a socket or another Writable',
+    accepts: (value) => typeof (value as Partial<Writable> | undefined)?.write === 'function',
+  }),
+  parts: required({ expected: 'a list of slices and buffers', accepts: Array.isArray }),
+  method: oneOf(TRANSFER_METHODS),
+  signal: SIGNAL,
+}
+
 export interface TransferResult {
   /** The sum of the parts' lengths. */
   readonly bytesSent: number
@@ -63,7 +80,7 @@ const queues = new WeakMap<Writable, Promise<undefined>>()
  * Kafka: clients/common/record/FileRecords.java, writeTo
  */
 export async function transfer(options: TransferOptions): Promise<TransferResult> {
-  const { to, parts, method = 'auto', signal } = options
+  const { to, parts, method = 'auto', signal } = checkedOptions(options, 'transfer', OPTION_TYPES)
   const totalBytes = checkedTotal(parts)
   const target = new TransferTarget(to, signal)
   const before = queues.get(to)

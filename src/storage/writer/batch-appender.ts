@@ -291,7 +291,7 @@ export function nextSequenceOf(log: Log, producerId: bigint, producerEpoch: numb
 export function lastBatchEpoch(log: Log): number | undefined {
   if (log.logEndOffset <= log.logStartOffset) return undefined
   let epoch: number | undefined
-  for (const batch of log.batches({ startOffset: log.logEndOffset - 1n, reuseBuffer: true })) {
+  for (const batch of log.uncheckedBatches({ startOffset: log.logEndOffset - 1n })) {
     epoch = batch.partitionLeaderEpoch
   }
   return epoch === undefined || epoch < 0 ? undefined : epoch

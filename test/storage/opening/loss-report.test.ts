@@ -1,33 +1,59 @@
 import { readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { expect, test, vi } from 'vitest'
-import { BatchBuilder, Log, LogManager, LossNotAcceptedError } from '../../../src/index.ts'
-import { atEndOfTest } from '../../support/cleanup.ts'
+import { describe, expect, test, vi } from 'vitest'
+import {
+  BatchBuilder,
+  CorruptIndexError,
+  diskFileSystem,
+  Log,
+  LogManager,
+  LossNotAcceptedError,
+} from '../../../src/index.ts'
+import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
+import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
+import { logFileName, offsetIndexFileName } from '../../../src/storage/files/names.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
-/** Two segments of five records, as a crash left them. The second record is damaged, or the last one is torn. */
-function crashed(harm: 'damaged' | 'torn'): string {
-  const dir = join(temporaryFolder(), 'orders-0')
-  const log = Log.open(dir, { config: { 'segment.index.bytes': '1024' } })
-  for (let i = 0; i < 10; i++) {
-    if (i === 5) log.roll()
-    const builder = new BatchBuilder()
-    builder.append(1n, { value: Buffer.alloc(32, i) })
-    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
-  }
-  const [first = '', last = ''] = log.segments.map(({ logPath }) => logPath)
-  log.abandon()
-  rmSync(join(dir, '.lock'), { force: true })
-  if (harm === 'torn') truncateSync(last, 490)
-  else writeFileSync(first, readFileSync(first).fill(0xff, 180, 181))
-  return dir
+function batchOf(value: Buffer): Buffer {
+  const builder = new BatchBuilder()
+  builder.append(BigInt(1 + (value[0] ?? 0)), { value })
+  return builder.build() ?? expect.fail('no batch')
 }
 
-function warnings(): unknown[][] {
-  const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-  atEndOfTest(() => spy.mockRestore())
-  return spy.mock.calls
+function overwrite(path: string, position: number, bytes: readonly number[]): void {
+  writeFileSync(
+    path,
+    readFileSync(path).fill(Buffer.from(bytes), position, position + bytes.length),
+  )
+}
+
+/** Two segments of five batches, each of 100 bytes. */
+function written(config = {}): Log {
+  const dir = join(temporaryFolder(), 'orders-0')
+  const log = Log.open(dir, { config: { 'segment.index.bytes': '1024', ...config } })
+  for (let i = 0; i < 10; i++) {
+    if (i === 5) log.roll()
+    log.appendAsLeader(batchOf(Buffer.alloc(32, i)))
+  }
+  return log
+}
+
+function closed(config = {}): string {
+  const log = written(config)
+  log.close()
+  return log.dir
+}
+
+/** The log as a crash left it. The second record is damaged, or the last one is torn. */
+function crashed(harm: 'damaged' | 'torn'): string {
+  const log = written()
+  const { dir } = log
+  log.abandon()
+  rmSync(join(dir, '.lock'), { force: true })
+  if (harm === 'torn') truncateSync(join(dir, logFileName(5n)), 490)
+  else overwrite(join(dir, logFileName(0n)), 180, [0xff])
+  return dir
 }
 
 function endAfterOpening(...parameters: Parameters<typeof Log.open>): bigint {
@@ -36,50 +62,108 @@ function endAfterOpening(...parameters: Parameters<typeof Log.open>): bigint {
   return log.logEndOffset
 }
 
-test('by default a log is recovered as by Kafka, with a warning', () => {
-  const [dir, seen] = [crashed('damaged'), warnings()]
-  expect(endAfterOpening(dir)).toBe(1n)
-  expect(seen).toEqual([
-    [
-      `recovery has removed 8 valid records after damage in ${dir}, as Kafka would`,
-      expect.objectContaining({ code: 'KAFKATS_RECORDS_LOST' }),
-    ],
-  ])
-})
-
-test('a handler or acceptLoss replaces the warning', () => {
-  const [dir, seen, onLoss] = [crashed('damaged'), warnings(), vi.fn()]
-  expect(endAfterOpening(dir, { onLoss })).toBe(1n)
-  expect(onLoss.mock.calls).toMatchObject([[{ dir, records: 8 }]])
-  expect(endAfterOpening(crashed('damaged'), { acceptLoss: true })).toBe(1n)
-  expect(seen).toEqual([])
-})
-
-test('acceptLoss: false refuses, and changes nothing', () => {
-  const dir = crashed('damaged')
+test.each([undefined, false])('acceptLoss: %s refuses, and changes nothing', (acceptLoss) => {
+  const [dir, onLoss] = [crashed('damaged'), vi.fn()]
   const before = folderBytes(dir)
-  const open = (): Log => Log.open(dir, { acceptLoss: false })
+  const open = (): Log => Log.open(dir, { acceptLoss, onLoss })
   expect(open).toThrow(LossNotAcceptedError)
   expect(open).toThrow('would remove 8 valid records')
   expect(folderBytes(dir)).toEqual(before)
-  expect(endAfterOpening(dir, { acceptLoss: false, readOnly: true })).toBe(10n)
+  expect(onLoss).not.toHaveBeenCalled()
+  expect(endAfterOpening(dir, { readOnly: true })).toBe(10n)
+})
+
+test('with acceptLoss a log is recovered as by Kafka, and onLoss is told', () => {
+  const [dir, onLoss] = [crashed('damaged'), vi.fn()]
+  expect(endAfterOpening(dir, { acceptLoss: true, onLoss })).toBe(1n)
+  expect(onLoss.mock.calls).toMatchObject([[{ dir, records: 8 }]])
 })
 
 test('a torn last batch and records below the log start are no loss', () => {
-  const seen = warnings()
   expect(endAfterOpening(crashed('torn'))).toBe(9n)
-  expect(endAfterOpening(crashed('torn'), { acceptLoss: false })).toBe(9n)
-  expect(endAfterOpening(crashed('damaged'), { acceptLoss: false, logStartOffset: 10n })).toBe(10n)
-  expect(seen).toEqual([])
+  expect(endAfterOpening(crashed('damaged'), { logStartOffset: 10n })).toBe(10n)
 })
 
-test('a log manager warns too, or leaves the log offline', () => {
-  const [dir, seen] = [crashed('damaged'), warnings()]
+test('the loader that the commands use stops before it removes a valid record', () => {
+  const dir = crashed('damaged')
+  const logs = () => Object.entries(folderBytes(dir)).filter(([name]) => name.endsWith('.log'))
+  const before = logs()
+  expect(() => Log.load(dir, {})).toThrow(LossNotAcceptedError)
+  expect(logs()).toEqual(before)
+})
+
+test.each(['crashed', 'closed'])('a log manager leaves a log offline that was %s', (state) => {
+  const dir = crashed(state === 'crashed' ? 'damaged' : 'torn')
+  const configOf = () => ({})
+  if (state === 'closed') {
+    LogManager.open(dirname(dir), { configOf }).close()
+    overwrite(join(dir, logFileName(5n)), 108, [0x01])
+  }
   const before = folderBytes(dir)
-  const refusing = LogManager.open(dirname(dir), { configOf: () => ({}), acceptLoss: false })
+  const refusing = LogManager.open(dirname(dir), { configOf })
   expect(refusing.offline.get('orders-0')?.error).toBeInstanceOf(LossNotAcceptedError)
   refusing.close()
-  expect([folderBytes(dir), seen]).toEqual([before, []])
-  LogManager.open(dirname(dir), { configOf: () => ({}) }).close()
-  expect(seen).toHaveLength(1)
+  expect(folderBytes(dir)).toEqual(before)
+  const accepting = LogManager.open(dirname(dir), { configOf, acceptLoss: true })
+  expect(accepting.logs.get('orders-0')?.log.logEndOffset).toBe(state === 'crashed' ? 1n : 6n)
+  accepting.close()
+})
+
+describe('a log that has lost its end', () => {
+  const last = logFileName(5n)
+  test.each<[string, (dir: string) => void]>([
+    ['the last segment', (dir) => rmSync(join(dir, last))],
+    ['all segments', (dir) => [last, logFileName(0n)].forEach((name) => rmSync(join(dir, name)))],
+    ['whole batches', (dir) => truncateSync(join(dir, last), 200)],
+    ['the size of its last batch', (dir) => overwrite(join(dir, last), 411, [20])],
+  ])('with %s is refused until that is accepted', (_, harm) => {
+    const dir = closed()
+    harm(dir)
+    const before = folderBytes(dir)
+    expect(() => Log.open(dir)).toThrow(LossNotAcceptedError)
+    expect(folderBytes(dir)).toEqual(before)
+    const end = endAfterOpening(dir, { acceptLoss: true })
+    expect(endAfterOpening(dir)).toBe(end)
+  })
+
+  test('opens if only a part of its last batch is missing', () => {
+    const dir = closed()
+    truncateSync(join(dir, last), 495)
+    expect(endAfterOpening(dir)).toBe(9n)
+  })
+
+  test('is not taken for a closed log whose index is wrong', () => {
+    const dir = closed({ 'index.interval.bytes': '0' })
+    overwrite(join(dir, offsetIndexFileName(5n)), 3 * 8 + 3, [99])
+    expect(() => Log.open(dir)).toThrow(CorruptIndexError)
+  })
+})
+
+test('a recovery that would rebuild the index of a shortened segment is refused', () => {
+  const dir = crashed('torn')
+  truncateSync(join(dir, logFileName(0n)), 200)
+  expect(() => Log.open(dir)).toThrow('offsets 2 to 4 are lost')
+})
+
+test.each([
+  ['closed', 0.1],
+  ['not closed', 1.1],
+])('opening a log that was %s reads at most %d times its bytes', (state, share) => {
+  const dir = join(temporaryFolder(), 'orders-0')
+  const log = Log.open(dir)
+  for (let i = 0; i < 4000; i++) log.appendAsLeader(batchOf(Buffer.alloc(1000)))
+  if (state === 'closed') log.close()
+  else log.abandon()
+  let bytesRead = 0
+  const fs = new (class extends ForwardingFileSystem {
+    override open(path: string, mode: OpenMode): OpenFile {
+      const file = super.open(path, mode)
+      const read = file.read.bind(file)
+      if (path.endsWith('.log')) file.read = (...range) => ((bytesRead += range[2]), read(...range))
+      return file
+    }
+  })(diskFileSystem)
+  expect(endAfterOpening(dir, { fs })).toBe(4000n)
+  expect(bytesRead).toBeGreaterThan(0)
+  expect(bytesRead).toBeLessThan(log.sizeInBytes * share)
 })

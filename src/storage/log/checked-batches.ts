@@ -1,0 +1,145 @@
+import { CorruptBatchError } from '../../base/errors.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
+import type { Batch } from '../../records/batch.ts'
+import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import type { BatchScanner } from '../segments/batch-scanner.ts'
+import type { LossProof, ProvenLoss } from '../segments/loss-proof.ts'
+import type { LogSegment } from '../segments/segment.ts'
+import { tailOf } from '../segments/tail.ts'
+
+export interface CheckedRange {
+  /** Batches that end below it are left out. */
+  readonly startOffset: bigint
+  /** Batches that begin at or above it are left out; undefined: everything in the files. */
+  readonly endOffset: bigint | undefined
+  readonly checkCrcs: boolean
+  readonly proof: LossProof
+}
+
+/**
+ * The batches of one segment, which are views as those of a `BatchScanner` are. It throws
+ * CorruptBatchError before a batch that is damaged, and where offsets are provably missing. No
+ * checksum covers the size, the base offset and the magic, so those are compared with the bytes
+ * around them. Close it.
+ */
+export class CheckedBatches {
+  readonly #segment: LogSegment
+  /** The base offset of the next segment; undefined for the last one. */
+  readonly #limit: bigint | undefined
+  readonly #range: CheckedRange
+  readonly #scanner: BatchScanner
+  readonly #start: number
+  #nextOffset: bigint
+
+  constructor(segment: LogSegment, limit: bigint | undefined, range: CheckedRange) {
+    this.#segment = segment
+    this.#limit = limit
+    this.#range = range
+    this.#nextOffset = segment.baseOffset
+    this.#start = startPosition(segment, range.startOffset)
+    this.#scanner = segment.scanner({ start: this.#start, read: 'whole' })
+  }
+
+  /** The offset after the last batch that was read. */
+  get nextOffset(): bigint {
+    return this.#nextOffset
+  }
+
+  /** The next batch of the range; undefined at its end, and at that of the segment. */
+  next(): Batch | undefined {
+    const scanner = this.#scanner
+    const { startOffset, endOffset, checkCrcs } = this.#range
+    while (endOffset === undefined || this.#nextOffset < endOffset) {
+      const { position } = scanner
+      const batch = checkCrcs ? scanner.nextValid() : scanner.next()
+      if (batch === undefined) return void this.#checkEnd()
+      const { lastOffset } = batch
+      this.#checkHeader(batch, lastOffset, position)
+      this.#nextOffset = lastOffset + 1n
+      if (endOffset !== undefined && beginsAtOrAbove(batch, endOffset)) break
+      if (lastOffset >= startOffset) return batch
+    }
+    return undefined
+  }
+
+  close(): void {
+    this.#scanner.close()
+  }
+
+  #checkHeader(batch: Batch, lastOffset: bigint, position: number): void {
+    const { magic } = batch
+    if (magic < 0 || magic > MAGIC_VALUE_V2)
+      throw damage(`a batch has magic ${magic}; Kafka knows 0, 1 and 2`, batch.place)
+    // The first offset of a compressed message would cost a decompression.
+    const baseOffset = magic === MAGIC_VALUE_V2 ? batch.baseOffset : lastOffset
+    const expected = this.#nextOffset
+    const limit = this.#limit
+    let problem: string | undefined
+    if (baseOffset < expected || lastOffset < baseOffset) problem = `begin below ${expected}`
+    else if (limit !== undefined && lastOffset >= limit)
+      problem = `reach into the next segment, which begins at ${limit}`
+    else if (baseOffset > expected) problem = this.#problemAfterGap(batch, position)
+    if (problem !== undefined)
+      throw damage(`a batch's offsets ${baseOffset} to ${lastOffset} ${problem}`, batch.place)
+  }
+
+  /** Compaction leaves gaps too, so only what follows the batch can show that it has moved. */
+  #problemAfterGap(batch: Batch, position: number): string | undefined {
+    const following = this.#scanner.peekOffset()
+    if (following !== undefined)
+      return following > batch.lastOffset ? undefined : `overlap the next batch, at ${following}`
+    const knowsPredecessor = position === 0 || position > this.#start
+    const isLast = this.#limit === undefined && knowsPredecessor && batch.count !== undefined
+    return isLast && this.#range.proof.isMovedUp(batch, this.#nextOffset)
+      ? 'contradict the producer snapshot at the log end'
+      : undefined
+  }
+
+  #checkEnd(): void {
+    const { file, baseOffset, logPath } = this.#segment
+    const { position, end } = this.#scanner
+    const { proof } = this.#range
+    const [nextOffset, limit] = [this.#nextOffset, this.#limit]
+    if (nextOffset === limit) return
+    const tail = tailOf(file, { position, nextOffset }, end)
+    if (tail === 'damaged' || (limit !== undefined && position < end))
+      throw damage('a batch reaches beyond the end of its segment', { file: logPath, position })
+    const loss =
+      limit === undefined
+        ? proof.findLaterEnd(baseOffset, { position, nextOffset }, tail)
+        : (proof.findLostEnd(baseOffset, nextOffset, limit) ??
+          proof.findLostSegment(nextOffset, limit))
+    if (loss !== undefined) throw lossError(loss)
+  }
+}
+
+export function lossError({ file, message }: ProvenLoss): CorruptBatchError {
+  return new CorruptBatchError(message, {
+    file,
+    ...advice`${kafkats('verify')} names the repair; the option startOffset reads the records after them`,
+  })
+}
+
+function damage(message: string, place: Batch['place']): CorruptBatchError {
+  return new CorruptBatchError(message, {
+    ...place,
+    ...advice`${kafkats('verify')} shows how much of the file is intact`,
+  })
+}
+
+/**
+ * Damage before the batch that holds the offset does not concern the walk. If no batch holds it, a
+ * damaged one may hide it, so the walk begins at the index entry before.
+ */
+function startPosition(segment: LogSegment, offset: bigint): number {
+  if (offset <= segment.baseOffset) return 0
+  const found = segment.translateOffset(offset)
+  return found !== undefined && found.baseOffset <= offset
+    ? found.position
+    : segment.indexedPosition(offset - 1n)
+}
+
+export function beginsAtOrAbove(batch: Batch, offset: bigint): boolean {
+  // The first offset of a compressed message costs a decompression, so the last one is checked first.
+  return batch.lastOffset >= offset && batch.baseOffset >= offset
+}

@@ -1,0 +1,20 @@
+import { dirname } from 'node:path'
+import { CorruptIndexError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
+
+/** An index that does not belong to the last segment makes a log that was closed end where that segment begins. */
+export function hiddenRecords({
+  segments,
+  logEndOffset,
+}: CheckpointedLog): CorruptIndexError | undefined {
+  const active = segments.at(-1)
+  if (active === undefined || active.size === 0 || logEndOffset > active.baseOffset) {
+    return undefined
+  }
+  const { path } = active.offsetIndex
+  return new CorruptIndexError(
+    `the index is wrong, so the log would end at offset ${logEndOffset} and the records after that would be overwritten`,
+    { file: path, hint: `"kafkats reindex ${shellQuoted(dirname(path))}" rebuilds the index` },
+  )
+}

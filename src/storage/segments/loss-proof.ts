@@ -1,0 +1,186 @@
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import {
+  DELETED_SUFFIX,
+  LOG_SUFFIX,
+  logFileName,
+  OFFSET_INDEX_SUFFIX,
+  offsetIndexFileName,
+  offsetsOfFiles,
+  SNAPSHOT_SUFFIX,
+  SWAP_SUFFIX,
+  timeIndexFileName,
+  txnIndexFileName,
+} from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
+import { OffsetIndex, type OffsetPosition } from './offset-index.ts'
+import type { GoodEnd, Tail } from './tail.ts'
+import { TimeIndex } from './time-index.ts'
+
+/** What the names in a partition directory show beside its segments. */
+export interface ProvingFiles {
+  /** The base offsets of the segments that have an offset index and no log, rising. */
+  readonly lostSegments: readonly bigint[]
+  /** The offset of the newest producer snapshot. The log once ended there. */
+  readonly newestSnapshot?: bigint | undefined
+}
+
+/** Offsets that an index names, and that no segment has. */
+export interface ProvenLoss {
+  /** The index. */
+  readonly file: string
+  readonly message: string
+}
+
+/** @param logStartOffset the stored one; the segments below it were deleted on purpose */
+export function provingFilesIn(names: readonly string[], logStartOffset = 0n): ProvingFiles {
+  const offsetsOf = (suffix: string): bigint[] => offsetsOfFiles(names, suffix)
+  const bases = offsetsOf(LOG_SUFFIX)
+  // Retention and compaction rename a log before its indexes.
+  const known = new Set([...bases, ...offsetsOf(LOG_SUFFIX + DELETED_SUFFIX)])
+  const isDeleted = (base: bigint): boolean =>
+    (bases.find((each) => each > base) ?? MAX_INT64) <= logStartOffset
+  return {
+    lostSegments: offsetsOf(OFFSET_INDEX_SUFFIX).filter(
+      (base) => !known.has(base) && !isDeleted(base),
+    ),
+    newestSnapshot: offsetsOf(SNAPSHOT_SUFFIX).at(-1),
+  }
+}
+
+/**
+ * Finds the offsets that the indexes of a partition prove to be lost. A gap alone proves nothing,
+ * because compaction leaves gaps, but compaction and retention take the indexes with them. The
+ * commands weigh more evidence, in `sources/locate/losses`.
+ */
+export class LossProof {
+  readonly #fs: FileSystem
+  readonly #dir: string
+  readonly #newestSnapshot: bigint | undefined
+  #lostSegments: readonly bigint[]
+
+  constructor(fs: FileSystem, dir: string, files: ProvingFiles) {
+    this.#fs = fs
+    this.#dir = dir
+    this.#newestSnapshot = files.newestSnapshot
+    this.#lostSegments = files.lostSegments
+  }
+
+  /** Looks for a lost segment that began in a range of offsets, whose end is excluded. */
+  findLostSegment(from: bigint, to: bigint): ProvenLoss | undefined {
+    const base = this.#lostSegments.find(
+      (each) => each >= from && each < to && this.#lacksLog(each),
+    )
+    return base === undefined ? undefined : this.#loss(base, `offsets ${base} to ${to - 1n}`)
+  }
+
+  /** Looks at the offsets from the end of a segment up to the next one, whose indexes may name them. */
+  findLostEnd(segment: bigint, from: bigint, to: bigint): ProvenLoss | undefined {
+    if (from >= to || this.#lastNamed(segment, to) < from) return undefined
+    return this.#loss(segment, `offsets ${from} to ${to - 1n}`)
+  }
+
+  /** Looks at the offsets after the last segment. */
+  findLaterEnd(segment: bigint, end: GoodEnd, tail: Tail): ProvenLoss | undefined {
+    const { position, nextOffset } = end
+    const what = `the offsets from ${nextOffset} on`
+    const lost = this.#lostSegments.find(
+      (base) =>
+        base >= nextOffset &&
+        (base > nextOffset || this.#lastNamed(base) >= base) &&
+        this.#lacksLog(base),
+    )
+    if (lost !== undefined) return this.#loss(lost, what)
+    // The index of a log that was not closed may be ahead of it.
+    if (!this.wasLongerThan(nextOffset)) return undefined
+    const isNamed =
+      tail === 'incomplete'
+        ? (this.#lastEntry(segment, MAX_INT64)?.position ?? 0) > position
+        : this.#lastNamed(segment) >= nextOffset
+    return isNamed ? this.#loss(segment, what) : undefined
+  }
+
+  /** Whether the log was closed or rolled beyond an offset. */
+  wasLongerThan(offset: bigint): boolean {
+    return (this.#newestSnapshot ?? offset) > offset
+  }
+
+  /** Whether the log has grown since it was last closed or rolled. */
+  hasSnapshotBelow(offset: bigint): boolean {
+    return (this.#newestSnapshot ?? offset) < offset
+  }
+
+  /** Removes the indexes of the lost segments that a writer's log has left behind, so that they prove nothing. */
+  removeIndexes(isOutside: (base: bigint) => boolean): void {
+    for (const base of this.#lostSegments.filter(isOutside)) {
+      for (const name of [offsetIndexFileName, timeIndexFileName, txnIndexFileName])
+        this.#fs.remove(pathIn(this.#dir, name(base)))
+    }
+    this.#lostSegments = this.#lostSegments.filter((base) => !isOutside(base))
+  }
+
+  /**
+   * Whether the last batch follows a gap only because its base offset is damaged, which no checksum
+   * covers. It would then end where the log was closed if it began at `expectedOffset`.
+   */
+  isMovedUp(
+    { baseOffset, lastOffset }: { readonly baseOffset: bigint; readonly lastOffset: bigint },
+    expectedOffset: bigint,
+  ): boolean {
+    const rightEnd = expectedOffset + lastOffset - baseOffset + 1n
+    return baseOffset > expectedOffset && rightEnd === this.#newestSnapshot
+  }
+
+  /** A writer may have changed the names while they were listed, so they are asked for again, in the order in which it changes them. */
+  #lacksLog(base: bigint): boolean {
+    const has = (name: string): boolean => this.#fs.exists(pathIn(this.#dir, name))
+    const suffixes = [SWAP_SUFFIX, '', DELETED_SUFFIX] as const
+    return (
+      !suffixes.some((suffix) => has(logFileName(base, suffix))) && has(offsetIndexFileName(base))
+    )
+  }
+
+  /** The highest offset below a bound that the indexes of a segment name; -1 if there is none. */
+  #lastNamed(baseOffset: bigint, below = MAX_INT64): bigint {
+    const path = pathIn(this.#dir, timeIndexFileName(baseOffset))
+    const newest = readIndex(
+      () => TimeIndex.open(this.#fs, path, { baseOffset, writable: false }),
+      ({ lastEntry }) => lastEntry,
+    )
+    const isUsed = newest !== undefined && newest.timestamp > 0n && newest.offset < below
+    return highest(isUsed ? newest.offset : -1n, this.#lastEntry(baseOffset, below)?.offset)
+  }
+
+  #lastEntry(baseOffset: bigint, below: bigint): OffsetPosition | undefined {
+    const path = pathIn(this.#dir, offsetIndexFileName(baseOffset))
+    const entry = readIndex(
+      () => OffsetIndex.open(this.#fs, path, { baseOffset, writable: false }),
+      (index) => index.lookup(below - 1n, true),
+    )
+    return entry !== undefined && entry.position > 0 ? entry : undefined
+  }
+
+  #loss(segment: bigint, what: string): ProvenLoss {
+    return {
+      file: pathIn(this.#dir, offsetIndexFileName(segment)),
+      message: `${what} are lost from ${this.#dir}: an index names them, and no segment has them`,
+    }
+  }
+}
+
+/** An index that cannot be read proves nothing. */
+function readIndex<Index extends { close(): void }, Entry>(
+  open: () => Index,
+  read: (index: Index) => Entry,
+): Entry | undefined {
+  return ifReadable(() => {
+    const index = open()
+    try {
+      return read(index)
+    } finally {
+      index.close()
+    }
+  })
+}

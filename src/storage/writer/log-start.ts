@@ -1,0 +1,41 @@
+/** Stores the log start of a `Log` that a program has opened, where `readStoredStart` finds it. */
+import { basename, join, resolve } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
+import { readConfirmedOffsets } from '../checkpoints/confirmed-offsets.ts'
+import { LOG_START_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
+import {
+  type OffsetUpdate,
+  PartitionOffsets,
+  readStoredStart,
+  updateCheckpoint,
+} from '../checkpoints/stored-offsets.ts'
+import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
+import { dataRootOf } from '../locks/data-root.ts'
+import { RootSession } from './root-session.ts'
+
+/** Throws PartitionLockedError if the start changes, and a broker or another writer has the log directory. */
+export function updateLogStart(log: CheckpointedLog, next: OffsetUpdate): void {
+  const { fs, dir } = log
+  const before = readStoredStart(fs, dir)
+  const logStartOffset = next(before)
+  if (logStartOffset === before) return
+  const root = dataRootOf(fs, dir)
+  if (root === undefined) {
+    new PartitionOffsets(log, readConfirmedOffsets(fs, dir)).write({ logStartOffset })
+    return
+  }
+  if (!isCheckpointedFolder(basename(resolve(dir)))) {
+    throw new InvalidArgumentError(`the log directory ${root} stores no log start for ${dir}`, {
+      file: dir,
+      hint: 'move the partition out of the log directory',
+    })
+  }
+  const session = RootSession.begin(fs, root, {})
+  try {
+    const path = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
+    updateCheckpoint(fs, path, checkpointedName(basename(resolve(dir))), next)
+  } finally {
+    session.end()
+  }
+}
