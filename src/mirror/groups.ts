@@ -16,7 +16,7 @@ export class MirroredOffsets {
 
   constructor(log: Log) {
     this.#log = log
-    for (const batch of log.batches({ reuseBuffer: true })) this.#replay.add(0, batch)
+    for (const batch of log.uncheckedBatches()) this.#replay.add(0, batch)
   }
 
   /** How many groups have offsets. */
@@ -93,7 +93,7 @@ export class MirroredOffsets {
     const bytes = builder.build()
     if (bytes === undefined) return
     const { firstOffset } = this.#log.appendAsLeader(bytes, { origin: 'coordinator' })
-    for (const batch of this.#log.batches({ startOffset: firstOffset, reuseBuffer: true }))
+    for (const batch of this.#log.uncheckedBatches({ startOffset: firstOffset }))
       this.#replay.add(0, batch)
   }
 }

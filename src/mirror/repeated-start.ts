@@ -13,10 +13,7 @@ export function repeatsStart(log: Log, records: Buffer): boolean {
     const fetched = firstRecord(batchesIn(records), log.logEndOffset)
     return (
       fetched !== undefined &&
-      isDeepStrictEqual(
-        fetched,
-        firstRecord(log.batches({ reuseBuffer: true }), log.logStartOffset),
-      )
+      isDeepStrictEqual(fetched, firstRecord(log.uncheckedBatches(), log.logStartOffset))
     )
   }
   return ifReadable(isRepeated) === true

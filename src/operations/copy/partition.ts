@@ -82,7 +82,7 @@ export async function copyPartition(
   /** The caller then copies the partition again. */
   const isOutdated = (): boolean => folder.fs instanceof PartitionListing && folder.fs.isOutdated
   const keepsSegments = !Object.keys(config).some((name) => name.includes('segment'))
-  const log = Log.open(dir, {
+  const log = Log.load(dir, {
     fs: new DescriptorPool(disk, MAX_OPEN_FILES),
     config: parseLogConfig(keepsSegments ? { ...config, 'segment.ms': String(MAX_INT64) } : config),
     now,

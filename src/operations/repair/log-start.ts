@@ -69,7 +69,7 @@ export function keepingOwnStart(fs: FileSystem, dir: string, restore: () => void
   restore()
   const restored = readConfirmedOffsets(fs, dir)
   if (logStartOffset === undefined || (restored.logStartOffset ?? 0n) >= logStartOffset) return
-  const log = Log.open(dir, { fs, readOnly: true, logStartOffset })
+  const log = Log.load(dir, { fs, readOnly: true, logStartOffset })
   try {
     new PartitionOffsets(log, { ...restored, logStartOffset }).write()
   } finally {

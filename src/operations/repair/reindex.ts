@@ -202,7 +202,7 @@ function rebuild(
     // Recovery makes the epochs from the batches; which ones stay is decided afterwards.
     if (isDerived(name) || name === LEADER_EPOCH_CHECKPOINT_NAME) overlay.remove(join(dir, name))
   }
-  const log = Log.open(dir, {
+  const log = Log.load(dir, {
     fs: overlay,
     acceptLoss: true,
     config: options.config,
@@ -318,12 +318,11 @@ function staysAsItIs(
 
 /** The first offset that compaction or retention has removed; what is below has all its records. */
 function completeBelow(dir: string, fs: FileSystem): bigint {
-  const log = Log.open(dir, { fs, readOnly: true })
+  const log = Log.load(dir, { fs, readOnly: true })
   try {
     let next = 0n
-    for (const { baseOffset, lastOffset, count } of log.batches({
+    for (const { baseOffset, lastOffset, count } of log.uncheckedBatches({
       startOffset: 0n,
-      reuseBuffer: true,
     })) {
       const isFull = count === undefined || BigInt(count) === lastOffset - baseOffset + 1n
       if (baseOffset > next || !isFull) return next
@@ -382,7 +381,7 @@ function hasEnded(
     producerId,
     firstOffset,
   }))
-  const log = Log.open(dir, { fs, readOnly: true })
+  const log = Log.load(dir, { fs, readOnly: true })
   try {
     return traceTransactions(log.segments, open, offset).some(
       ({ markerOffset }) => markerOffset !== undefined,

@@ -422,7 +422,7 @@ function folderState(
   dir: string,
   start: Pick<LogOptions, 'logStartOffset' | 'isTiered'>,
 ): FolderState {
-  const log = Log.open(dir, { fs, readOnly: true, ...start })
+  const log = Log.load(dir, { fs, readOnly: true, ...start })
   try {
     return {
       logStartOffset: log.logStartOffset,

@@ -135,7 +135,7 @@ function salvageInto(
   const log =
     dir === undefined
       ? undefined
-      : Log.open(dir, {
+      : Log.load(dir, {
           fs,
           config,
           now: () => options.now,

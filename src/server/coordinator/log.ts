@@ -51,7 +51,7 @@ export class CoordinatorLog {
       const target = this.target(partition)
       if (typeof target === 'string') return undefined
       const isolation = isolationOf(target)
-      return target.log.batches({ startOffset, isolation, missesNothing: true, reuseBuffer: true })
+      return target.log.uncheckedBatches({ startOffset, isolation, needsWholeSegments: true })
     }
     return new CoordinatorLogReader({ ...replay, batches }, () => this.replicas.codecs)
   }

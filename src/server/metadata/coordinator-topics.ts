@@ -39,7 +39,7 @@ export function partitionCountOf(topic: string, logs: Pick<LogManager, 'logs'>):
 function keysOf({ topic, log }: ManagedLog): readonly string[] {
   const keys = new Set<string>()
   try {
-    for (const batch of log.batches({ reuseBuffer: true })) {
+    for (const batch of log.uncheckedBatches()) {
       if (batch.isControl) continue
       for (const { key } of batch.records()) {
         const name = key === null ? undefined : nameIn(topic, key)

@@ -231,7 +231,7 @@ export function producerIdAbove(logs: LogManager): bigint {
       if (producerId > greatest) greatest = producerId
     }
     if (topic !== '__transaction_state') continue
-    for (const batch of log.batches({ reuseBuffer: true })) {
+    for (const batch of log.uncheckedBatches()) {
       if (batch.isControl) continue
       for (const { key, value } of batch.records()) {
         const producerId =

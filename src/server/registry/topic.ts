@@ -120,11 +120,10 @@ function readPiece(
   if (startOffset >= end) return upTo(end)
   let [next, bytes] = [startOffset, 0]
   try {
-    for (const batch of log.batches({
+    for (const batch of log.uncheckedBatches({
       startOffset,
       endOffset: end < log.logEndOffset ? end : undefined,
-      missesNothing: true,
-      reuseBuffer: true,
+      needsWholeSegments: true,
     })) {
       bytes += batch.sizeInBytes
       batches.push(new Uint8Array(batch.buffer))

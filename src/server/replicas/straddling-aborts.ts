@@ -36,7 +36,7 @@ function* find(log: Log, startOffset: bigint): Steps<AbortedTransaction[]> {
   )
   const aborted: AbortedTransaction[] = []
   let count = 0
-  for (const batch of open.size === 0 ? [] : log.batches({ startOffset, reuseBuffer: true })) {
+  for (const batch of open.size === 0 ? [] : log.uncheckedBatches({ startOffset })) {
     const { producerId } = batch
     const firstOffset = batch.isControl ? open.get(producerId) : undefined
     if (firstOffset !== undefined) {

@@ -42,7 +42,7 @@ export function mirroredGroups(
     const replay = new GroupReplay()
     for (const partition of image.topics.get(OFFSETS_TOPIC)?.partitions.keys() ?? []) {
       const log = logs.logs.get(`${OFFSETS_TOPIC}-${partition}`)?.log
-      for (const batch of log?.batches({ reuseBuffer: true }) ?? []) replay.add(partition, batch)
+      for (const batch of log?.uncheckedBatches() ?? []) replay.add(partition, batch)
     }
     const all = replay.groups().map(({ groupId }) => groupId)
     return new Set(all.filter((id) => [...replay.offsets.ofGroup(id).keys()].some(hasTopic)))

@@ -32,10 +32,9 @@ export async function readTopic(target: TestTarget, topic: string): Promise<Topi
 /** The records that a `read_committed` consumer gets from an offset on. Each is valid until the next one is requested. */
 export function* committedRecords(log: Log, from = 0n): Generator<LogRecord, void, void> {
   const startOffset = from > log.logStartOffset ? from : log.logStartOffset
-  for (const batch of log.batches({
+  for (const batch of log.uncheckedBatches({
     startOffset,
     isolation: 'read_committed',
-    reuseBuffer: true,
   })) {
     batch.ensureValid()
     if (batch.isControl) continue

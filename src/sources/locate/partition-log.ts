@@ -20,7 +20,7 @@ export function openToInspect(
 ): Log {
   const { fs } = partition
   const state = rootStateOf(partition)
-  const log = Log.open(partition.dir, {
+  const log = Log.load(partition.dir, {
     fs,
     readOnly: true,
     usesUntrimmedIndexes,

@@ -93,7 +93,7 @@ function load(
   const overlay = new OverlayFileSystem(fs)
   let log: Log | undefined
   try {
-    log = Log.open(path, {
+    log = Log.load(path, {
       fs: overlay,
       create: false,
       acceptLoss: true,

@@ -88,11 +88,11 @@ export class RemoteLogMetadata {
     const segments: Segments = new Map()
     let log: Log | undefined
     try {
-      log = Log.open(join(this.#root, partitionFolderName(TOPIC, number)), {
+      log = Log.load(join(this.#root, partitionFolderName(TOPIC, number)), {
         fs: this.#fs,
         readOnly: true,
       })
-      for (const batch of log.batches({ reuseBuffer: true })) {
+      for (const batch of log.uncheckedBatches()) {
         if (batch.computeCrc() !== batch.crc) return new Map()
         for (const { value } of batch.isControl ? [] : batch.records()) {
           const record = value === null ? undefined : readFramedRecord(REMOTE_LOG_CODECS, value)

@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { CorruptBatchError, CorruptIndexError } from '../../base/errors.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
 import { BackupFileSystem, backupFolderIn } from './backup-file-system.ts'
 import { LOG_SUFFIX, offsetOfFileName, parseFileName, PARTITION_LOCK_NAME } from '../files/names.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -10,7 +10,7 @@ import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
 import { ensureLossAccepted, lostRecords } from '../opening/lost-records.ts'
 import { OverlayFileSystem, type FileChange } from '../files/overlay-file-system.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { hiddenRecords } from '../opening/hidden-records.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** What opening a log has cut. */
@@ -49,7 +49,7 @@ export function planOpening(
 ): OpeningPlan | undefined {
   if (!fs.exists(dir)) return undefined
   const overlay = new OverlayFileSystem(fs)
-  const log = Log.open(dir, { ...options, fs: overlay, acceptLoss: true })
+  const log = Log.load(dir, { ...options, fs: overlay, acceptLoss: true })
   const { loadFindings, sizeInBytes } = log
   const hidden = hiddenRecords(log)
   const cuts = overlay.changes().filter(isCut)
@@ -94,19 +94,6 @@ export function beginsLikeLog(fs: FileSystem, path: string): boolean {
     file.close()
   }
   return found.every((byte, at) => byte === 0 || byte === expected[at])
-}
-
-/** An index that does not belong to the last segment makes a log that was closed end where that segment begins. */
-export function hiddenRecords({ segments, logEndOffset }: Log): CorruptIndexError | undefined {
-  const active = segments.at(-1)
-  if (active === undefined || active.size === 0 || logEndOffset > active.baseOffset) {
-    return undefined
-  }
-  const { path } = active.offsetIndex
-  return new CorruptIndexError(
-    `the index is wrong, so the log would end at offset ${logEndOffset} and the records after that would be overwritten`,
-    { file: path, hint: `"kafkats reindex ${shellQuoted(dirname(path))}" rebuilds the index` },
-  )
 }
 
 /** Keeps in memory what is about to change beside the logs, and when it changed before. */

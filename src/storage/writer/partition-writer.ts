@@ -267,7 +267,7 @@ function openLog(
   const mtimeMs = fs.stat(path)?.mtimeMs
   const cut = plan?.keep()
   // The commands have refused a loss by now, or report it themselves.
-  const log = Log.open(path, { ...options, acceptLoss: true })
+  const log = Log.load(path, { ...options, acceptLoss: true })
   return { log, cut, created, restore: plan?.restore, mtimeMs }
 }
 
