@@ -10,6 +10,7 @@ const LONG_TESTS = [
   'commands/{damaged-side-files,every-damage,every-source,every-writer,hostile-folders}.test.ts',
   'commands/{backup-histories,cluster-histories,healthy-histories,small-logs}.test.ts',
   'commands/{changing-log,wrong-checksums}.test.ts',
+  'library-damage.test.ts',
   'sources/read/every-byte.test.ts',
   'sources/read/moved-batches.test.ts',
   'operations/verify/{chunks,workers}.test.ts',

@@ -1,0 +1,213 @@
+import { cpSync, existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { describe, expect, test } from 'vitest'
+import {
+  InvalidArgumentError,
+  InvalidConfigError,
+  Log,
+  LogManager,
+  openLog,
+  type RecordLog,
+  transfer,
+} from '../src/index.ts'
+import * as operations from '../src/operations/index.ts'
+import { atEndOfTest } from './support/cleanup.ts'
+import { FIXTURES } from './support/fixtures.ts'
+import { folderState } from './support/folders/state.ts'
+import { temporaryFolder } from './support/folders/temporary.ts'
+
+type Call = (options: never) => unknown
+
+interface EntryPoint {
+  /** Makes what the call needs in an empty directory, in which a wrong call must then change nothing. */
+  readonly prepare: (folder: string) => Call | Promise<Call>
+  /** Options that work. */
+  readonly right?: (folder: string) => object
+  /** Each has one unknown name, at any depth. */
+  readonly misspelt: Readonly<Record<string, object>>
+  /** Each has one option with a value of a wrong type. */
+  readonly wrongTypes: Readonly<Record<string, object>>
+}
+
+/** The rows for options at the top level, by the name that the error must have. */
+function each(options: object): Record<string, object> {
+  return Object.fromEntries(
+    Object.entries(options).map(([name, it]) => [name, { [name]: it as unknown }]),
+  )
+}
+
+async function writerIn(folder: string): Promise<RecordLog> {
+  const log = await openLog(join(folder, 't-0'))
+  atEndOfTest(() => log.close())
+  await log.append([{ value: 'a' }, { value: 'b' }])
+  return log
+}
+
+async function readerIn(folder: string): Promise<Log> {
+  await (await writerIn(folder)).close()
+  const log = Log.open(join(folder, 't-0'), { readOnly: true })
+  atEndOfTest(() => log.close())
+  return log
+}
+
+/** A function of `kafkats/operations` on the log directory of a broker. */
+function operation(name: keyof typeof operations): EntryPoint['prepare'] {
+  return (folder) => {
+    const root = join(folder, 'root')
+    cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
+    return (options) => {
+      const result = operations[name](root, options)
+      return 'next' in result ? result.next().finally(() => result.return()) : result
+    }
+  }
+}
+
+const ENTRY_POINTS: Readonly<Record<string, EntryPoint>> = {
+  openLog: {
+    prepare: (folder) => async (options) => (await openLog(join(folder, 't-0'), options)).close(),
+    misspelt: each({ readonly: true, retentionMs: 1 }),
+    wrongTypes: each({ readOnly: 'false', acceptLoss: 1, config: 'a=b', onNote: true }),
+  },
+  'read of openLog': {
+    prepare: async (folder) => {
+      const log = await writerIn(folder)
+      return async (options) => {
+        for await (const record of log.read(options)) return record
+        return undefined
+      }
+    },
+    misspelt: each({ limit: 1, startOffset: 1n }),
+    wrongTypes: each({ follow: 'false', offset: '1', signal: 1000 }),
+  },
+  'truncate of openLog': {
+    prepare: async (folder) => ((log) => log.truncate.bind(log))(await writerIn(folder)),
+    right: () => ({ toOffset: 0 }),
+    misspelt: each({ dryRun: true }),
+    wrongTypes: each({ toOffset: '0' }),
+  },
+  'deleteRecords of openLog': {
+    prepare: async (folder) => ((log) => log.deleteRecords.bind(log))(await writerIn(folder)),
+    right: () => ({ beforeOffset: 1 }),
+    misspelt: each({ dryRun: true }),
+    wrongTypes: each({ beforeOffset: '1' }),
+  },
+  'Log.open': {
+    prepare: (folder) => (options) => Log.open(join(folder, 't-0'), options).close(),
+    misspelt: each({ readonly: true, acceptloss: true, aside: {} }),
+    wrongTypes: each({
+      readOnly: 'true',
+      acceptLoss: 'false',
+      create: 0,
+      logStartOffset: 5,
+      topicId: 'orders',
+      kafkaVersion: 4.1,
+      highWatermark: 0n,
+      fs: {},
+      config: null,
+    }),
+  },
+  'Log.batches': {
+    prepare: async (folder) => ((log) => log.batches.bind(log))(await readerIn(folder)),
+    misspelt: each({ offset: 1n, missesNothing: true, checkCrc: false }),
+    wrongTypes: each({ startOffset: 1, checkCrcs: 'false', isolation: 'committed' }),
+  },
+  'Log.read': {
+    prepare: async (folder) => ((log) => log.read.bind(log, 0n))(await readerIn(folder)),
+    misspelt: each({ maxbytes: 1 }),
+    wrongTypes: each({ maxBytes: '1', isolation: 'committed' }),
+  },
+  'LogManager.open': {
+    prepare: (folder) => (options) => LogManager.open(join(folder, 'root'), options).close(),
+    right: () => ({ configOf: () => ({}) }),
+    misspelt: each({ readonly: true, config: {} }),
+    wrongTypes: each({ acceptLoss: 'false', readOnly: 1, configOf: {} }),
+  },
+  transfer: {
+    prepare: () => transfer,
+    right: () => ({ to: new PassThrough(), parts: [] }),
+    misspelt: each({ timeout: 1000 }),
+    wrongTypes: each({ to: 'localhost:9092', parts: Buffer.alloc(1), method: 'zero-copy' }),
+  },
+  readRecords: {
+    prepare: operation('readRecords'),
+    misspelt: each({ limit: 1, startOffset: 1n, readCommitted: true }),
+    wrongTypes: each({ offset: 1, key: 42, where: () => true, latestPerKey: 'true', topic: /a/ }),
+  },
+  exportRecords: {
+    prepare: operation('exportRecords'),
+    right: (folder) => ({ output: join(folder, 'out.csv'), topic: 'keyed' }),
+    misspelt: each({ filter: 'id = 1', dryRun: true }),
+    wrongTypes: each({ force: 'false', resume: 1, skipDamaged: 'no', decoder: 'avro' }),
+  },
+  verify: {
+    prepare: operation('verify'),
+    right: () => ({ topic: 'keyed' }),
+    misspelt: each({ failon: 'warning', takeFinding: () => undefined }),
+    wrongTypes: each({ deep: 'false', threads: '2', partition: '0' }),
+  },
+  recover: {
+    prepare: operation('recover'),
+    right: () => ({ topic: 'keyed' }),
+    misspelt: each({ dryrun: true, command: {} }),
+    wrongTypes: each({ dryRun: 'true', acceptLoss: 'false', backup: 'no', from: [] }),
+  },
+  info: {
+    prepare: operation('info'),
+    right: () => ({ topic: 'keyed' }),
+    misspelt: each({ topics: ['keyed'] }),
+    wrongTypes: each({ onNote: true, signal: 1000 }),
+  },
+  topics: {
+    prepare: operation('topics'),
+    misspelt: each({ internals: true, onLeftOut: () => undefined }),
+    wrongTypes: each({ fast: 'false', by: 'topic', onError: 'ignore' }),
+  },
+  groups: {
+    prepare: operation('groups'),
+    misspelt: each({ group: 'billing' }),
+    wrongTypes: each({ now: new Date(0) }),
+  },
+}
+
+describe.each(Object.entries(ENTRY_POINTS))('%s', (_, entryPoint) => {
+  test('refuses an unknown option and a wrong type before any file changes', async () => {
+    const folder = temporaryFolder()
+    const call = await entryPoint.prepare(folder)
+    const attempt = async (options: unknown): Promise<unknown> => await call(options as never)
+    const right = entryPoint.right?.(folder) ?? {}
+    const before = folderState(folder)
+    const { misspelt, wrongTypes } = entryPoint
+    for (const [name, options] of [...Object.entries(misspelt), ...Object.entries(wrongTypes)]) {
+      const refusal = expect(attempt({ ...right, ...options }), name).rejects
+      await refusal.toThrow(InvalidArgumentError)
+      await refusal.toThrow(new RegExp(`option ${name}\\b`))
+    }
+    for (const options of [null, 'readOnly', [right]])
+      await expect(attempt(options)).rejects.toThrow(InvalidArgumentError)
+    expect(folderState(folder)).toEqual(before)
+    await attempt({ ...right, unknown: undefined })
+  })
+})
+
+test('every function of kafkats/operations has a row', () => {
+  expect(Object.keys(ENTRY_POINTS)).toEqual(expect.arrayContaining(Object.keys(operations)))
+})
+
+test('an error proposes the name that was meant, and no internal one', () => {
+  const open = (options: object) => () => Log.open(temporaryFolder(), options)
+  expect(open({ readonly: true })).toThrow(
+    expect.objectContaining({ hint: 'did you mean readOnly?' }) as Error,
+  )
+  expect(open({ cleanshutdown: true })).toThrow(/only config, readOnly, .*, recoveryPoint$/)
+})
+
+test('the config of a Log takes numbers, and only the names of Kafka', () => {
+  const dir = join(temporaryFolder(), 't-0')
+  const open = (config: object): Log => Log.open(dir, { config: config as never })
+  expect(() => open({ segmentBytes: 1000 })).toThrow(InvalidConfigError)
+  expect(existsSync(dir)).toBe(false)
+  const log = open({ 'segment.bytes': 1000 })
+  log.close()
+  expect(log.config.segmentBytes).toBe(1000)
+})
