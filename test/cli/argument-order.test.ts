@@ -11,10 +11,9 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
-/** `help` has no flag with a value, and the arguments of `autocomplete` are fixed words. */
+/** `help` has no flag with a value. */
 const WITH_SEVERAL = [...(await commandClasses())].filter(
-  ([id, { strict, args }]) =>
-    (!strict || Object.keys(args).length > 1) && id !== 'help' && id !== 'autocomplete',
+  ([id, { strict, args }]) => (!strict || Object.keys(args).length > 1) && id !== 'help',
 )
 
 /** What a command gets from its command line, or undefined if the parser refuses that. */

@@ -144,7 +144,7 @@ test('no command prints the control characters of a name', async () => {
   // A new command needs a line here. Those that are left out print no name.
   const files = readdirSync(new URL('../../src/commands', import.meta.url))
   const left = files.filter((name) => !printed.has(name.replace('.ts', '')))
-  expect(left).toEqual(['autocomplete.ts', 'bench', 'completion', 'help.ts', 'version.ts'])
+  expect(left).toEqual(['bench', 'completion', 'help.ts', 'version.ts'])
 })
 
 test('a name cannot bring colours of its own into coloured text', () => {

@@ -44,7 +44,6 @@ const WITHOUT_CASE: Record<string, string> = {
     'assign completion:bash completion:fish completion:powershell completion:zsh diff dump ' +
     'dump-index epochs help info metadata offsets partition-of producers read segments stats ' +
     'stream topics transactions verify version',
-  'It writes only a cache, which the next call writes again.': 'autocomplete',
   'It measures on files of its own, and promises nothing about them.':
     'bench bench:open bench:read bench:stream bench:verify bench:write',
 }

@@ -24,8 +24,6 @@ const files = readdirSync(COMMANDS, { recursive: true, encoding: 'utf8' }).filte
 async function runnable(line: string): Promise<string> {
   const [completion] = /kafkats completion [\w ]+/.exec(line) ?? []
   if (completion !== undefined) return completion
-  if (line.startsWith('kafkats autocomplete'))
-    return `export HOME="$PWD" XDG_CACHE_HOME="$PWD"; ${line} && find kafkats -type f`
   if (line.startsWith('kafkats bench'))
     return line
       .replaceAll(' --rounds 1', '')

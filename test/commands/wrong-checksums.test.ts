@@ -171,7 +171,7 @@ const WITHOUT_CASE: Record<string, string> = {
   'It prints no record, and copies none.':
     'dump-index epochs info offsets producers reindex retain segments topics',
   'It reads no log.':
-    'assign autocomplete completion:bash completion:fish completion:powershell completion:zsh ' +
+    'assign completion:bash completion:fish completion:powershell completion:zsh ' +
     'help import partition-of version',
   'It only measures.': 'bench bench:open bench:read bench:stream bench:verify bench:write',
 }

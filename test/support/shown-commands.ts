@@ -172,7 +172,7 @@ export function exampleFolder(command?: string): PageFolder {
 /** The names of all commands that the help shows, as they are written: `bench read`. */
 export function commandNames(): string[] {
   return readdirSync(join(ROOT, 'src/commands'), { recursive: true, encoding: 'utf8' })
-    .filter((path) => path.endsWith('.ts') && path !== 'autocomplete.ts')
+    .filter((path) => path.endsWith('.ts'))
     .map((path) =>
       path
         .replace(/\.ts$/, '')
