@@ -10,9 +10,9 @@ import {
   TIME_INDEX_SUFFIX,
 } from '../files/names.ts'
 import { osErrorCode } from '../files/io-errors.ts'
-import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
+import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
-import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
+import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { ensureRoomToUnshare, truncatedPaths } from '../files/hard-links.ts'
 import { limitPermissions } from '../files/permissions.ts'
 import { isZero, usedSlots } from '../files/zeros.ts'
@@ -93,32 +93,21 @@ export interface BackupOptions {
   readonly logStartOffset?: bigint | undefined
 }
 
-/** What is known of a file that is being taken apart. */
-interface Kept {
-  readonly file: string
-  readonly sizeBefore: number
-  /** Everything from here on is kept. */
-  from: number
-  readonly entries: BackupEntry[]
-}
-
 /**
- * A file system that keeps what is taken away from a partition directory: bytes that are cut off or overwritten, files that
- * are removed or replaced. What is known beforehand is kept by {@link keepAhead}, so that a full disk is noticed
- * before anything was changed; everything else the moment before it happens. {@link begin} or else {@link finish} writes the manifest.
+ * Keeps what a command takes away from a partition directory: bytes that are cut off or overwritten, files that are removed or
+ * replaced. {@link keepAhead} keeps all of it before anything is changed, so that a full disk is noticed in time. {@link begin}
+ * or else {@link finish} writes the manifest. The command then works through this file system, which notes whether it has
+ * replaced a segment.
  *
- * The writer's lock and temporary files are not data and not kept, and neither are files that were created through it.
+ * The writer's lock and temporary files are not data, and are not kept.
  */
 export class BackupFileSystem extends ForwardingFileSystem {
   readonly #options: BackupOptions
   readonly #dir: string
-  readonly #kept = new Map<string, Kept>()
-  /** What a file was called in the beginning, by path; undefined for one made since. */
-  readonly #origins = new Map<string, string | undefined>()
+  #kept: BackupEntry[] = []
   readonly #created: BackupEntry[] = []
-  /** Sizes that files will have, null for those that go. Known only if everything is kept ahead. */
+  /** Sizes that files will have, null for those that go. */
   readonly #sizesAfter = new Map<string, number | null>()
-  #isComplete = false
   #folderIsThere = false
   #hasBegun = false
   #hasReplacedLog = false
@@ -149,7 +138,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
           !name.endsWith(LOG_SUFFIX) &&
           sizeBefore <= KEPT_WHOLE_BYTES
         const from = sizeAfter === undefined || whole ? 0 : change.keptBytes
-        this.#keep(change.path, name, from, why(name), !change.inPlace)
+        const entry = { file: name, sizeBefore, from, bytes: sizeBefore - from, why: why(name) }
+        this.#kept.push(this.#keep(change, entry))
       }
       // The backup may have taken the space that the changes need.
       ensureRoomToUnshare(this.below, truncatedPaths(changes))
@@ -157,7 +147,6 @@ export class BackupFileSystem extends ForwardingFileSystem {
       this.discard()
       throw error
     }
-    this.#isComplete = true
   }
 
   /**
@@ -194,15 +183,14 @@ export class BackupFileSystem extends ForwardingFileSystem {
     for (const name of this.below.list(backupDir)) this.below.remove(join(backupDir, name))
     this.below.removeDirectory(backupDir)
     this.#folderIsThere = false
-    this.#kept.clear()
+    this.#kept = []
   }
 
   /**
-   * Ends it: what turned out to be the same as before is dropped, and the manifest lists the rest.
+   * Ends it, with the manifest.
    * @returns the backup directory; undefined if nothing had to be kept
    */
   finish(): string | undefined {
-    if (!this.#isComplete) this.#dropUnchanged()
     if (!this.#isNeeded()) {
       this.discard()
       return undefined
@@ -216,12 +204,10 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   #isNeeded(): boolean {
-    const kept = [...this.#kept.values()]
+    const kept = this.#kept
     const { checkpoints } = this.#options
     const keepsBytes = kept.some(
-      ({ file, entries }) =>
-        entries.some((entry) => entry.kept !== null) ||
-        (file.endsWith(LOG_SUFFIX) && entries.some(({ bytes }) => bytes > 0)),
+      (entry) => entry.kept !== null || (entry.file.endsWith(LOG_SUFFIX) && entry.bytes > 0),
     )
     const addsBatches = [...kept, ...this.#created].some(
       ({ file, sizeBefore }) =>
@@ -233,7 +219,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   #writeManifest(): void {
-    const kept = [...this.#kept.values()]
+    const kept = this.#kept
     const { backupDir, command, now, checkpoints, createdDirectory } = this.#options
     const manifest: BackupManifest = {
       version: 1,
@@ -249,9 +235,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
       logStartOffset: this.#options.logStartOffset?.toString(),
       createdDirectory,
       following: this.#followingLogs(),
-      files: [...kept.flatMap(({ entries }) => entries), ...this.#created].sort((a, b) =>
-        a.file === b.file ? a.from - b.from : a.file < b.file ? -1 : 1,
-      ),
+      files: [...kept, ...this.#created].sort((a, b) => (a.file < b.file ? -1 : 1)),
       checkpoints,
     }
     this.#makeFolder()
@@ -273,7 +257,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   #followingLogs(): string[] {
-    const changed = new Set([...this.#kept.keys(), ...this.#created.map(({ file }) => file)])
+    const changed = new Set([...this.#kept, ...this.#created].map(({ file }) => file))
     return [...new Set([...this.below.list(this.#dir), ...changed])]
       .filter((name) => name.endsWith(LOG_SUFFIX))
       .sort()
@@ -290,36 +274,22 @@ export class BackupFileSystem extends ForwardingFileSystem {
   #nameOf(path: string): string | undefined {
     const absolute = resolve(path)
     if (dirname(absolute) !== this.#dir) return undefined
-    if (this.#origins.has(absolute)) return this.#origins.get(absolute)
     const name = basename(absolute)
     return name === PARTITION_LOCK_NAME || replacesAnother(name) ? undefined : name
   }
 
-  /** Keeps the bytes of `path` from `from` on, as far as that has not been done. */
-  #keep(path: string, name: string, from: number, why: string, mayLink: boolean): void {
-    let kept = this.#kept.get(name)
-    if (kept === undefined) {
-      const size = this.below.stat(path)?.size
-      if (size === undefined) return
-      kept = { file: name, sizeBefore: size, from: size, entries: [] }
-      this.#kept.set(name, kept)
-    }
-    const bytes = kept.from - from
-    if (bytes < 0 || (bytes === 0 && kept.entries.length > 0)) return
-    const entry = { file: name, sizeBefore: kept.sizeBefore, from, bytes, why }
-    if (bytes === 0) kept.entries.push({ ...entry, kept: null })
-    else if (this.#isZero(path, from, kept.from)) {
-      kept.entries.push({ ...entry, kept: null, zeros: true })
-    } else {
-      const target = from === 0 ? name : `${name}.from-${from}`
-      this.#makeFolder()
-      const to = join(this.#options.backupDir, target)
-      if (from > 0 || kept.from < kept.sizeBefore) this.#copyRange(path, to, from, kept.from)
-      else if (!mayLink || !this.#link(path, to)) this.#copyWhole(path, to)
-      this.below.syncDirectory(this.#options.backupDir)
-      kept.entries.push({ ...entry, kept: target })
-    }
-    kept.from = from
+  /** Keeps the bytes of a file from `entry.from` on. */
+  #keep({ path, inPlace }: FileChange, entry: Omit<BackupEntry, 'kept'>): BackupEntry {
+    const { file, from, bytes } = entry
+    if (bytes === 0) return { ...entry, kept: null }
+    if (this.#isZero(path, from, from + bytes)) return { ...entry, kept: null, zeros: true }
+    const kept = from === 0 ? file : `${file}.from-${from}`
+    this.#makeFolder()
+    const to = join(this.#options.backupDir, kept)
+    if (from > 0) this.#copyRange(path, to, from, from + bytes)
+    else if (inPlace || !this.#link(path, to)) this.#copyWhole(path, to)
+    this.below.syncDirectory(this.#options.backupDir)
+    return { ...entry, kept }
   }
 
   #makeFolder(): void {
@@ -334,28 +304,6 @@ export class BackupFileSystem extends ForwardingFileSystem {
     try {
       // The preallocated megabytes of an index are not worth reading.
       return isIndex(path) ? usedSlots(file, end, 1) <= from : isZero(file, from, end)
-    } finally {
-      file.close()
-    }
-  }
-
-  /** Whether `visit` was true for every piece of the bytes `from`..`end`; stops at the first that is not. */
-  #eachChunk(
-    path: string,
-    from: number,
-    end: number,
-    visit: (chunk: Buffer, position: number) => boolean,
-  ): boolean {
-    const file = this.below.open(path, 'read')
-    try {
-      const buffer = Buffer.allocUnsafe(Math.min(COPY_BYTES, Math.max(1, end - from)))
-      for (let at = from; at < end;) {
-        const n = file.read(buffer, 0, Math.min(buffer.length, end - at), at)
-        if (n === 0) break
-        if (!visit(buffer.subarray(0, n), at)) return false
-        at += n
-      }
-      return true
     } finally {
       file.close()
     }
@@ -386,66 +334,25 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   #copyRange(path: string, to: string, from: number, end: number): void {
-    this.#writeNew(to, (file) => {
+    const source = this.below.open(path, 'read')
+    let target: OpenFile | undefined
+    try {
+      target = this.below.open(to, 'create-new')
       limitPermissions(to, { original: path })
-      this.#eachChunk(path, from, end, (chunk, position) => {
-        file.write(chunk, position - from)
-        return true
-      })
-    })
-  }
-
-  #writeNew(path: string, write: (file: OpenFile) => void): void {
-    const file = this.below.open(path, 'create-new')
-    try {
-      write(file)
-      file.sync()
-    } finally {
-      file.close()
-    }
-  }
-
-  #dropUnchanged(): void {
-    for (const [name, { sizeBefore, entries }] of this.#kept) {
-      const path = join(this.#dir, name)
-      const stat = this.below.stat(path)
-      if (stat?.isFile !== true || stat.size !== sizeBefore) continue
-      if (!entries.every((entry) => this.#isSame(path, entry))) continue
-      for (const { kept } of entries) {
-        if (kept !== null) this.below.remove(join(this.#options.backupDir, kept))
+      const buffer = Buffer.allocUnsafe(Math.min(COPY_BYTES, end - from))
+      for (let at = from, length = -1; at < end && length !== 0; at += length) {
+        length = source.read(buffer, 0, Math.min(buffer.length, end - at), at)
+        target.write(buffer.subarray(0, length), at - from)
       }
-      this.#kept.delete(name)
-    }
-  }
-
-  #isSame(path: string, { from, bytes, kept, zeros }: BackupEntry): boolean {
-    if (kept === null) return zeros !== true || this.#isZero(path, from, from + bytes)
-    const file = this.below.open(join(this.#options.backupDir, kept), 'read')
-    try {
-      const other = Buffer.allocUnsafe(COPY_BYTES)
-      return this.#eachChunk(path, from, from + bytes, (chunk, position) => {
-        const n = file.read(other, 0, chunk.length, position - from)
-        return n === chunk.length && chunk.equals(other.subarray(0, n))
-      })
+      target.sync()
     } finally {
-      file.close()
+      source.close()
+      target?.close()
     }
-  }
-
-  /** Bytes of `path` from `position` on are about to change. */
-  #beforeChange(path: string, name: string | undefined, position: number): void {
-    if (name === undefined || this.#isComplete) return
-    const kept = this.#kept.get(name)
-    const bound = kept?.from ?? this.below.stat(path)?.size ?? 0
-    if (position < bound) this.#keep(path, name, position, WHY_LATE, false)
   }
 
   #beforeRemoval(path: string): void {
-    const name = this.#nameOf(path)
-    if (name?.endsWith(LOG_SUFFIX) === true) this.#hasReplacedLog = true
-    if (name === undefined || this.#isComplete) return
-    if (this.below.stat(path)?.isFile !== true) return
-    this.#keep(path, name, 0, WHY_LATE, true)
+    if (this.#nameOf(path)?.endsWith(LOG_SUFFIX) === true) this.#hasReplacedLog = true
   }
 
   // The file system
@@ -455,41 +362,15 @@ export class BackupFileSystem extends ForwardingFileSystem {
     return this.below.versionOf?.(path)
   }
 
-  override open(path: string, mode: OpenMode): OpenFile {
-    if (mode === 'read') return this.below.open(path, mode)
-    const isNew = !this.below.exists(path)
-    const file = this.below.open(path, mode)
-    if (isNew && dirname(resolve(path)) === this.#dir) this.#origins.set(resolve(path), undefined)
-    const name = this.#nameOf(path)
-    return name === undefined
-      ? file
-      : new WatchedFile(file, (position) => {
-          this.#beforeChange(file.path, name, position)
-        })
-  }
-
   override rename(from: string, to: string): void {
-    const name = this.#nameOf(from)
+    this.#beforeRemoval(from)
     this.#beforeRemoval(to)
     this.below.rename(from, to)
-    this.#origins.delete(resolve(from))
-    this.#origins.set(resolve(to), name)
   }
 
   override remove(path: string): void {
     this.#beforeRemoval(path)
     this.below.remove(path)
-    this.#origins.delete(resolve(path))
-  }
-
-  override link(from: string, to: string): void {
-    this.below.link(from, to)
-    this.#origins.set(resolve(to), undefined)
-  }
-
-  override copy(from: string, to: string): void {
-    this.below.copy(from, to)
-    this.#origins.set(resolve(to), undefined)
   }
 }
 
@@ -498,8 +379,6 @@ export function markUnfinished(fs: FileSystem, backupDir: string): void {
   fs.open(join(backupDir, BACKUP_UNFINISHED_NAME), 'create').close()
   fs.syncDirectory(backupDir)
 }
-
-const WHY_LATE = 'changed or removed by the command'
 
 function created(file: string, why: string): BackupEntry {
   return { file, sizeBefore: null, from: 0, bytes: 0, kept: null, why }
@@ -535,31 +414,6 @@ export function backupFolderIn(
     .at(-1)
   const [, timed = own, number = '1'] = BACKUP_NAME.exec(newest ?? '') ?? []
   return join(parent, newest === undefined ? own : `${timed}-${BigInt(number) + 1n}`)
-}
-
-/** Reports bytes that are about to be overwritten or cut. */
-class WatchedFile extends ForwardingFile {
-  readonly #beforeChange: (position: number) => void
-
-  constructor(file: OpenFile, beforeChange: (position: number) => void) {
-    super(file)
-    this.#beforeChange = beforeChange
-  }
-
-  override write(bytes: Uint8Array, position: number): void {
-    this.#beforeChange(position)
-    super.write(bytes, position)
-  }
-
-  override writev(buffers: readonly Uint8Array[], position: number): void {
-    this.#beforeChange(position)
-    super.writev(buffers, position)
-  }
-
-  override truncate(length: number): void {
-    this.#beforeChange(length)
-    super.truncate(length)
-  }
 }
 
 function isIndex(path: string): boolean {

@@ -42,7 +42,13 @@ function overwrite(fs: FileSystem, path: string, text: string, position: number)
   file.close()
 }
 
-describe('what is taken away without notice is kept the moment before', () => {
+function plan(change: (fs: FileSystem) => void): OverlayFileSystem {
+  const overlay = new OverlayFileSystem(diskFileSystem)
+  change(overlay)
+  return overlay
+}
+
+describe('what a change takes away can be put back', () => {
   it.each<[string, (fs: FileSystem, dir: string) => void]>([
     ['a cut', (fs, dir) => cut(fs, join(dir, LOG), 33)],
     [
@@ -78,6 +84,7 @@ describe('what is taken away without notice is kept the moment before', () => {
     const dir = partition()
     const before = folderBytes(dir)
     const fs = keeping(dir)
+    fs.keepAhead(plan((overlay) => change(overlay, dir)).changes(), () => 'because')
     change(fs, dir)
     expect(folderBytes(dir)).not.toEqual(before)
     const backup = fs.finish()
@@ -88,24 +95,21 @@ describe('what is taken away without notice is kept the moment before', () => {
   it('drops what is rewritten unchanged, and what was new', () => {
     const dir = partition()
     const fs = keeping(dir)
-    cut(fs, join(dir, INDEX), 0)
-    overwrite(fs, join(dir, INDEX), '0123456789', 0)
-    fs.open(join(dir, 'scratch'), 'create').close()
-    overwrite(fs, join(dir, 'scratch'), 'abc', 0)
-    fs.remove(join(dir, 'scratch'))
-    overwrite(fs, join(dir, LOG), 'more', 100_000)
+    const change = (fs: FileSystem): void => {
+      cut(fs, join(dir, INDEX), 0)
+      overwrite(fs, join(dir, INDEX), '0123456789', 0)
+      fs.open(join(dir, 'scratch'), 'create').close()
+      overwrite(fs, join(dir, 'scratch'), 'abc', 0)
+      fs.remove(join(dir, 'scratch'))
+    }
+    fs.keepAhead(plan(change).changes(), () => 'because')
+    change(fs)
     expect(fs.finish()).toBeUndefined()
     expect(readdirSync(dir)).not.toContain('kafkats-cut-now')
   })
 })
 
 describe('what is known beforehand', () => {
-  function plan(change: (fs: FileSystem) => void): OverlayFileSystem {
-    const overlay = new OverlayFileSystem(diskFileSystem)
-    change(overlay)
-    return overlay
-  }
-
   it('takes no space for a removed file, and only the tail of a cut log', () => {
     const dir = partition()
     const before = folderBytes(dir)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
-import { BackupFileSystem, PartitionWriter } from '../../../src/storage/index.ts'
+import { BackupFileSystem, OverlayFileSystem, PartitionWriter } from '../../../src/storage/index.ts'
 import {
   appendRecord,
   appendTo,
@@ -79,12 +79,12 @@ test.each([true, false])(
     fs.failWhen((operation) => operation === 'link' && !hasLinks)
     const path = nth(logsOf(DIR, fs), 0)
     const bytes = fs.readFile(path, Infinity)
-    new BackupFileSystem(fs, {
-      partitionDir: DIR,
-      backupDir: BACKUP,
-      command: 'test',
-      now: NOW,
-    }).remove(path)
+    const plan = new OverlayFileSystem(fs)
+    plan.remove(path)
+    const options = { partitionDir: DIR, backupDir: BACKUP, command: 'test', now: NOW }
+    const backup = new BackupFileSystem(fs, options)
+    backup.keepAhead(plan.changes(), () => 'because')
+    backup.remove(path)
     const after = fs.powerLoss({ data: 'none', names: 'removals', seed: 0 })
     expect(after.exists(path)).toBe(false)
     expect(logBytes(BACKUP, after)).toEqual(bytes)
