@@ -34,9 +34,10 @@ it('a log directory', async () => {
 })
 
 it('a partition, and what is wrong with it', async () => {
-  const { facts, problems, next } = await infoOf(join(FIXTURES, 'crash/ledger-0'))
+  const { facts, problems, notes, next } = await infoOf(join(FIXTURES, 'crash/ledger-0'))
   expect(facts).toMatchObject({ topic: 'ledger', closedCleanly: false, logEndOffset: 323 })
-  expect(problems).toContain('a transaction is open since offset 288')
+  expect(notes).toContain('a transaction is open since offset 288')
+  expect(problems.join()).not.toContain('transaction')
   expect(next[0]?.command).toMatch(/^verify /)
 })
 

@@ -1,6 +1,6 @@
 /** Streams and renamed files are read under Kafka's names, and printed under their own. */
 import { basename } from 'node:path'
-import { type DumpTarget, dumpTarget } from '../../sources/locate/file-target.ts'
+import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import type { DumpFormat } from './format.ts'
 import { memoized } from '../../base/collections/memoized.ts'
@@ -11,10 +11,7 @@ export function namedTarget(source: Source, target: DumpTarget): DumpTarget {
   const loose = mounts?.looseFileAt?.(target.path)
   if (loose === undefined && mounts?.isJoined?.(target.path) !== true) return target
   const path = source.shown(target.path)
-  const byName = dumpTarget(path)
-  // Scripts rely on the heading of a file such as `copy.log`, which has no line for the offset.
-  const isUnnumbered = byName !== undefined && byName.baseOffset === undefined
-  const baseOffset = loose?.hasOffset !== false && !isUnnumbered ? target.baseOffset : undefined
+  const baseOffset = loose?.hasOffset === false ? undefined : target.baseOffset
   return { path, name: basename(path), kind: target.kind, baseOffset }
 }
 

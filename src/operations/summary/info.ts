@@ -60,7 +60,7 @@ export interface PathInfo {
   readonly facts: Readonly<Record<string, Fact>>
   /** What looks wrong at a glance; `verify` checks everything. */
   readonly problems: readonly string[]
-  /** What is no damage, and matters all the same: what is not on this disk, and what a broker would soon delete. */
+  /** What is no damage, and matters all the same: an open transaction, what is not on this disk, and what a broker would soon delete. */
   readonly notes: readonly string[]
   /** What a mirror lacks; absent outside of mirrors. It lists only the chosen topic, if there is one. */
   readonly mirror?: MirrorState
@@ -123,13 +123,6 @@ export async function checkedInfoOf(
   const others = info.next.filter(({ command }) => !command.startsWith('verify '))
   const next = problems.length === 0 ? others : withVerify(wordsOf(source, quote), problems, others)
   return { ...info, problems, next, found: list.counts }
-}
-
-const OPEN_TRANSACTION = 'a transaction is open since offset'
-
-/** An open transaction is no damage, but scripts expect it in `problems`. */
-export function isOpenTransaction(problem: string): boolean {
-  return problem.startsWith(OPEN_TRANSACTION)
 }
 
 function problemText({ message, file }: Finding, source: Source): string {
@@ -279,6 +272,7 @@ function partitionInfo(partition: PartitionPath, words: string, now: bigint): Pa
   const isBeingWritten = hasLiveWriter(fs, dir, root)
   const facts: Record<string, Fact> = { topic, partition: partition.partition, isBeingWritten }
   const problems: string[] = []
+  const notes: string[] = []
   if (!partition.hasLog) problems.push('the directory has no .log file')
   else {
     const isClosed =
@@ -300,7 +294,7 @@ function partitionInfo(partition: PartitionPath, words: string, now: bigint): Pa
         })
         problems.push(...log.loadFindings.map(({ message }) => message))
         if (lastStableOffset < highWatermark) {
-          problems.push(`${OPEN_TRANSACTION} ${lastStableOffset}`)
+          notes.push(`a transaction is open since offset ${lastStableOffset}`)
         }
       })
     })
@@ -311,7 +305,7 @@ function partitionInfo(partition: PartitionPath, words: string, now: bigint): Pa
     kind: 'partition',
     facts,
     problems,
-    notes: partition.hasLog ? notesOn([partition], now) : [],
+    notes: partition.hasLog ? [...notes, ...notesOn([partition], now)] : [],
     next: withVerify(words, problems, [
       { command: `read ${words} --last 5`, why: 'its newest records' },
       { command: `stats ${words}`, why: 'sizes, codecs, keys' },

@@ -1,4 +1,3 @@
-import { dirname, resolve } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { findSegments, type SegmentFiles, segmentsIn } from '../../sources/locate/segment-files.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
@@ -53,7 +52,7 @@ export interface SegmentsOfSource extends Pick<SegmentSummaries<never>, 'isList'
 
 /** Index files whose log is gone are not segments. Notes what is left out. */
 export function segmentsOfSource(source: Source, logTargets = source.logTargets): SegmentsOfSource {
-  const { fs, paths } = source
+  const { fs } = source
   const errors: KafkatsError[] = []
   const byFolder = new Map<string, NamedSegments>()
   const add = (path: PartitionPath, file?: FilePath): boolean => {
@@ -90,12 +89,7 @@ export function segmentsOfSource(source: Source, logTargets = source.logTargets)
   }
   source.reportLacks('files')
   const named = [...byFolder.values()]
-  // A link that leads to a partition elsewhere gives a list too, and programs rely on the shape.
-  const typed = resolve(paths[0] ?? '')
-  const isElsewhere = (folder: string): boolean =>
-    ![typed, dirname(typed)].includes(resolve(folder))
-  const isList =
-    source.isList || (source.topic === undefined && [...byFolder.keys()].some(isElsewhere))
+  const { isList } = source
   return { named, isList, errors, totalBytes: named.reduce((sum, each) => sum + bytesOf(each), 0) }
 }
 
