@@ -112,17 +112,13 @@ export async function exportToFile(
     return true
   }
   try {
-    const { partitions, isComplete, uncommittedRecords, lastName }: FileOutcome = await (format ===
-    'parquet'
+    const { partitions, isComplete, uncommittedRecords } = await (format === 'parquet'
       ? exportParquet(sources, file, options)
       : exportText(sources, file, { ...options, format, write, gzip }).finally(() =>
           gzip?.finish(),
         ))
     const records = partitions.reduce((sum, each) => sum + each.records, 0)
-    // As in earlier releases, the partitions that the file had finished are not listed, unless they have new records.
-    const resumedAt = partitions.findIndex(({ partition }) => partition === lastName)
-    const listed = partitions.filter((each, index) => index >= resumedAt || each.records > 0)
-    const exported = { records, partitions: listed, uncommittedRecords }
+    const exported = { records, partitions, uncommittedRecords }
     const result = { file: path, format, bytes: file.size, ...exported }
     if (!isComplete) return { ...result, interrupted: true }
     file.commit()
@@ -159,17 +155,12 @@ export async function exportToStream(
   return exportRecords(sources, { ...options, writer })
 }
 
-interface FileOutcome extends ExportOutcome {
-  /** The partition with which a continued file ends. */
-  readonly lastName?: string | undefined
-}
-
 async function exportText(
   sources: readonly RecordSource[],
   file: OutputFile,
   options: ExportFileOptions &
     Pick<ExportOptions, 'write' | 'gzip'> & { readonly format: Exclude<ExportFormat, 'parquet'> },
-): Promise<FileOutcome> {
+): Promise<ExportOutcome> {
   const { format, isLabelled, signal } = options
   const writer = writerFor(format, options)
   if (!options.resume || !(file instanceof PartialFile))
@@ -186,7 +177,7 @@ async function exportText(
   })
   // After the signal the export ends before its first record, whatever its sources are.
   const from = (await unlessAborted(resuming, signal)) ?? sources
-  const { hasFirstLayout, lastName } = rows
+  const { hasFirstLayout } = rows
   const continued = { ...options, writer, isContinued: file.size > 0, hasFirstLayout }
-  return { ...(await exportRecords(from, continued)), lastName }
+  return exportRecords(from, continued)
 }
