@@ -65,8 +65,6 @@ export function parseRow(bytes: Buffer, { delimiter }: RowLayout): ExportedRow |
 export class ExportedRows {
   /** The last row of each partition, by its name. */
   readonly last = new Map<string, ExportedRow>()
-  /** The partition of the file's last row. */
-  readonly lastName: string | undefined
   /** The position after the last whole row; 0 if there is none. */
   readonly endPosition: number
   /**
@@ -90,7 +88,6 @@ export class ExportedRows {
     )
     if (lastLineEnd !== endPosition) throw this.#notOurs()
     this.endPosition = endPosition
-    this.lastName = [...places].find(([, [, end]]) => end === endPosition)?.[0]
     for (const [name, [start, end]] of places) this.last.set(name, this.#rowAt(start, end))
   }
 

@@ -1,9 +1,4 @@
-import {
-  type CheckedInfo,
-  type Fact,
-  isOpenTransaction,
-  type PathInfo,
-} from '../../operations/summary/info.ts'
+import type { CheckedInfo, Fact, PathInfo } from '../../operations/summary/info.ts'
 import { formatBytes, formatTime, sentence } from '../format.ts'
 import { paint } from '../color.ts'
 import { shortVerdict, verdictOf } from '../findings-text.ts'
@@ -42,10 +37,9 @@ export function infoText(
   }
   // If verify has found nothing, then all problems are valid states, such as an unclosed log.
   const isIntact = found !== null && verdictOf(found).severity === 'info'
-  const isValid = (problem: string): boolean => isIntact || isOpenTransaction(problem)
-  const wrong = problems.filter((problem) => !isValid(problem))
+  const [valid, wrong] = isIntact ? [problems, []] : [[], problems]
   addList(found === null ? 'Problems found by a quick check' : 'Problems', wrong)
-  addList('Take care', [...problems.filter(isValid), ...notes].map(sentence))
+  addList('Take care', [...valid, ...notes].map(sentence))
   const commands = next
     .filter(({ command }) => !(isIntact && command.startsWith('verify ')))
     .map(({ command, why }) => `  kafkats ${command}\n      ${why}`)
