@@ -123,10 +123,6 @@ export class Checkpoints {
     updateCheckpoint(this.#fs, join(this.#root, LOG_START_OFFSET_CHECKPOINT_NAME), name, next)
   }
 
-  writeHighWatermarks(): void {
-    this.#writeAtOnce(runToCompletion(this.#highWatermarks()))
-  }
-
   async writeHighWatermarksAside(): Promise<void> {
     await this.#writeAside(this.#highWatermarks())
   }

@@ -111,10 +111,9 @@ export class LogCleanerManager {
    * Compacts, in short steps, the logs that are dirty enough or overdue, the dirtiest first. One that fails does not stop the others, and the
    * failure is thrown in the end; a log whose records are damaged or cannot be read is left alone from then on.
    * @param codecs for large batches
-   * @param maxLogs ends the round after so many logs
    * @returns their `topic-partition`
    */
-  *cleanDirty(now: bigint, codecs?: BatchCodecs, maxLogs = Infinity): Steps<readonly string[]> {
+  *cleanDirty(now: bigint, codecs?: BatchCodecs): Steps<readonly string[]> {
     const candidates: Candidate[] = []
     const failures: unknown[] = []
     const failed = (name: string, error: unknown): void => {
@@ -167,7 +166,6 @@ export class LogCleanerManager {
       throw this.#unreported.shift() ?? failures[0] ?? error
     }
     for (const candidate of candidates) {
-      if (cleaned.length >= maxLogs) break
       const { name, log } = candidate
       const pass = (this.#pass = { log, owesRetention: false as boolean })
       try {

@@ -90,7 +90,7 @@ export interface ReopenedLogs {
   readonly setOffline: (partition: TopicPartition, error: KafkatsError) => void
 }
 
-/** See `LogManager.reopenFailed`. */
+/** See `LogManager.reopenFailedInSteps`. */
 export function* reopenFailed(
   of: ReopenedLogs,
   onReopened: (name: string, partition: TopicPartition) => void,

@@ -48,7 +48,7 @@ function written(isInRoot: boolean): FaultFileSystem {
   append(log, 'ab abab')
   log.deleteRecords(2n)
   log.deleteOldSegments()
-  broker?.cleanDirtiest()
+  if (broker !== undefined) runToCompletion(broker.cleanDirtyInSteps())
   append(log, 'abab ababab cdefgh ababab ijab abab ababab')
   if (broker === undefined) log.close()
   else broker.close()
@@ -109,7 +109,7 @@ const EVERYWHERE: Case[] = [
 ]
 
 const IN_BROKER: Case[] = [
-  ["the broker's compaction", byBroker((_, broker) => broker.cleanDirtiest())],
+  ["the broker's compaction", byBroker((_, broker) => runToCompletion(broker.cleanDirtyInSteps()))],
   ["the broker's truncation inside a batch", byBroker((log) => log.truncateTo(13n))],
   [
     "the broker's truncation of compacted segments",
