@@ -1,5 +1,4 @@
-import { ERROR_CODES } from '../../base/error-codes.ts'
-import { MAX_RECORD_ERRORS } from '../../base/errors.ts'
+import { ERROR_CODES, MAX_RECORD_ERRORS } from '../../base/error-codes.ts'
 import type { ProduceRequest } from '../../protocol/messages/produce-request.ts'
 import type {
   PartitionProduceResponse,
