@@ -1,106 +1,26 @@
 /**
- * The reports in `api/` of what a release promises: one for each entry of `exports` in package.json, written by API Extractor,
- * and one of the commands and their flags. `npm run generate` and `npm run api` write them, and
+ * The reports in `api/`, which show a change of the public surface in a diff: one for each entry of `exports` in package.json,
+ * written by API Extractor, and one of the commands and their flags. `npm run generate` and `npm run api` write them, and
  * `test/compatibility/reports.test.ts` compares them.
  */
-import { CompilerState, Extractor, ExtractorConfig } from '@microsoft/api-extractor'
 import type { Interfaces } from '@oclif/core'
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  realpathSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { emitDeclarations } from './declarations.ts'
+import { extractEntries } from './declarations.ts'
 import { devBundle } from './dev-bundle.js'
-import { LIBRARY_ENTRIES, type LibraryEntry } from './library-entries.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 export const REPORTS = join(ROOT, 'api')
 
-function extractorConfig(work: string, { name, types }: LibraryEntry): ExtractorConfig {
-  const compilerOptions = {
-    module: 'nodenext',
-    target: 'es2023',
-    lib: ['es2023'],
-    types: ['node'],
-    strict: true,
-    skipLibCheck: true,
-  }
-  return ExtractorConfig.prepare({
-    configObjectFullPath: undefined,
-    packageJsonFullPath: join(work, 'package.json'),
-    configObject: {
-      projectFolder: work,
-      mainEntryPointFilePath: join(work, types),
-      compiler: { skipLibCheck: true, overrideTsconfig: { compilerOptions, files: [types] } },
-      newlineKind: 'lf',
-      // A program reaches these types through the exported ones, so their members are promised too.
-      apiReport: {
-        enabled: true,
-        reportFileName: name,
-        reportFolder: work,
-        reportTempFolder: join(work, 'temp'),
-        includeForgottenExports: true,
-      },
-    },
-  })
-}
-
-/**
- * Leaves out the classes that are not exported, and all that only they lead to: they would bring most of the broker into the
- * report. The base of an exported class stays.
- */
-function withoutInternals(report: string): string {
-  const blocks = report
-    .replaceAll(/^ *\/\/ (@public )?\(undocumented\)\n|^\/\/ @public\n/gm, '')
-    .split(/\n\n(?=\S)/)
-  const nameOf = (block: string): string | undefined =>
-    /^(?:abstract )?(?:class|interface|type|const|function) (\w+)/m.exec(block)?.[1]
-  const hidden = new Map(blocks.map((block) => [nameOf(block), block]))
-  const kept = new Set(blocks.filter((block) => nameOf(block) === undefined))
-  for (const block of kept) {
-    for (const [, isBase, name] of block.matchAll(/(class \w+ extends )?\b(\w+)/g)) {
-      const used = hidden.get(name)
-      if (used !== undefined && (isBase !== undefined || !/^(abstract )?class /m.test(used)))
-        kept.add(used)
-    }
-  }
-  return blocks.filter((block) => kept.has(block)).join('\n\n')
-}
-
-/** By file name. */
+/** By file name. The comments of API Extractor say nothing of the surface, and are left out. */
 export function libraryReports(): Map<string, string> {
-  const work = realpathSync(mkdtempSync(join(tmpdir(), 'kafkats-api-')))
-  try {
-    cpSync(join(ROOT, 'package.json'), join(work, 'package.json'))
-    symlinkSync(join(ROOT, 'node_modules'), join(work, 'node_modules'), 'junction')
-    emitDeclarations(work)
-    const additionalEntryPoints = LIBRARY_ENTRIES.map(({ types }) => join(work, types))
-    let compilerState: CompilerState | undefined
-    return new Map(
-      LIBRARY_ENTRIES.map((entry) => {
-        const config = extractorConfig(work, entry)
-        compilerState ??= CompilerState.create(config, { additionalEntryPoints })
-        Extractor.invoke(config, {
-          compilerState,
-          localBuild: true,
-          messageCallback: (message) => (message.handled = true),
-        })
-        const file = `${entry.name}.api.md`
-        return [file, withoutInternals(readFileSync(join(work, file), 'utf8'))]
-      }),
-    )
-  } finally {
-    rmSync(work, { recursive: true })
-  }
+  return new Map(
+    extractEntries().map(({ entry, report }) => [
+      `${entry.name}.api.md`,
+      report.replaceAll(/^ *\/\/ (@public )?\(undocumented\)\n|^\/\/ @public\n/gm, ''),
+    ]),
+  )
 }
 
 /** One fact a line, so that an addition changes no line. */
@@ -158,8 +78,12 @@ export function reportChange(name: string, checkedIn: string, current: string): 
     return only.length === 0 ? [] : [title, ...only.map((fact) => `  ${fact}`)]
   }
   const lines = [
-    ...list('REMOVED or changed, which can break programs; keep a deprecated alias:', before, now),
-    ...list('ADDED, which the next release will promise:', now, before),
+    ...list(
+      'REMOVED or changed; if the docs of the last release show it, users must gain from that, and it needs an upgrade step:',
+      before,
+      now,
+    ),
+    ...list('ADDED, which the next release promises if its docs show it:', now, before),
   ]
   if (lines.length === 0) return undefined
   return [

@@ -177,12 +177,14 @@ function checkTypes(modules: string): void {
   const program = `${README_EXAMPLE}
     await using copy = await openLog('copy-0')
     for await (const record of log.read()) await copy.append(record)
-    import type { BatchScanner, Log } from 'kafkats'
+    import { type Log, RecordCursor } from 'kafkats'
     import type { startBroker } from 'kafkats/server'
     import { verify } from 'kafkats/operations'
     export type Others = [Log, typeof startBroker]
     // @ts-expect-error it is internal
-    export type Internal = BatchScanner['nextLazy']
+    export type Internal = Log['segments']
+    // @ts-expect-error it is exported only as a type
+    export const cursor = RecordCursor
     // @ts-expect-error it is a boolean
     export const ok: string = (await verify('data')).ok`
   fs.writeFileSync(file, program)

@@ -12,7 +12,7 @@ test('the public API, the commands and their flags are as api/ has them', () => 
   })
   if (changes.length > 0) expect.fail(changes.join('\n\n'))
   expect(reports.get('kafkats.api.md')).toContain('export class Log {')
-  expect(reports.get('kafkats.api.md')).not.toContain('nextLazy')
+  expect(reports.get('kafkats.api.md')).not.toContain('uncheckedBatches')
   expect(reports.get('commands.txt')).toContain('read --format= takes ndjson\n')
 })
 
