@@ -27,8 +27,6 @@ interface Command {
   readonly compression?: Library.CompressionType
   /** Records have keys, and batches an idempotent producer. */
   readonly hasProducer?: boolean
-  /** So many batches go to one call of `appendAllAsLeader`. */
-  readonly together?: number
   readonly withCursor?: boolean
   /** True by default, unlike that of `Log.batches`. */
   readonly reuseBuffer?: boolean
@@ -184,15 +182,15 @@ const KEYS = Array.from({ length: 1024 }, (_, i) => Buffer.from(`customer-${1000
 
 /** Bytes are counted before compression. */
 function appendRecords(command: Command): object {
-  const { dir, recordSize, compression, hasProducer = false, together = 1 } = command
+  const { dir, recordSize, compression, hasProducer = false } = command
   const values = valuesOf(recordSize)
   const log = Log.open(dir)
   const batchBytes = Math.max(BATCH_BYTES, recordSize + BATCH_OVERHEAD_BYTES)
   // Used again for every batch, as on Kafka's side.
-  const memories = Array.from({ length: together }, () => Buffer.allocUnsafe(batchBytes))
-  const limit = command.bytes - together * batchBytes
+  const memory = Buffer.allocUnsafe(batchBytes)
+  const limit = command.bytes - batchBytes
   const done = { bytes: 0, records: 0 }
-  const build = (memory: Buffer | undefined): Buffer => {
+  const build = (): Buffer => {
     const builder = new BatchBuilder({
       memory,
       compressionType: compression,
@@ -214,10 +212,7 @@ function appendRecords(command: Command): object {
     return builder.build() ?? Buffer.alloc(0)
   }
   const told = startClock()
-  while (done.bytes < limit) {
-    if (together === 1) log.appendAsLeader(build(memories[0]), { leaderEpoch: 0 })
-    else log.appendAllAsLeader(memories.map((memory) => ({ bytes: build(memory), leaderEpoch: 0 })))
-  }
+  while (done.bytes < limit) log.appendAsLeader(build(), { leaderEpoch: 0 })
   const answer = told(done.bytes, done.records)
   if (log.logEndOffset !== BigInt(done.records)) throw new Error('the log has refused records')
   log.abandon()
@@ -234,7 +229,7 @@ function touchRecords(batch: Library.Batch): number {
   return touched
 }
 
-function touchWithCursor(batch: Library.CursorBatch): number {
+function touchWithCursor(batch: Library.Batch): number {
   let touched = 0
   for (const cursor = batch.cursor(); cursor.next();) {
     const { payload, keyLength, valueLength } = cursor
@@ -251,10 +246,11 @@ function readAll({ dir, withCursor = false, reuseBuffer = true }: Command): obje
   let records = 0
   let touched = 0
   for (const batch of log.batches({ reuseBuffer })) {
+    // The walk has checked the batch, but that of a build which is compared with this one may not.
     batch.ensureValid()
     bytes += batch.sizeInBytes
     records += batch.count ?? 0
-    touched += withCursor ? touchWithCursor(batch as Library.CursorBatch) : touchRecords(batch)
+    touched += withCursor ? touchWithCursor(batch) : touchRecords(batch)
   }
   const answer = told(bytes, records)
   log.close()
@@ -263,7 +259,7 @@ function readAll({ dir, withCursor = false, reuseBuffer = true }: Command): obje
 
 function open({ dir }: Command): object {
   const told = startClock()
-  const log = Log.open(dir, { cleanShutdown: false })
+  const log = Log.open(dir, { cleanShutdown: false, acceptLoss: true })
   const answer = told(log.sizeInBytes, Number(log.logEndOffset))
   log.abandon()
   return answer

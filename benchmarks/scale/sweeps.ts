@@ -83,11 +83,6 @@ export const SWEEPS = [
         only: 'append',
         load: { recordSize: 100, hasProducer: true },
       },
-      {
-        label: '1 KB, appendAllAsLeader',
-        only: 'append',
-        load: { recordSize: 1000, together: 16 },
-      },
       ...['lz4', 'snappy', 'zstd', 'gzip'].map((compression) => ({
         label: `1 KB, ${compression}`,
         only: 'append',
