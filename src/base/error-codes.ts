@@ -196,3 +196,6 @@ export function isErrorName(name: string): name is ErrorName {
 export function errorName(code: number): ErrorName {
   return NAMES.get(code) ?? 'UNKNOWN_SERVER_ERROR'
 }
+
+/** Bounds what a batch of a million bad records makes of an error. */
+export const MAX_RECORD_ERRORS = 10_000

@@ -15,7 +15,7 @@ import {
 
 /**
  * The batches in memory, one after the other: views of `buffer`. An incomplete last batch ends the walk silently, as
- * in Kafka; {@link completeBytes} returns where.
+ * in Kafka.
  *
  * Throws CorruptBatchError for a size no batch can have and for a magic that is not 0, 1 or 2.
  *

@@ -8,7 +8,6 @@ import {
   type BatchBuilderOptions,
   batchAt,
   batchesIn,
-  type CursorBatch,
 } from '../../src/index.ts'
 
 function batchOf(options: BatchBuilderOptions = {}): Batch {
@@ -20,7 +19,7 @@ function batchOf(options: BatchBuilderOptions = {}): Batch {
 
 function byCursor(batch: Batch): unknown[][] {
   const rows = []
-  for (const cursor = (batch as CursorBatch).cursor(); cursor.next();) {
+  for (const cursor = batch.cursor(); cursor.next();) {
     const { payload, valueStart, valueLength } = cursor
     const value =
       valueLength < 0 ? undefined : payload.toString('latin1', valueStart, valueStart + valueLength)

@@ -7,9 +7,9 @@ export interface GroupsOptions extends ReadingOptions, ListGroupsOptions {}
 /** The groups in the log directories of a node or a cluster, with their lag. Rejects with InvalidArgumentError for other paths. */
 export async function groups(
   path: string | readonly string[],
-  given: GroupsOptions = {},
+  options: GroupsOptions = {},
 ): Promise<readonly GroupSummary[]> {
-  const options = optionsOf('groups', given)
+  options = optionsOf('groups', options)
   const { onError } = options
   const call = { name: 'groups', path, options, onError, onDamage: onError } as const
   return withSource(call, (source, onShownError) =>

@@ -3,10 +3,10 @@ import {
   DecompressedTooLargeError,
   InvalidRecordError,
   InvalidTimestampError,
-  MAX_RECORD_ERRORS,
   type KafkatsErrorOptions,
   type RecordRejection,
 } from '../../base/errors.ts'
+import { MAX_RECORD_ERRORS } from '../../base/error-codes.ts'
 import { crc32c } from '../../base/bytes/checksum.ts'
 import { NO_TIMESTAMP, type Batch, type ReadRecordsOptions } from '../../records/batch.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'

@@ -69,7 +69,7 @@ const RELEASES = {
 type Release = keyof typeof RELEASES
 
 /** A release whose engine kafkats can follow. */
-export type KafkaVersion = Exclude<Release, '3.9' | '4.0'>
+export type KafkaVersion = '4.1' | '4.2' | '4.3' | '4.4'
 
 export const KAFKA_VERSIONS = (Object.keys(RELEASES) as Release[]).filter(
   (release): release is KafkaVersion => RELEASES[release].engine !== undefined,

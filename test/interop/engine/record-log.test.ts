@@ -1,6 +1,6 @@
 import { cpSync, readdirSync } from 'node:fs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { COMPRESSION_TYPES } from '../../../src/index.ts'
+import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { logFiles, newDir, opened } from '../../operations/record-log/opened.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 

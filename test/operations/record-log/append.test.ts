@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
-import { COMPRESSION_TYPES, Log } from '../../../src/index.ts'
+import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
+import { Log } from '../../../src/index.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import { all, diskWith, errorsOf, newDir, numbered, opened, valuesOf } from './opened.ts'
 

@@ -1,10 +1,6 @@
 import { expect, it } from 'vitest'
-import {
-  COMPRESSION_TYPES,
-  type ReadLogOptions,
-  type RecordLog,
-  type StoredRecord,
-} from '../../../src/index.ts'
+import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
+import { type ReadLogOptions, type RecordLog, type StoredRecord } from '../../../src/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
 import { runs, SEED } from '../../support/part.ts'
 import { all, errorsOf, killedCopy, newDir, opened, valuesOf } from './opened.ts'

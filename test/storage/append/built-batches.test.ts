@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { BatchBuilder, batchAt, COMPRESSION_TYPES, RecordBatch } from '../../../src/index.ts'
+import { BatchBuilder, batchAt, RecordBatch } from '../../../src/index.ts'
+import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { summaryOf } from '../../../src/records/record-summary.ts'
 import { type LeaderAppendParams, planLeaderAppend } from '../../../src/storage/append/plan.ts'
 import { parseLogConfig } from '../../../src/storage/config/log-config.ts'

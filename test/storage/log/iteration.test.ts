@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { BatchBuilder, COMPRESSION_TYPES, Log } from '../../../src/index.ts'
+import { BatchBuilder, Log } from '../../../src/index.ts'
+import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

@@ -47,6 +47,8 @@ export class Engine {
           recoveryPoint: BigInt((command['recoveryPoint'] as bigint | undefined) ?? 0),
           logStartOffset: BigInt((command['logStartOffset'] as bigint | undefined) ?? 0),
           highWatermark: 'manual',
+          // Kafka's recovery asks nobody.
+          acceptLoss: true,
           kafkaVersion: KAFKA_VERSION,
           now: () => this.#now,
         })
