@@ -15,7 +15,6 @@ export interface Step {
     readonly recordSize: number
     readonly compression?: string
     readonly hasProducer?: true
-    readonly together?: number
     readonly withCursor?: true
     readonly reuseBuffer?: false
   }

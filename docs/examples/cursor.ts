@@ -1,9 +1,8 @@
-import { type CursorBatch, Log } from '../../src/index.ts'
+import { Log } from '../../src/index.ts'
 
 const log = Log.open('backup/keyed-0', { readOnly: true })
 const key = Buffer.from('user-1')
-for (const batch of log.batches({ reuseBuffer: true }) as Iterable<CursorBatch>) {
-  batch.ensureValid()
+for (const batch of log.batches({ reuseBuffer: true })) {
   const cursor = batch.cursor()
   while (cursor.next()) {
     if (cursor.hasKey(key)) console.log(cursor.offset(), cursor.value()?.toString())

@@ -1,7 +1,6 @@
 import { BatchBuilder, Log } from '../../src/index.ts'
 
-// This refuses to open a damaged log if recovery would remove valid records.
-const writer = Log.open('orders-0', { acceptLoss: false })
+const writer = Log.open('orders-0')
 const builder = new BatchBuilder({ compressionType: 'zstd' })
 builder.append(BigInt(Date.now()), { value: Buffer.from('first') })
 const batch = builder.build()

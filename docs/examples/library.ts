@@ -30,9 +30,8 @@ export function run(folder: string, print: (line: string) => void): void {
     log.flush() // now it is on the disk
     print(`appended offsets ${firstOffset} to ${lastOffset}`)
 
-    // Batches are views: good until the next one is asked for.
+    // The walk begins with the whole batch that holds the offset, and checks each batch.
     for (const found of log.batches({ startOffset: 1n })) {
-      found.ensureValid()
       for (const { offset, key, value } of found.records()) {
         if (offset >= 1n) print(`${offset} ${String(key)}: ${String(value)}`)
       }

@@ -1,7 +1,12 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { run } from '../../docs/examples/library.ts'
 import { run as send } from '../../docs/examples/transfer.ts'
+import * as engine from '../../src/index.ts'
+import * as operations from '../../src/operations/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { ROOT } from '../support/shown-commands.ts'
 
 test('the example of docs/reference/library.md runs as it stands', () => {
   const folder = temporaryFolder()
@@ -28,4 +33,11 @@ test('the example that sends what a fetch found runs as it stands', async () => 
     '2 three',
     'KAFKATS_CONNECTION_LOST',
   ])
+})
+
+test('the reference names every exported value', () => {
+  const page = readFileSync(join(ROOT, 'docs/reference/library.md'), 'utf8')
+  const names = [...Object.keys(engine), ...Object.keys(operations)]
+  expect(names).toContain('openLog')
+  expect(names.filter((name) => !page.includes(`\`${name}\``))).toEqual([])
 })
