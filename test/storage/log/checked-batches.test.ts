@@ -11,6 +11,7 @@ import { describe, expect, test, vi } from 'vitest'
 import {
   BatchBuilder,
   CorruptBatchError,
+  diskFileSystem,
   type IterateOptions,
   Log,
   type LogOptions,
@@ -245,6 +246,17 @@ describe('a walk ends without an error', () => {
     const reader = opened(log.dir)
     work(log)
     expect(walked(reader)).toEqual(range(0, 12))
+  })
+
+  test('if the writer deletes a segment that a reader has just listed', () => {
+    const log = writer()
+    const list = (dir: string): string[] => {
+      const names = diskFileSystem.list(dir)
+      if (log.deleteRecords(4n)) log.deleteOldSegments()
+      return names
+    }
+    const fs = { ...diskFileSystem, entries: undefined, list }
+    expect(walked(opened(log.dir, { readOnly: true, fs }))).toEqual(range(4, 12))
   })
 
   test.each([

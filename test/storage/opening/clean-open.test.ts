@@ -25,6 +25,8 @@ function open(fs: FaultFileSystem, config: Record<string, string> = {}): Log {
     fs,
     config: { ...CONFIG, ...config },
     cleanShutdown: true,
+    // These tests compare the loader with Kafka's.
+    acceptLoss: true,
     now: () => NOW,
     random: () => 0,
     lock: { isAlive: () => false },
@@ -230,6 +232,7 @@ test('a snapshot of a segment that recovery deletes is removed, even if recovery
     fs,
     config: CONFIG,
     cleanShutdown: false,
+    acceptLoss: true,
     logStartOffset: 2n,
     now: () => NOW,
     lock: { isAlive: () => false },

@@ -25,6 +25,7 @@ describe('recovery repairs as Kafka does', () => {
     const log = Log.open(dir, {
       config,
       cleanShutdown: false,
+      acceptLoss: true,
       now: () => RECOVERY_NOW,
       highWatermark: 'manual',
     })

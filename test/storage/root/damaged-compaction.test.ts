@@ -76,7 +76,7 @@ it('each damaged log is reported once, and the others are compacted', () => {
   for (const { segments } of logs.slice(0, 2))
     expect(clean).toThrow(expect.objectContaining({ file: segments[0]?.logPath }))
   expect(clean()).toEqual([])
-  expect(logs.map((log) => [...log.batches()][0]?.count)).toEqual([2, 2, 1])
+  expect(logs.map((log) => [...log.batches({ checkCrcs: false })][0]?.count)).toEqual([2, 2, 1])
 })
 
 it.each([

@@ -193,7 +193,7 @@ describe('the logs of a large root that was not closed', () => {
     const log = readFileSync(join(root, 'orders-2', LOG))
     log.writeUInt8(0xff, log.length - 1)
     writeFileSync(join(root, 'orders-2', LOG), log)
-    const manager = openKilled(root)
+    const manager = openKilled(root, { acceptLoss: true })
     expect(openedIn(manager).sort()).toEqual(['orders-1', 'orders-2'])
     expect(manager.logs.get('orders-1')?.log.loadFindings).toHaveLength(1)
     expect(manager.logs.get('orders-0')?.log.logEndOffset).toBe(1n)
