@@ -127,6 +127,9 @@ it('a note is a process warning unless onNote takes it', async () => {
   expect(warn).not.toHaveBeenCalled()
   await topics(first)
   expect(warn.mock.calls).toEqual(
-    onNote.mock.calls.map(([text]) => [text, { type: 'KafkatsWarning', code: 'KAFKATS_LOG_NOTE' }]),
+    onNote.mock.calls.map(([text]) => [
+      String(text),
+      { type: 'KafkatsWarning', code: 'KAFKATS_LOG_NOTE' },
+    ]),
   )
 })

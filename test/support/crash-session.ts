@@ -6,8 +6,9 @@ import { batchAt } from '../../src/records/batches.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { readEndTransactionMarker } from '../../src/records/control-record.ts'
 import { incrementSequence } from '../../src/records/sequences.ts'
-import { Log } from '../../src/storage/log/log.ts'
+import type { Log } from '../../src/storage/log/log.ts'
 import { seededRandom, type FaultFileSystem } from './fault-file-system.ts'
+import { openAfterHoles } from './open-after-holes.ts'
 
 const DIR = '/data/events-0'
 const START_MS = 1_767_225_600_000n
@@ -282,7 +283,7 @@ export function openAfterCrash(
     },
   }
   try {
-    return Log.open(DIR, logOptions)
+    return openAfterHoles(DIR, logOptions)
   } catch (error) {
     // Whatever made it fail, an opening that failed leaves no file open.
     expect(fs.openFiles).toEqual(before)

@@ -93,12 +93,13 @@ export class LossProof {
         this.#lacksLog(base),
     )
     if (lost !== undefined) return this.#loss(lost, what)
-    // The index of a log that was not closed may be ahead of it.
-    if (!this.wasLongerThan(nextOffset)) return undefined
+    // After a crash an index may be ahead of its log, or left from before a truncation.
+    const closedAt = this.#newestSnapshot ?? 0n
+    if (closedAt <= nextOffset) return undefined
     const isNamed =
       tail === 'incomplete'
-        ? (this.#lastEntry(segment, MAX_INT64)?.position ?? 0) > position
-        : this.#lastNamed(segment) >= nextOffset
+        ? (this.#lastEntry(segment, closedAt)?.position ?? 0) > position
+        : this.#lastNamed(segment, closedAt) >= nextOffset
     return isNamed ? this.#loss(segment, what) : undefined
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { Log, type ConfigProperties } from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
+import { openAfterHoles } from '../../support/open-after-holes.ts'
 import { part } from '../../support/part.ts'
 import { batch, DIR, heldLog, OPTIONS, produce } from './held-syncs.ts'
 
@@ -11,7 +11,7 @@ function expectSound(disk: FaultFileSystem, recoveryPoint: bigint): void {
   for (const data of ['none', 'subset'] as const) {
     for (const names of ['none', 'all'] as const) {
       const fs = disk.powerLoss({ data, names, seed: disk.operations })
-      const log = Log.open(DIR, { ...OPTIONS, fs, recoveryPoint, cleanShutdown: false })
+      const log = openAfterHoles(DIR, { ...OPTIONS, fs, recoveryPoint, cleanShutdown: false })
       const offsets = Array.from(log.batches(), ({ baseOffset }) => Number(baseOffset))
       const end = Number(log.logEndOffset)
       expect(offsets).toEqual(Array.from({ length: end }, (_, i) => i))

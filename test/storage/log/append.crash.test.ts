@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { Log, type AppendOutcome, type LogAppend } from '../../../src/storage/index.ts'
+import type { AppendOutcome, Log, LogAppend } from '../../../src/storage/index.ts'
 import { FaultFileSystem, type PowerLoss } from '../../support/fault-file-system.ts'
+import { openAfterHoles } from '../../support/open-after-holes.ts'
 
 const NOW = 1_767_225_600_000n
 const DIR = '/data/gathered-0'
@@ -9,7 +10,7 @@ const DIR = '/data/gathered-0'
 let pid = 0
 
 function openLog(fs: FaultFileSystem): Log {
-  return Log.open(DIR, {
+  return openAfterHoles(DIR, {
     fs,
     config: {
       'segment.bytes': '2000',
