@@ -116,7 +116,7 @@ export class CheckedBatches {
 export function lossError({ file, message }: ProvenLoss): CorruptBatchError {
   return new CorruptBatchError(message, {
     file,
-    ...advice`${kafkats('verify')} names the repair; the option startOffset reads the records after them`,
+    ...advice`${kafkats('verify')} names the repair`,
   })
 }
 

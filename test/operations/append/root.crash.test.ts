@@ -7,11 +7,11 @@ import { appendToRoot } from '../../../src/operations/append/root.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   diskFileSystem,
-  Log,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   readRootState,
   replaceFile,
 } from '../../../src/storage/index.ts'
+import { openAfterHoles } from '../../support/open-after-holes.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { INDEX_CONFIG, NOW } from '../../support/folders/written-replicas.ts'
@@ -85,7 +85,7 @@ function started(fs: FaultFileSystem, root: string, when: string): bigint[] {
       cleanShutdown = false,
     } = readRootState(fs, dir) ?? {}
     const lock = { isAlive: () => false }
-    const log = Log.open(dir, { ...OPTIONS, fs, recoveryPoint, cleanShutdown, lock })
+    const log = openAfterHoles(dir, { ...OPTIONS, fs, recoveryPoint, cleanShutdown, lock })
     let end = 0n
     for (const batch of log.batches({ isolation: 'log_end' })) {
       batch.ensureValid()
