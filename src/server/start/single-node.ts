@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { statfsSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
 import { performance, wallClockMs } from '../../base/platform/timers.ts'
@@ -342,7 +342,7 @@ async function openListeners(
 
 function openToRead(dirs: readonly string[], options: LogManagerOptions): BrokerLogs {
   const [only, ...others] = dirs
-  if (only !== undefined && others.length === 0) return LogManager.open(only, options)
+  if (only !== undefined && others.length === 0) return LogManager.open(resolve(only), options)
   // Nothing is created in them and no marker is written, so neither their ids nor the broker's epoch matter.
   return LogDirectories.open(
     dirs.map((path) => ({ path, directoryId: path })),
