@@ -33,13 +33,16 @@ export async function readPayload(path: string, onNote: (text: string) => void):
   let bytes = 0
   let isCut = text.length > MAX_BYTES
   // In ISO 8859-1, the index of a character is that of its byte.
-  for (const { 0: line, index } of text.toString('latin1').matchAll(/[^\r\n]+/g)) {
-    const end = index + line.length
+  // A pattern for the line itself can overflow V8's stack on a long one.
+  let next = 0
+  for (const { index: end } of text.toString('latin1').matchAll(/[\r\n]|$/g)) {
+    const value = text.subarray(next, end)
+    next = end + 1
+    if (value.length === 0) continue
     if (end > MAX_BYTES || values.length === MAX_LINES) {
       isCut = true
       break
     }
-    const value = text.subarray(index, end)
     values.push(value)
     hash.update(value).update('\n')
     bytes += value.length
