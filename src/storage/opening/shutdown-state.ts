@@ -48,7 +48,7 @@ interface CompleteEnd {
   readonly fitsIndex: boolean
 }
 
-/** Undefined if a segment does not end with a complete batch. */
+/** Undefined if a segment does not end with a complete batch, or its index is damaged. */
 export function completeEnd(
   fs: FileSystem,
   dir: string,
@@ -60,6 +60,7 @@ export function completeEnd(
   try {
     file = fs.open(stem + LOG_SUFFIX, 'read')
     const start = index.lookup(index.lastOffset).position
+    if (start < 0) return undefined
     let end = baseOffset
     const scanner = new BatchScanner(file, { start, read: 'headers' })
     try {
