@@ -247,7 +247,11 @@ function mutateFolder(): string {
 }
 
 function openAndRead(dir: string): void {
-  const log = Log.open(dir, { fs: new OverlayFileSystem(guarded), cleanShutdown: pick(2) === 0 })
+  const log = Log.open(dir, {
+    fs: new OverlayFileSystem(guarded),
+    cleanShutdown: pick(2) === 0,
+    acceptLoss: pick(2) === 0,
+  })
   try {
     const { logStartOffset, logEndOffset } = log
     const offset = logStartOffset + BigInt(pick(Number(logEndOffset - logStartOffset)))

@@ -171,8 +171,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
     refusals: {
       'adopt copy diff dump dump-index epochs info producers redact report segments stats stream transactions verify':
         'kafkats mirror',
-      'info() verify() recover()': 'kafkats mirror',
-      'readRecords() exportRecords() topics() groups()': 'only the command',
+      'info() verify() recover() readRecords() exportRecords() topics() groups()':
+        'has no option bootstrapServer',
       serve: '--bootstrap-controller',
     },
   },

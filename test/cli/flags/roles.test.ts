@@ -247,9 +247,11 @@ test('the remedies work', async () => {
     expect((await runLine(line)).stdout).toContain('2 records')
 })
 
-test('the library takes an empty path for the current directory', async () => {
+test('the library refuses an empty path, and writes nothing to the current directory', async () => {
   const [dir, backups] = [join(temporaryFolder(), 'orders-0'), temporaryFolder()]
   cpSync(join(FIXTURES, 'damaged/torn-tail/before/ledger-0'), dir, { recursive: true })
-  await inFolder(backups, () => recover(dir, { backupDir: '' }))
-  expect(readdirSync(backups)).toHaveLength(1)
+  await expect(inFolder(backups, () => recover(dir, { backupDir: '' }))).rejects.toThrow(
+    'backupDir',
+  )
+  expect(readdirSync(backups)).toEqual([])
 })

@@ -71,9 +71,9 @@ async function firstRead(path: string) {
   return { offset: (JSON.parse(stdout) as { offset: number }).offset, stderr }
 }
 
-/** A plain `Log` knows nothing of the file, like Kafka and the earlier releases. */
+/** `Log.load` knows nothing of the file, like Kafka and the earlier releases. */
 function writeAgain(dir: string, from: bigint, to: bigint) {
-  const log = Log.open(dir)
+  const log = Log.load(dir, {})
   log.truncateTo(from)
   while (log.logEndOffset < to) {
     const builder = new BatchBuilder()

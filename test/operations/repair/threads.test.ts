@@ -45,7 +45,11 @@ async function recovered(
   await threads?.idle()
   let findings: unknown
   try {
-    const log = Log.open(dir, { cleanShutdown: false, verifiedLogs: threads?.verifiedLogs })
+    const log = Log.load(dir, {
+      cleanShutdown: false,
+      acceptLoss: true,
+      verifiedLogs: threads?.verifiedLogs,
+    })
     findings = log.loadFindings.map((finding) => ({ ...finding, file: basename(finding.file) }))
     log.close()
   } catch (error) {

@@ -18,7 +18,7 @@ it('a lost partition is an error of its topic, and of no other', async () => {
   const root = copyFixture('broker-4.1.0')
   rmSync(join(root, 'keyed-1'), { recursive: true })
   expect(await errorsOf([root], { topic: 'keyed' })).toEqual(['K26-partition-lost'])
-  expect(await errorsOf([root], { topic: 'payments', remote: null })).toEqual([])
+  expect(await errorsOf([root], { topic: 'payments' })).toEqual([])
   expect((await runCommand(Info, [root, '--topic=keyed'])).exitStatus).toBe(3)
 })
 

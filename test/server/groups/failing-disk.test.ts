@@ -38,7 +38,7 @@ it('a partition that the disk does not give is read again, and is not taken for 
   runToCompletion(groups.coordinator.commitOffsets(commitOf(7n)))
   groups.restart()
   const { coordinator, replicas, clock } = groups
-  const read = vi.spyOn(logOf(coordinator, replicas), 'batches').mockImplementation(() => {
+  const read = vi.spyOn(logOf(coordinator, replicas), 'uncheckedBatches').mockImplementation(() => {
     throw new StorageIoError('too many open files')
   })
   expect(committed(coordinator)).toBe('NOT_COORDINATOR')
@@ -103,7 +103,9 @@ it('damage is forgotten with a topic that had more partitions than the default',
   const { groups, topics, replicas } = services
   const topic = topics.create(OFFSETS_TOPIC, 2, new Map())
   expect(groups.partitionFor('g')).toBe(1)
-  vi.spyOn(logOf(groups, replicas), 'batches').mockImplementation(() => expect.fail('damaged'))
+  vi.spyOn(logOf(groups, replicas), 'uncheckedBatches').mockImplementation(() =>
+    expect.fail('damaged'),
+  )
   expect(committed(groups)).toBe('NOT_COORDINATOR')
   topics.delete(topic)
   topics.create(OFFSETS_TOPIC, 2, new Map())

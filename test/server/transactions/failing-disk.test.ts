@@ -12,11 +12,12 @@ it('a transaction times out although the disk did not give its record at the sta
   expect(harness.produce('payer', producer, { topic: 'orders', partition: 0 }, 'a')).toBe('NONE')
   harness.restart()
   const index = harness.coordinator.partitionFor('payer') ?? -1
-  vi.spyOn(harness.partition(TRANSACTIONS_TOPIC, index).log, 'batches').mockImplementationOnce(
-    () => {
-      throw new StorageIoError('too many open files')
-    },
-  )
+  vi.spyOn(
+    harness.partition(TRANSACTIONS_TOPIC, index).log,
+    'uncheckedBatches',
+  ).mockImplementationOnce(() => {
+    throw new StorageIoError('too many open files')
+  })
   expect(harness.coordinator.describe('payer')).toBe('KAFKA_STORAGE_ERROR')
   harness.clock.advance(120_000)
   expect(harness.coordinator.describe('payer')).toMatchObject({ state: 'CompleteAbort' })

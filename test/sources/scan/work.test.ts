@@ -104,7 +104,7 @@ const salvage = (fs: FileSystem, dir: string): ReturnType<typeof salvagePartitio
   })
 
 function served(fs: FileSystem, dir: string): void {
-  Log.open(dir, { fs, config: parseLogConfig(), now: () => 0n }).close()
+  Log.load(dir, { fs, acceptLoss: true, config: parseLogConfig(), now: () => 0n }).close()
 }
 
 const walks: Readonly<Record<string, (fs: FileSystem, dir: string, path: string) => void>> = {

@@ -74,7 +74,7 @@ export function heldLog(
   const disk = new FaultFileSystem()
   const syncs = new HeldSyncs(disk)
   const failures: unknown[] = []
-  const log = Log.open(DIR, {
+  const log = Log.load(DIR, {
     ...OPTIONS,
     config: { ...CONFIG, ...config },
     fs: new DescriptorPool(syncs, 4),

@@ -8,7 +8,7 @@ import { copyFixture } from '../../support/fixtures.ts'
 const FIRST = '00000000000000000000.log'
 
 function recovered(dir: string, verifiedLogs: VerifiedLogs | undefined): bigint {
-  const log = Log.open(dir, { cleanShutdown: false, verifiedLogs })
+  const log = Log.load(dir, { cleanShutdown: false, acceptLoss: true, verifiedLogs })
   const { logEndOffset } = log
   log.close()
   return logEndOffset
