@@ -90,7 +90,7 @@ export class CheckedBatches {
       return following > batch.lastOffset ? undefined : `overlap the next batch, at ${following}`
     const knowsPredecessor = position === 0 || position > this.#start
     const isLast = this.#limit === undefined && knowsPredecessor && batch.count !== undefined
-    return isLast && this.#range.proof.isMovedUp(batch, this.#nextOffset)
+    return isLast && this.#range.proof.isMovedUp(this.#segment.baseOffset, batch, this.#nextOffset)
       ? 'contradict the producer snapshot at the log end'
       : undefined
   }

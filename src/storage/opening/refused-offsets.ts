@@ -79,11 +79,13 @@ function findMovedEnd(
 ): { readonly file: string; readonly offset: bigint } | undefined {
   if (!proof.hasSnapshotBelow(logEndOffset)) return undefined
   const lastOffset = logEndOffset - 1n
-  const baseOffset = segments.at(-1)?.translateOffset(lastOffset)?.baseOffset
+  const active = segments.at(-1)
+  const baseOffset = active?.translateOffset(lastOffset)?.baseOffset
   // Recovery gives a batch that has moved far a segment of its own.
   const segment = segments.findLast(({ logPath }) => fs.exists(logPath))
-  if (baseOffset === undefined || segment === undefined) return undefined
-  return proof.isMovedUp({ baseOffset, lastOffset }, endBelow(segment, baseOffset))
+  if (active === undefined || baseOffset === undefined || segment === undefined) return undefined
+  const batch = { baseOffset, lastOffset, maxTimestamp: active.maxTimestampSoFar.timestamp }
+  return proof.isMovedUp(segment.baseOffset, batch, endBelow(segment, baseOffset))
     ? { file: segment.logPath, offset: baseOffset }
     : undefined
 }

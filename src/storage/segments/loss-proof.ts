@@ -1,6 +1,7 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
+import type { Batch } from '../../records/batch.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
   DELETED_SUFFIX,
@@ -15,9 +16,10 @@ import {
   txnIndexFileName,
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
+import { endsInZeroSlot } from '../files/zeros.ts'
 import { OffsetIndex, type OffsetPosition } from './offset-index.ts'
 import type { GoodEnd, Tail } from './tail.ts'
-import { TimeIndex } from './time-index.ts'
+import { TIME_INDEX_ENTRY_BYTES, TimeIndex } from './time-index.ts'
 
 /** What the names in a partition directory show beside its segments. */
 export interface ProvingFiles {
@@ -127,11 +129,23 @@ export class LossProof {
    * covers. It would then end where the log was closed if it began at `expectedOffset`.
    */
   isMovedUp(
-    { baseOffset, lastOffset }: { readonly baseOffset: bigint; readonly lastOffset: bigint },
+    segment: bigint,
+    batch: Pick<Batch, 'baseOffset' | 'lastOffset' | 'maxTimestamp'>,
     expectedOffset: bigint,
   ): boolean {
-    const rightEnd = expectedOffset + lastOffset - baseOffset + 1n
-    return baseOffset > expectedOffset && rightEnd === this.#newestSnapshot
+    const rightEnd = expectedOffset + batch.lastOffset - batch.baseOffset + 1n
+    if (batch.baseOffset <= expectedOffset || rightEnd !== this.#newestSnapshot) return false
+    // A truncation inside a batch leaves a gap and a snapshot too, and a writer continues there.
+    if (this.#isWrittenSinceClosing(segment, batch.maxTimestamp)) return false
+    // That writer may have closed the log since the names were listed.
+    return offsetsOfFiles(this.#fs.list(this.#dir), SNAPSHOT_SUFFIX).at(-1) === rightEnd
+  }
+
+  /** Closing trims the time index of a segment, after it has added the largest timestamp. */
+  #isWrittenSinceClosing(segment: bigint, timestamp: bigint): boolean {
+    const path = pathIn(this.#dir, timeIndexFileName(segment))
+    const isOpen = ifReadable(() => endsInZeroSlot(this.#fs, path, TIME_INDEX_ENTRY_BYTES))
+    return isOpen === true || (this.#lastTime(segment)?.timestamp ?? timestamp) < timestamp
   }
 
   /** A writer may have changed the names while they were listed, so they are asked for again, in the order in which it changes them. */
@@ -145,13 +159,17 @@ export class LossProof {
 
   /** The highest offset below a bound that the indexes of a segment name; -1 if there is none. */
   #lastNamed(baseOffset: bigint, below = MAX_INT64): bigint {
+    const newest = this.#lastTime(baseOffset)
+    const isUsed = newest !== undefined && newest.timestamp > 0n && newest.offset < below
+    return highest(isUsed ? newest.offset : -1n, this.#lastEntry(baseOffset, below)?.offset)
+  }
+
+  #lastTime(baseOffset: bigint): TimeIndex['lastEntry'] | undefined {
     const path = pathIn(this.#dir, timeIndexFileName(baseOffset))
-    const newest = readIndex(
+    return readIndex(
       () => TimeIndex.open(this.#fs, path, { baseOffset, writable: false }),
       ({ lastEntry }) => lastEntry,
     )
-    const isUsed = newest !== undefined && newest.timestamp > 0n && newest.offset < below
-    return highest(isUsed ? newest.offset : -1n, this.#lastEntry(baseOffset, below)?.offset)
   }
 
   #lastEntry(baseOffset: bigint, below: bigint): OffsetPosition | undefined {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import type { ConfigProperties } from '../../../src/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { openAfterHoles } from '../../support/open-after-holes.ts'
 import { part } from '../../support/part.ts'

@@ -162,6 +162,27 @@ test('the last segment of a closed log has lost more than a part of one batch', 
   expect(walked(opened(dir))).toEqual([...range(0, 9), error('are lost')])
 })
 
+test.each([1n, 99n])(
+  'a batch of time %d after a truncation inside a batch has not moved',
+  (time) => {
+    const pair = new BatchBuilder()
+    for (const at of [5n, 6n]) pair.append(at, { value: Buffer.of(1) })
+    const first = writer()
+    first.appendAsLeader(pair.build() ?? expect.fail('no batch'))
+    first.truncateTo(13n)
+    first.appendAsLeader(batchOf(Number(time)))
+    const expected = [...range(0, 12), 13]
+    const [early, late] = [opened(first.dir), opened(first.dir)]
+    expect(readdirSync(first.dir)).toContain('00000000000000000013.snapshot')
+    expect(walked(early)).toEqual(expected)
+    first.abandon()
+    const second = opened(first.dir, {})
+    expect(walked(second)).toEqual(expected)
+    second.close()
+    expect(walked(late)).toEqual(expected)
+  },
+)
+
 test('a first batch that has moved below the start of the walk is not passed', () => {
   const dir = closed()
   change(dir, 6, 7, 4)
