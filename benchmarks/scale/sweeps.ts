@@ -15,7 +15,6 @@ export interface Step {
     readonly recordSize: number
     readonly compression?: string
     readonly hasProducer?: true
-    readonly together?: number
     readonly withCursor?: true
     readonly reuseBuffer?: false
   }
@@ -82,11 +81,6 @@ export const SWEEPS = [
         label: '100 B, keys and producer',
         only: 'append',
         load: { recordSize: 100, hasProducer: true },
-      },
-      {
-        label: '1 KB, appendAllAsLeader',
-        only: 'append',
-        load: { recordSize: 1000, together: 16 },
       },
       ...['lz4', 'snappy', 'zstd', 'gzip'].map((compression) => ({
         label: `1 KB, ${compression}`,

@@ -15,7 +15,7 @@ import {
 
 /**
  * The batches in memory, one after the other: views of `buffer`. An incomplete last batch ends the walk silently, as
- * in Kafka; {@link completeBytes} returns where.
+ * in Kafka.
  *
  * Throws CorruptBatchError for a size no batch can have and for a magic that is not 0, 1 or 2.
  *
@@ -74,4 +74,11 @@ export function batchAt(buffer: Buffer, file?: string, position?: number): Batch
   return buffer.readInt8(MAGIC_POSITION) < MAGIC_VALUE_V2
     ? new LegacyBatch(buffer, file, position)
     : new RecordBatch(buffer, file, position)
+}
+
+/** A batch with bytes of its own. */
+export function copyOfBatch({ buffer, place, isProven }: Batch): Batch {
+  const copy = batchAt(Buffer.from(buffer), place.file, place.position)
+  copy.isProven = isProven
+  return copy
 }

@@ -23,7 +23,6 @@ const WITHOUT_CASE: Record<string, string> = {
     'assign completion:bash completion:fish completion:powershell completion:zsh diff dump ' +
     'dump-index epochs help info metadata offsets partition-of producers read segments stats ' +
     'stream topics transactions verify version',
-  'It writes only a cache.': 'autocomplete',
   'It writes only to directories that it creates.':
     'bench bench:open bench:read bench:stream bench:verify bench:write',
 }

@@ -1,4 +1,5 @@
 import { type GroupSummary, listGroups, type ListGroupsOptions } from '../summary/groups.ts'
+import { optionsOf } from './options.ts'
 import { type ReadingOptions, withSource } from './source.ts'
 
 export interface GroupsOptions extends ReadingOptions, ListGroupsOptions {}
@@ -8,6 +9,7 @@ export async function groups(
   path: string | readonly string[],
   options: GroupsOptions = {},
 ): Promise<readonly GroupSummary[]> {
+  options = optionsOf('groups', options)
   const { onError } = options
   const call = { name: 'groups', path, options, onError, onDamage: onError } as const
   return withSource(call, (source, onShownError) =>

@@ -303,7 +303,7 @@ function openLog(
     options.losses?.giveUp(opening)
   }
   // The commands have refused a loss by now, or report it themselves.
-  const log = Log.open(path, { ...options, beforeLoad, acceptLoss: true })
+  const log = Log.load(path, { ...options, beforeLoad, acceptLoss: true })
   return { log, cut, created, restore: plan?.restore, mtimeMs }
 }
 
