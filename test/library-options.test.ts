@@ -12,6 +12,7 @@ import {
   transfer,
 } from '../src/index.ts'
 import * as operations from '../src/operations/index.ts'
+import { Broker, startBroker, startCluster } from '../src/server/index.ts'
 import { atEndOfTest } from './support/cleanup.ts'
 import { FIXTURES } from './support/fixtures.ts'
 import { folderState } from './support/folders/state.ts'
@@ -60,6 +61,33 @@ function operation(name: keyof typeof operations): EntryPoint['prepare'] {
       const result = operations[name](root, options)
       return 'next' in result ? result.next().finally(() => result.return()) : result
     }
+  }
+}
+
+/** A function of `kafkats/server` that starts brokers in a directory. */
+function starting(start: (options: never) => Promise<{ close(): Promise<void> }>): EntryPoint {
+  const tls = { cert: 'cert', key: 'key' }
+  const users = [{ name: 'ada', password: 'test' }]
+  return {
+    prepare: () => async (options) => (await start(options)).close(),
+    right: (folder) => ({ dir: join(folder, 'root'), port: 0 }),
+    misspelt: {
+      ...each({ clientId: 'shop', acceptloss: true, recoversAsKafka: true }),
+      requestCert: { tls: { ...tls, requestCert: true } },
+      mechanism: { sasl: { users, mechanism: 'PLAIN' } },
+      passwort: { sasl: { users: [{ name: 'ada', passwort: 'test' }] } },
+      url: { schemaRegistry: { url: 'http://registry.example' } },
+      owner: { topics: { orders: { owner: 'shop' } } },
+      protocol: { advertised: { host: 'localhost', port: 0, protocol: 'SSL' } },
+    },
+    wrongTypes: {
+      ...each({ acceptLoss: 'false', allowAnonymous: 'no', sasl: null, schemaRegistry: 'true' }),
+      allowCleartextPasswords: { sasl: { users, allowCleartextPasswords: 'false' } },
+      mechanisms: { sasl: { users, mechanisms: 'PLAIN' } },
+      password: { sasl: { users: [{ name: 'ada', password: 1234 }] } },
+      minVersion: { tls: { ...tls, minVersion: 1.3 } },
+      key: { tls: { cert: 'cert' } },
+    },
   }
 }
 
@@ -168,6 +196,9 @@ const ENTRY_POINTS: Readonly<Record<string, EntryPoint>> = {
     misspelt: each({ group: 'billing' }),
     wrongTypes: each({ now: new Date(0) }),
   },
+  startBroker: starting(startBroker),
+  'Broker.start': starting((options) => Broker.start(options)),
+  startCluster: starting(startCluster),
 }
 
 describe.each(Object.entries(ENTRY_POINTS))('%s', (_, entryPoint) => {

@@ -5,6 +5,7 @@ import { run } from '../../docs/examples/library.ts'
 import { run as send } from '../../docs/examples/transfer.ts'
 import * as engine from '../../src/index.ts'
 import * as operations from '../../src/operations/index.ts'
+import * as server from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { ROOT } from '../support/shown-commands.ts'
 
@@ -40,4 +41,9 @@ test('the reference names every exported value', () => {
   const names = [...Object.keys(engine), ...Object.keys(operations)]
   expect(names).toContain('openLog')
   expect(names.filter((name) => !page.includes(`\`${name}\``))).toEqual([])
+})
+
+test('the reference of the test broker names every value of kafkats/server', () => {
+  const page = readFileSync(join(ROOT, 'docs/reference/test-broker.md'), 'utf8')
+  expect(Object.keys(server).filter((name) => !page.includes(`\`${name}`))).toEqual([])
 })

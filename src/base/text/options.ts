@@ -9,6 +9,10 @@ export interface OptionType {
   /** It follows "must be" in a message. */
   readonly expected: string
   readonly accepts: (value: unknown) => boolean
+  /** Checks the parts of an accepted value, and gives the value to use. `what` names it in messages. */
+  readonly checked?: (value: unknown, what: string) => unknown
+  /** No message shows the value, because it may be a key or a password. */
+  readonly isSecret?: true
   /** The call is refused without it. */
   readonly isRequired?: true
   /** Only kafkats itself gives it, so no message proposes it. */
@@ -17,6 +21,10 @@ export interface OptionType {
 
 /** The compiler requires a type for each option, so that a new one cannot be forgotten. */
 export type OptionTypes<Options> = { readonly [Name in keyof Options]-?: OptionType }
+
+type TypesByName = Readonly<Record<string, OptionType>>
+/** Names that are no options and that programs try, each with what to use instead. */
+type Hints = Readonly<Record<string, string>>
 
 export const BOOLEAN = ofType('boolean', 'true or false')
 export const STRING = ofType('string', 'a string')
@@ -48,6 +56,15 @@ export function oneOf(choices: readonly string[]): OptionType {
   }
 }
 
+/** An object that has options of its own. */
+export function objectOf(example: string, types: TypesByName, hints?: Hints): OptionType {
+  return {
+    expected: `an object such as ${example}`,
+    accepts: isPlain,
+    checked: (value, what) => checkedOptions(value, what, types, hints),
+  }
+}
+
 export function required(type: OptionType): OptionType {
   return { ...type, isRequired: true }
 }
@@ -67,7 +84,8 @@ export function internal(type: OptionType): OptionType {
 export function checkedOptions<Options>(
   options: Options,
   owner: string,
-  types: Readonly<Record<string, OptionType>>,
+  types: TypesByName,
+  hints: Hints = {},
 ): Options {
   if (!isPlain(options)) {
     const example = `an object such as { ${publicNames(types)[0]} }`
@@ -76,22 +94,31 @@ export function checkedOptions<Options>(
   const given = options as Readonly<Record<string, unknown>>
   for (const name in given) {
     if (given[name] !== undefined && !Object.hasOwn(types, name))
-      throw unknownOption(name, owner, publicNames(types))
+      throw unknownOption(name, owner, publicNames(types), hints)
   }
   const checked: Record<string, unknown> = {}
   for (const name in types) {
     const value = given[name]
     const type = types[name] as OptionType
     if (value === undefined && type.isRequired !== true) continue
-    if (!type.accepts(value)) throw wrongArgument(`the option ${name}`, type.expected, value)
-    checked[name] = value
+    if (!type.accepts(value)) throw wrongType(`the option ${name}`, type, value)
+    checked[name] = type.checked === undefined ? value : type.checked(value, name)
   }
   return checked as Options
 }
 
-/** @throws InvalidArgumentError unless the value has the type */
-export function checkArgument(value: unknown, what: string, type: OptionType): void {
-  if (!type.accepts(value)) throw wrongArgument(what, type.expected, value)
+/**
+ * @returns the value to use
+ * @throws InvalidArgumentError unless the value has the type
+ */
+export function checkArgument(value: unknown, what: string, type: OptionType): unknown {
+  if (!type.accepts(value)) throw wrongType(what, type, value)
+  return type.checked === undefined ? value : type.checked(value, what)
+}
+
+function wrongType(what: string, { expected, isSecret }: OptionType, value: unknown): Error {
+  if (isSecret !== true) return wrongArgument(what, expected, value)
+  return new InvalidArgumentError(`${what} must be ${expected}`)
 }
 
 export function wrongArgument(
@@ -104,24 +131,26 @@ export function wrongArgument(
   return new InvalidArgumentError(`${what} must be ${expected}, but it is ${found}`)
 }
 
-export function isPlain(value: unknown): boolean {
+/** Also true of objects from another realm, such as Jest's sandbox. Arrays and maps are not meant. */
+export function isPlain(value: unknown): value is Record<string, unknown> {
   return Object.prototype.toString.call(value) === '[object Object]'
 }
 
-function publicNames(types: Readonly<Record<string, OptionType>>): string[] {
+function publicNames(types: TypesByName): string[] {
   return Object.keys(types).filter((name) => types[name]?.isInternal !== true)
 }
 
-function unknownOption(name: string, owner: string, known: readonly string[]): Error {
-  const meant = misspelled(name, known)
+function unknownOption(name: string, owner: string, known: readonly string[], hints: Hints): Error {
   const message = `${owner} has no option ${name}`
+  if (Object.hasOwn(hints, name)) return new InvalidArgumentError(message, { hint: hints[name] })
+  const meant = misspelled(name, known)
   return meant === undefined
     ? new InvalidArgumentError(`${message}, only ${known.join(', ')}`)
     : new InvalidArgumentError(message, { hint: `did you mean ${meant}?` })
 }
 
 /** Short words differ in few letters without being meant for each other, as `keep` and `deep` do. */
-export function misspelled(name: string, known: readonly string[]): string | undefined {
+function misspelled(name: string, known: readonly string[]): string | undefined {
   const isNear = (option: string): boolean => {
     const typos = editDistance(name.toLowerCase(), option.toLowerCase())
     if (option.length >= 8) return typos <= 2

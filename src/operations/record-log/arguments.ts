@@ -21,7 +21,7 @@ import { isBytes } from '../../records/new-record.ts'
 import type { RecordInput } from '../../records/record.ts'
 import type { SourceSelection } from '../../sources/read/record-pass.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
-import { warn } from '../library/notes.ts'
+import { warn } from '../../base/platform/warn.ts'
 import type { TruncateGoal } from '../repair/truncate.ts'
 import type {
   DeleteRecordsOptions,

@@ -15,9 +15,9 @@ import type { PendingRequest } from './error-responses/failure.ts'
 import { ERROR_RESPONSES, isFailable } from './error-responses/index.ts'
 import {
   checkedIntervention,
+  type Decision,
   type InterceptedRequest,
-  type Intervention,
-  type LenientInterceptor,
+  type Interceptor,
 } from './intervention.ts'
 
 /** A registered interceptor. */
@@ -28,14 +28,11 @@ export interface Interception {
   [Symbol.dispose](): void
 }
 
-/** What happens to a request once its delays are over. */
-type Decision = Exclude<Intervention, { readonly delayMs: number }>
-
 /** The responses of these APIs wait for other clients, so {@link Interceptors.clear} does not wait for them. */
 const WAITING_APIS: readonly ApiName[] = ['Fetch', 'JoinGroup', 'SyncGroup']
 
 interface Entry {
-  readonly fn: LenientInterceptor
+  readonly fn: Interceptor
   calls: number
 }
 
@@ -50,13 +47,13 @@ export class Interceptors {
   readonly #unanswered = new Set<Promise<Answer>>()
 
   /** @throws InvalidArgumentError for a name that is not an API's, or if `fn` is not a function */
-  add<A extends ApiName>(api: A, fn: LenientInterceptor<A>): Interception {
+  add<A extends ApiName>(api: A, fn: Interceptor<A>): Interception {
     if (!Object.hasOwn(APIS, api)) throw new InvalidArgumentError(`Kafka has no API ${api}`)
     if (typeof fn !== 'function') {
       throw new InvalidArgumentError(`an interceptor must be a function, not ${inspect(fn)}`)
     }
     const known = APIS[api]
-    const entry: Entry = { fn: fn as unknown as LenientInterceptor, calls: 0 }
+    const entry: Entry = { fn: fn as unknown as Interceptor, calls: 0 }
     this.#entries.set(known.key, [entry, ...(this.#entries.get(known.key) ?? [])])
     const remove = (): void => {
       const others = (this.#entries.get(known.key) ?? []).filter((each) => each !== entry)
@@ -131,7 +128,7 @@ export class Interceptors {
         await sleep(intervention.delayMs, { signal }).catch(() => undefined)
         if (closed.aborted) return 'close'
         if (released.aborted) return released.reason as Decision
-        intervention = intervention.then ?? 'pass'
+        intervention = intervention.then
       }
       if (intervention !== 'pass' || released.reason === 'pass') return intervention
     }

@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ApiName } from '../../protocol/api-keys.ts'
-import { checkOptionNames, type OptionNames } from '../../base/text/option-names.ts'
+import { checkedOptions, type OptionType } from '../../base/text/options.ts'
 import { type InjectedError, injectedErrorOf } from './error-names.ts'
 import { type FailableApi, isFailable, type RequestOf } from './error-responses/index.ts'
 import { metadataErrorLevel } from './error-responses/topics.ts'
@@ -23,6 +23,7 @@ export interface InterceptedRequest<A extends ApiName = ApiName> {
 /** What happens to a request. */
 export type Intervention<A extends ApiName = ApiName> =
   /** It is served. */
+  | void
   | 'pass'
   /** The connection ends; the request is not handled. */
   | 'close'
@@ -31,28 +32,21 @@ export type Intervention<A extends ApiName = ApiName> =
   /** After a delay `then`, which is `pass` by default. */
   | { readonly delayMs: number; readonly then?: Intervention<A> }
   /** The response has this error where Kafka would put it; the request is not handled. */
-  | (A extends FailableApi ? { readonly error: ErrorName } : never)
+  | (A extends FailableApi ? { readonly error: InjectedError } : never)
 
 export type Interceptor<A extends ApiName = ApiName> = (
   request: InterceptedRequest<A>,
 ) => Intervention<A> | Promise<Intervention<A>>
 
-/** An {@link Intervention} as a test may write it: nothing passes the request, and an error may have any of its names. */
-type LenientIntervention<A extends ApiName> =
-  | void
-  | Intervention<A>
-  | { readonly delayMs: number; readonly then?: LenientIntervention<A> }
-  | (A extends FailableApi ? { readonly error: InjectedError } : never)
+/** What happens to a request once its delays are over. */
+export type Decision = 'pass' | 'close' | 'close-after' | { readonly error: ErrorName }
 
-/** An {@link Interceptor} that may also return nothing, or an error by a client's name or by its code. */
-export type LenientInterceptor<A extends ApiName = ApiName> = (
-  request: InterceptedRequest<A>,
-) => LenientIntervention<A> | Promise<LenientIntervention<A>>
+/** An {@link Intervention} with its defaults, and with Kafka's name of its error. */
+export type CheckedIntervention =
+  Decision | { readonly delayMs: number; readonly then: CheckedIntervention }
 
-const FIELDS: OptionNames = {
-  known: ['delayMs', 'error', 'then'],
-  refused: new Map([['action', 'did you mean then?']]),
-}
+const ANY: OptionType = { expected: 'anything', accepts: () => true }
+const FIELDS = { delayMs: ANY, error: ANY, then: ANY }
 /** Node runs a timer with a longer delay at once. */
 const MAX_DELAY_MS = 0x7fffffff
 
@@ -60,11 +54,11 @@ const MAX_DELAY_MS = 0x7fffffff
  * Checks what an interceptor has returned, because most test runners check no types.
  * @throws InvalidArgumentError
  */
-export function checkedIntervention(api: ApiName, given: unknown): Intervention {
+export function checkedIntervention(api: ApiName, given: unknown): CheckedIntervention {
   if (given === undefined || given === null || given === false) return 'pass'
   if (given === 'pass' || given === 'close' || given === 'close-after') return given
   if (typeof given === 'object' && ('delayMs' in given || 'error' in given)) {
-    checkOptionNames(given, 'the result of an interceptor', FIELDS)
+    checkedOptions(given, 'the result of an interceptor', FIELDS, { action: 'did you mean then?' })
     const { delayMs = 0, error, then } = given as Record<string, unknown>
     const isAmbiguous = error !== undefined && then !== undefined
     if (!isAmbiguous && !Number.isNaN(Number(delayMs))) {
@@ -103,15 +97,18 @@ export function failNext<A extends FailableApi>(
 }
 
 /** Returns an interceptor for the next `times` requests. One whose response has no place for the error does not count. */
-export function interveneNext(times: number, intervention: Intervention): Interceptor {
+export function interveneNext(times: number, intervention: CheckedIntervention): Interceptor {
   let left = times
   return (request) => (hasEffect(intervention, request) && left-- > 0 ? intervention : 'pass')
 }
 
 /** @param request undefined if a test's own interceptor calls this one without passing it on */
-function hasEffect(intervention: Intervention, request: InterceptedRequest | undefined): boolean {
+function hasEffect(
+  intervention: CheckedIntervention,
+  request: InterceptedRequest | undefined,
+): boolean {
   if (typeof intervention === 'string' || request?.api !== 'Metadata') return true
-  if ('delayMs' in intervention) return hasEffect(intervention.then ?? 'pass', request)
+  if ('delayMs' in intervention) return hasEffect(intervention.then, request)
   const body = request.body as RequestOf<'Metadata'>
   return metadataErrorLevel(body, request.apiVersion, intervention.error) !== undefined
 }

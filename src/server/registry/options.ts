@@ -1,5 +1,4 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { isObject } from '../start/is-object.ts'
 
 export const COMPATIBILITY_LEVELS = [
   'NONE',
@@ -21,12 +20,6 @@ export interface SchemaRegistryOptions {
   readonly compatibility?: CompatibilityLevel | undefined
 }
 
-/** False for the settings of a registry's client, such as a URL, which programs also pass. */
-export function asksForRegistry(value: unknown): value is SchemaRegistryOptions | true {
-  if (!isObject(value)) return value === true
-  return Object.keys(value).every((key) => key === 'port' || key === 'compatibility')
-}
-
 /** The registry's options with their defaults; undefined if it is off. Throws InvalidArgumentError. */
 export function registryOptionsOf({
   schemaRegistry,
@@ -37,7 +30,7 @@ export function registryOptionsOf({
   readonly sasl?: { readonly allowCleartextPasswords?: boolean | undefined } | undefined
   readonly tls?: unknown
 }): { readonly port: number; readonly compatibility: CompatibilityLevel } | undefined {
-  if (!asksForRegistry(schemaRegistry)) return undefined
+  if (schemaRegistry === undefined || schemaRegistry === false) return undefined
   const { port = 0, compatibility: given = 'BACKWARD' } =
     schemaRegistry === true ? {} : schemaRegistry
   const compatibility = COMPATIBILITY_LEVELS.find((level) => level === given.toUpperCase())

@@ -1,199 +1,156 @@
-import { inspect } from 'node:util'
-import { InvalidArgumentError } from '../../base/errors.ts'
-import { checkOptionNames } from '../../base/text/option-names.ts'
-import type { BrokerOptions } from '../broker-options.ts'
-import { asksForRegistry } from '../registry/options.ts'
-import { isObject } from './is-object.ts'
+/** The options of the broker's public functions, as `checkedOptions` takes them. */
+import {
+  BOOLEAN,
+  checkArgument,
+  FUNCTION,
+  internal,
+  isPlain,
+  OBJECT,
+  objectOf,
+  oneOf,
+  type OptionType,
+  type OptionTypes,
+  PATH,
+  required,
+  STRING,
+  WHOLE_NUMBER,
+} from '../../base/text/options.ts'
+import type { BrokerOptions, TlsIdentity } from '../broker-options.ts'
+import type { SaslOptions } from '../security/authentication.ts'
+import type { SaslUser } from '../security/users.ts'
 
-/** What the value of an option has to be. */
-export type OptionType =
-  | 'boolean'
-  | 'function'
-  | 'integer'
-  | 'string'
-  /** An object that is checked where it is used. */
-  | 'object'
-  /** Kafka's configs by name. Numbers and booleans are turned into strings. */
-  | 'configs'
-  | 'port'
-  | 'registry'
-  | 'topics'
-
-type OptionTypes = Readonly<Record<string, OptionType>>
-
-export const BROKER_OPTION_TYPES: Readonly<Record<keyof BrokerOptions, OptionType>> = {
-  acceptLoss: 'boolean',
-  advertised: 'object',
-  allowAnonymous: 'boolean',
-  backup: 'boolean',
-  brokerConfig: 'configs',
-  clock: 'object',
-  config: 'configs',
-  dir: 'string',
-  host: 'string',
-  lenientReplication: 'boolean',
-  nodeId: 'integer',
-  onClosed: 'function',
-  onFailure: 'function',
-  onOffline: 'function',
-  onTaskFailure: 'function',
-  onWritability: 'function',
-  port: 'port',
-  readOnly: 'boolean',
-  releaseVersion: 'string',
-  sasl: 'object',
-  schemaRegistry: 'registry',
-  tls: 'object',
-  toEnd: 'boolean',
-  topics: 'topics',
+/** A port may be a string of digits, because it often comes from an environment variable. */
+const PORT: OptionType = {
+  expected: 'a port from 0 to 65535',
+  accepts: (value) =>
+    ['number', 'string'].includes(typeof value) &&
+    /^\d+$/.test(String(value)) &&
+    Number(value) <= 65_535,
+  checked: Number,
 }
 
-const TOPIC_OPTION_TYPES: OptionTypes = {
-  config: 'configs',
-  partitions: 'integer',
-  replicationFactor: 'integer',
+const CONFIG_VALUE: OptionType = {
+  expected: 'a string',
+  accepts: (value) => ['string', 'number', 'bigint', 'boolean'].includes(typeof value),
 }
 
-const REGISTRY_OPTION_TYPES: OptionTypes = { compatibility: 'string', port: 'port' }
+const CONFIGS = byName("{ 'min.insync.replicas': '2' }", (value, name) => {
+  checkArgument(value, `the config ${name}`, CONFIG_VALUE)
+  return String(value)
+})
 
-/** The fields without which an option of the type `object` would fail much later, and what it looks like. */
-const SHAPES: Readonly<
-  Record<string, readonly [example: string, isRight: (value: Record<string, unknown>) => boolean]>
-> = {
-  advertised: [
-    '{ host, port }',
-    ({ host, port }) => typeof host === 'string' && port !== undefined,
-  ],
-  clock: [
-    '{ now(), after(ms, run) }',
-    ({ now, after }) => [now, after].every((each) => typeof each === 'function'),
-  ],
-  sasl: [
-    '{ users: [{ name, password }] }',
-    ({ users }) =>
-      Array.isArray(users) &&
-      users.every((user) => isObject(user) && typeof user['name'] === 'string'),
-  ],
-  tls: ['{ cert, key }', ({ cert, key }) => cert !== undefined && key !== undefined],
+const TOPIC = objectOf(
+  '{ partitions: 3 }',
+  { partitions: WHOLE_NUMBER, config: CONFIGS, replicationFactor: WHOLE_NUMBER },
+  // Kafka's admin clients have these names for a new topic.
+  {
+    configEntries: 'did you mean config?',
+    numPartitions: 'did you mean partitions?',
+    replicaAssignment: 'create the topic with an admin client',
+    replicas: 'did you mean replicationFactor?',
+  },
+)
+
+const REGISTRY = objectOf('{ port, compatibility }', { port: PORT, compatibility: STRING })
+
+const PEM: OptionType = {
+  expected: 'PEM, as a string or a Buffer',
+  accepts: (value) => [value].flat().every((each) => STRING.accepts(each) || Buffer.isBuffer(each)),
+  isSecret: true,
+}
+const PASSWORD: OptionType = { ...STRING, isSecret: true }
+
+const TLS = objectOf('{ cert, key }', {
+  cert: required(PEM),
+  key: required(PEM),
+  passphrase: PASSWORD,
+  minVersion: oneOf(['TLSv1', 'TLSv1.1', 'TLSv1.2', 'TLSv1.3']),
+} satisfies OptionTypes<TlsIdentity>)
+
+const USER = objectOf('{ name, password }', {
+  name: required(STRING),
+  password: PASSWORD,
+  verifiers: objectOf("{ 'SCRAM-SHA-256': scramVerifier(…) }", {
+    'SCRAM-SHA-256': { ...OBJECT, isSecret: true },
+    'SCRAM-SHA-512': { ...OBJECT, isSecret: true },
+  }),
+  isOfPlain: internal(BOOLEAN),
+} satisfies OptionTypes<SaslUser>)
+
+const SASL = objectOf('{ users: [{ name, password }] }', {
+  users: required(listOf('a user of sasl', { ...USER, isSecret: true })),
+  mechanisms: listOf('a mechanism of sasl', oneOf(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])),
+  allowCleartextPasswords: BOOLEAN,
+  isOfFile: internal(BOOLEAN),
+} satisfies OptionTypes<SaslOptions>)
+
+/** Those that a single broker and a test cluster both have. */
+export const SHARED_OPTION_TYPES = {
+  topics: byName('{ orders: { partitions: 3 } }', (topic, name) =>
+    checkArgument(topic, `the topic ${name}`, TOPIC),
+  ),
+  dir: PATH,
+  host: STRING,
+  port: PORT,
+  advertised: objectOf('{ host, port }', { host: required(STRING), port: required(PORT) }),
+  brokerConfig: CONFIGS,
+  config: CONFIGS,
+  tls: { ...TLS, isSecret: true },
+  sasl: { ...SASL, isSecret: true },
+  allowAnonymous: BOOLEAN,
+  acceptLoss: BOOLEAN,
+  schemaRegistry: {
+    expected: `true, or ${REGISTRY.expected}`,
+    accepts: (value) => BOOLEAN.accepts(value) || REGISTRY.accepts(value),
+    checked: (value, what) => (isPlain(value) ? checkArgument(value, what, REGISTRY) : value),
+    // The URL of another registry may have a login.
+    isSecret: true,
+  },
+  clock: {
+    expected: 'an object such as { now(), after(ms, run) }',
+    accepts: (value) => isPlain(value) && [value['now'], value['after']].every(FUNCTION.accepts),
+  },
+  onFailure: FUNCTION,
+  onTaskFailure: FUNCTION,
+} satisfies Partial<OptionTypes<BrokerOptions>>
+
+export const BROKER_OPTION_TYPES: OptionTypes<BrokerOptions> = {
+  ...SHARED_OPTION_TYPES,
+  backup: BOOLEAN,
+  lenientReplication: BOOLEAN,
+  nodeId: WHOLE_NUMBER,
+  readOnly: BOOLEAN,
+  releaseVersion: STRING,
+  toEnd: BOOLEAN,
+  onClosed: FUNCTION,
+  onOffline: FUNCTION,
+  onWritability: FUNCTION,
 }
 
-const EXPECTED: Readonly<Record<Exclude<OptionType, 'object'>, string>> = {
-  boolean: 'true or false',
-  configs: "an object such as { 'min.insync.replicas': '2' }",
-  function: 'a function',
-  integer: 'a whole number',
-  port: 'a port from 0 to 65535',
-  registry: 'true or { port, compatibility }',
-  string: 'a string',
-  topics: 'an object such as { orders: { partitions: 3 } }',
-}
-
-/** Options that other libraries have and that cannot be ignored, each with what to use here. */
-export const FOREIGN_OPTIONS: Readonly<Record<string, string>> = {
+/** Options that other libraries have, each with what to use here. */
+export const OPTION_HINTS: Readonly<Record<string, string>> = {
   acls: "brokerConfig switches ACLs on, with 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'",
+  brokers: 'startCluster({ brokers: 3 }) starts several brokers',
   ssl: 'did you mean tls?',
 }
 
-/** The same for the names that Kafka's admin clients have for a new topic. */
-const FOREIGN_TOPIC_OPTIONS: Readonly<Record<string, string>> = {
-  configEntries: 'did you mean config?',
-  numPartitions: 'did you mean partitions?',
-  replicaAssignment: 'create the topic with an admin client',
-  replicas: 'did you mean replicationFactor?',
-}
-
-/**
- * Checks the options of a public function for callers without a type checker. Unknown names follow {@link checkOptionNames}.
- * @param owner what has the options, for messages
- * @param refused names that ask for what the function does not do, each with a hint
- * @returns the known options that are set, with all values of configs as strings
- * @throws InvalidArgumentError for a misspelled or refused option, or a value of the wrong type
- */
-export function checkedOptions<Options>(
-  options: Options,
-  owner: string,
-  types: OptionTypes,
-  refused: Readonly<Record<string, string>> = {},
-): Options {
-  if (!isObject(options)) {
-    throw new InvalidArgumentError(`${owner} takes an object of options, not ${shown(options)}`, {
-      hint: `its options are ${Object.keys(types).sort().join(', ')}`,
-    })
-  }
-  const given = Object.entries(options).filter(([, value]) => value !== undefined && value !== null)
-  for (const [name, value] of given) {
-    // A client's setting under a name such as SCHEMA_REGISTRY is no misspelling.
-    const known = Object.keys(types).filter(
-      (each) => each === name || types[each] !== 'registry' || asksForRegistry(value),
-    )
-    checkOptionNames({ [name]: value }, owner, { known, refused: new Map(Object.entries(refused)) })
-  }
-  const entries = given.flatMap(([name, value]) => {
-    const type = Object.hasOwn(types, name) ? types[name] : undefined
-    // A program may leave an option out by writing `isSecure && { cert, key }`.
-    const isOff = value === false && type !== 'boolean'
-    return type === undefined || isOff ? [] : [[name, checkedValue(value, type, name, owner)]]
-  })
-  return Object.fromEntries(entries) as Options
-}
-
-function checkedValue(value: unknown, type: OptionType, name: string, owner: string): unknown {
-  const wrong = (expected: string): InvalidArgumentError =>
-    new InvalidArgumentError(
-      `the option ${name} of ${owner} must be ${expected}, not ${shown(value)}`,
-    )
-  switch (type) {
-    case 'object': {
-      const [example = 'an object', isRight = () => true] = SHAPES[name] ?? []
-      if (isObject(value) && isRight(value)) return value
-      // The value is not shown, because it may hold a key or a password.
-      throw new InvalidArgumentError(`the option ${name} of ${owner} must be ${example}`)
-    }
-    case 'configs':
-      if (!isObject(value)) throw wrong(EXPECTED[type])
-      return mapValues(value, (each, key) => configValue(each, key, owner))
-    case 'topics':
-      if (!isObject(value)) throw wrong(EXPECTED[type])
-      return mapValues(value, (each, key) =>
-        checkedOptions(each, `the topic ${key}`, TOPIC_OPTION_TYPES, FOREIGN_TOPIC_OPTIONS),
-      )
-    case 'registry':
-      if (value === true) return value
-      if (asksForRegistry(value)) return checkedOptions(value, name, REGISTRY_OPTION_TYPES)
-      process.emitWarning(`${owner} ignores ${name}, because it is not ${EXPECTED[type]}`, {
-        code: 'KAFKATS_UNKNOWN_OPTION',
-      })
-      return undefined
-    case 'port': {
-      // A port often comes from an environment variable.
-      const port = typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value
-      if (typeof port === 'number' && port === (port & 0xffff)) return port
-      throw wrong(EXPECTED[type])
-    }
-    case 'integer':
-    case 'boolean':
-    case 'function':
-    case 'string':
-      if (type === 'integer' ? Number.isInteger(value) : typeof value === type) return value
-      throw wrong(EXPECTED[type])
+/** An object whose names are the user's. A value that is undefined counts as absent. */
+function byName(example: string, checked: (value: unknown, name: string) => unknown): OptionType {
+  return {
+    expected: `an object such as ${example}`,
+    accepts: isPlain,
+    checked: (object) => {
+      const given = Object.entries(object as object).filter(([, value]) => value !== undefined)
+      return Object.fromEntries(given.map(([name, value]) => [name, checked(value, name)]))
+    },
   }
 }
 
-function configValue(value: unknown, name: string, owner: string): string {
-  if (['string', 'number', 'bigint', 'boolean'].includes(typeof value)) return String(value)
-  throw new InvalidArgumentError(
-    `the config ${name} of ${owner} must be a string, not ${shown(value)}`,
-  )
-}
-
-function mapValues(
-  object: Record<string, unknown>,
-  map: (value: unknown, key: string) => unknown,
-): object {
-  const given = Object.entries(object).filter(([, value]) => value !== undefined)
-  return Object.fromEntries(given.map(([key, value]) => [key, map(value, key)]))
-}
-
-export function shown(value: unknown): string {
-  return inspect(value, { depth: 0, maxArrayLength: 3, maxStringLength: 50, breakLength: Infinity })
+function listOf(what: string, type: OptionType): OptionType {
+  return {
+    expected: 'a list',
+    accepts: Array.isArray,
+    checked: (list) => (list as unknown[]).map((each) => checkArgument(each, what, type)),
+    isSecret: true,
+  }
 }

@@ -47,6 +47,7 @@ import { TopicManager } from '../topics/topic-manager.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
+import { ensureRecordsStay } from './for-programs.ts'
 import { ensureNoneExpires, wasRunByKafka } from './retention.ts'
 
 /** What a start takes away from one log. */
@@ -101,6 +102,8 @@ export interface StartPlanOptions {
   readonly topics: Readonly<Record<string, InitialTopic>>
   /** Start even if more is lost than kept, or retention would empty a partition. */
   readonly acceptLoss: boolean
+  /** Without `acceptLoss`, still remove the valid records that follow damage. */
+  readonly recoversAsKafka: boolean
   /** What the plan reads from: it knows later whether the directory is still the same. */
   readonly disk: UntouchedFileSystem
 }
@@ -149,6 +152,7 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
     // Nobody loses a topic that they have deleted.
     const removed = metadataLog?.state.removedTopics
     const unclaimed = topics.strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
+    if (!acceptLoss && !options.recoversAsKafka) ensureRecordsStay(root, losses)
     if (!acceptLoss) ensureMoreIsKept(logs, losses, unclaimed)
     const { offline } = logs
     const waiting = new Map(logs.waiting)

@@ -76,12 +76,14 @@ export interface ServedSource {
   readonly dirs: readonly string[]
 }
 
-/** The options of a single node, with those that only a config file can give. */
+/** The options of a single node, with those that only `serve` gives. */
 export interface SingleNodeOptions extends BrokerOptions, AccessOptions {
   /** Of the first listener; its security protocol by default. */
   readonly listenerName?: string | undefined
   /** The listeners after the first, each with its own security. */
   readonly moreListeners?: readonly NamedListener[] | undefined
+  /** After a crash the valid records that follow damage are removed as Kafka removes them, unless more would go than stay. */
+  readonly recoversAsKafka?: boolean | undefined
 }
 
 /** See `Broker.start`. */
@@ -170,6 +172,7 @@ async function startOnce(
         nodeId,
         topics,
         acceptLoss: options.acceptLoss === true,
+        recoversAsKafka: options.recoversAsKafka === true,
         disk,
       })
   try {

@@ -10,7 +10,7 @@ import type { Interception } from '../interceptors/interceptors.ts'
 import {
   checkedIntervention,
   interveneNext,
-  type Intervention,
+  type CheckedIntervention,
 } from '../interceptors/intervention.ts'
 import { isLoopback } from '../../base/platform/loopback.ts'
 import { hasPageHeaders, requestedHost } from '../security/web-pages.ts'
@@ -255,14 +255,14 @@ function fieldsOf(body: string): Iterable<readonly [string, string]> {
   }
 }
 
-function interventionOf(api: ApiName, parameters: Parameters): Intervention {
+function interventionOf(api: ApiName, parameters: Parameters): CheckedIntervention {
   const [error, action] = [parameters.get('error'), parameters.get('action')]
   const delayMs = optionalInteger(parameters, 'delayMs')
   const wrong = (message: string): InvalidArgumentError =>
     new InvalidArgumentError(message, {
       hint: 'a fault has error=NAME, action=close or action=close-after, or delayMs=N with or without one of these',
     })
-  let then: Intervention = 'pass'
+  let then: CheckedIntervention = 'pass'
   if (error !== undefined) {
     if (action !== undefined) throw wrong('a fault cannot have both an error and an action')
     then = checkedIntervention(api, { error })

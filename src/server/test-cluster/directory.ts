@@ -2,6 +2,8 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { META_PROPERTIES_NAME } from '../../storage/index.ts'
+import { ensureRecordsStay } from '../start/for-programs.ts'
+import { planRecovery } from '../start/plan.ts'
 
 /** Without a hyphen, because `broker-1` would be the name of a partition directory. */
 export function brokerDirectory(dir: string, brokerId: number): string {
@@ -39,4 +41,14 @@ export function checkClusterDirectory(dir: string, brokers: number): void {
       hint: `restore it, or ${hint}`,
     })
   }
+}
+
+/**
+ * A broker that has removed valid records may be elected, and the other replicas would then remove them too.
+ * @throws LossNotAcceptedError
+ */
+export function checkRecovery(dir: string, brokers: number): void {
+  const roots = Array.from({ length: brokers }, (_, i) => brokerDirectory(dir, i + 1))
+  for (const root of roots.filter((each) => existsSync(each)))
+    ensureRecordsStay(root, planRecovery(root, { configOf: () => ({}), acceptLoss: true }).losses)
 }

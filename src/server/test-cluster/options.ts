@@ -1,16 +1,17 @@
 import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
+import {
+  checkedOptions,
+  FUNCTION,
+  type OptionTypes,
+  WHOLE_NUMBER,
+} from '../../base/text/options.ts'
 import type { BrokerOptions, InitialTopic } from '../broker-options.ts'
 import { DEFAULT_HOST } from '../listen.ts'
 import { registryOptionsOf } from '../registry/options.ts'
 import { BrokerConfig } from '../config/broker-config.ts'
 import { checkAccess } from '../security/access.ts'
 import { securityProtocolOf } from '../security/protocol.ts'
-import {
-  BROKER_OPTION_TYPES,
-  checkedOptions,
-  FOREIGN_OPTIONS,
-  type OptionType,
-} from '../start/option-types.ts'
+import { BROKER_OPTION_TYPES, OPTION_HINTS, SHARED_OPTION_TYPES } from '../start/option-types.ts'
 import { DEFAULT_TIMEOUT_MS } from '../testing/test-target.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
@@ -42,6 +43,8 @@ export interface ClusterOptions extends Pick<
    * Without it the cluster uses a temporary directory that `close()` removes.
    */
   readonly dir?: string | undefined
+  /** Continue with `dir` even if recovery removes valid records that follow damage; otherwise that is refused, and nothing is changed. */
+  readonly acceptLoss?: boolean | undefined
   /** Where the brokers listen for clients; 127.0.0.1 unless given. Replication and the controller stay on loopback. */
   readonly host?: string | undefined
   /** The port of broker 1; the others take the following ones. Free ports unless given. */
@@ -60,39 +63,17 @@ const MAX_PORT = 65_535
 /** How often the nodes of an idle cluster exchange requests. */
 export const IDLE_MS = 4000
 
-const SHARED = [
-  'advertised',
-  'allowAnonymous',
-  'brokerConfig',
-  'clock',
-  'config',
-  'dir',
-  'host',
-  'onFailure',
-  'onTaskFailure',
-  'port',
-  'sasl',
-  'schemaRegistry',
-  'tls',
-  'topics',
-] as const
-
-const OPTION_TYPES: Readonly<Record<keyof ClusterOptions, OptionType>> = {
-  ...(Object.fromEntries(SHARED.map((name) => [name, BROKER_OPTION_TYPES[name]])) as Record<
-    (typeof SHARED)[number],
-    OptionType
-  >),
-  brokers: 'integer',
-  onLog: 'function',
-  timeoutMs: 'integer',
+const OPTION_TYPES: OptionTypes<ClusterOptions> = {
+  brokers: WHOLE_NUMBER,
+  ...SHARED_OPTION_TYPES,
+  onLog: FUNCTION,
+  timeoutMs: WHOLE_NUMBER,
 }
 
-const REFUSED_OPTIONS: Readonly<Record<string, string>> = {
-  ...FOREIGN_OPTIONS,
+const HINTS: Readonly<Record<string, string>> = {
+  ...OPTION_HINTS,
   ...Object.fromEntries(
-    Object.keys(BROKER_OPTION_TYPES)
-      .filter((name) => !Object.hasOwn(OPTION_TYPES, name))
-      .map((name) => [name, 'only startBroker has it']),
+    Object.keys(BROKER_OPTION_TYPES).map((name) => [name, 'only startBroker has it']),
   ),
 }
 
@@ -107,7 +88,7 @@ export interface ClusterSetup extends ClusterOptions {
 
 /** @throws InvalidArgumentError, InvalidConfigError */
 export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
-  const options = checkedOptions(given, 'startCluster', OPTION_TYPES, REFUSED_OPTIONS)
+  const options = checkedOptions(given, 'startCluster', OPTION_TYPES, HINTS)
   const { brokers = 3, host = DEFAULT_HOST, port = 0, timeoutMs = DEFAULT_TIMEOUT_MS } = options
   if (brokers < 1 || brokers > MAX_BROKERS) {
     throw new InvalidArgumentError(`a test cluster has 1 to ${MAX_BROKERS} brokers, not ${brokers}`)
@@ -118,7 +99,7 @@ export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
   checkAccess([listener], new BrokerConfig(options.brokerConfig), options)
   registryOptionsOf(options)
   for (const first of [port, advertised?.port ?? 0]) {
-    if (Number(first) + brokers - 1 <= MAX_PORT) continue
+    if (first + brokers - 1 <= MAX_PORT) continue
     throw new InvalidArgumentError(`${brokers} brokers do not fit on the ports from ${first} on`)
   }
   for (const [name, { replicationFactor = 1 }] of Object.entries(options.topics ?? {})) {

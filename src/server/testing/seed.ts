@@ -1,4 +1,4 @@
-import { types } from 'node:util'
+import { inspect, types } from 'node:util'
 import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
 import { BrokerRefusedError, InvalidArgumentError } from '../../base/errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
@@ -7,8 +7,7 @@ import { partitionForKey } from '../../records/murmur2.ts'
 import type { RecordInput } from '../../records/record.ts'
 import { whenReplicated } from '../replicas/delayed-produce.ts'
 import { isInternalTopic, type Partition } from '../replicas/partition.ts'
-import { isObject } from '../start/is-object.ts'
-import { shown } from '../start/option-types.ts'
+import { isPlain } from '../../base/text/options.ts'
 import type { SeedRecord } from './test-records.ts'
 import {
   ensureWritable,
@@ -61,7 +60,7 @@ function findWritableLeader(target: TestTarget, topic: string, index: number): L
 
 function checkedRecord(record: SeedRecord, name: string, partitionCount: number): CheckedRecord {
   const given: unknown = record
-  if (!isObject(given) || Object.keys(given).some((field) => !FIELDS.includes(field))) {
+  if (!isPlain(given) || Object.keys(given).some((field) => !FIELDS.includes(field))) {
     throw wrong(name, 'an object with some of key, value, headers, partition and timestamp', given)
   }
   const key = bytesOf(record.key, `the key of ${name}`)
@@ -71,7 +70,7 @@ function checkedRecord(record: SeedRecord, name: string, partitionCount: number)
     throw wrong(`the partition of ${name}`, `from 0 to ${partitionCount - 1}`, partition)
   }
   const timestamp = timestampOf(record.timestamp, `the timestamp of ${name}`)
-  if (!isObject(headers))
+  if (!isPlain(headers))
     throw wrong(`the headers of ${name}`, 'an object of values by name', headers)
   return {
     key,
@@ -105,7 +104,8 @@ function bytesOf(value: unknown, name: string): Uint8Array | null {
 }
 
 function wrong(name: string, expected: string, value: unknown): InvalidArgumentError {
-  return new InvalidArgumentError(`${name} must be ${expected}, not ${shown(value)}`)
+  const limits = { depth: 0, maxArrayLength: 3, maxStringLength: 50, breakLength: Infinity }
+  return new InvalidArgumentError(`${name} must be ${expected}, not ${inspect(value, limits)}`)
 }
 
 function batchesOf(records: readonly CheckedRecord[], { topic, log }: Partition): Buffer[] {

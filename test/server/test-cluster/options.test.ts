@@ -1,37 +1,36 @@
 import { expect, test } from 'vitest'
 import { startBroker, startCluster } from '../../../src/server/index.ts'
 import { served } from '../../support/server/served.ts'
-import { processWarnings } from '../../support/process-warnings.ts'
 
 type Mistake = readonly [options: unknown, message: string, hint?: string]
 
 const OF_BOTH: readonly Mistake[] = [
   [
     { topics: ['orders'] },
-    "must be an object such as { orders: { partitions: 3 } }, not [ 'orders' ]",
+    'must be an object such as { orders: { partitions: 3 } }, but it is [Array]',
   ],
-  [{ topics: 'orders' }, 'the option topics of'],
-  [{ topics: new Map([['orders', {}]]) }, 'the option topics of'],
-  [{ topics: { orders: 3 } }, 'the topic orders takes an object of options, not 3'],
+  [{ topics: 'orders' }, 'the option topics must'],
+  [{ topics: new Map([['orders', {}]]) }, 'the option topics must'],
+  [{ topics: { orders: 3 } }, 'the topic orders must be an object such as { partitions: 3 }'],
   [
     { topics: { orders: { numPartitions: 3 } } },
     'has no option numPartitions',
     'did you mean partitions?',
   ],
-  [{ topics: { orders: { partitions: '3' } } }, "must be a whole number, not '3'"],
+  [{ topics: { orders: { partitions: '3' } } }, "must be a whole number from 0 on, but it is '3'"],
   [{ topics: { orders: { partitions: 0 } } }, 'orders cannot have 0 partitions'],
   [{ topics: { orders: { replicationFactor: 4 } } }, 'the topic orders cannot have 4 replicas on'],
   [{ topics: { orders: { config: { 'retention.ms': 'soon' } } } }, 'retention.ms'],
   [{ topic: { orders: {} } }, 'has no option topic', 'did you mean topics?'],
   [{ brokerconfig: {} }, 'has no option brokerconfig', 'did you mean brokerConfig?'],
-  [{ brokerConfig: ['num.partitions=3'] }, 'the option brokerConfig of'],
-  [{ brokerConfig: { 'num.partitions': null } }, 'the config num.partitions of'],
-  [{ port: 70_000 }, 'must be a port from 0 to 65535, not 70000'],
-  [{ sasl: { user: 'a', password: 'secret' } }, 'must be { users: [{ name, password }] }'],
+  [{ brokerConfig: ['num.partitions=3'] }, 'the option brokerConfig must'],
+  [{ brokerConfig: { 'num.partitions': null } }, 'the config num.partitions must'],
+  [{ port: 70_000 }, 'must be a port from 0 to 65535, but it is 70000'],
+  [{ sasl: { user: 'a', password: 'secret' } }, 'sasl has no option user', 'did you mean users?'],
   [{ ssl: true }, 'has no option ssl', 'did you mean tls?'],
-  [{ tls: true }, 'must be { cert, key }'],
+  [{ tls: true }, 'must be an object such as { cert, key }'],
   [{ onFailure: 'log' }, 'must be a function'],
-  [9092, 'takes an object of options, not 9092'],
+  [9092, 'but it is 9092'],
 ]
 
 const MISTAKES: readonly (readonly [(options: never) => Promise<unknown>, ...Mistake])[] = [
@@ -71,15 +70,18 @@ test('numbers and booleans are taken as the values of configs', async () => {
   expect(broker.bootstrapServers).toEqual([`127.0.0.1:${broker.address.port}`])
 })
 
-test("a client's options are ignored with a warning, and null or false leaves an option out", async () => {
-  const warnings = processWarnings()
-  const absent = { tls: null, sasl: false, port: null }
-  const topics = { orders: { partitions: null, owner: 'shop' } }
-  const broker = await served({ clientId: 'shop', brokers: [], topics, ...absent } as never)
-  expect([...broker.logs.logs.keys()]).toEqual(['orders-0'])
-  expect(warnings).toEqual([
-    'startBroker has no option clientId, and ignores it',
-    'startBroker has no option brokers, and ignores it',
-    'the topic orders has no option owner, and ignores it',
-  ])
+test('a port may come from an environment variable', async () => {
+  const broker = await served({ port: '0' as never })
+  expect(broker.address.port).toBeGreaterThan(0)
+})
+
+test.for([
+  { tls: 'secret' },
+  { tls: { cert: 'cert', key: ['secret', 1] } },
+  { sasl: 'ada:secret' },
+  { sasl: { users: 'ada:secret' } },
+  { sasl: { users: ['ada:secret'] } },
+  { schemaRegistry: 'http://ada:secret@registry.example' },
+])('no message shows a key or a password (%#)', async (options) => {
+  await expect(startBroker(options as never)).rejects.toThrow(/^(?!.*secret).* must be /)
 })

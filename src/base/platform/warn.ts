@@ -1,4 +1,4 @@
-/** Takes the notes of a program that gives no `onNote`. */
+/** Gives a note to a program that has no callback for it. */
 export function warn(text: string): void {
   process.emitWarning(text, { type: 'KafkatsWarning', code: 'KAFKATS_LOG_NOTE' })
 }
