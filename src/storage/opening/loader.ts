@@ -16,7 +16,9 @@ import {
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX,
   logFileName,
+  offsetIndexFileName,
   offsetOfFileName,
+  offsetsOfFiles,
   timeIndexFileName,
 } from '../files/names.ts'
 import { entriesOf } from '../files/file-operations.ts'
@@ -172,6 +174,7 @@ export class LogLoader {
   /** Removes what is doomed or unfinished; returns the names of the `.swap` files that count. */
   #removeTemporaryFiles(): readonly string[] {
     const names = this.#files([DELETED_SUFFIX, CLEANED_SUFFIX, SWAP_SUFFIX])
+    this.#removeIndexesOfDeleted(names)
     for (const name of names) {
       if (name.endsWith(DELETED_SUFFIX) && !name.endsWith(KRAFT_SNAPSHOT_SUFFIX + DELETED_SUFFIX)) {
         this.#remove(name, 'it was already deleted from the log')
@@ -185,6 +188,17 @@ export class LogLoader {
       }
     }
     return finished
+  }
+
+  /** They go before their deleted log: a crash would leave them as the proof of a lost segment. */
+  #removeIndexesOfDeleted(names: readonly string[]): void {
+    const { fs, dir } = this.#params.context
+    const has = (name: string): boolean => fs.exists(pathIn(dir, name))
+    for (const base of offsetsOfFiles(names, LOG_SUFFIX + DELETED_SUFFIX)) {
+      const index = offsetIndexFileName(base)
+      if (has(index) && !has(logFileName(base)) && !has(logFileName(base, SWAP_SUFFIX)))
+        this.#remove(index, 'it has no log file')
+    }
   }
 
   /** Completes an interrupted swap: the compacted files replace their sources. */

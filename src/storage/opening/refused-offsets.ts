@@ -77,7 +77,7 @@ function findMovedEnd(
   { segments, logEndOffset }: CheckpointedLog,
   proof: LossProof,
 ): { readonly file: string; readonly offset: bigint } | undefined {
-  if (!proof.hasSnapshotBelow(logEndOffset)) return undefined
+  if (!proof.wasClosedBelow(logEndOffset)) return undefined
   const lastOffset = logEndOffset - 1n
   const active = segments.at(-1)
   const baseOffset = active?.translateOffset(lastOffset)?.baseOffset

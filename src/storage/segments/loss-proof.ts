@@ -10,6 +10,7 @@ import {
   OFFSET_INDEX_SUFFIX,
   offsetIndexFileName,
   offsetsOfFiles,
+  PARTITION_LOCK_NAME,
   SNAPSHOT_SUFFIX,
   SWAP_SUFFIX,
   timeIndexFileName,
@@ -27,6 +28,8 @@ export interface ProvingFiles {
   readonly lostSegments: readonly bigint[]
   /** The offset of the newest producer snapshot. The log once ended there. */
   readonly newestSnapshot?: bigint | undefined
+  /** A writer has the log, or has died with it. */
+  readonly isLocked?: boolean
 }
 
 /** Offsets that an index names, and that no segment has. */
@@ -49,6 +52,7 @@ export function provingFilesIn(names: readonly string[], logStartOffset = 0n): P
       (base) => !known.has(base) && !isDeleted(base),
     ),
     newestSnapshot: offsetsOf(SNAPSHOT_SUFFIX).at(-1),
+    isLocked: names.includes(PARTITION_LOCK_NAME),
   }
 }
 
@@ -61,12 +65,15 @@ export class LossProof {
   readonly #fs: FileSystem
   readonly #dir: string
   readonly #newestSnapshot: bigint | undefined
+  /** Undefined while a writer's lock is there: a power cut can bring back the snapshots and indexes from before a truncation. */
+  readonly #closedAt: bigint | undefined
   #lostSegments: readonly bigint[]
 
   constructor(fs: FileSystem, dir: string, files: ProvingFiles) {
     this.#fs = fs
     this.#dir = dir
     this.#newestSnapshot = files.newestSnapshot
+    this.#closedAt = files.isLocked === true ? undefined : files.newestSnapshot
     this.#lostSegments = files.lostSegments
   }
 
@@ -96,7 +103,7 @@ export class LossProof {
     )
     if (lost !== undefined) return this.#loss(lost, what)
     // After a crash an index may be ahead of its log, or left from before a truncation.
-    const closedAt = this.#newestSnapshot ?? 0n
+    const closedAt = this.#closedAt ?? 0n
     if (closedAt <= nextOffset) return undefined
     const isNamed =
       tail === 'incomplete'
@@ -110,9 +117,8 @@ export class LossProof {
     return (this.#newestSnapshot ?? offset) > offset
   }
 
-  /** Whether the log has grown since it was last closed or rolled. */
-  hasSnapshotBelow(offset: bigint): boolean {
-    return (this.#newestSnapshot ?? offset) < offset
+  wasClosedBelow(offset: bigint): boolean {
+    return (this.#closedAt ?? offset) < offset
   }
 
   /** Removes the indexes of the lost segments that a writer's log has left behind, so that they prove nothing. */
@@ -134,7 +140,7 @@ export class LossProof {
     expectedOffset: bigint,
   ): boolean {
     const rightEnd = expectedOffset + batch.lastOffset - batch.baseOffset + 1n
-    if (batch.baseOffset <= expectedOffset || rightEnd !== this.#newestSnapshot) return false
+    if (batch.baseOffset <= expectedOffset || rightEnd !== this.#closedAt) return false
     // A truncation inside a batch leaves a gap and a snapshot too, and a writer continues there.
     if (this.#isWrittenSinceClosing(segment, batch.maxTimestamp)) return false
     // That writer may have closed the log since the names were listed.

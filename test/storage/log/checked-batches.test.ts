@@ -1,7 +1,9 @@
 import {
   appendFileSync,
+  cpSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   truncateSync,
   writeFileSync,
@@ -182,6 +184,30 @@ test.each([1n, 99n])(
     expect(walked(late)).toEqual(expected)
   },
 )
+
+test('the snapshot and the index from before a truncation prove nothing after a power cut', () => {
+  const dir = closed({ 'index.interval.bytes': '0' })
+  const killed = join(temporaryFolder(), 't-0')
+  const log = opened(dir, { config: { 'segment.index.bytes': '64' } })
+  cpSync(dir, killed, { recursive: true })
+  log.close()
+  truncateSync(pathOf(killed, 8), BATCH_BYTES)
+  expect(walked(opened(killed))).toEqual(range(0, 9))
+  expect(walked(opened(killed, { lock: { isAlive: () => false } }))).toEqual(range(0, 9))
+})
+
+test('a deletion that two crashes have interrupted is no loss', () => {
+  const dir = closed()
+  renameSync(pathOf(dir, 8), `${pathOf(dir, 8)}.deleted`)
+  const remove = diskFileSystem.remove.bind(diskFileSystem)
+  const spy = vi.spyOn(diskFileSystem, 'remove').mockImplementation((path) => {
+    remove(path)
+    if (path.endsWith('.log.deleted')) throw new Error('crash')
+  })
+  expect(() => Log.open(dir)).toThrow('crash')
+  spy.mockRestore()
+  expect(walked(opened(dir, {}))).toEqual(range(0, 8))
+})
 
 test('a first batch that has moved below the start of the walk is not passed', () => {
   const dir = closed()
