@@ -110,7 +110,12 @@ describe('a lost directory', () => {
     const third = join(disks, 'node-3')
     for (const dir of [a, join(third, 'gone-0')]) remove(dir)
     expect(await exits(3, Recover, root, '--from', third)).toContain('no source has a copy')
-    const results = await recover(third, { from: root, dryRun: true, brokerIsStopped: true })
+    const results = await recover(third, {
+      from: root,
+      dryRun: true,
+      brokerIsStopped: true,
+      onError: () => undefined,
+    })
     expect([results].flat().map(({ partition }) => partition)).not.toContain(join(third, 'gone-0'))
   })
 })

@@ -1,4 +1,4 @@
-import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
 import Export from '../../src/commands/export.ts'
@@ -203,10 +203,19 @@ describe('recover', () => {
     const root = temporaryFolder()
     cpSync(DAMAGED, join(root, 'ledger-0'), { recursive: true })
     cpSync(ORDERS, join(root, 'orders-0'), { recursive: true })
-    expect(await recover(root)).toMatchObject([
+    await expect(recover(root)).rejects.toThrow(LossNotAcceptedError)
+    const onError = vi.fn()
+    expect(await recover(root, { onError })).toMatchObject([
       { error: { code: 'KAFKATS_LOSS_NOT_ACCEPTED' } },
       { logEndOffset: 2000n },
     ])
+    expect(onError).toHaveBeenCalledExactlyOnceWith(expect.any(LossNotAcceptedError))
+  })
+
+  test('rejects if a log needs another repair', async () => {
+    const dir = join(copyFixture('broker-4.1.0'), 'keyed-0')
+    rmSync(join(dir, 'partition.metadata'))
+    await expect(recover(dir)).rejects.toThrow(/keyed-0 needs another repair: .*reindex/)
   })
 })
 

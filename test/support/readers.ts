@@ -283,7 +283,12 @@ export const READERS: Readonly<Record<string, Reader>> = {
   'recover()': {
     answer: called(async (paths, options) => {
       const results = [
-        await recover(paths, { ...options, dryRun: true, brokerIsStopped: true }),
+        await recover(paths, {
+          ...options,
+          dryRun: true,
+          brokerIsStopped: true,
+          onError: () => undefined,
+        }),
       ].flat()
       return sum(
         results.map((each) => {
