@@ -155,14 +155,11 @@ describe('the verdict', () => {
     expect(verdictsOn(dir)).toEqual(['lost 450-900', 'lost 1350-1800'])
   })
 
-  it('stays the same in an adopted copy, which has a config for every topic', async () => {
-    for (const [dir, verdict] of [
-      [without(alone(), 900n), 'unknown 900-1350'],
-      [without(inBroker(), 900n), 'lost 900-1350'],
-    ] as const) {
+  it('finds no loss in an adopted copy, whose gap was unproven or was accepted', async () => {
+    for (const args of [[without(alone(), 900n)], [without(inBroker(), 900n), '--accept-loss']]) {
       const root = temporaryFolder()
-      await succeeds(Adopt, dir, '--into', root, '--accept-loss')
-      expect(verdictsOn(join(root, 'orders-none-0'))).toEqual([verdict])
+      await succeeds(Adopt, ...args, '--into', root)
+      expect(verdictsOn(join(root, 'orders-none-0'))).toEqual(['unknown 900-1350'])
     }
   })
 
