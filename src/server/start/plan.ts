@@ -8,6 +8,7 @@ import {
   ChangeRefused,
   damageOf,
   diskFileSystem,
+  ensureLossAccepted,
   ensureNoBroker,
   type FileChange,
   type FileSystem,
@@ -47,7 +48,6 @@ import { TopicManager } from '../topics/topic-manager.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
-import { ensureRecordsStay } from './for-programs.ts'
 import { ensureNoneExpires, wasRunByKafka } from './retention.ts'
 
 /** What a start takes away from one log. */
@@ -152,8 +152,11 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
     // Nobody loses a topic that they have deleted.
     const removed = metadataLog?.state.removedTopics
     const unclaimed = topics.strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
-    if (!acceptLoss && !options.recoversAsKafka) ensureRecordsStay(root, losses)
-    if (!acceptLoss) ensureMoreIsKept(logs, losses, unclaimed)
+    if (!acceptLoss) {
+      ensureNoneEmptied(logs, losses)
+      if (!options.recoversAsKafka) ensureRecordsStay(root, losses)
+      ensureMoreIsKept(logs, losses, unclaimed)
+    }
     const { offline } = logs
     const waiting = new Map(logs.waiting)
     if (mayBeBackup) ensureNoneExpires(logs)
@@ -359,6 +362,16 @@ function ensureNoneEmptied(logs: LogManager, losses: readonly LogLoss[]): void {
   )
 }
 
+/** Throws LossNotAcceptedError if recovery would remove valid records from the logs of a directory. */
+export function ensureRecordsStay(root: string, losses: readonly LogLoss[]): void {
+  ensureLossAccepted(
+    losses.map(({ name, records }) => ({ dir: join(root, name), records })),
+    false,
+    () =>
+      advice`${kafkats('verify', { dirs: [root] })} names the repair; acceptLoss: true removes them, and keeps a backup`,
+  )
+}
+
 /** @throws LossNotAcceptedError */
 function ensureMoreIsKept(
   logs: LogManager,
@@ -376,10 +389,7 @@ function ensureMoreIsKept(
   const aside = sum(strays.map((stray) => stray.logEndOffset - stray.logStartOffset))
   if (removed + aside === 0n) return
   const kept = sum([...logs.logs.values()].map(({ log }) => log.logEndOffset - log.logStartOffset))
-  if (removed + aside <= kept) {
-    ensureNoneEmptied(logs, losses)
-    return
-  }
+  if (removed + aside <= kept) return
   const parts = [
     ...(removed > 0n ? [`${removed} offsets would be removed`] : []),
     ...(aside > 0n

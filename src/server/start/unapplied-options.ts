@@ -4,7 +4,7 @@ import { unusedNotes } from '../config/unused-configs.ts'
 import type { BrokerServices } from '../services.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 
-type WantedTopics = Readonly<
+export type WantedTopics = Readonly<
   Record<string, InitialTopic & { readonly replicationFactor?: number | undefined }>
 >
 type Value = number | string | undefined

@@ -2,8 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { META_PROPERTIES_NAME } from '../../storage/index.ts'
-import { ensureRecordsStay } from '../start/for-programs.ts'
-import { planRecovery } from '../start/plan.ts'
+import { ensureRecordsStay, planRecovery } from '../start/plan.ts'
 
 /** Without a hyphen, because `broker-1` would be the name of a partition directory. */
 export function brokerDirectory(dir: string, brokerId: number): string {

@@ -99,7 +99,7 @@ describe.each(Object.entries(IMITATIONS))('on %s', (system, imitate) => {
     const { stdout } = await runCommand(Info, [root])
     expect(stdout).not.toMatch(/is running +yes/)
     expect(stdout.includes('unknown whether a broker')).toBe(process.platform !== 'linux')
-    await succeeds(Recover, [dir, '--broker-is-stopped'])
+    await succeeds(Recover, [dir, '--broker-is-stopped', '--accept-loss'])
   })
 })
 

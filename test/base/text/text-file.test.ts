@@ -76,14 +76,10 @@ describe('files that Kafka reads too', () => {
   const options = { file: 'server.properties', hasTls: false, hasUsers: false }
   const saved = (text: string): string => Buffer.from(`\ufeff${text}`).toString('latin1')
 
-  test('keep their byte order mark, which the message names', () => {
-    const settings = 'process.roles=broker,controller\nnode.id=1\n'
-    expect(() => readServerProperties(saved(settings), options)).toThrow(
-      expect.objectContaining({ hint: expect.stringContaining('byte order mark') as string }),
-    )
+  test('may begin with a byte order mark', () => {
     const listeners = 'listeners=PLAINTEXT://:9092,C://:9093\ncontroller.listener.names=C\n'
-    const { notes } = readServerProperties(saved(`x=1\n${settings}${listeners}`), options)
-    expect(notes[0]).toContain('its first line has no effect')
+    const text = `process.roles=broker,controller\nnode.id=1\n${listeners}`
+    expect(readServerProperties(saved(text), options)).toEqual(readServerProperties(text, options))
   })
 
   test('may have a long line, and many continued ones', () => {

@@ -117,7 +117,8 @@ it.each([
       brokerIsStopped: true,
     },
   )
-  expect(kept).toMatchObject({ logStartOffset: 1n, segmentsRemoved: 1 })
+  // A broker would delete the segment, whereas `retain` goes by the age of its records.
+  expect(kept).toMatchObject({ logStartOffset: 0n, segmentsRemoved: 0 })
 })
 
 it.each(['.log', '', 'index'])(
