@@ -129,7 +129,7 @@ the same command. A topic with tiered storage is refused.`
       )
     } finally {
       if (done.length > 0) this.print(erasureText(done, layout))
-      if (options.dryRun) this.reportRefusal(done, options)
+      if (options.dryRun) this.reportRefusal(() => ensureAccepted(done, options))
       for (const { partition, remainingCopies = [] } of done)
         for (const error of remainingErrors(partition, remainingCopies)) this.reportError(error)
     }

@@ -156,7 +156,12 @@ log-start-offset-checkpoint.`
       for (const [partition, result] of done) results.set(partition, result)
     }
     this.print(text([...results.values()]))
-    if (options.dryRun) this.reportRefusal(passes, options)
+    if (options.dryRun) {
+      this.reportRefusal(() => {
+        if (!isAgreed) refuseUnknownTopics(planned)
+        ensureAccepted(passes, options)
+      })
+    }
     return [...results.values()]
   }
 

@@ -210,7 +210,6 @@ not start if it would ignore a config or an ACL that keeps clients out.`
         acceptLoss: flags['accept-loss'],
         onNote,
         onPlanned,
-        losses: from.losses,
       },
       this.interruption,
     )

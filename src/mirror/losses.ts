@@ -34,6 +34,9 @@ export interface MirrorLoss {
   readonly isWholeLog: boolean
 }
 
+const OLDER_COPY_HINT =
+  'only an older copy of the mirror may still have them; later runs do not fail for them'
+
 interface MendOptions extends MirrorOrigin {
   readonly cluster: Cluster
   readonly catalog: Catalog
@@ -68,7 +71,11 @@ export async function mendLosses(
         const lost = { partition, firstOffset: range.from, lastOffset: range.to - 1n }
         const text = lostOffsetsText(topic, lost)
         const dir = join(root, nameOf(loss))
-        const hint = `"kafkats recover ${shellQuoted(dir)} --from COPY" takes them from another backup; later runs do not fail for them`
+        // The log then begins after them, and `recover` puts nothing before a log's start.
+        const isAtStart = loss.isWholeLog || loss.where === 'start'
+        const hint = isAtStart
+          ? OLDER_COPY_HINT
+          : `"kafkats recover ${shellQuoted(dir)} --from COPY" takes them from another backup; later runs do not fail for them`
         if (recordLoss(root, topic, { ...lost, timestamp: now() }))
           onLoss(new CorruptBatchError(text, { file: dir, hint, kafkaError: undefined }))
         else onNote(text)
@@ -132,7 +139,7 @@ function reportKeptLog(loss: MirrorLoss, clusterStart: bigint, options: MendOpti
       `the mirror has lost the whole log of ${nameOf(loss)}, and with it what it had kept of ${what}`,
       {
         file: join(root, nameOf(loss)),
-        hint: 'only an older copy of the mirror may still have them; later runs do not fail for them',
+        hint: OLDER_COPY_HINT,
         kafkaError: undefined,
       },
     ),

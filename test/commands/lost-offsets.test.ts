@@ -3,6 +3,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { basename, dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
+import { Log } from '../../src/index.ts'
 import { recover } from '../../src/operations/index.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
@@ -115,6 +116,27 @@ it.each([
   else await expectStatus(0, 'verify DIR', dir)
 })
 
+it.each([
+  [
+    'has truncated',
+    () => undefined,
+    (dir: string) => {
+      const log = Log.open(dir)
+      log.truncateTo(1000n)
+      log.close()
+    },
+  ],
+  [
+    'has accepted a lost end',
+    LOSSES['lost log of the last segment'],
+    (dir: string) => Log.open(dir, { acceptLoss: true }).close(),
+  ],
+])('a writer needs no consent after a program %s', async (_, harm, program) => {
+  const dir = harmed(harm)
+  program(dir)
+  await expectStatus(0, 'append DIR --value v', dir)
+})
+
 it.each(WRITERS)('after a power cut, %s needs no consent', async (line) => {
   await expectStatus(0, line, harmed(tearLastBatch))
 })
@@ -152,7 +174,7 @@ describe.each([
       expect(await expectStatus(3, 'verify ROOT', dir)).toContain('K26-partition-lost')
       await expectStatus(0, `${line} --accept-loss`, dir)
       await expectStatus(0, line.replace('recover DIR', 'recover ROOT'), dir)
-      expect((await run('verify ROOT', dir)).output).not.toContain('K26')
+      expect((await run('verify ROOT', dir)).output).not.toMatch(/K26|K8/)
     },
   )
 
@@ -208,12 +230,19 @@ describe('what a broker would hide or wrongly serve', () => {
   })
 })
 
-it('a rebuilt log-start-offset-checkpoint keeps deleted records deleted', async () => {
-  const dir = join(copyFixture('broker-4.1.0'), 'trimmed-0')
-  const path = join(dirname(dir), 'log-start-offset-checkpoint')
-  const before = readFileSync(path, 'utf8')
-  expect(before).toContain('trimmed 0 ')
-  writeFileSync(path, Buffer.alloc(before.length))
-  await expectStatus(0, 'reindex ROOT', dir)
-  expect(readFileSync(path, 'utf8')).toBe(before)
-})
+it.each([
+  ['zeroed', (path: string) => writeFileSync(path, Buffer.alloc(20))],
+  ['empty', (path: string) => writeFileSync(path, '')],
+  ['missing', (path: string) => rmSync(path)],
+])(
+  'a %s log-start-offset-checkpoint is rebuilt, and deleted records stay deleted',
+  async (_, harm) => {
+    const dir = join(copyFixture('broker-4.1.0'), 'trimmed-0')
+    const path = join(dirname(dir), 'log-start-offset-checkpoint')
+    const before = readFileSync(path, 'utf8')
+    expect(before).toContain('trimmed 0 ')
+    harm(path)
+    await expectStatus(0, 'reindex ROOT', dir)
+    expect(readFileSync(path, 'utf8')).toBe(before)
+  },
+)

@@ -105,12 +105,12 @@ it('needs a topic or consent for a whole directory without metadata', async () =
   const { root, metadata } = withoutMetadata()
   const before = folderState(root)
   const dirs = readdirSync(root).flatMap((name) => (/-\d+$/.test(name) ? join(root, name) : []))
-  for (const argv of [[root], [root, '--json'], dirs]) {
+  for (const argv of [[root], [root, '--json'], [root, '--dry-run'], dirs]) {
     const { exitStatus, output } = await runCommand(Retain, [...argv, ALL, '--no-backup'])
     expect(output).toMatch(/up to \d+ records of .*compacted.*--topic.*--accept-loss/s)
     expect(exitStatus).toBe(3)
   }
-  await succeeds(Retain, root, ALL, '--dry-run')
+  await succeeds(Retain, root, ALL, '--dry-run', '--yes')
   expect(folderState(root)).toEqual(before)
 
   // This removes only a segment below the log start.

@@ -98,9 +98,9 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
   }
 
   /** Ends a dry run with the refusal that the repair itself would meet. */
-  protected reportRefusal(plans: readonly RepairResult[], options: RepairOptions): void {
+  protected reportRefusal(ensure: () => void): void {
     try {
-      ensureAccepted(plans, options)
+      ensure()
     } catch (error) {
       if (this.jsonEnabled()) this.setExitStatus(this.exitStatusOf(error))
       else this.reportError(error)
@@ -182,7 +182,7 @@ export abstract class PartitionRepairCommand<
     }
     const result = this.consequences.addTo(repair(target, options), target)
     this.print(text(result, layout))
-    if (options.dryRun) this.reportRefusal([result], options)
+    if (options.dryRun) this.reportRefusal(() => ensureAccepted([result], options))
     return result
   }
 

@@ -12,6 +12,7 @@ import {
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
   parseLogConfig,
+  parsePartitionFolder,
   PartitionWriter,
   type PartitionWriterOptions,
   VerifiedLogs,
@@ -106,6 +107,7 @@ function planOf(
       ...options,
       // The log is opened in memory first, and its batches are to be checked only once.
       verifiedLogs: options.verifiedLogs ?? new VerifiedLogs(),
+      topicId: options.topicId ?? topicIdOfNew(place),
       config: parseLogConfig(settings.applied),
       isTiered: hasRemoteOffsets(place, config),
       alwaysRebuilds: true,
@@ -115,4 +117,10 @@ function planOf(
       ...opening,
     },
   }
+}
+
+/** A broker would rename a new directory without its topic's id as a stray partition. */
+function topicIdOfNew({ fs, dir, node }: LogPlace): string | undefined {
+  const topic = fs.exists(dir) ? undefined : parsePartitionFolder(basename(dir))?.topic
+  return topic === undefined ? undefined : node?.topic(topic)?.topicId
 }

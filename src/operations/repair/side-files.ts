@@ -67,7 +67,9 @@ export function rebuildRootCheckpoints(
   if (root === undefined) return
   for (const name of ROOT_CHECKPOINTS) {
     const path = join(root, name)
-    const reason = corruptionOf(overlay, path, rereadOffsetCheckpoint)
+    const reason =
+      corruptionOf(overlay, path, rereadOffsetCheckpoint) ??
+      (name === LOG_START_OFFSET_CHECKPOINT_NAME ? lossOfStarts(overlay, path, target) : undefined)
     if (reason === undefined) continue
     const starts = firstOffsets(overlay, root)
     const lines =
@@ -85,6 +87,13 @@ export function rebuildRootCheckpoints(
       message: `it cannot be read (${reason}), so it is rebuilt: ${kept}`,
     })
   }
+}
+
+/** A broker takes a missing or empty file for one without entries, and would serve the records that were deleted. */
+function lossOfStarts(fs: FileSystem, path: string, { dir }: RepairTarget): string | undefined {
+  const size = fs.stat(path)?.size
+  if ((size ?? 0) > 0 || findStartInEpochs(fs, dir) === undefined) return undefined
+  return size === undefined ? 'it is missing' : 'it is empty'
 }
 
 /** Whether the topic id of a partition has to be found elsewhere. */
@@ -210,6 +219,7 @@ function wholeLines(
   starts: ReadonlyMap<string, bigint>,
 ): Map<string, bigint> {
   const kept = new Map<string, bigint>()
+  if (!fs.exists(path)) return kept
   const lines = fs.readFile(path, MAX_CHECKPOINT_BYTES).toString('latin1').split('\n')
   // What follows the last line end may be half a number.
   for (const line of lines.slice(2, -1)) {

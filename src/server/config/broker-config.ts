@@ -155,7 +155,9 @@ function inExactUnits(given: ReadonlyMap<string, string>): ReadonlyMap<string, s
   for (const [name, [exact, factor]] of Object.entries(OTHER_UNITS)) {
     const value = given.get(name)
     if (value === undefined || values.has(exact)) continue
-    values.set(exact, String(inUnits(name, value) * factor))
+    const converted = inUnits(name, value) * factor
+    // As in Kafka, any negative retention is unlimited.
+    values.set(exact, String(exact === 'log.retention.ms' && converted < 0n ? -1n : converted))
   }
   return values
 }

@@ -41,3 +41,14 @@ export function lowerEndCheckpoints(
     }
   }
 }
+
+/** Whether {@link lowerEndCheckpoints} would change a file. */
+export function isCheckpointedBeyond(
+  fs: FileSystem,
+  { root, folder }: { readonly root: string; readonly folder: string },
+  endOffset: bigint,
+): boolean {
+  return END_CHECKPOINT_NAMES.some(
+    (name) => (findCheckpointed(fs, join(root, name), folder) ?? 0n) > endOffset,
+  )
+}

@@ -5,11 +5,11 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import {
   formatScramVerifier,
-  parseUsers,
   scramVerifier,
   startBroker,
   type Broker,
 } from '../../../src/server/index.ts'
+import { parseUsers } from '../../../src/server/security/users.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { classPath } from '../../support/kafka/oracle.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

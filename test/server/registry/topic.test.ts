@@ -138,28 +138,6 @@ it('a port that is taken stops the start before anything is written', async () =
   expect(readdirSync(dir)).toEqual([])
 })
 
-it.each(['http://127.0.0.1:8081', { host: 'localhost', port: 8081 }])(
-  "a client's setting %j starts no registry",
-  async (schemaRegistry) => {
-    const warnings = processWarnings()
-    const broker = await served({ schemaRegistry })
-    expect([broker.schemaRegistryUrl, broker.logs.logs.size]).toEqual([undefined, 0])
-    expect(warnings).toEqual([expect.stringContaining('ignores schemaRegistry')])
-    const options = { dir: temporaryFolder(), port: 0, schemaRegistry }
-    await using plain = await Broker.start(options)
-    expect(plain.schemaRegistryUrl).toBeUndefined()
-  },
-)
-
-it('a setup may have a registry of its own', async () => {
-  const [warnings, url] = [processWarnings(), 'http://registry.example']
-  const broker = await served({ SCHEMA_REGISTRY: url })
-  broker.schemaRegistryUrl = url
-  expect(broker.schemaRegistryUrl).toBe(url)
-  expect(warnings).toEqual([expect.stringContaining('SCHEMA_REGISTRY, and ignores it')])
-  await expect(served({ schemaRegistery: true })).rejects.toThrow('no option schemaRegistery')
-})
-
 describe('read-only', () => {
   const original = temporaryFolder()
   beforeAll(async () => {

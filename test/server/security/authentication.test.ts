@@ -15,11 +15,11 @@ import { SASL_HANDSHAKE_REQUEST } from '../../../src/protocol/messages/sasl-hand
 import { SASL_HANDSHAKE_RESPONSE } from '../../../src/protocol/messages/sasl-handshake-response.ts'
 import {
   formatScramVerifier,
-  parseUsers,
   scramVerifier,
   startBroker,
   type Broker,
 } from '../../../src/server/index.ts'
+import { parseUsers } from '../../../src/server/security/users.ts'
 import { SCRAM_TYPES } from '../../../src/server/security/scram.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

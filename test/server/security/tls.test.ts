@@ -176,7 +176,7 @@ it('a crowd that begins TLS at once takes a turn of the event loop for each clie
 
 it('a client cannot have the key of the certificate used twice', async () => {
   const rsa = makeCertificate(temporaryFolder(), 'rsa')
-  const { port } = (await start(rsa)).address
+  const { port } = (await start({ cert: rsa.cert, key: rsa.key })).address
   const greet = async (ciphers: string): Promise<void> => {
     const options = { host: '127.0.0.1', ca: rsa.cert, maxVersion: 'TLSv1.2' } as const
     const socket = connect({ port, ciphers, ...options })

@@ -62,9 +62,12 @@ describe('a directory that Kafka ran last, and whose records are old', () => {
     })
   })
 
-  it('starts if retention keeps them', async () => {
-    expect(await start(copyFixture('broker-4.1.0'), FOREVER)).toEqual([])
-  })
+  it.each([FOREVER, { brokerConfig: { 'log.retention.hours': '-1' } }])(
+    'starts if retention keeps them: %j',
+    async (options) => {
+      expect(await start(copyFixture('broker-4.1.0'), options)).toEqual([])
+    },
+  )
 
   it('is still refused after a partition was adopted into it', async () => {
     const root = copyFixture('broker-4.1.0')
@@ -182,6 +185,7 @@ describe('a broker that was killed with unflushed records', () => {
       const copy = newRoot()
       cpSync(dir, copy, { recursive: true })
       expect((await served({ dir })).logs.logs.get('orders-0')?.log.logEndOffset).toBe(360n)
+      expect((await runCommand(Adopt, [copy, '--into', newRoot()])).exitStatus).toBe(0)
       expect((await runCommand(Serve, [copy, '--adopt', newRoot(), '--', 'true'])).exitStatus).toBe(
         0,
       )

@@ -77,7 +77,7 @@ it.each([
 ])('no recovery for %s cuts valid records without consent', async (_, change) => {
   const dir = await damaged()
   change(dir)
-  await expect(served({ dir })).rejects.toThrow('3 offsets would be removed')
+  await expect(served({ dir })).rejects.toThrow('follow damage: 2 of orders-0')
   const into = temporaryFolder()
   await (await served({ dir: into })).close()
   expect(() => adopt([join(dir, 'orders-0')], into)).toThrow('valid records')

@@ -1,12 +1,11 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { Broker, type SaslOptions } from '../../../src/server/index.ts'
 import {
-  Broker,
   type BrokerSettings,
-  type SaslOptions,
   withServerProperties,
-} from '../../../src/server/index.ts'
+} from '../../../src/server/config/settings-file.ts'
 import { startSingleNode } from '../../../src/server/start/single-node.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
 import { LossNotAcceptedError } from '../../../src/base/errors.ts'
-import { startBroker, type StartOptions } from '../../../src/server/index.ts'
+import { Broker, startBroker, type StartOptions } from '../../../src/server/index.ts'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
@@ -22,9 +22,14 @@ function copyRoot(path: string): string {
   return root
 }
 
-/** Starts and stops a broker. @returns what the start reported as lost */
+/** Starts a broker as `serve` does, and stops it. @returns what the start reported as lost */
 async function losses(dir: string, options: StartOptions = {}): Promise<readonly string[]> {
-  await using broker = await startBroker({ dir, ...options })
+  await using broker = await Broker.startOn(undefined, {
+    dir,
+    port: 0,
+    recoversAsKafka: true,
+    ...options,
+  })
   return broker.losses
 }
 
@@ -62,7 +67,7 @@ describe('a start that would lose more than it keeps', () => {
   })
 
   it.each([true, false])(
-    'counts a log that is to begin after its end; closed: %s',
+    'refuses a log that is to begin after its end; closed: %s',
     async (closed) => {
       const root = join(temporaryFolder(), 'root')
       cpSync(join(FIXTURES, 'broker-4.1.0/orders-none-0'), join(root, 'orders-none-0'), {
@@ -72,7 +77,7 @@ describe('a start that would lose more than it keeps', () => {
       if (closed) writeFileSync(join(root, '.kafka_cleanshutdown'), '')
       const before = folderState(root)
       await expect(losses(root)).rejects.toThrow(
-        /2000 offsets would be removed, 0 offsets would stay/,
+        /orders-none-0 would be emptied: it ends at offset 2000/,
       )
       expect(folderState(root)).toEqual(before)
       const [line] = await losses(root, { acceptLoss: true })

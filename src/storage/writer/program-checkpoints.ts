@@ -1,8 +1,9 @@
-/** Stores the log start of a `Log` that a program has opened, where `readStoredStart` finds it. */
+/** Keeps the checkpoints true to a `Log` that a program has opened. */
 import { basename, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
 import { readConfirmedOffsets } from '../checkpoints/confirmed-offsets.ts'
+import { isCheckpointedBeyond, lowerEndCheckpoints } from '../checkpoints/end-checkpoints.ts'
 import { LOG_START_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import {
   type OffsetUpdate,
@@ -10,11 +11,12 @@ import {
   readStoredStart,
   updateCheckpoint,
 } from '../checkpoints/stored-offsets.ts'
+import type { FileSystem } from '../files/file-system.ts'
 import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
 import { dataRootOf } from '../locks/data-root.ts'
 import { RootSession } from './root-session.ts'
 
-/** Throws PartitionLockedError if the start changes, and a broker or another writer has the log directory. */
+/** Stores the log start where `readStoredStart` finds it. Throws PartitionLockedError if the start changes, and a broker or another writer has the log directory. */
 export function updateLogStart(log: CheckpointedLog, next: OffsetUpdate): void {
   const { fs, dir } = log
   const before = readStoredStart(fs, dir)
@@ -35,6 +37,22 @@ export function updateLogStart(log: CheckpointedLog, next: OffsetUpdate): void {
   try {
     const path = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
     updateCheckpoint(fs, path, checkpointedName(basename(resolve(dir))), next)
+  } finally {
+    session.end()
+  }
+}
+
+/**
+ * Lowers what a log directory has checkpointed beyond the end of a log, because it would prove a loss.
+ * Throws PartitionLockedError if a checkpoint changes, and a broker or another writer has the log directory.
+ */
+export function lowerStoredEnd(fs: FileSystem, dir: string, endOffset: bigint): void {
+  const root = dataRootOf(fs, dir)
+  const folder = basename(resolve(dir))
+  if (root === undefined || !isCheckpointedBeyond(fs, { root, folder }, endOffset)) return
+  const session = RootSession.begin(fs, root, {})
+  try {
+    lowerEndCheckpoints(fs, { root, folder }, endOffset)
   } finally {
     session.end()
   }
