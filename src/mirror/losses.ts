@@ -71,9 +71,8 @@ export async function mendLosses(
         const lost = { partition, firstOffset: range.from, lastOffset: range.to - 1n }
         const text = lostOffsetsText(topic, lost)
         const dir = join(root, nameOf(loss))
-        // The log then begins after them, and `recover` puts nothing before a log's start.
-        const isAtStart = loss.isWholeLog || loss.where === 'start'
-        const hint = isAtStart
+        // The mirror begins a new log after them, which `recover` takes for whole.
+        const hint = loss.isWholeLog
           ? OLDER_COPY_HINT
           : `"kafkats recover ${shellQuoted(dir)} --from COPY" takes them from another backup; later runs do not fail for them`
         if (recordLoss(root, topic, { ...lost, timestamp: now() }))
