@@ -30,10 +30,18 @@ function movesStart(state: LogState, offset: bigint): boolean {
 export function deleteRecords(state: LogState, offset: bigint): boolean {
   if (state.updateStoredStart !== undefined && movesStart(state, offset)) {
     // After a power cut the log must not end below its stored start.
+    rollIfEndingBelow(state, offset)
     flush(state)
     state.updateStoredStart(() => offset)
   }
   return incrementLogStartOffset(state, offset)
+}
+
+/** A log that was truncated in a gap opens again at the end of its last batch, unless a new segment begins at the log end. */
+export function rollIfEndingBelow(state: LogState, start: bigint): void {
+  const { activeSegment } = state.local
+  if (!state.mustReachStart || start <= activeSegment.baseOffset) return
+  if (activeSegment.readNextOffset() < start) roll(state, state.logEndOffset)
 }
 
 /** Moves the log start forward; see `Log.incrementLogStartOffset`. */

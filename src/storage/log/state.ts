@@ -39,6 +39,8 @@ export class LogState {
   readonly proof: LossProof
   /** Undefined if the caller of `Log.load` stores the log start itself. */
   readonly updateStoredStart: ((next: OffsetUpdate) => void) | undefined
+  /** The next opening is expected to refuse a log that ends below its start, where Kafka would empty it. */
+  readonly mustReachStart: boolean
   readonly #followsLogEnd: boolean
   readonly #lock: PartitionLock | undefined
   #producerState: ProducerState
@@ -57,7 +59,7 @@ export class LogState {
 
   constructor(
     opened: OpenedLog,
-    options: Pick<LogOptions, 'highWatermark' | 'backgroundSync' | 'alwaysRebuilds'>,
+    options: Pick<LogOptions, 'highWatermark' | 'backgroundSync' | 'alwaysRebuilds' | 'acceptLoss'>,
     updateStoredStart?: (next: OffsetUpdate) => void,
   ) {
     const { logStartOffset } = opened
@@ -71,6 +73,7 @@ export class LogState {
     this.alwaysRebuilds = options.alwaysRebuilds === true
     this.proof = opened.proof
     this.updateStoredStart = updateStoredStart
+    this.mustReachStart = updateStoredStart !== undefined && options.acceptLoss !== true
     this.#lock = opened.lock
     this.#isAsClosed = opened.isAsClosed
     this.#logStartOffset = logStartOffset

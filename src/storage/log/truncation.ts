@@ -7,7 +7,7 @@ import { endBelow, readLargestTimestamp } from '../segments/segment-end.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { TimestampOffset } from '../segments/time-index.ts'
 import { flush } from './roll.ts'
-import { deleteBelowStart } from './start.ts'
+import { deleteBelowStart, rollIfEndingBelow } from './start.ts'
 import type { LogState } from './state.ts'
 import { STRIDE, truncationStops } from './truncation-stops.ts'
 import { closeEndedTransactions } from './ended-transactions.ts'
@@ -192,6 +192,7 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
   if (state.alwaysRebuilds) void local.segments.floor(offset)?.maxTimestampSoFar
   const lowestEnd = endBelow(local.segments.floor(offset), offset)
   cut(state, { offset, lowestEnd }, producers, () => local.truncateTo(offset, largest))
+  rollIfEndingBelow(state, state.logStartOffset)
   return true
 }
 

@@ -160,6 +160,21 @@ describe('a stored start beyond the end', () => {
   })
 })
 
+test.each<[string, (log: Log) => unknown]>([
+  ['before', (log) => log.deleteRecords(3n) && log.truncateTo(3n)],
+  ['after', (log) => log.truncateTo(3n) && log.deleteRecords(3n)],
+])('a log opens whose start was moved into a batch %s that batch was truncated', (_, change) => {
+  const logs = LogManager.open(temporaryFolder(), { configOf })
+  const log = append(logs.create({ topic: 'jobs', partition: 0 }, randomUuid()).log, 2)
+  const builder = new BatchBuilder()
+  for (const at of [1n, 2n]) builder.append(at, { value: null })
+  log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  change(log)
+  logs.close()
+  append(Log.open(log.dir), 1).close()
+  expect(offsetsIn(log.dir)).toEqual([3])
+})
+
 test('only the checkpoint of the log starts must be readable', () => {
   const dir = inLogDirectory()
   append(Log.open(dir), 1).close()
