@@ -9,8 +9,9 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { WriterLosses } from '../../../src/sources/locate/losses/writer-losses.ts'
 import { RepairRefusedError } from '../../../src/sources/start-checks/refusal.ts'
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
 import type { RepairOptions } from '../../../src/operations/repair/run.ts'
@@ -81,6 +82,18 @@ function lastOffsetOf(dir: string): number {
   return Math.max(...bases.filter((base) => Number.isFinite(base))) + 50
 }
 
+/**
+ * A repair that accepts a loss first removes its proof, which a broker leaves. Kafka gets the directory after that step, and the
+ * step must not touch a record.
+ */
+function giveUpLosses(dir: string, config: Record<string, string>): void {
+  const logs = (): unknown =>
+    Object.entries(folderBytes(dir)).filter(([name, bytes]) => name.endsWith('.log') && bytes)
+  const before = logs()
+  new WriterLosses({ dir, fs: diskFileSystem }, config).giveUp(diskFileSystem)
+  expect(logs()).toEqual(before)
+}
+
 const refused: Record<string, number> = {}
 
 async function compare(root: string, input: Input): Promise<void> {
@@ -90,7 +103,6 @@ async function compare(root: string, input: Input): Promise<void> {
   const theirs = join(root, 'kafka', name)
   cpSync(partitionFixture(path).folder, ours, { recursive: true, preserveTimestamps: true })
   for (const each of harms) applyHarm(ours, each)
-  cpSync(ours, theirs, { recursive: true, preserveTimestamps: true })
   const recoveryPoint = BigInt(Math.floor(input.recoverFrom * lastOffsetOf(ours)))
   const logStartOffset = inRoot ? BigInt(input.logStart) : 0n
   if (inRoot) {
@@ -103,6 +115,8 @@ async function compare(root: string, input: Input): Promise<void> {
   }
   const before = folderBytes(ours)
   const config = { ...configOf(path), 'remote.storage.enable': String(input.isTiered) }
+  cpSync(dirname(ours), dirname(theirs), { recursive: true, preserveTimestamps: true })
+  giveUpLosses(theirs, config)
   const answer = await oracle.call({
     cmd: 'open',
     dir: theirs,
