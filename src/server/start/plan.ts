@@ -46,7 +46,7 @@ import { ReplicaManager } from '../replicas/replica-manager.ts'
 import type { StrayFolder } from '../topics/folders.ts'
 import { TopicManager } from '../topics/topic-manager.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
-import { advice, kafkats } from '../../base/text/advice.ts'
+import { type Advice, advice, kafkats } from '../../base/text/advice.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 import { ensureNoneExpires, wasRunByKafka } from './retention.ts'
 
@@ -368,8 +368,12 @@ export function ensureRecordsStay(root: string, losses: readonly LogLoss[]): voi
     losses.map(({ name, records }) => ({ dir: join(root, name), records })),
     false,
     () =>
-      advice`${kafkats('verify', { dirs: [root] })} names the repair; acceptLoss: true removes them, and keeps a backup`,
+      advice`${kafkats('verify', { dirs: [root] })} shows what is wrong; ${salvageAdvice(root)}; acceptLoss: true removes them, and keeps a backup`,
   )
+}
+
+function salvageAdvice(root: string): Advice {
+  return advice`${kafkats('recover', { dirs: [root], flags: ['--salvage', 'DIR'] })} copies what can be read, and "kafkats serve DIR --read-only" gives it to clients`
 }
 
 /** @throws LossNotAcceptedError */
@@ -401,7 +405,7 @@ function ensureMoreIsKept(
   const cure =
     aside > removed
       ? `${adoptNodeCommand(diskFileSystem, [logs.root])} copies the partitions to a log directory that knows them`
-      : advice`${kafkats('recover', { dirs: [logs.root], flags: ['--salvage', 'DIR'] })} copies what can be read, and "kafkats serve DIR --read-only" gives it to clients`
+      : salvageAdvice(logs.root)
   throw new LossNotAcceptedError(
     `nothing was changed, because more would be lost than kept: ${parts.join(', ')}`,
     {
