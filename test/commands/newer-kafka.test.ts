@@ -126,7 +126,7 @@ describe('a metadata record', () => {
     const dir = join(root, 'a-0')
     const others = [
       ['metadata', root],
-      ['retain', root, '--config=retention.ms=1', '--dry-run'],
+      ['retain', root, '--topic=a', '--config=retention.ms=1', '--dry-run'],
       ['recover', join(root, METADATA_FOLDER), '--dry-run'],
       ['recover', root, '--only-voter', '--dry-run'],
       ['serve', root, '--port=0'],
@@ -142,6 +142,9 @@ describe('a metadata record', () => {
       expect(exitStatus, text).toBeLessThan(2)
     }
     expect((await run('verify', root)).text).not.toContain('can start')
+    // Without the configs, any topic may be compacted.
+    const whole = await run('retain', root, '--config=retention.ms=1', '--dry-run')
+    expect(whole).toEqual({ exitStatus: 3, text: expect.not.stringMatching(ALARM) })
   })
 })
 

@@ -127,7 +127,7 @@ it.each([
   const dir = await partition(codec)
   truncateSync(join(dir, LOG), statSync(join(dir, LOG)).size - 5)
   expect((await forGood(dir, '--key=eve')).stderr).toContain(`bytes in ${dir}: ${LOG}`)
-  await succeeds(Recover, dir)
+  await succeeds(Recover, dir, '--accept-loss')
   for (const filter of EVE) {
     const { exitStatus, stderr } = await forGood(dir, filter)
     expect([exitStatus, stderr]).toEqual([1, expect.stringMatching(/may be among damaged.*from-/)])

@@ -4,7 +4,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { Broker, startBroker, startCluster } from '../../../src/server/index.ts'
+import { startBroker, startCluster } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
