@@ -29,6 +29,7 @@ import { advice, kafkats } from '../../base/text/advice.ts'
 const LEGACY_LENGTHS_BYTES = 8
 const OFFSET_BYTES = 8
 const CRASH_HINT = advice`a crash or "preallocate" leaves such an end; ${kafkats('recover')} truncates it, as a broker does`
+const endHint = (isTail: boolean): Advice => (isTail ? CRASH_HINT : FROM_REPLICA_HINT)
 
 /** A file has nothing but zeros from the error's position on. `preallocated.ts` tells whether that is damage. */
 export class ZerosError extends CorruptBatchError {}
@@ -291,11 +292,9 @@ export class LogWalk {
     const { end } = this
     if (isZero(this.#file, position, end)) {
       this.#scanner.seek(end)
-      const error = this.#endError(
-        position,
-        `the last ${end - position} bytes are zeros`,
-        ZerosError,
-      )
+      const isTail = this.#options.isFollowed?.() !== true
+      const message = `the last ${end - position} bytes are zeros`
+      const error = this.#error(position, message, endHint(isTail), ZerosError)
       const kind = problem?.kind ?? 'incomplete'
       return {
         kind: 'lost',
@@ -304,7 +303,7 @@ export class LogWalk {
         problem: { kind, error },
         next: 'zeros',
         searchedTo: end,
-        isTail: this.#options.isFollowed?.() !== true,
+        isTail,
       }
     }
     const { found, searchedTo } = findNextBatch(this.#file, {
@@ -315,14 +314,15 @@ export class LogWalk {
     })
     this.#scanner.seek(found ?? end)
     const next = found !== undefined ? 'batch' : searchedTo < end ? 'unknown' : 'nothing'
+    const isTail = problem === undefined && next === 'nothing' && this.#isTorn(position)
     return {
       kind: 'lost',
       position,
       end: found ?? end,
-      problem: problem ?? this.#incomplete(position, found ?? end, next),
+      problem: problem ?? this.#incomplete(position, found ?? end, { next, isTail }),
       next,
       searchedTo,
-      isTail: problem === undefined && next === 'nothing' && this.#isTorn(position),
+      isTail,
     }
   }
 
@@ -341,19 +341,18 @@ export class LogWalk {
     return hasRightCrc(this.#file, position, end, magic.readInt8())
   }
 
-  #incomplete(position: number, end: number, next: LostRange['next']): LogProblem {
+  #incomplete(
+    position: number,
+    end: number,
+    { next, isTail }: Pick<LostRange, 'next' | 'isTail'>,
+  ): LogProblem {
     const bytes = end - position
     if (next === 'batch') {
       return { kind: 'incomplete', error: this.#error(position, `${bytes} bytes are not a batch`) }
     }
     if (next === 'unknown') return { kind: 'given-up', error: this.#tooMuch(position) }
     const message = `the last ${bytes} bytes are an incomplete batch`
-    return { kind: 'incomplete', error: this.#endError(position, message) }
-  }
-
-  #endError(position: number, message: string, Kind = CorruptBatchError): CorruptBatchError {
-    const isFollowed = this.#options.isFollowed?.() === true
-    return this.#error(position, message, isFollowed ? FROM_REPLICA_HINT : CRASH_HINT, Kind)
+    return { kind: 'incomplete', error: this.#error(position, message, endHint(isTail)) }
   }
 
   #tooMuch(position: number): CorruptBatchError {
