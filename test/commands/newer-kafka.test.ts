@@ -144,7 +144,8 @@ describe('a metadata record', () => {
     expect((await run('verify', root)).text).not.toContain('can start')
     // Without the configs, any topic may be compacted.
     const whole = await run('retain', root, '--config=retention.ms=1', '--dry-run')
-    expect(whole).toEqual({ exitStatus: 3, text: expect.not.stringMatching(ALARM) })
+    expect(whole.exitStatus).toBe(3)
+    expect(whole.text).not.toMatch(ALARM)
   })
 })
 

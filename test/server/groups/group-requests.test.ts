@@ -428,7 +428,7 @@ describe('what a real broker has left', () => {
   ): Promise<{ dir: string; broker: Broker; client: RawClient }> {
     const dir = join(temporaryFolder(), 'data')
     cpSync(join(FIXTURES, 'broker-4.1.0'), dir, { recursive: true })
-    const broker = await start({ dir, readOnly, brokerConfig: {} })
+    const broker = await start({ dir, readOnly, brokerConfig: { 'log.retention.ms': '-1' } })
     return { dir, broker, client: await connected(broker) }
   }
   const offsetsOf = async (client: RawClient, groupId: string): Promise<unknown[]> => {
