@@ -103,7 +103,7 @@ export class CheckedBatches {
     if (nextOffset === limit) return
     const tail = tailOf(file, { position, nextOffset }, end)
     if (tail === 'damaged' || (limit !== undefined && position < end))
-      throw damage('a batch reaches beyond the end of its segment', { file: logPath, position })
+      throw beyondSegmentError(logPath, position)
     const loss =
       limit === undefined
         ? proof.findLaterEnd(baseOffset, { position, nextOffset }, tail)
@@ -118,6 +118,10 @@ export function lossError({ file, message }: ProvenLoss): CorruptBatchError {
     file,
     ...advice`${kafkats('verify')} names the repair`,
   })
+}
+
+export function beyondSegmentError(file: string, position: number): CorruptBatchError {
+  return damage('a batch reaches beyond the end of its segment', { file, position })
 }
 
 function damage(message: string, place: Batch['place']): CorruptBatchError {

@@ -1,6 +1,4 @@
 import { highest } from '../../base/collections/highest.ts'
-import { CorruptBatchError } from '../../base/errors.ts'
-import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Batch } from '../../records/batch.ts'
 import { copyOfBatch } from '../../records/batches.ts'
 import type { IterateOptions, UncheckedOptions } from '../opening/options.ts'
@@ -8,7 +6,12 @@ import { AbortedFilter } from '../segments/aborted-filter.ts'
 import { collectAbortedTxns } from '../segments/fetch.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { abortedTxnAt } from '../segments/txn-index.ts'
-import { beginsAtOrAbove, CheckedBatches, lossError } from './checked-batches.ts'
+import {
+  beginsAtOrAbove,
+  beyondSegmentError,
+  CheckedBatches,
+  lossError,
+} from './checked-batches.ts'
 import type { LogState } from './state.ts'
 
 type Batches = Generator<Batch, void, void>
@@ -100,13 +103,8 @@ function* uncheckedBatches(state: LogState, range: Range, needsWholeSegments: bo
     }
     const { position } = scanner
     const end = segments.higher(segment.baseOffset)?.baseOffset ?? logEndOffset
-    if (needsWholeSegments && position < scanner.end && nextOffset < end) {
-      throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
-        file: segment.logPath,
-        position,
-        ...advice`${kafkats('verify')} shows how much of the file is intact`,
-      })
-    }
+    if (needsWholeSegments && position < scanner.end && nextOffset < end)
+      throw beyondSegmentError(segment.logPath, position)
   }
 }
 
