@@ -152,7 +152,7 @@ export class JsonField {
     return this.kind === 'string' && wanted.isAt(this.#bytes, this.#start, this.#end)
   }
 
-  /** Returns false unless the field is a string with a date and a time of day. */
+  /** Returns false unless the field is a string with a time of that kind. */
   readTimestamp(into: JsonTimestamp): boolean {
     return this.kind === 'string' && into.read(this.#bytes, this.#start, this.#end)
   }

@@ -9,7 +9,7 @@ const SLASH = 0x2f
 const LOWER_T = 0x74
 const LOWER_CASE_BIT = 0x20
 const DAY_SECONDS = 86_400
-const MIN_BYTES = '"2026/1/2 3:04"'.length
+const UPPER_Z = 0x5a
 const MAX_ZONE_BYTES = 64
 /** The fraction of a second counts in this unit, which a double holds exactly. */
 const SECOND = 1e15
@@ -25,27 +25,35 @@ const days = new Map<number, number>()
 const zones = new Map<number, { readonly bytes: Buffer; readonly seconds: number }>()
 
 /**
- * A date with a time of day, in the forms of {@link parseDateTime}. It is read from the bytes of a JSON string, because a search
- * cannot afford that function for each record. The function still decides on each new date and zone.
+ * A time in the forms of {@link parseDateTime}: a date stands for its midnight, and a time without a zone is in UTC. It is read from
+ * the bytes of a JSON string, because a search cannot afford that function for each record. The function still decides on each new
+ * date and zone.
  */
 export class JsonTimestamp {
-  /** The whole seconds since 1970 that its clock shows. */
-  clockSeconds = 0
-  /** The same in UTC; NaN without a zone. */
-  utcSeconds = Number.NaN
+  /** The whole seconds since 1970, or for a time of day since midnight, in UTC. */
+  seconds = 0
+  /** It reads a time of day alone, and no date. */
+  readonly isTimeOfDay: boolean
   #fraction = 0
   #at = 0
   /** Only {@link find} sets them: the clock as a JSON string in ISO 8601, and the zone as it is written. */
   #iso = NOTHING
   #zone = NOTHING
 
+  constructor(isTimeOfDay = false) {
+    this.isTimeOfDay = isTimeOfDay
+  }
+
   static find(text: string): JsonTimestamp | undefined {
     const json = Buffer.from(JSON.stringify(text))
-    const timestamp = new JsonTimestamp()
-    if (!timestamp.read(json, 0, json.length)) return undefined
-    timestamp.#iso = Buffer.from(JSON.stringify(new Date(timestamp.clockSeconds * 1000)))
-    timestamp.#zone = json.subarray(timestamp.#at, -1)
-    return timestamp
+    const found = [false, true]
+      .map((isTimeOfDay) => new JsonTimestamp(isTimeOfDay))
+      .find((it) => it.read(json, 0, json.length))
+    if (found === undefined || found.isTimeOfDay) return found
+    const clockSeconds = found.seconds + zoneSeconds(json, found.#at, json.length - 1)
+    found.#iso = Buffer.from(JSON.stringify(new Date(clockSeconds * 1000)))
+    found.#zone = json.subarray(found.#at, -1)
+    return found
   }
 
   /** Whether one digit shows that a checked string is not this time, which spares a search for it from reading most strings. */
@@ -54,7 +62,12 @@ export class JsonTimestamp {
     const zoneStart = end - 1 - this.#zone.length
     if (zoneStart < start + SECONDS_END || iso[HOURS_END] !== COLON) return false
     if (bytes[start + HOURS_END] !== COLON || bytes[start + MINUTES_END] !== COLON) return false
-    if (!isAt(bytes, zoneStart, this.#zone)) return false
+    const hasSameZone =
+      this.#zone.length > 0
+        ? isAt(bytes, zoneStart, this.#zone)
+        : zoneStart === start + SECONDS_END ||
+          (bytes[end - 2] === UPPER_Z && digitAt(bytes, end - 3) <= 9)
+    if (!hasSameZone) return false
     let at = SECONDS_END - 1
     while (at > 0 && bytes[start + at] === iso[at]) at--
     const digit = digitAt(bytes, start + at)
@@ -62,16 +75,13 @@ export class JsonTimestamp {
     return digit <= 9 && digitAt(iso, at) <= 9 && !(at === HOURS_END - 1 && digit === 4)
   }
 
-  /** Negative if this one is earlier. Two with zones are instants, and otherwise the clocks count. */
+  /** Negative if this one is earlier. */
   compare(other: JsonTimestamp): number {
-    const inUtc = this.utcSeconds - other.utcSeconds
-    const seconds = Number.isNaN(inUtc) ? this.clockSeconds - other.clockSeconds : inUtc
-    return seconds === 0 ? this.#fraction - other.#fraction : seconds
+    return this.seconds - other.seconds || this.#fraction - other.#fraction
   }
 
-  /** Takes a checked string with its quotes, and returns false if that is no timestamp. */
+  /** Takes a checked string with its quotes, and returns false if that is no such time. */
   read(bytes: Buffer, start: number, end: number): boolean {
-    if (end - start < MIN_BYTES) return false
     if (this.#readPlain(bytes, start, end)) return true
     if (bytes[this.#at] !== BACKSLASH) return false
     const plain = Buffer.from(JSON.stringify(stringAt(bytes, start, end)))
@@ -81,6 +91,15 @@ export class JsonTimestamp {
   /** No step passes a backslash or the closing quote. */
   #readPlain(bytes: Buffer, start: number, end: number): boolean {
     this.#at = start + 1
+    this.#fraction = 0
+    if (this.isTimeOfDay) {
+      const time = this.#readClock(bytes, true)
+      if (Number.isNaN(time)) return false
+      const utc = time - zoneSeconds(bytes, this.#at, end - 1)
+      // A zone can move a time into another day. PostgreSQL's 24:00 stays the end of the day.
+      this.seconds = time === DAY_SECONDS ? utc : (utc + DAY_SECONDS) % DAY_SECONDS
+      return !Number.isNaN(utc)
+    }
     const century = this.#number(bytes, false)
     const year = this.#number(bytes, false)
     if ((century | year) < 0) return false
@@ -88,25 +107,32 @@ export class JsonTimestamp {
     const month = this.#number(bytes, hasMarks)
     if (hasMarks && !this.#skips(bytes, HYPHEN, SLASH)) return false
     const day = this.#number(bytes, hasMarks)
+    if ((month | day) < 0) return false
     if (((bytes[this.#at] ?? 0) | LOWER_CASE_BIT) === LOWER_T) this.#at++
     else if (hasMarks && bytes[this.#at] === BLANK) while (bytes[this.#at] === BLANK) this.#at++
+    else if (hasMarks && this.#at === end - 1) return this.#take(century * 100 + year, month, day, 0)
     else return false
+    const time = this.#readClock(bytes, hasMarks)
+    if (Number.isNaN(time)) return false
+    return this.#take(century * 100 + year, month, day, time - zoneSeconds(bytes, this.#at, end - 1))
+  }
+
+  #take(year: number, month: number, day: number, time: number): boolean {
+    return !Number.isNaN((this.seconds = daysOf(year, month, day) * DAY_SECONDS + time))
+  }
+
+  /** The seconds since midnight; NaN for what no clock shows. */
+  #readClock(bytes: Buffer, hasMarks: boolean): number {
     const hours = this.#number(bytes, hasMarks)
-    if (hasMarks && !this.#skips(bytes, COLON)) return false
+    if (hasMarks && !this.#skips(bytes, COLON)) return Number.NaN
     const minutes = this.#number(bytes, false)
     const hasSeconds = !hasMarks || this.#skips(bytes, COLON)
     const seconds = hasSeconds ? this.#number(bytes, false) : 0
-    if ((month | day | hours | minutes | seconds) < 0 || minutes > 59 || seconds > 59) return false
-    this.#fraction = 0
-    if (hasSeconds && this.#skips(bytes, DOT, COMMA) && !this.#readFraction(bytes)) return false
+    if ((hours | minutes | seconds) < 0 || minutes > 59 || seconds > 59) return Number.NaN
+    if (hasSeconds && this.#skips(bytes, DOT, COMMA) && !this.#readFraction(bytes))
+      return Number.NaN
     const time = (hours * 60 + minutes) * 60 + seconds
-    if (time + Math.sign(this.#fraction) > DAY_SECONDS) return false
-    this.clockSeconds = daysOf(century * 100 + year, month, day) * DAY_SECONDS + time
-    const hasZone = this.#at < end - 1
-    this.utcSeconds = hasZone
-      ? this.clockSeconds - zoneSeconds(bytes, this.#at, end - 1)
-      : Number.NaN
-    return !Number.isNaN(hasZone ? this.utcSeconds : this.clockSeconds)
+    return time + Math.sign(this.#fraction) > DAY_SECONDS ? Number.NaN : time
   }
 
   /** Takes two digits; -1 if they are not there. */
@@ -146,8 +172,9 @@ function daysOf(year: number, month: number, day: number): number {
   return remember(days, key, ms / 1000 / DAY_SECONDS)
 }
 
-/** How far a zone is ahead of UTC; NaN for any other text. */
+/** How far a zone is ahead of UTC; 0 without one, and NaN for any other text. */
 function zoneSeconds(bytes: Buffer, start: number, end: number): number {
+  if (start === end) return 0
   if (end - start > MAX_ZONE_BYTES) return Number.NaN
   let key = 0
   for (let at = start; at < end; at++) key = (key * 31 + (bytes[at] ?? 0)) & 0xffffff

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { parseDateTime } from '../../../src/base/text/date-time.ts'
 import { JsonTimestamp } from '../../../src/base/text/json-timestamp.ts'
+import { parseNanos } from '../../../src/sources/read/time-type.ts'
 
 const DATES = [
   '2026-01-02',
@@ -48,20 +49,29 @@ const ZONES = [
   '\\',
 ]
 
-function read(json: string): [clock: number, utc: number] | undefined {
-  const timestamp = new JsonTimestamp()
+function read(json: string, isTimeOfDay = false): number | undefined {
+  const timestamp = new JsonTimestamp(isTimeOfDay)
   const isRead = timestamp.read(Buffer.from(`1${json}1`), 1, json.length + 1)
-  return isRead ? [timestamp.clockSeconds, timestamp.utcSeconds] : undefined
+  return isRead ? timestamp.seconds : undefined
 }
 
+const joined = (...parts: string[][]): string[] =>
+  parts.reduce((heads, tails) => heads.flatMap((head) => tails.map((tail) => head + tail)))
+
 test('reads the same texts as parseDateTime, with the same seconds', () => {
-  const texts = [DATES, ['T', 't', ' ', '  ', '_', ''], TIMES, ZONES].reduce((heads, tails) =>
-    heads.flatMap((head) => tails.map((tail) => head + tail)),
-  )
+  const texts = [...DATES, ...joined(DATES, ['T', 't', ' ', '  ', '_', ''], TIMES, ZONES)]
   const differing = texts.filter((text) => {
-    const seconds = read(JSON.stringify(text))?.findLast((it) => !Number.isNaN(it))
     const ms = parseDateTime(text)
-    return seconds !== (ms && Math.floor(ms / 1000))
+    return read(JSON.stringify(text)) !== (ms && Math.floor(ms / 1000))
+  })
+  expect(differing).toEqual([])
+})
+
+test('reads the same times of day as a field with a schema', () => {
+  const differing = joined(TIMES, ZONES).filter((text) => {
+    const nanos = parseNanos(text, 'time')
+    const seconds = nanos === undefined ? undefined : Number(nanos / 1_000_000_000n)
+    return read(JSON.stringify(text), true) !== seconds
   })
   expect(differing).toEqual([])
 })
@@ -70,7 +80,7 @@ test('any character may be an escape', () => {
   const text = '1970-01-01T01:00:05.25+01:00'
   for (let at = 0; at < text.length; at++) {
     const escape = `\\u00${text.charCodeAt(at).toString(16)}`
-    expect(read(`"${text.slice(0, at)}${escape}${text.slice(at + 1)}"`)).toEqual([3605, 5])
+    expect(read(`"${text.slice(0, at)}${escape}${text.slice(at + 1)}"`)).toBe(5)
   }
 })
 
@@ -84,6 +94,7 @@ test('no spelling of a time plainly differs from another', () => {
     '20260102T000000',
     '2026-01-02T01:00:00',
     '2026-01-02T00:19:32',
+    '2026-01-02',
   ]
   const texts = clocks.flatMap((it) =>
     ['', 'Z', ' UTC', '+01:00', '+00:19:32'].map((zone) => it + zone),

@@ -84,7 +84,7 @@ export function comparisonTest(
   }
 }
 
-/** Compares a string with an operand as times if both have a date and a time of day. */
+/** Compares a string with an operand as times if both are dates, or both are times of day. */
 function timestampTest(
   comparison: Comparison,
   field: JsonField,
@@ -93,19 +93,16 @@ function timestampTest(
   const all = operandsOf(comparison).flatMap(({ text }) => JsonTimestamp.find(text) ?? [])
   const [wanted] = all
   if (wanted === undefined) return asJson
-  const held = new JsonTimestamp()
+  const held = new JsonTimestamp(wanted.isTimeOfDay)
   const { kind } = comparison
   if (kind === 'in') {
-    const byClock = groupBy(all, (it) => it.clockSeconds)
-    const byUtc = groupBy(
-      all.filter((it) => !Number.isNaN(it.utcSeconds)),
-      (it) => it.utcSeconds,
+    const bySeconds = groupBy(
+      all.filter((it) => it.isTimeOfDay === held.isTimeOfDay),
+      (it) => it.seconds,
     )
-    const has = (candidates: readonly JsonTimestamp[] | undefined): boolean =>
-      candidates?.some((it) => held.compare(it) === 0) === true
     return () =>
       field.readTimestamp(held)
-        ? has(byClock.get(held.clockSeconds)) || has(byUtc.get(held.utcSeconds))
+        ? bySeconds.get(held.seconds)?.some((it) => held.compare(it) === 0) === true
         : asJson()
   }
   const ifEarlier = kind === '<' || kind === '<=' || kind === '!='

@@ -264,22 +264,21 @@ function layoutTest(
   operands: readonly Operand[],
 ): () => number | undefined {
   const wanted = [...new Set(operands.map(({ text }) => layoutOf(text)))]
-  const hasTimestamp = operands.some(({ text }) => JsonTimestamp.find(text) !== undefined)
-  const timestamp = new JsonTimestamp()
+  const times = operands.flatMap(({ text }) => JsonTimestamp.find(text) ?? [])
+  const time = new JsonTimestamp(kind === 'time')
   // For an order, `stringTest` has found that the string begins with the year or the hour.
   const ofKind = kind === 'date' ? HELD.dateText : HELD.timeText
   const otherwise = kind !== 'text' && isOrder(comparison) ? ofKind : undefined
   return () => {
-    const isTimestamp = field.readTimestamp(timestamp)
-    if (isTimestamp && hasTimestamp) return undefined
+    if (times.length > 0 && field.readTimestamp(time)) return undefined
     const text = field.text()
     const held = layoutOf(text)
     const fits = (it: string): boolean => held.startsWith(it) || it.startsWith(held)
     // Infinity is in order with every date.
     if (wanted.some(fits) || [held, ...wanted].some((it) => INFINITY.test(it))) return undefined
-    if (isTimestamp) return HELD.timestampText
     if (parseNanos(text, 'time') !== undefined) return HELD.timeText
-    return parseNanos(text, 'timestamp') === undefined ? otherwise : HELD.dateText
+    if (parseNanos(text, 'timestamp') === undefined) return otherwise
+    return /[:T]/i.test(text) ? HELD.timestampText : HELD.dateText
   }
 }
 
