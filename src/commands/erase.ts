@@ -21,7 +21,7 @@ import { asksFirst } from '../cli/question.ts'
 import { eachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
 import type { OffsetRange } from '../operations/repair/offset-set.ts'
 import { topicTargets } from '../operations/repair/target.ts'
-import { termsOf } from '../sources/read/where/condition-slips.ts'
+import { termsOf } from '../sources/read/where/condition-terms.ts'
 import type { Condition } from '../sources/read/where/condition-syntax.ts'
 import { ensureAccepted } from '../operations/repair/stakes.ts'
 

@@ -68,6 +68,12 @@ async function avroLog(...fields: Field[]): Promise<[dir: string, schemas: strin
 const count = async (where: string, ...words: string[]): Promise<string> =>
   (await succeeds(Read, ...words, '--count', '--where', where)).trim()
 
+async function refusal(where: string, ...words: string[]): Promise<string> {
+  const run = await runCommand(Read, [...words, '--count', '--where', where])
+  expect(run).toMatchObject({ stdout: '', exitStatus: 2 })
+  return run.stderr
+}
+
 async function exported(
   ...words: string[]
 ): Promise<{ output: string; column: unknown; values: unknown[] }> {
@@ -146,10 +152,10 @@ describe('a condition on a time', () => {
     expect(await count("at > '2026-01-01'", log.dir, ...log.decoding)).toBe('1')
   })
 
-  test('has a note if a record has no unit, or if the text is no time', async () => {
+  test('has a note if a record has no unit, and refuses a text that is no time', async () => {
     const dir = await connectLog([MILLIS, MS], [{ type: 'int64' }, MS])
     expect(await count("at >= '2026-01-01'", dir, CONNECT)).toContain('at is a number')
-    expect(await count("at = '2026-02-30'", dir, CONNECT)).toContain('at is a timestamp')
+    expect(await refusal("at = '2026-02-30'", dir, CONNECT)).toContain('at is a timestamp')
   })
 
   test('spares the day in erase, whose plan has the note', async () => {
@@ -285,7 +291,7 @@ describe('the decoder debezium', () => {
       values: [120, 120, 0.5, 0.5],
     })
     expect(await succeeds(Dump, ...log, DEBEZIUM)).toContain('0.50')
-    expect(await count('at > 100', ...log, AVRO)).toContain('--value-decoder debezium')
+    expect(await refusal('at > 100', ...log, AVRO)).toContain('--value-decoder debezium')
     expect((await exported(...log, AVRO)).output).toContain('--value-decoder debezium')
   })
 

@@ -500,7 +500,7 @@ describe('a search that finds nothing', () => {
     ['app-visits-changelog', '--key alice --key-decoder window:string', 'session:string'],
     ['windows', '--key alice --latest-per-key', 'window:string'],
     ['glue-avro', '--where age=36', 'AWS Glue'],
-    ['connect-base64', '--where payload.amount>100', 'payload.amount is compared with a number'],
+    ['connect-base64', '--where ?payload.amount>100', 'payload.amount is compared with a number'],
   ])('in %s with %s says "%s"', async (topic, flags, text) => {
     expect(await run(Read, await partition(topic), flags)).toContain(text)
   })

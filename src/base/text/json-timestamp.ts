@@ -110,11 +110,17 @@ export class JsonTimestamp {
     if ((month | day) < 0) return false
     if (((bytes[this.#at] ?? 0) | LOWER_CASE_BIT) === LOWER_T) this.#at++
     else if (hasMarks && bytes[this.#at] === BLANK) while (bytes[this.#at] === BLANK) this.#at++
-    else if (hasMarks && this.#at === end - 1) return this.#take(century * 100 + year, month, day, 0)
+    else if (hasMarks && this.#at === end - 1)
+      return this.#take(century * 100 + year, month, day, 0)
     else return false
     const time = this.#readClock(bytes, hasMarks)
     if (Number.isNaN(time)) return false
-    return this.#take(century * 100 + year, month, day, time - zoneSeconds(bytes, this.#at, end - 1))
+    return this.#take(
+      century * 100 + year,
+      month,
+      day,
+      time - zoneSeconds(bytes, this.#at, end - 1),
+    )
   }
 
   #take(year: number, month: number, day: number, time: number): boolean {

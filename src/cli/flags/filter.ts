@@ -6,7 +6,6 @@ import { parsePattern } from '../../sources/read/pattern.ts'
 import { parseOffset } from './parse.ts'
 import type { Encoding } from './common.ts'
 import { type DecoderFlags, decodingOptionsOf } from './value-decoder.ts'
-import { printNote } from '../note.ts'
 
 /** Whose records; the command is not `strict`, so that there can be several. */
 export const recordArgs = {
@@ -91,7 +90,7 @@ export function filterOf(
   encodings: { readonly key: Encoding; readonly value: Encoding },
 ): RecordFilter | undefined {
   const { key, header = [], where = [], tombstones, transactional } = flags
-  const matching = { ignoreCase: flags['ignore-case'], onNote: printNote }
+  const matching = { ignoreCase: flags['ignore-case'] }
   const wanted = (text: string, encoding: Encoding, what: string): Wanted =>
     encoding === 'utf8' ? wantedText(text, matching.ignoreCase) : decodeText(text, encoding, what)
   const [keyPattern, valuePattern] = [flags['key-regex'], flags['value-regex']].map((text) =>

@@ -95,7 +95,7 @@ export async function recordRequestOf(
         key === undefined
           ? undefined
           : [typeof key === 'string' ? wantedText(key, ignoreCase) : Buffer.from(key)],
-      conditions: where === undefined ? [] : [parseCondition(where, { ignoreCase, onNote })],
+      conditions: where === undefined ? [] : [parseCondition(where, { ignoreCase })],
     }),
   }
   const decoding = await decodingOf(options, onNote)

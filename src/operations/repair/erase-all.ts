@@ -7,14 +7,15 @@ import {
   sparing,
   termsOf,
   withComparisons,
-} from '../../sources/read/where/condition-slips.ts'
+} from '../../sources/read/where/condition-terms.ts'
 import type {
   Comparison,
   Condition,
   Expression,
 } from '../../sources/read/where/condition-syntax.ts'
-import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
+import type { RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
+import { filterOf } from '../../sources/read/slips/look-ahead.ts'
 import { type EraseSelection, hasMatch, needsSearch } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
 
@@ -89,9 +90,4 @@ function isNested({ path }: Comparison): Expression {
 
 function not(part: Expression): Expression {
   return { kind: 'not', part }
-}
-
-function filterOf(parts: readonly Expression[], ignoreCase = false): RecordFilter {
-  const conditions = parts.map((expression) => ({ expression, ignoreCase }))
-  return new RecordFilter({ ...NO_FILTER, conditions })
 }

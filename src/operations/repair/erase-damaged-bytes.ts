@@ -13,7 +13,7 @@ import {
 } from '../../records/layout.ts'
 import type { RecordFilter } from '../../sources/read/filter.ts'
 import { isOnlyText, isTime, operandsOf } from '../../sources/read/where/comparison.ts'
-import { isEquality, termsOf } from '../../sources/read/where/condition-slips.ts'
+import { isEquality, termsOf } from '../../sources/read/where/condition-terms.ts'
 import type { Operand } from '../../sources/read/where/condition-syntax.ts'
 import { isZero, type OpenFile } from '../../storage/index.ts'
 import type { OffsetSet } from './offset-set.ts'

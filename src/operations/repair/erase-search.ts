@@ -1,12 +1,11 @@
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { isDamage } from '../../sources/read/damage.ts'
-import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
+import type { RecordFilter } from '../../sources/read/filter.ts'
 import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
 import type { TimeRange } from '../../sources/read/time-range.ts'
-import type { Expression } from '../../sources/read/where/condition-syntax.ts'
 import { type OffsetRange, OffsetSet } from './offset-set.ts'
 
 /** The records to erase: those that meet all that is given. */
@@ -104,16 +103,6 @@ function* recordsUpToDamage({ records }: SelectedBatch): Generator<LogRecord, vo
   } catch (error) {
     if (!isDamage(error)) throw error
   }
-}
-
-/** Whether any record of the sources meets an expression, whatever the selection is. */
-export function occursIn(
-  sources: readonly RecordSource[],
-  expression: Expression,
-  ignoreCase: boolean,
-): Promise<boolean> {
-  const filter = new RecordFilter({ ...NO_FILTER, conditions: [{ expression, ignoreCase }] })
-  return hasMatch(sources, { offsets: [], filter })
 }
 
 function selectionsIn(

@@ -15,6 +15,8 @@ import {
 } from '../../sources/read/record-source.ts'
 import type { Decoding } from '../../sources/read/decoding.ts'
 import { RecordSearch } from '../../sources/read/record-search.ts'
+import { refuseSlips } from '../../sources/read/slips/check.ts'
+import { lookAhead } from '../../sources/read/slips/look-ahead.ts'
 import { targetCompaction } from './compacted.ts'
 import { checkSelectingAll } from './erase-all.ts'
 import { findRemaining, type RemainingCopy } from './erase-copies.ts'
@@ -28,11 +30,11 @@ import {
 import {
   type EraseSelection,
   findMatches,
+  hasMatch,
   type Matches,
   requireSelection,
   revivedKeys,
 } from './erase-search.ts'
-import { refuseSlips } from './erase-slips.ts'
 import { refuseUnparsed } from './erase-unparsed.ts'
 import { type OffsetRange, OffsetSet } from './offset-set.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -110,6 +112,7 @@ export async function prepareErasures(
     decoding,
     selection: { filter, includesDeleted: true },
     skipDamaged: false,
+    checksConditions: false,
     onNote,
   })
   const logs = targets.filter(
@@ -128,10 +131,21 @@ export async function prepareErasures(
     partitions.push({ target, options, searched, prepared })
   }
   const unparsed = await refuseUnparsed(sources, selection, onNote)
-  search.noteFindings()
   const hasMatches = [...selected.values()].some(({ runCount }) => runCount > 0)
   const note = hasMatches ? await checkSelectingAll(selected, selection) : undefined
-  await refuseSlips(sources, selection, note !== undefined ? 'all' : hasMatches ? 'some' : 'none')
+  if (filter?.findings !== undefined) {
+    // What is erased is gone, so every record of the partitions is asked for the signs of a slip.
+    const { all } = lookAhead(sources, { includesDeleted: true, isolation: 'read_uncommitted' })
+    await refuseSlips(
+      filter,
+      { all, early: all },
+      {
+        selects: note !== undefined ? 'all' : hasMatches ? 'some' : 'none',
+        search: (other) => hasMatch(sources, { ...selection, filter: other }),
+      },
+    )
+  }
+  search.noteFindings()
   if (note !== undefined) onNote(note)
   const erasures: PartitionErasure[] = []
   const decoded: SourcesWrapper = (stored) => search.sourcesOf(stored)

@@ -3,7 +3,7 @@ import type { Batch } from '../../records/batch.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { ConditionTest } from './where/condition.ts'
-import type { Mismatch } from './where/condition-kinds.ts'
+import type { ConditionFindings } from './where/condition-findings.ts'
 import type { Condition } from './where/condition-syntax.ts'
 import { keyFormHint } from './key-form.ts'
 import type { FieldType } from './field-type.ts'
@@ -189,8 +189,8 @@ export class RecordFilter {
   }
 
   /** @internal */
-  mismatches(): readonly Mismatch[] {
-    return this.#test?.findings.mismatches() ?? []
+  get findings(): ConditionFindings | undefined {
+    return this.#test?.findings
   }
 
   /** Names a decoder to try if nothing was selected. It is part of {@link noteFindings}. */

@@ -3,8 +3,6 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 /** How the text of a pattern or a condition is taken. */
 export interface MatchOptions {
   readonly ignoreCase?: boolean | undefined
-  /** Is told of what is valid, but was probably meant differently. */
-  readonly onNote?: ((text: string) => void) | undefined
 }
 
 /** The classes of POSIX as they are in the C locale, and the two that RE2 and Perl add. */
@@ -25,14 +23,17 @@ const POSIX_CLASSES = new Map([
   ['xdigit', '0-9A-Fa-f'],
 ])
 
+const IN_SLASHES = /^\/(.+)\/([gimsu]{0,5})$/s
 const ESCAPE_OR_BRACKETS = /\\.|\[(?:\[:\^?\w+:\]|\\.|[^\]])*\]?/gs
 const ESCAPE_OR_CLASS = /\\.|\[:(\^?\w+):\]/gs
 /** Other dialects give these a meaning. Without the flag `u`, JavaScript only drops the backslash. */
 const FOREIGN_ESCAPE = /^\\[AEGHKNPQRXZaehpz<]$/
 
 /** Compiles a regular expression in JavaScript's syntax, with the classes of POSIX. Throws InvalidArgumentError. */
-export function parsePattern(text: string, { ignoreCase, onNote }: MatchOptions = {}): RegExp {
-  if (slashesOf(text) === 'wrong') onNote?.(slashesText(text))
+export function parsePattern(text: string, { ignoreCase }: MatchOptions = {}): RegExp {
+  // `/api/` may be part of a URL, but nothing precedes the `^` of `/^pa/`.
+  if (/^\^|(?<!\\)\$$/.test(IN_SLASHES.exec(text)?.[1] ?? ''))
+    throw new InvalidArgumentError(slashesText(text))
   const source = text.replace(ESCAPE_OR_BRACKETS, (part) => withRanges(part, text))
   const flags = ignoreCase === true ? 'i' : ''
   const strict = compiled(source, `${flags}u`)
@@ -45,16 +46,17 @@ export function parsePattern(text: string, { ignoreCase, onNote }: MatchOptions 
   }
   const foreign = source.match(/\\./gs)?.find((escape) => FOREIGN_ESCAPE.test(escape))
   if (foreign !== undefined) {
-    onNote?.(`in "${text}", JavaScript takes ${foreign} for a plain ${foreign.slice(1)}`)
+    const hint = `the syntax is JavaScript's, where ^ and $ are the ends of the text, and \\\\ is a backslash`
+    throw invalid(text, `JavaScript would take ${foreign} for a plain ${foreign.slice(1)}`, hint)
   }
   return lenient
 }
 
-/** Whether a pattern is written as in a program. `/api/` may be part of a URL, but nothing precedes the `^` of `/^pa/`. */
-export function slashesOf(text: string): 'wrong' | 'doubtful' | undefined {
-  const [, inner] = /^\/(.+)\/[gimsu]{0,5}$/s.exec(text) ?? []
-  if (inner === undefined) return undefined
-  return /^\^|(?<!\\)\$$/.test(inner) ? 'wrong' : 'doubtful'
+/** What a pattern such as `/paid/i` would match in a program; undefined if it is not written so. */
+export function patternInSlashes(text: string, { ignoreCase }: MatchOptions): RegExp | undefined {
+  const [, inner, flags = ''] = IN_SLASHES.exec(text) ?? []
+  const pattern = inner && compiled(inner, ignoreCase === true || flags.includes('i') ? 'i' : '')
+  return pattern instanceof RegExp ? pattern : undefined
 }
 
 export function slashesText(text: string): string {

@@ -1,10 +1,8 @@
 import { decoderOfTopic, type InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import type { Source } from '../locate/source.ts'
-import { yieldToEventLoop } from '../operation.ts'
 import { addedFolders } from './added-folders.ts'
-import { countRecords } from './count.ts'
 import type { Decoding } from './decoding.ts'
-import { NO_FILTER, RecordFilter } from './filter.ts'
+import type { RecordFilter } from './filter.ts'
 import { filteredSource, type InternalForm } from './filtered-source.ts'
 import { hintedSource } from './hinted-source.ts'
 import { type LatestOptions, latestSources } from './latest-source.ts'
@@ -17,6 +15,7 @@ import {
   sourcesOf,
   type SourcesWrapper,
 } from './record-source.ts'
+import { checkedSources } from './slips/checked-sources.ts'
 
 /** Without a search, fewer records of a partition are read sooner than a worker starts. */
 const PIECES_FROM_RECORDS = 100_000
@@ -26,6 +25,8 @@ export interface SearchOptions extends LatestOptions {
   /** Wraps the stored partitions, so it sees every pass over them. */
   readonly watched?: SourcesWrapper | undefined
   readonly latestPerKey?: boolean | undefined
+  /** False if the caller asks `refuseSlips` itself. */
+  readonly checksConditions?: false
   /** The reader takes at most so many records of each partition, and of all together. */
   readonly maxRecords?: number
   readonly maxTotal?: number
@@ -40,10 +41,11 @@ export interface SearchOptions extends LatestOptions {
 export class RecordSearch {
   readonly #options: SearchOptions
   #pieces: Pieces | undefined
-  #settled: Promise<void> | undefined
+  #isChecked: boolean
 
   constructor(options: SearchOptions) {
     this.#options = options
+    this.#isChecked = options.checksConditions === false
   }
 
   /** Opens the selected records in the files of a source. Large logs are read in pieces, on several threads. */
@@ -92,7 +94,7 @@ export class RecordSearch {
     }
   }
 
-  /** Opening a source throws InvalidArgumentError for a condition whose doubtful text is in none of the sources of the first call. */
+  /** Opening a source throws InvalidArgumentError for a slip in a condition, which the sources of the first call show. */
   sourcesOf(partitions: readonly RecordSource[]): readonly RecordSource[] {
     const options = this.#options
     const { decoding, latestPerKey } = options
@@ -102,8 +104,8 @@ export class RecordSearch {
       all.map((it) => hintedSource(it, options.selection, decoding.hintFor))
     const searched: SourcesWrapper = (all) => pieces?.searched(all) ?? all
     const inPieces: SourcesWrapper = (all) => pieces?.selected(all, decoding.message) ?? all
-    const filtered = (all: readonly RecordSource[], before?: () => Promise<void>): RecordSource[] =>
-      all.map((source) => filteredSource(source, this.#formOf(source), before))
+    const filtered = (all: readonly RecordSource[]): RecordSource[] =>
+      all.map((source) => filteredSource(source, this.#formOf(source)))
 
     const watched = options.watched?.(partitions) ?? partitions
     const stored = searched(hinted(watched))
@@ -118,8 +120,9 @@ export class RecordSearch {
     )
     if (filter === undefined) return sources
     noteStoredBytes(stored, filter, options)
-    const all = (): RecordSource[] => filtered(inPieces(decoding.decoded(stored)))
-    return filtered(sources, () => (this.#settled ??= settleDoubts(all, filter, options)))
+    if (this.#isChecked || filter.options.conditions.length === 0) return filtered(sources)
+    this.#isChecked = true
+    return checkedSources(filtered(sources), filtered(decoding.decoded(watched)), filter, options)
   }
 
   /** Issues the final notes, such as that no record had a field. They would mislead after a search that has failed. */
@@ -140,34 +143,4 @@ function noteStoredBytes(
   if (internal === undefined) return
   const text = `regular expressions see the stored bytes of ${internal.topic} here, as in read with --decoder none; --where sees the decoded value`
   onNote(text, false)
-}
-
-/** A mistyped condition must be refused before anything is printed or erased, so the doubtful text is searched first. */
-async function settleDoubts(
-  sources: () => readonly RecordSource[],
-  filter: RecordFilter,
-  options: SearchOptions,
-): Promise<void> {
-  const { signal, selection } = options
-  const { maxDecompressedBytes, includesDeleted } = selection
-  for (const { doubt, ignoreCase } of filter.options.conditions) {
-    if (doubt === undefined) continue
-    const proof = new RecordFilter({
-      ...NO_FILTER,
-      conditions: [{ expression: doubt.proof, ignoreCase }],
-    })
-    const count = await countRecords(sources(), {
-      selection: { filter: proof, maxDecompressedBytes, includesDeleted },
-      maxRecords: 1,
-      maxTotal: 1,
-      signal,
-      yieldToEventLoop,
-      // The search itself reports damage.
-      skipDamaged: true,
-      onNote: () => undefined,
-      onError: () => undefined,
-    })
-    signal?.throwIfAborted()
-    if (count === 0) throw doubt.error
-  }
 }

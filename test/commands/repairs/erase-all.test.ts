@@ -43,7 +43,7 @@ it.each([
   [['--where', 'status < unpaid']],
   [['--where', 'tags IS NOT NULL']],
   [['--where', 'tags != null']],
-  [['--where', 'n > 0 OR tags != a']],
+  [['--where', 'n > 0 OR ?tags != a']],
   [['--value-regex', '.']],
   [['--timestamp', '2000-01-01']],
 ])('notes that %j selects every record', async (flags) => {

@@ -32,15 +32,18 @@ it.each([
   ['n = 1 and hold != true', 'n = 1 and ?hold != true', 'bc'],
   ['NOT (x ~ a OR y > 1)', 'NOT (?x ~ a OR ?y > 1)', ''],
   ['x != 1 OR x IS NULL', '?x != 1 OR ?x IS NULL', ''],
-  ['shipped < ordered', 'shipped < "ordered"', 'a'],
-  ['shipped > ordered', 'shipped > "ordered"', 'abc'],
-  [' ( shipped <= ordered ) AND n = 2', '( shipped <= "ordered" ) AND n = 2', 'ac'],
+  ['shipped < ordered', '?shipped < "ordered"', 'a'],
+  ['shipped > ordered', '?shipped > "ordered"', 'abc'],
+  [' ( shipped <= ordered ) AND n = 2', '( ?shipped <= "ordered" ) AND n = 2', 'ac'],
   ['NOT shipped = ordered', 'NOT ?shipped = "ordered"', ''],
   ['shipped NOT IN (x, ordered )', '?shipped NOT IN (x, "ordered" )', ''],
   ['stay.to < stay.from', 'stay.to < "stay.from"', 'ac'],
   ['stay.to < from', 'stay.to < "from"', 'ac'],
-  ['$.shipped > $.orderd', '$.shipped > "$.orderd"', 'a'],
+  ['$.shipped > $.orderd', '?$.shipped > "$.orderd"', 'a'],
   ['n != true', '?n != true', ''],
+  ['n = true', '?n = true', 'abc'],
+  ['n = 1 OR status > 5', 'n = 1 OR ?status > 5', 'bc'],
+  ["shipped < '31.12.2025'", "?shipped < '31.12.2025'", 'a'],
   ["n > 1 AND NOT n = '2'", "n > 1 AND NOT ?n = '2'", 'a'],
   ["n NOT IN (1, '2')", "?n NOT IN (1, '2')", 'a'],
   ['n NOT IN (null, x)', '?n NOT IN (null, x)', ''],
@@ -95,11 +98,10 @@ it.each([
   [['stay.to = 5'], 'ac'],
   [['stay.to != 5'], 'b'],
   [['shipped > 2025'], 'a'],
-  [['n = true'], 'abc'],
-  [['n = 1 OR status > 5'], 'bc'],
+  [["shipped < 'ordered'"], 'a'],
+  [['shipped < 2026/01/04'], 'ac'],
   [['n NOT IN (1, true, none)'], 'a'],
   [['n != true', '--where=n != 1'], 'a'],
-  [['paid != true', '--key=a'], 'bc'],
   [['gone != true', '--key=c'], 'ab'],
 ])('erases by %j, also a second time', async (flags, left) => {
   const dirs = await topic()
@@ -107,21 +109,6 @@ it.each([
     await succeeds(Erase, ...dirs, '--where', ...flags)
     expect(await keysOf(dirs)).toBe(left)
   }
-})
-
-it('notes a text of another layout than the dates, and still erases by it', async () => {
-  const dirs = await topic()
-  const noted = await runCommand(Erase, [...dirs, '--where', "shipped < '31.12.2025'"])
-  expect(noted.exitStatus).toBe(0)
-  expect(noted.stderr).toContain('is a date')
-  expect(await keysOf(dirs)).toBe('a')
-})
-
-it('notes a date of another layout, and still erases by it', async () => {
-  const dirs = await topic()
-  const noted = await runCommand(Erase, [...dirs, '--where', 'shipped < 2026/01/01'])
-  expect(noted.stderr).toContain('a date of another layout')
-  expect(await keysOf(dirs)).toBe('a')
 })
 
 it('lets a record that the other filters leave out prove a kind', async () => {

@@ -26,11 +26,11 @@ test.each([
   )
 })
 
-test('notes an escape of another dialect', () => {
-  const notes: string[] = []
-  for (const text of ['\\Auser', '\\\\A\\-', '\\p{L}'])
-    parsePattern(text, { onNote: (note) => notes.push(note) })
-  expect(notes).toEqual(['in "\\Auser", JavaScript takes \\A for a plain A'])
+test('refuses an escape of another dialect, and slashes around an anchor', () => {
+  expect(() => parsePattern('\\Auser')).toThrow('JavaScript would take \\A for a plain A')
+  for (const text of ['/^pa/', '/id$/i']) expect(() => parsePattern(text)).toThrow('the slashes of')
+  for (const text of ['\\\\A\\-', '\\p{L}', '/api/', '/5\\$/'])
+    expect(parsePattern(text)).toBeInstanceOf(RegExp)
 })
 
 test.each([

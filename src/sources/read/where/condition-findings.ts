@@ -1,30 +1,24 @@
 import type { JsonField } from '../../../base/text/json-fields.ts'
 import { KIND_CHECK_BYTES, type KindCheck, type Mismatch } from './condition-kinds.ts'
-import { mismatchText } from './condition-mismatch.ts'
-import type { LateSuspicion, Suspicion } from './condition-suspicions.ts'
+import { mismatchCause, mismatchRemedy } from './condition-mismatch.ts'
+import type { Comparison } from './condition-syntax.ts'
 
 export interface RecordPlace {
   readonly offset: bigint
   readonly partition: string | undefined
 }
 
-/** Places in {@link ConditionFindings.known}. One for each field follows them, then two for each suspicion, and then those of the checks of kinds. */
+/** Places in {@link ConditionFindings.known}. One for each field follows them, and then those of the checks of kinds. */
 const UNPARSED = 0
-const SELECTED = 1
-const PARSED = 2
-const FIELDS = 3
-
-interface PlacedSuspicion extends Suspicion {
-  readonly raisedAt: number
-  readonly clearedAt: number
-}
+const PARSED = 1
+const FIELDS = 2
 
 const MAX_EXAMPLE_BYTES = 64 * 1024
 const MAX_EXAMPLE_NAMES = 8
 const MAX_NAME_LENGTH = 40
 
 /**
- * Why conditions may not select what was meant: values that are not JSON, fields that no value has, mismatched kinds, and suspicions.
+ * Why conditions may not select what was meant: values that are not JSON, fields that no value has, and mismatched kinds.
  *
  * A worker has a copy of {@link known}, and gives up a piece that changes it. So the notes do not depend on the number of threads.
  */
@@ -35,9 +29,6 @@ export class ConditionFindings {
   readonly #paths: readonly string[]
   /** The checks that no value has ended yet. */
   #checks: readonly KindCheck[]
-  /** The suspicions that no value has cleared yet. */
-  #open: readonly PlacedSuspicion[]
-  readonly #late: readonly LateSuspicion[]
   readonly #noted = new Set<string>()
   #hasAllFields = false
   #hasAllKinds = false
@@ -47,16 +38,11 @@ export class ConditionFindings {
   constructor(
     fields: ReadonlyMap<JsonField, string>,
     checks: readonly KindCheck[],
-    suspicions: readonly (Suspicion | LateSuspicion)[],
     known?: Uint8Array,
   ) {
     this.#fields = [...fields.keys()]
     this.#paths = [...fields.values()]
     let size = FIELDS + fields.size
-    this.#open = suspicions
-      .filter((it) => 'isRaised' in it)
-      .map((it) => ({ ...it, raisedAt: size++, clearedAt: size++ }))
-    this.#late = suspicions.filter((it) => 'isRaisedBy' in it)
     this.known = known ?? new Uint8Array(size + checks.length * KIND_CHECK_BYTES)
     this.#checks = checks
     for (const check of checks) check.seen = this.known.subarray(size, (size += KIND_CHECK_BYTES))
@@ -64,10 +50,6 @@ export class ConditionFindings {
 
   get hasUnparsed(): boolean {
     return this.known[UNPARSED] === 1
-  }
-
-  get hasSelected(): boolean {
-    return this.known[SELECTED] === 1
   }
 
   hasAllFields(): boolean {
@@ -85,13 +67,19 @@ export class ConditionFindings {
     return this.#checks.flatMap((it) => it.findMismatch() ?? [])
   }
 
+  /** Whether the field of a comparison has not yet had the kind of each of its values. */
+  lacksKind(comparison: Comparison): boolean {
+    return this.#checks.some((it) => it.comparison === comparison && !it.hasFitted)
+  }
+
+  /** The end of a sentence, with the names of the fields in one of the values. */
+  exampleNames(): string {
+    return namesText(JSON.parse(this.#example))
+  }
+
   /** Whether the value that was just read would change the findings. */
   isNew(): boolean {
-    return (
-      this.#hasNewField() ||
-      (this.#checks.length > 0 && this.#hasNewKind()) ||
-      (this.#open.length > 0 && this.#changesSuspicion())
-    )
+    return this.#hasNewField() || (this.#checks.length > 0 && this.#hasNewKind())
   }
 
   #hasNewKind(): boolean {
@@ -101,15 +89,6 @@ export class ConditionFindings {
       const each = checks[i] as KindCheck
       if (each.isDone) this.#checks = this.#checks.filter((it) => !it.isDone)
       else if (each.isNew()) return true
-    }
-    return false
-  }
-
-  #changesSuspicion(): boolean {
-    const { known } = this
-    for (const each of this.#open) {
-      if (known[each.clearedAt] === 1) this.#open = this.#open.filter((it) => it !== each)
-      else if (each.isCleared() || (known[each.raisedAt] === 0 && each.isRaised())) return true
     }
     return false
   }
@@ -124,8 +103,7 @@ export class ConditionFindings {
   }
 
   /** Takes in the value that was just read. */
-  add(value: Buffer, isSelected: boolean): void {
-    if (isSelected && !this.hasSelected) this.known[SELECTED] = 1
+  add(value: Buffer): void {
     if (!this.isNew()) return
     if (value.length <= MAX_EXAMPLE_BYTES) this.#example = value.toString()
     this.known[PARSED] = 1
@@ -133,10 +111,6 @@ export class ConditionFindings {
       if (kind !== 'missing') this.known[FIELDS + index] = 1
     }
     for (const check of this.#checks) check.add()
-    for (const { isRaised, isCleared, raisedAt, clearedAt } of this.#open) {
-      if (isRaised()) this.known[raisedAt] = 1
-      if (isCleared()) this.known[clearedAt] = 1
-    }
   }
 
   addUnparsed(place: RecordPlace): void {
@@ -153,24 +127,11 @@ export class ConditionFindings {
       this.#noted.add(kind)
       onNote(text)
     }
-    const suspicions = this.#standingSuspicions()
-    // In `price < cost`, the mismatch only follows from taking a field's name for a text.
-    const mismatches = this.mismatches().filter(
-      ({ comparison, kind }) =>
-        kind !== 'text' || !suspicions.some((it) => it.comparison === comparison),
-    )
-    for (const text of [...mismatches.map(mismatchText), ...suspicions.map((it) => it.text)]) {
+    for (const mismatch of this.mismatches()) {
+      const text = [mismatchCause(mismatch), mismatchRemedy(mismatch) ?? []].flat().join('; ')
       if (!this.#noted.has(text)) onNote(text)
       this.#noted.add(text)
     }
-  }
-
-  #standingSuspicions(): (Suspicion | LateSuspicion)[] {
-    const { known } = this
-    return [
-      ...this.#open.filter((it) => known[it.raisedAt] === 1 && known[it.clearedAt] === 0),
-      ...this.#late.filter((it) => !this.hasSelected && it.isRaisedBy(Buffer.from(this.#example))),
-    ]
   }
 
   #unparsedText(): string | undefined {
@@ -185,7 +146,7 @@ export class ConditionFindings {
   #missingText(): string | undefined {
     if (this.known[PARSED] === 0 || this.hasAllFields()) return undefined
     const missing = this.#paths.filter((_, index) => this.known[FIELDS + index] === 0)
-    return `no searched record has the field ${missing.join(' or ')}; a path of --where begins inside the value${namesText(JSON.parse(this.#example))}`
+    return `no searched record has the field ${missing.join(' or ')}; a path of --where begins inside the value${this.exampleNames()}`
   }
 }
 

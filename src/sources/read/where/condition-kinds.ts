@@ -79,11 +79,6 @@ export function isOrder({ kind }: Comparison): boolean {
   return /[<>]/.test(kind)
 }
 
-/** Whether no record had the kind of the value. A date in a string is a text, and `shipped < 'ordered'` says that a text is meant. */
-export function isTotal({ isPartial, held }: Mismatch): boolean {
-  return !isPartial && !held.some(isOtherLayout)
-}
-
 export function isOtherLayout(held: HeldKind): boolean {
   return held === 'dateText' || held === 'timestampText' || held === 'timeText'
 }
@@ -142,6 +137,10 @@ export class KindCheck {
     this.#isOrder = isOrder(comparison)
     this.#fitsString = stringTest(compared, kind, operands)
     this.#findOtherLayout = layoutTest(compared, kind, operands)
+  }
+
+  get comparison(): Comparison {
+    return this.#subject.comparison
   }
 
   get isDone(): boolean {

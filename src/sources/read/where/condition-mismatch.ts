@@ -7,7 +7,7 @@ import {
   type Mismatch,
   type ValueKind,
 } from './condition-kinds.ts'
-import { nestedRemedy } from './condition-slips.ts'
+import { nestedRemedy } from './condition-terms.ts'
 import type { Operand } from './condition-syntax.ts'
 
 const NAMES: Readonly<Record<HeldKind | ValueKind, string>> = {
@@ -35,20 +35,18 @@ const WORD = /^[B-Za-z][a-z]+$/
 const VARIABLE_DECIMAL = /^\{\s*"scale"\s*:\s*-?\d+\s*,\s*"value"\s*:\s*"/
 const MAX_SHOWN_LENGTH = 40
 
-/** Says what the field holds, and what to write instead. */
-export function mismatchText(mismatch: Mismatch): string {
+/** Says what the field holds. */
+export function mismatchCause(mismatch: Mismatch): string {
   const { comparison, kind, held, isPartial } = mismatch
   const path = comparison.path.text
   if (kind === 'boolean' && held.includes('boolean'))
-    return `${path} is true or false, and those have no order; compare it with = or !=`
+    return `${path} is true or false, and those have no order`
   const names = new Set(held.map((it) => NAMES[it] + exampleText(it, mismatch)))
   const where = isPartial ? 'some' : 'the'
   // Both can be dates, so the kind of the value would explain nothing.
   const isLayout = kind !== 'text' && held.some(isOtherLayout)
   const value = isLayout ? `${NAMES[kind]} of another layout, letter by letter` : NAMES[kind]
-  const cause = `${path} is compared with ${value}, but in ${where} searched records ${path} is ${[...names].join(' or ')}`
-  const remedy = findRemedy(mismatch)
-  return remedy === undefined ? cause : `${cause}; ${remedy}`
+  return `${path} is compared with ${value}, but in ${where} searched records ${path} is ${[...names].join(' or ')}`
 }
 
 function exampleText(held: HeldKind, { examples }: Mismatch): string {
@@ -60,8 +58,10 @@ function exampleText(held: HeldKind, { examples }: Mismatch): string {
   return ` such as ${isText ? JSON.stringify(shown) : shown}`
 }
 
-function findRemedy(mismatch: Mismatch): string | undefined {
+/** Says what to write instead, if that is known. */
+export function mismatchRemedy(mismatch: Mismatch): string | undefined {
   const { comparison, kind, held, operands } = mismatch
+  if (kind === 'boolean' && held.includes('boolean')) return 'compare it with = or !='
   if (held.includes('decimal'))
     return '--value-decoder debezium reads its scale and bytes as a number'
   if (kind === 'number' && mayBeDecimal(mismatch))

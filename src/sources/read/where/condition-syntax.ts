@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import { type MatchOptions, parsePattern, slashesOf } from '../pattern.ts'
+import { type MatchOptions, parsePattern, patternInSlashes } from '../pattern.ts'
 
 /**
  * The grammar of `--where`. docs/reference/conditions.md explains it to users.
@@ -15,12 +15,15 @@ import { type MatchOptions, parsePattern, slashesOf } from '../pattern.ts'
 
 type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | '~'
 
-interface Path {
-  readonly names: readonly string[]
-  /** The path as it was written. */
+/** A part of a condition, as it was written. */
+export interface Written {
   readonly text: string
   /** Where it ends in the text of the condition. */
   readonly end: number
+}
+
+interface Path extends Written {
+  readonly names: readonly string[]
   /** A question mark before it says that no record needs to have the field, its value, or the kind of that. After it, that could be a name such as `Paid?`. */
   readonly isOptional: boolean
 }
@@ -32,11 +35,15 @@ export interface Operand {
   readonly isQuoted: boolean
   /** Present if a value without quotes can also be read as a path. */
   readonly asPath?: Path | undefined
+  /** Present if a value without quotes looks like a list or a second condition. */
+  readonly doubtful?: Written | undefined
+  /** Present if a value without quotes looks like a regular expression of a program, with what that would match. */
+  readonly inSlashes?: (Written & { readonly pattern: RegExp }) | undefined
 }
 
 export type Comparison = { readonly path: Path } & (
   | { readonly kind: Exclude<Operator, '~'>; readonly operand: Operand }
-  | { readonly kind: '~'; readonly pattern: RegExp; readonly inSlashes?: string | undefined }
+  | { readonly kind: '~'; readonly pattern: RegExp; readonly inSlashes?: Operand['inSlashes'] }
   | { readonly kind: 'in'; readonly operands: readonly Operand[] }
   | { readonly kind: 'null' }
 )
@@ -123,12 +130,8 @@ const GENERAL_HINT = `write PATH OP VALUE with one of = != < <= > >= ~, and join
 /** Parses a condition. Throws InvalidArgumentError that names the cause, unless that is left to {@link Condition.doubt}. */
 export function parseCondition(text: string, options: MatchOptions = {}): Condition {
   const { ignoreCase = false } = options
-  const notes: string[] = []
   try {
-    const parser = new ConditionParser(text, { ignoreCase, onNote: (note) => notes.push(note) })
-    const expression = parser.parse()
-    for (const note of notes) options.onNote?.(note)
-    return { text: text.trim(), expression, ignoreCase }
+    return { text: text.trim(), expression: new ConditionParser(text, options).parse(), ignoreCase }
   } catch (error) {
     if (!(error instanceof InvalidArgumentError)) throw error
     const expression = asOneComparison(text, options)
@@ -166,9 +169,7 @@ class ConditionParser {
     const operator = operatorOf(written)
     // A match of one alternative would not prove that the others are meant as a pattern.
     if (operator === '~' && text.includes('|')) return undefined
-    const comparison = this.#compared(path, operator, { text, isQuoted: false })
-    this.#noteText(text)
-    return comparison
+    return this.#compared(path, operator, { text, isQuoted: false })
   }
 
   parse(): Expression {
@@ -213,8 +214,7 @@ class ConditionParser {
 
   #compared(path: Path, kind: Operator, operand: Operand): Comparison {
     if (kind !== '~') return { kind, path, operand }
-    const { text } = operand
-    const inSlashes = slashesOf(text) === 'doubtful' ? text : undefined
+    const { text, inSlashes } = operand
     return { kind, path, pattern: parsePattern(text, this.#options), inSlashes }
   }
 
@@ -269,8 +269,14 @@ class ConditionParser {
     if (/^[`‘’‚“”„]/.test(value)) {
       throw this.#invalid(`${value} has other quotes than ' or "`, 'type straight quotes')
     }
-    if (operator !== '~') this.#checkBareValue(value, operator)
     const end = this.#at - (written.length - written.trimEnd().length)
+    if (operator === '~') {
+      const pattern = patternInSlashes(value, this.#options)
+      return { text: value, isQuoted: false, inSlashes: pattern && { text: value, end, pattern } }
+    }
+    this.#checkBareValue(value, operator)
+    if (DOUBTFUL_TEXT.test(value))
+      return { text: value, isQuoted: false, doubtful: { text: value, end } }
     const path = MAY_BE_PATH.test(value) ? new ConditionParser(value, {}).#path() : undefined
     // A name may have blanks, as the columns of a spreadsheet do.
     const names = path?.text === value ? path.names : [value]
@@ -289,13 +295,6 @@ class ConditionParser {
       const hint = `write a number as 1000 or 9.99, or ${QUOTE_HINT}`
       throw this.#invalid(`"${value}" is not a number`, hint)
     }
-    if (DOUBTFUL_TEXT.test(value)) this.#noteText(value)
-  }
-
-  #noteText(text: string): void {
-    this.#options.onNote?.(
-      `--where compares with the text "${text}"; put it in quotes if that is meant`,
-    )
   }
 
   #peek(token: RegExp): RegExpExecArray | undefined {

@@ -4,8 +4,6 @@ import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../../base/text/json-sc
 import { comparisonTest, isOnlyText, isTime } from './comparison.ts'
 import { ConditionFindings, type RecordPlace } from './condition-findings.ts'
 import { type KindCheck, kindChecksOf } from './condition-kinds.ts'
-import { termsOf } from './condition-slips.ts'
-import { suspicionsOf } from './condition-suspicions.ts'
 import type { Condition, Expression } from './condition-syntax.ts'
 import { type CurrentType, type FieldType, typeAt } from '../field-type.ts'
 
@@ -34,12 +32,7 @@ export class ConditionTest {
     this.#holds = allOf(conditions.map((it) => this.#compile(it.expression, it.ignoreCase)))
     const parts = conditions.filter((it) => !it.ignoreCase).map((it) => it.expression)
     this.#hasTexts = textSearch({ kind: 'and', parts })
-    const suspicions = conditions.flatMap(({ expression, ignoreCase }) =>
-      termsOf(expression).flatMap((term) =>
-        suspicionsOf(term, this.#root, this.#currentType, ignoreCase),
-      ),
-    )
-    this.findings = new ConditionFindings(this.#fields, this.#checks, suspicions, known)
+    this.findings = new ConditionFindings(this.#fields, this.#checks, known)
   }
 
   /** False if {@link holds} would be false for the value in this range, and would find nothing new in it. */
@@ -53,7 +46,7 @@ export class ConditionTest {
 
   /** Whether the last value of {@link matters} is selected and would add no finding, so that {@link holds} need not read it again. */
   get isPlainMatch(): boolean {
-    return this.#hasMatch && this.findings.hasSelected && !this.findings.isNew()
+    return this.#hasMatch && !this.findings.isNew()
   }
 
   /** Whether a value meets all conditions. The value counts for the findings. */
@@ -64,9 +57,8 @@ export class ConditionTest {
       this.findings.addUnparsed(place)
       return false
     }
-    const isSelected = this.#holds()
-    this.findings.add(value, isSelected)
-    return isSelected
+    this.findings.add(value)
+    return this.#holds()
   }
 
   #read(bytes: Buffer): boolean {

@@ -9,8 +9,8 @@ const VALUES = [
 ]
 
 /** The indexes of the values that a condition selects. */
-function selected(text: string, onNote?: (note: string) => void, values = VALUES): string {
-  const condition = new ConditionTest([parseCondition(text, { onNote })])
+function selected(text: string, values = VALUES): string {
+  const condition = new ConditionTest([parseCondition(text)])
   const holds = (json: Buffer): boolean =>
     condition.matters({ bytes: json, end: json.length, generation: 0 }, 0, json.length) &&
     condition.holds(json, { offset: 0n, partition: 't-0' })
@@ -55,6 +55,7 @@ test.each([
   [String.raw`dir = 'C:\'`, '2'],
   ['who = John Smith', '1'],
   ["title = 'War and Peace'", '0'],
+  ['title = War and Peace', '0'],
   ['state = OR', '1'],
   ['at >= 2026-01-02 09:00', '1'],
   ['"a b".c.length = 2', '0'],
@@ -73,7 +74,7 @@ test.each([
   ['NOT title > A', '12'],
   ['not != 1 AND note IS NULL', '012'],
 ])('%s selects %j', (text, expected) => {
-  expect(selected(text, (note) => expect.fail(note))).toBe(expected)
+  expect(selected(text)).toBe(expected)
 })
 
 test.each([
@@ -123,24 +124,12 @@ test.each([
   ['$ <= 8:30', ['"08:30:00"', '"7:59"', '"09:00+01:00"'], ['"10:00:00"', '"08:30:00.1"']],
   ['NOT a.b = 1', ['{"a":{"b":1},"a":{}}', '7'], ['{"a":2,}', '{"a":2} x', '']],
 ])('%s selects %j, and not %j', (text, taken, others) => {
-  expect(selected(text, undefined, [...taken, ...others])).toBe([...taken.keys()].join(''))
+  expect(selected(text, [...taken, ...others])).toBe([...taken.keys()].join(''))
 })
 
 test('reads a text with very many signs that could join conditions', () => {
   const text = 'a&&'.repeat(20_000)
-  expect(selected(`$ = ${text}`, undefined, [`"${text}"`])).toBe('0')
-})
-
-test.each([
-  ['title = War and Peace', '0'],
-  ['status = paid or open', ''],
-  ['status = (paid, open)', ''],
-  ['n = 1,000', ''],
-  ['status = paid;', ''],
-])('%s is compared as a text, with a note', (text, expected) => {
-  const notes: string[] = []
-  expect(selected(text, (note) => notes.push(note))).toBe(expected)
-  expect(notes).toEqual([expect.stringContaining('compares with the text')])
+  expect(selected(`$ = ${text}`, [`"${text}"`])).toBe('0')
 })
 
 test.each([

@@ -1,4 +1,3 @@
-import { isOnlyText } from './comparison.ts'
 import type { Comparison, Expression } from './condition-syntax.ts'
 
 /** Each word that is looked for slows a search, and a list may have thousands. */
@@ -13,14 +12,8 @@ export interface Term {
   readonly isRequired: boolean
 }
 
-/** A value without quotes that may have been meant as a second field, as in `shipped < ordered`. */
-export interface BareWord {
-  readonly text: string
-  /** Where it ends in the text of the condition. */
-  readonly end: number
-  /** A value that has one of these paths shows that the word is a path too. */
-  readonly paths: readonly (readonly string[])[]
-}
+/** Comparisons, each with the expression that was probably meant. */
+export type Corrections = ReadonlyMap<Comparison, Expression>
 
 export function termsOf(expression: Expression, isNegated = false, isRequired = true): Term[] {
   if ('path' in expression) return [{ comparison: expression, isNegated, isRequired }]
@@ -67,21 +60,25 @@ export function equalityOf(comparison: Comparison): Comparison {
   return 'operand' in comparison ? { ...comparison, kind: '=' } : comparison
 }
 
-export function bareWordsOf(comparison: Comparison): BareWord[] {
-  if (comparison.kind === 'null' || comparison.kind === '~') return []
-  const operands = comparison.kind === 'in' ? comparison.operands : [comparison.operand]
-  const parent = comparison.path.names.slice(0, -1)
-  return operands.slice(0, MAX_WORDS).flatMap((operand) => {
-    if (operand.asPath === undefined || !isOnlyText(operand)) return []
-    const { text, end, names } = operand.asPath
-    // `$.cost` is a path even if it is mistyped, and every value has the empty path.
-    if (/^\$[.[]/.test(text)) return { text, end, paths: [[]] }
-    return { text, end, paths: parent.length === 0 ? [names] : [names, [...parent, ...names]] }
-  })
+/** The paths that a second field may have: from the top of the value, or from the object that has the first. */
+export function pathsBeside(
+  first: Comparison['path'],
+  names: readonly string[],
+): (readonly string[])[] {
+  const parent = first.names.slice(0, -1)
+  return parent.length === 0 ? [names] : [names, [...parent, ...names]]
 }
 
-export function bareWordText({ text }: BareWord): string {
-  return `--where takes ${text} for a text and not for a field, because it cannot compare two fields`
+/** The expression that is true if a value has one of these fields, even as null. */
+export function presence(paths: readonly (readonly string[])[]): Expression {
+  const parts = paths.flatMap((names): Expression[] => {
+    const path = { names, text: '', end: 0, isOptional: true }
+    return [
+      { kind: 'not', part: { kind: 'null', path } },
+      { kind: '=', path, operand: { text: 'null', isQuoted: false } },
+    ]
+  })
+  return { kind: 'or', parts }
 }
 
 export function nestedRemedy(path: string): string {

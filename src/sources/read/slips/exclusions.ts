@@ -1,52 +1,47 @@
 /** A condition such as `status != piad` excludes no record, and so selects those that it was meant to spare. */
-import { operandsOf } from '../../sources/read/where/comparison.ts'
-import { isOrder } from '../../sources/read/where/condition-kinds.ts'
+import { operandsOf } from '../where/comparison.ts'
+import { isOrder } from '../where/condition-kinds.ts'
+import type { Comparison, Condition, Expression } from '../where/condition-syntax.ts'
 import {
+  type Corrections,
   equalityOf,
   isAboutNull,
   MAX_WORDS,
   selectsAbsence,
   sparing,
   termsOf,
-} from '../../sources/read/where/condition-slips.ts'
-import type {
-  Comparison,
-  Condition,
-  Expression,
-} from '../../sources/read/where/condition-syntax.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
-import type { Corrections } from './erase-mismatches.ts'
-import { occursIn } from './erase-search.ts'
+} from '../where/condition-terms.ts'
+import { filterOf, type LookAhead } from './look-ahead.ts'
 
 /** Short codes and ids differ by one character on purpose. */
 const WORD = /^[\p{L}_ -]{4,40}$/u
 
 /**
  * The comparisons that exclude a value which no record has. That alone is common, as in `id = 7 AND status != held`. So it
- * counts only if every record is selected, or if a record has a word that differs from the value by a typing error.
+ * counts only if every record would be erased, or if a record has a word that differs from the value by a typing error.
  */
 export async function exclusionCorrections(
-  sources: readonly RecordSource[],
   conditions: readonly Condition[],
-  selectsAll: boolean,
+  records: LookAhead,
+  erasesAll: boolean,
 ): Promise<Corrections> {
   const corrections = new Map<Comparison, Expression>()
   for (const { expression, ignoreCase } of conditions) {
-    const occurs = (it: Expression): Promise<boolean> => occursIn(sources, it, ignoreCase)
+    const occurs = (it: Expression): Promise<boolean> => records.all(filterOf([it], ignoreCase))
     for (const term of termsOf(expression).filter(selectsAbsence)) {
       const { comparison } = term
       const { path } = comparison
       if (path.isOptional || isOrder(comparison) || isAboutNull(comparison)) continue
-      if (selectsAll && !(await occurs(equalityOf(comparison)))) {
+      if (erasesAll && !(await occurs(equalityOf(comparison)))) {
         corrections.set(comparison, { kind: 'not', part: comparison })
         continue
       }
       const meant: Expression[] = []
       const words = operandsOf(comparison).filter(({ text }) => WORD.test(text))
       for (const operand of words.slice(0, MAX_WORDS)) {
-        if (await occurs({ kind: '=', path, operand })) continue
         const similar: Expression = { kind: '~', path, pattern: similarTo(operand.text) }
-        if (await occurs(similar)) meant.push(similar)
+        if (!(await records.early(filterOf([similar])))) continue
+        if (!(await occurs({ kind: '=', path, operand }))) meant.push(similar)
       }
       if (meant.length > 0) corrections.set(comparison, sparing(term, { kind: 'or', parts: meant }))
     }

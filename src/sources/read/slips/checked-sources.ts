@@ -1,0 +1,65 @@
+import type { RecordFilter } from '../filter.ts'
+import type { ReadEvent } from '../record-pass.ts'
+import { derivedSource, type RecordSource, type SourceSelection } from '../record-source.ts'
+import { noteSlips, refuseSlips } from './check.ts'
+import { lookAhead } from './look-ahead.ts'
+import { mismatchesOf } from './mismatches.ts'
+
+export interface CheckOptions {
+  readonly selection: SourceSelection
+  readonly signal?: AbortSignal | undefined
+  readonly onNote: (text: string, isDamage: boolean) => void
+}
+
+/**
+ * The same sources, which throw InvalidArgumentError for a slip in the conditions when the first of them is opened. A search for a
+ * rare field is not done twice, so if only that search meets the field, and with another kind, its end throws.
+ *
+ * @param decoded the stored partitions as the filter sees them
+ */
+export function checkedSources(
+  sources: readonly RecordSource[],
+  decoded: readonly RecordSource[],
+  filter: RecordFilter,
+  { selection, signal, onNote }: CheckOptions,
+): RecordSource[] {
+  const { follow, startAt, startsInFile, endOffset, startTimestamp, endTimestamp } = selection
+  const range: SourceSelection = {
+    // A reader that follows often begins at the end.
+    ...(follow !== true && { startAt, startsInFile, endOffset, startTimestamp, endTimestamp }),
+    maxDecompressedBytes: selection.maxDecompressedBytes,
+    isolation: 'read_uncommitted',
+  }
+  const records = lookAhead(decoded, range, signal)
+  const check = (): Promise<void> =>
+    follow === true
+      ? noteSlips(filter, records, (text) => onNote(text, false))
+      : refuseSlips(filter, records)
+  let first: Promise<void> | undefined
+  let last: Promise<void> | undefined
+  const checked = (event: ReadEvent | undefined): ReadEvent | undefined | Promise<undefined> =>
+    event !== undefined || follow === true || mismatchesOf(filter).length === 0
+      ? event
+      : (last ??= refuseSlips(filter, { ...records, early: records.all })).then(() => undefined)
+  return sources.map((source) =>
+    derivedSource(source, {
+      selectsLast: source.selectsLast,
+      open: async (own) => {
+        await (first ??= check())
+        const pass = await source.open(own)
+        return {
+          get isDone() {
+            return pass.isDone
+          },
+          next: () => {
+            const event = pass.next()
+            return event instanceof Promise ? event.then(checked) : checked(event)
+          },
+          nextWindow: () => pass.nextWindow(),
+          refresh: () => pass.refresh(),
+          close: () => pass.close(),
+        }
+      },
+    }),
+  )
+}

@@ -1,0 +1,116 @@
+import type { LogRecord } from '../../../records/record.ts'
+import { yieldToEventLoop } from '../../operation.ts'
+import { consume, type ConsumeOptions } from '../consume.ts'
+import { NO_FILTER, RecordFilter } from '../filter.ts'
+import type { RecordSource, SourceSelection } from '../record-source.ts'
+import type { Expression } from '../where/condition-syntax.ts'
+
+/** Most signs of a slip are looked for in so many records or bytes, so that a right condition costs no second search. */
+const EARLY_RECORDS = 1000n
+const EARLY_BYTES = 1024 * 1024
+
+export interface Wanted {
+  /** Only the selected records that it accepts count. */
+  readonly accepts?: (record: LogRecord) => boolean
+  /** Ends the search without a record. */
+  readonly isDone?: () => boolean
+}
+
+/** Whether a filter selects any of certain records. */
+export type Search = (filter: RecordFilter, wanted?: Wanted) => Promise<boolean>
+
+/** The records that can prove a name, a word or a kind right, whatever the other filters select. */
+export interface LookAhead {
+  readonly all: Search
+  /** The first of them. */
+  readonly early: Search
+}
+
+interface Part {
+  readonly source: RecordSource
+  readonly range: SourceSelection
+}
+
+/** Its searches pass over damage in silence, because the command's own search reports it. */
+export function lookAhead(
+  sources: readonly RecordSource[],
+  range: SourceSelection,
+  signal?: AbortSignal,
+): LookAhead {
+  const parts = sources.map((source) => ({ source, range }))
+  let first: Promise<Part[]> | undefined
+  return {
+    all: (filter, wanted) => search(parts, filter, wanted, signal),
+    early: async (filter, wanted) =>
+      search(await (first ??= firstOf(parts, signal)), filter, wanted, signal),
+  }
+}
+
+export function filterOf(parts: readonly Expression[], ignoreCase = false): RecordFilter {
+  const conditions = parts.map((expression) => ({ expression, ignoreCase }))
+  return new RecordFilter({ ...NO_FILTER, conditions })
+}
+
+async function search(
+  parts: readonly Part[],
+  filter: RecordFilter,
+  { accepts = () => true, isDone = () => false }: Wanted = {},
+  signal?: AbortSignal,
+): Promise<boolean> {
+  let isFound = false
+  for (const { source, range } of parts) {
+    await walk(
+      { source, range: { ...range, filter } },
+      {
+        signal,
+        onPassed: () => !isDone(),
+        take: ({ records }) => {
+          for (const record of records()) if ((isFound = accepts(record))) return false
+          return !isDone()
+        },
+      },
+    )
+    if (isFound || isDone()) break
+  }
+  return isFound
+}
+
+async function firstOf(parts: readonly Part[], signal?: AbortSignal): Promise<Part[]> {
+  const first: Part[] = []
+  let [offsets, bytes] = [0n, 0]
+  const needsMore = (): boolean => offsets < EARLY_RECORDS && bytes < EARLY_BYTES
+  for (const part of parts) {
+    let end: bigint | undefined
+    await walk(part, {
+      signal,
+      take: ({ batch }) => {
+        end = batch.lastOffset + 1n
+        offsets += end - batch.baseOffset
+        bytes += batch.sizeInBytes
+        return needsMore()
+      },
+    })
+    const { endOffset = end } = part.range
+    if (end !== undefined && endOffset !== undefined)
+      first.push({
+        ...part,
+        range: { ...part.range, endOffset: end < endOffset ? end : endOffset },
+      })
+    if (!needsMore()) break
+  }
+  return first
+}
+
+async function walk(
+  { source, range }: Part,
+  options: Pick<ConsumeOptions, 'take' | 'onPassed' | 'signal'>,
+): Promise<void> {
+  const pass = await source.open(range)
+  try {
+    const silent = { skipDamaged: true, onNote: () => undefined, yieldToEventLoop }
+    await consume(pass, source, { ...options, ...silent })
+  } finally {
+    pass.close()
+  }
+  options.signal?.throwIfAborted()
+}
