@@ -1,6 +1,7 @@
+import { parse } from 'csv-parse/sync'
 import fc from 'fast-check'
 import { parquetReadObjects } from 'hyparquet'
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
@@ -144,10 +145,53 @@ test.each([
   await expectRoundTrip(lines, 'out.parquet', ['--value-as', 'decoded'])
 })
 
-test('base64 comes back although it was escaped as a formula', async () => {
-  await expectRoundTrip([{ timestamp: 5, key: null, value: 'f800', headers: [] }], 'out.csv', [
-    '--escape-formulas',
-  ])
+test.each(['csv', 'tsv'])('a %s file has no formula, and its records come back', async (format) => {
+  const formula = fc.string({ unit: fc.constantFrom(...'=+-@\' 1a,;\t"\n\0'), maxLength: 5 })
+  const cell = fc.option(
+    fc.oneof(
+      formula.map(hex),
+      bytes,
+      bytes.map((it) => `f8${it}`),
+    ),
+  )
+  const line = fc.record({
+    timestamp: fc.constant(Date.UTC(2026, 0)),
+    key: cell,
+    value: cell,
+    headers: fc.array(fc.tuple(formula, cell), { maxLength: 2 }),
+  })
+  await fc.assert(
+    fc.asyncProperty(fc.array(line, { minLength: 50, maxLength: 80 }), async (lines) => {
+      await expectRoundTrip(lines, `out.${format}`, [])
+      const { file } = await exported(lines, `out.${format}`, [])
+      const cells = parse(readFileSync(file), { delimiter: [',', ';', '\t'] }).flat()
+      const signed = cells.filter((it) => /^[\0- ]*[=+@-][^]/.test(it))
+      expect(signed.filter((it) => !/^[\0- ]*[+-]\d+$/.test(it))).toEqual([])
+    }),
+    { numRuns: 5 },
+  )
+})
+
+test('a topic that begins with a minus comes back, as does base64 with an apostrophe', async () => {
+  const root = temporaryFolder()
+  const [from, to, file] = [join(root, 'from'), join(root, 'to'), join(root, 'out.csv')]
+  for (const topic of ['-a', 'b'])
+    await runCommand(Append, [
+      from,
+      `--topic=${topic}`,
+      '--partitions=1',
+      '--value=f800',
+      '--encoding=hex',
+    ])
+  await runCommand(Export, [from, '-o', file])
+  const text = readFileSync(file, 'utf8')
+  expect(text).toContain("\n'-a,")
+  // Releases up to 0.6.0 wrote this with --escape-formulas.
+  writeFileSync(file, text.replace('f800', "'+AA=").replace('hex', 'base64'))
+  mkdirSync(to)
+  await runCommand(Import, [to, file])
+  const read = await runCommand(Read, [to, '--template=%t %s,', '--encoding=hex'])
+  expect(read.stdout).toBe('-a f800,b f800,')
 })
 
 test.each(COLUMN_KINDS)('records come back from Parquet with --value-as %s', async (value) => {

@@ -36,7 +36,8 @@ export const columnFlags = {
   })(),
   'escape-formulas': Flags.boolean({
     summary:
-      "Put ' before CSV or TSV cells that a spreadsheet would take for a formula. An import keeps the '.",
+      "Put ' before CSV or TSV cells that a spreadsheet would take for a formula [default: true].",
+    allowNo: true,
     helpGroup: 'FORMAT',
   }),
 }

@@ -13,7 +13,7 @@ import {
   type PartitionColumns,
 } from '../../sources/read/record-json.ts'
 import { ByteRange, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
-import { columnsOf, textWriter, type ExportWriter, type WriterPieces } from './row.ts'
+import { columnsOf, textWriter, type ExportWriter } from './row.ts'
 
 /** Between the fields of a row: a comma in csv, a tab in tsv. */
 export type Delimiter = ',' | '\t'
@@ -22,22 +22,22 @@ export interface CsvOptions {
   readonly encodings: Encodings
   /** Whether there are columns that name the partition. */
   readonly isLabelled: boolean
-  /** Puts an apostrophe before a cell that a spreadsheet would take for a formula. Otherwise such cells get a note. */
+  /** Unless it is false, no cell is written so that a spreadsheet takes it for a formula. */
   readonly escapeFormulas?: boolean | undefined
-  readonly onNote: (text: string, isDamage: boolean) => void
 }
 
 /**
  * CSV as in RFC 4180, but with `\n` after each record: a null is an empty field, an empty text is `""`. `keyEncoding` and
- * `valueEncoding` are those of each record: bytes that are not UTF-8 are base64, whatever the other records have. Headers
- * are JSON, as in ndjson.
+ * `valueEncoding` are those of each record: bytes that are not UTF-8 are base64, whatever the other records have, and a text
+ * that got an apostrophe before it is `escaped`. Headers are JSON, as in ndjson.
  */
 const ENCODING_COLUMNS = ['keyEncoding', 'valueEncoding']
 
-const TAB = 0x09
-const CARRIAGE_RETURN = 0x0d
+const BLANK = 0x20
 const QUOTE = 0x22
 const APOSTROPHE = 0x27
+/** The first six bits of bytes whose base64 begins with a plus. */
+const BASE64_PLUS = 62
 const QUOTES_DOUBLED = new ByteEscapes((byte) => (byte === QUOTE ? '""' : undefined))
 const FORMULA_STARTS = tableOf('=+-@')
 const SIGNED_NUMBER = /^[+-](?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i
@@ -48,46 +48,20 @@ export function csvHeader(hasLabel: boolean, delimiter: Delimiter): Buffer {
   return Buffer.from(`${[...columnsOf(hasLabel), ...ENCODING_COLUMNS].join(delimiter)}\n`)
 }
 
-export function csvWriter(
-  delimiter: Delimiter,
-  options: CsvOptions,
-): ExportWriter & { readonly formulas: Pick<WriterPieces, 'takeFacts' | 'join'> } {
+export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWriter {
   const rows = new CsvRows(delimiter, options)
-  const writer = textWriter({
+  return textWriter({
     begin: csvHeader(options.isLabelled, delimiter).toString(),
     write: (out, view, from) => rows.write(out, view, from),
   })
-  return {
-    ...writer,
-    formulas: {
-      takeFacts: () => {
-        const { formulas } = rows
-        rows.formulas = 0
-        return formulas
-      },
-      join: ({ facts }) => void (rows.formulas += facts as number),
-    },
-    end: () => {
-      const { formulas } = rows
-      if (formulas > 0 && options.escapeFormulas !== true)
-        options.onNote(formulaNote(formulas), false)
-      return writer.end()
-    },
-  }
-}
-
-function formulaNote(count: number): string {
-  const cells = count === 1 ? '1 cell' : `${count.toLocaleString('en-US')} cells`
-  return `a spreadsheet would take ${cells} for a formula, because of a leading =, +, - or @; the export is exact, and --escape-formulas makes one that is safe to open there`
 }
 
 /** Writes rows straight from the bytes of records. A library would need a string for each cell, which takes most of the time. */
 class CsvRows {
-  /** How many cells looked like formulas. */
-  formulas = 0
   readonly #delimiter: Delimiter
-  readonly #options: CsvOptions
-  /** Other programs take a carriage return for the end of a record, so it needs quotes too. */
+  readonly #encodings: Encodings
+  readonly #escapes: boolean
+  /** Other programs take a carriage return for the end of a record, so it needs quotes too. A spreadsheet may split at any delimiter, and find a formula after it. */
   readonly #needsQuotes: Uint8Array
   readonly #headers = new TextBuffer()
   #from: PartitionColumns | undefined
@@ -96,13 +70,14 @@ class CsvRows {
 
   constructor(delimiter: Delimiter, options: CsvOptions) {
     this.#delimiter = delimiter
-    this.#options = options
-    this.#needsQuotes = tableOf(`${delimiter}"\n\r`)
+    this.#encodings = options.encodings
+    this.#escapes = options.escapeFormulas !== false
+    this.#needsQuotes = tableOf(`${this.#escapes ? ',;\t' : delimiter}"\n\r`)
   }
 
   write(out: TextBuffer, view: RecordView, from: PartitionColumns | undefined): void {
     const { context } = view
-    const { encodings } = this.#options
+    const encodings = this.#encodings
     const delimiter = this.#delimiter.charCodeAt(0)
     if (from !== undefined) this.#writePartition(out, from)
     out.int64(view.offset)
@@ -174,52 +149,46 @@ class CsvRows {
   }
 
   /** Writes a key or value, and returns the encoding that it has in the file. */
-  #writeBytes(out: TextBuffer, range: ByteRange, wanted: Encoding): Encoding {
+  #writeBytes(out: TextBuffer, range: ByteRange, wanted: Encoding): Encoding | 'escaped' {
     if (range.length < 0) return wanted
-    if (wanted === 'utf8' && range.length < LARGE_BYTES && this.#writeText(out, range))
-      return wanted
-    const bytes = range.source.subarray(range.start, range.end)
-    const encoding = wanted === 'utf8' && !isUtf8(bytes) ? 'base64' : wanted
-    if (bytes.length < LARGE_BYTES) {
-      this.#writeText(out, ByteRange.of(Buffer.from(bytes.toString(encoding))))
-      return encoding
+    if (wanted === 'utf8') {
+      const isEscaped = this.#escapes && looksLikeFormula(range)
+      if (this.#writeText(out, range, isEscaped)) return isEscaped ? 'escaped' : wanted
     }
-    out.byte(QUOTE)
-    const start = ByteRange.of(Buffer.from(bytes.toString(encoding, 0, MAX_NUMBER_BYTES + 1)))
-    if (looksLikeFormula(start)) this.#onFormula(out)
-    if (encoding === 'utf8') out.large(fixedPieces(bytes, pieceEscaper(QUOTES_DOUBLED)))
-    else out.large(encodedPieces(bytes, encoding))
-    out.byte(QUOTE)
+    const bytes = range.source.subarray(range.start, range.end)
+    const hasPlus = this.#escapes && (bytes[0] ?? 0) >> 2 === BASE64_PLUS
+    const encoding = wanted !== 'utf8' ? wanted : hasPlus ? 'hex' : 'base64'
+    if (bytes.length > 0 && bytes.length < LARGE_BYTES) out.ascii(bytes.toString(encoding))
+    else {
+      out.byte(QUOTE)
+      if (bytes.length > 0) out.large(encodedPieces(bytes, encoding))
+      out.byte(QUOTE)
+    }
     return encoding
   }
 
   /** Writes nothing, and returns false, if the bytes are not UTF-8. */
-  #writeText(out: TextBuffer, range: ByteRange): boolean {
-    const { source, start, end } = range
+  #writeText(out: TextBuffer, { source, start, end }: ByteRange, isEscaped: boolean): boolean {
+    const isLarge = end - start >= LARGE_BYTES
+    if (isLarge && !isUtf8(source.subarray(start, end))) return false
     const needsQuotes = this.#needsQuotes
-    let isQuoted = start === end
+    let isQuoted = isLarge || start === end
     for (let at = start; at < end && !isQuoted; at++) isQuoted = needsQuotes[source[at] ?? 0] === 1
     const before = out.length
-    const { formulas } = this
     if (isQuoted) out.byte(QUOTE)
-    if (looksLikeFormula(range)) this.#onFormula(out)
-    const isAscii = out.escaped(source, start, end, QUOTES_DOUBLED)
+    if (isEscaped) out.byte(APOSTROPHE)
+    if (isLarge) out.large(fixedPieces(source.subarray(start, end), pieceEscaper(QUOTES_DOUBLED)))
+    const isText = isLarge || out.escaped(source, start, end, QUOTES_DOUBLED)
     if (isQuoted) out.byte(QUOTE)
-    if (isAscii || isUtf8(source.subarray(start, end))) return true
+    if (isText || isUtf8(source.subarray(start, end))) return true
     out.truncate(before)
-    this.formulas = formulas
     return false
-  }
-
-  #onFormula(out: TextBuffer): void {
-    this.formulas++
-    if (this.#options.escapeFormulas === true) out.byte(APOSTROPHE)
   }
 }
 
-/** A spreadsheet skips tabs and carriage returns before a formula. It takes a sign alone as text, and a number with a sign as a number. */
+/** A spreadsheet may skip blanks and control characters before a formula. It takes a sign alone as text, and a number with a sign as a number. */
 function looksLikeFormula({ source, start, end }: ByteRange): boolean {
-  while (start < end && (source[start] === TAB || source[start] === CARRIAGE_RETURN)) start++
+  while (start < end && (source[start] ?? 0) <= BLANK) start++
   if (end - start < 2 || FORMULA_STARTS[source[start] ?? 0] !== 1) return false
   return (
     end - start > MAX_NUMBER_BYTES || !SIGNED_NUMBER.test(source.toString('latin1', start, end))

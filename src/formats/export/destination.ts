@@ -173,7 +173,7 @@ async function exportText(
     path: options.output.path,
     delimiter,
     wasComplete: existsSync(file.path),
-    newWriter: () => writerFor(format, { ...options, onNote: () => undefined }),
+    newWriter: () => writerFor(format, options),
   })
   // After the signal the export ends before its first record, whatever its sources are.
   const from = (await unlessAborted(resuming, signal)) ?? sources

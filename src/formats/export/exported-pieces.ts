@@ -45,7 +45,7 @@ export async function exportMaker(job: ExportJob): Promise<MakeOutput> {
 async function writerOf({ writer, isLabelled }: ExportJob): Promise<ExportWriter> {
   const job = writer as ParquetJob | TypesJob | TextJob
   if (job.format === 'parquet') return parquetWriter(isLabelled, job.options, job.types)
-  if (job.format !== 'types') return writerFor(job.format, { ...job, onNote: giveUp })
+  if (job.format !== 'types') return writerFor(job.format, job)
   return {
     begin: nothing,
     flush: nothing,

@@ -3,7 +3,7 @@ import { type CsvOptions, csvWriter } from './csv.ts'
 import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
 import type { ExportWriter } from './row.ts'
 
-export interface TextJob extends Omit<CsvOptions, 'onNote'> {
+export interface TextJob extends CsvOptions {
   readonly format: 'csv' | 'tsv' | 'json' | 'ndjson'
 }
 
@@ -11,13 +11,14 @@ export function writerFor(format: TextJob['format'], options: CsvOptions): Expor
   const { encodings, isLabelled, escapeFormulas } = options
   // The first object of a list has no comma before it, so a worker could not write one without knowing the pieces before.
   if (format === 'json') return jsonListWriter(encodings)
-  const csv = format === 'ndjson' ? undefined : csvWriter(format === 'csv' ? ',' : '\t', options)
-  const writer = csv ?? ndjsonWriter(encodings)
+  const writer =
+    format === 'ndjson'
+      ? ndjsonWriter(encodings)
+      : csvWriter(format === 'csv' ? ',' : '\t', options)
   const job: TextJob = { format, encodings, isLabelled, escapeFormulas }
   return {
     ...writer,
     pieces: {
-      ...csv?.formulas,
       sizing: { scale: TEXT_SCALE },
       job: () => job,
       cut: () => writer.flush(),

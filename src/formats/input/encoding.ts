@@ -5,6 +5,20 @@ import type { Encoding } from '../../sources/read/record-json.ts'
 /** A large text is decoded in pieces, because a string has at most 512 MiB. */
 const PIECE_BYTES = 64 * 1024
 const PADDING = 0x3d
+const APOSTROPHE = 0x27
+
+/** An `escaped` text has an apostrophe before it, so that a spreadsheet does not take it for a formula. */
+export type CellEncoding = Encoding | 'escaped'
+
+/** The apostrophe of a topic such as `-old`, which has no column for its encoding. */
+export const ESCAPED_TOPIC = /^'(?=-)/
+
+/** The bytes of a key or a value in a table. Exports up to 0.6.0 can have an apostrophe before base64 too. */
+export function decodeCell(text: Uint8Array, encoding: CellEncoding, what: string): Uint8Array {
+  if (encoding === 'utf8' || encoding === 'hex') return decodeBytes(text, encoding, what)
+  const bare = text[0] === APOSTROPHE ? text.subarray(1) : text
+  return encoding === 'escaped' ? bare : decodeBytes(bare, encoding, what)
+}
 
 /** The bytes that a text stands for, which is given as bytes itself. Throws as {@link decodeText}. */
 export function decodeBytes(text: Uint8Array, encoding: Encoding, what: string): Uint8Array {

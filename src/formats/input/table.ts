@@ -7,7 +7,7 @@ import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
 import { type ColumnChoice, type Layout, layoutOf } from './columns.ts'
 import { YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
-import { decodeBytes } from './encoding.ts'
+import { type CellEncoding, decodeCell, ESCAPED_TOPIC } from './encoding.ts'
 import { exactBytesOf, parseHeaders } from './json/record-fields.ts'
 import { jsonKindOf } from './json/items.ts'
 import {
@@ -40,7 +40,6 @@ export interface TableOptions extends OriginOptions {
 
 /** The fields that hold a name or a word are not read beyond this. */
 const MAX_WORD_BYTES = 1024
-const APOSTROPHE = 0x27
 
 /**
  * Makes records of the rows of one table. It decides which columns become the key, the value and
@@ -200,9 +199,7 @@ export class Table {
     const bytes = row.bytesOf(column)
     if (kind === 'text') {
       const encoding = this.#encodingOf(row, encodingColumn, field)
-      // `export --escape-formulas` puts an apostrophe before base64 that begins with a plus.
-      const isEscaped = encoding === 'base64' && encodingColumn !== -1 && bytes[0] === APOSTROPHE
-      return decodeBytes(isEscaped ? bytes.subarray(1) : bytes, encoding, field)
+      return decodeCell(bytes, encoding, field)
     }
     if (kind === 'bytes' || this.#options.schemas?.[field] === true) return bytes
     const exact = this.#layout.plainJson.includes(field) ? undefined : exactBytesOf(bytes, field)
@@ -211,11 +208,11 @@ export class Table {
     throw notBytes(bytes, field, this.#options.columns !== undefined)
   }
 
-  #encodingOf(row: Row, column: number, field: 'key' | 'value'): Encoding {
+  #encodingOf(row: Row, column: number, field: 'key' | 'value'): CellEncoding {
     const word = this.#wordOf(row, column)
     if (word === undefined)
       return field === 'key' ? this.#options.encodings.key : this.#options.encodings.value
-    if (word === 'utf8' || word === 'base64' || word === 'hex') return word
+    if (word === 'utf8' || word === 'base64' || word === 'hex' || word === 'escaped') return word
     throw new InvalidArgumentError(`${quoted(word)} is not an encoding: give utf8, base64 or hex`)
   }
 
@@ -287,7 +284,8 @@ export class Table {
     const partition = this.#wordOf(row, layout.partition) ?? null
     if (topic === undefined && row.kindOf(layout.partition) === 'json') return undefined
     if (topic !== this.#partition.topic || partition !== this.#partition.partition) {
-      this.#partition = { topic, partition, name: partitionNameOf(topic, partition) }
+      const name = partitionNameOf(topic?.replace(ESCAPED_TOPIC, ''), partition)
+      this.#partition = { topic, partition, name }
     }
     return this.#partition.name
   }

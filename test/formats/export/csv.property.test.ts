@@ -19,15 +19,14 @@ function exported(
   cells: { readonly key: Buffer | null; readonly value: Buffer | null },
   {
     delimiter = ',',
-    escapeFormulas = false,
-  }: { delimiter?: ',' | '\t'; escapeFormulas?: boolean } = {},
+    escapeFormulas,
+    encoding = 'utf8',
+  }: { delimiter?: ',' | '\t'; escapeFormulas?: boolean; encoding?: 'utf8' | 'base64' } = {},
 ) {
-  const notes: string[] = []
   const writer = csvWriter(delimiter, {
-    encodings: { key: 'utf8', value: 'utf8' },
+    encodings: { key: 'utf8', value: encoding },
     isLabelled: false,
     escapeFormulas,
-    onNote: (note) => notes.push(note),
   })
   const headers = cells.key === null ? [] : [{ key: cells.key, value: cells.value }]
   const view = RecordView.of(
@@ -35,7 +34,7 @@ function exported(
     CONTEXT,
   )
   const pieces = Array.from(writer.add(view, undefined) ?? [], (piece) => Buffer.from(piece))
-  return { row: Buffer.concat([...pieces, writer.flush(), writer.end()]).toString(), notes }
+  return Buffer.concat([...pieces, writer.flush(), writer.end()]).toString()
 }
 
 const text = (maxLength: number) =>
@@ -50,7 +49,7 @@ const bytes = fc.option(
     .map((each) => Buffer.from(each)),
 )
 
-test('a row is what a CSV library writes for the same cells', () => {
+test('without escapes, a row is what a CSV library writes for the same cells', () => {
   const delimiters = fc.constantFrom<',' | '\t'>(',', '\t')
   fc.assert(
     fc.property(bytes, bytes, delimiters, (key, value, delimiter) => {
@@ -63,7 +62,7 @@ test('a row is what a CSV library writes for the same cells', () => {
         ...[JSON.stringify(headers), '2', null, null, null, null, 'false', null],
         ...[key, value].map(encodingOf),
       ]
-      expect(exported({ key, value }, { delimiter }).row).toBe(
+      expect(exported({ key, value }, { delimiter, escapeFormulas: false })).toBe(
         stringify([cells], { delimiter, quoted_match: /^$|\r/ }),
       )
     }),
@@ -76,20 +75,28 @@ test.each([
   ['@SUM(1,2)', `"'@SUM(1,2)"`],
   ['+1+cmd', "'+1+cmd"],
   ['-A1', "'-A1"],
-  ['\t=1', "'\t=1"],
+  ['\0 =1', "'\0 =1"],
   [`=${'1'.repeat(70_000)}`, `"'=${'1'.repeat(70_000)}"`],
-])('%#: a formula stays exact with a note, or gets an apostrophe', (formula, escaped) => {
+])('%#: a formula gets an apostrophe, which its encoding names', (formula, escaped) => {
   const cells = { key: null, value: Buffer.from(formula) }
-  const exact = exported(cells)
-  expect(exact.row).toContain(`,,${escaped.replace("'", '')},`)
-  expect(exact.notes).toEqual([expect.stringMatching(/ 1 cell for a formula.*--escape-formulas/)])
-  expect(exported(cells, { escapeFormulas: true })).toEqual({
-    row: expect.stringContaining(`,,${escaped},`) as string,
-    notes: [],
-  })
+  expect(exported(cells)).toBe(`7,-1,CreateTime,,${escaped},[],2,,,,,false,,utf8,escaped\n`)
+  expect(exported(cells, { escapeFormulas: false })).toContain(`,,${escaped.replace("'", '')},`)
 })
 
-test.each(['-5', '+1.5e3', 'a=1', '-', '\r', ''])('%j is no formula', (value) => {
+test.each(['-5', '+1.5e3', 'a=1', "'=1", '-', '\r', ''])('%j is no formula', (value) => {
   const cells = { key: null, value: Buffer.from(value) }
-  expect(exported(cells, { escapeFormulas: true })).toEqual(exported(cells))
+  expect(exported(cells)).toEqual(exported(cells, { escapeFormulas: false }))
+})
+
+test.each(['x;=1+1', 'x\t=1+1', 'x,=1+1'])('%j is one cell for any delimiter', (value) => {
+  for (const delimiter of [',', '\t'] as const)
+    expect(exported({ key: null, value: Buffer.from(value) }, { delimiter })).toContain(
+      `"${value}"`,
+    )
+})
+
+test('bytes whose base64 begins with a plus are hex, unless base64 was asked for', () => {
+  const cells = { key: null, value: Buffer.from('f800', 'hex') }
+  expect(exported(cells)).toMatch(/,f800,.*,hex\n/)
+  expect(exported(cells, { encoding: 'base64' })).toMatch(/,\+AA=,.*,base64\n/)
 })
