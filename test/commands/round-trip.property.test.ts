@@ -190,8 +190,8 @@ test('a topic that begins with a minus comes back, as does base64 with an apostr
   writeFileSync(file, text.replace('f800', "'+AA=").replace('hex', 'base64'))
   mkdirSync(to)
   await runCommand(Import, [to, file])
-  const read = await runCommand(Read, [to, '--template=%t %s,', '--encoding=hex'])
-  expect(read.stdout).toBe('-a f800,b f800,')
+  const read = await runCommand(Read, [to, '--format=ndjson', '--encoding=hex'])
+  expect(read.stdout).toMatch(/^\{"topic":"-a".*"f800".*\n\{"topic":"b".*"f800".*\n$/)
 })
 
 test.each(COLUMN_KINDS)('records come back from Parquet with --value-as %s', async (value) => {

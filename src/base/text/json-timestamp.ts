@@ -15,6 +15,7 @@ const MAX_ZONE_BYTES = 64
 const SECOND = 1e15
 const MAX_REMEMBERED = 50_000
 const NOTHING = Buffer.alloc(0)
+const DATE_END = '"2026-01-02'.length
 const HOURS_END = '"2026-01-02T03'.length
 const MINUTES_END = '"2026-01-02T03:04'.length
 const SECONDS_END = '"2026-01-02T03:04:05'.length
@@ -60,6 +61,8 @@ export class JsonTimestamp {
   plainlyDiffers(bytes: Buffer, start: number, end: number): boolean {
     const iso = this.#iso
     const zoneStart = end - 1 - this.#zone.length
+    if (end - start === DATE_END + 1)
+      return this.#zone.length === 0 && this.#differsBefore(DATE_END, bytes, start)
     if (zoneStart < start + SECONDS_END || iso[HOURS_END] !== COLON) return false
     if (bytes[start + HOURS_END] !== COLON || bytes[start + MINUTES_END] !== COLON) return false
     const hasSameZone =
@@ -67,8 +70,12 @@ export class JsonTimestamp {
         ? isAt(bytes, zoneStart, this.#zone)
         : zoneStart === start + SECONDS_END ||
           (bytes[end - 2] === UPPER_Z && digitAt(bytes, end - 3) <= 9)
-    if (!hasSameZone) return false
-    let at = SECONDS_END - 1
+    return hasSameZone && this.#differsBefore(SECONDS_END, bytes, start)
+  }
+
+  #differsBefore(end: number, bytes: Buffer, start: number): boolean {
+    const iso = this.#iso
+    let at = end - 1
     while (at > 0 && bytes[start + at] === iso[at]) at--
     const digit = digitAt(bytes, start + at)
     // 24:00 is 00:00 of the next day.
