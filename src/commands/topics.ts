@@ -1,10 +1,11 @@
 import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
 import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
-import { topicFlags } from '../cli/flags/topic.ts'
+import { severalTopicFlags } from '../cli/flags/topic.ts'
 import { listBrokers } from '../operations/summary/brokers.ts'
 import type { BrokerSummary } from '../operations/summary/replica-sizes.ts'
 import { type ListedTopic, listTopics, type ReplicatedTopic } from '../operations/summary/topics.ts'
+import { TopicSelection } from '../sources/locate/topic-selection.ts'
 import { brokersText } from '../render/summary/brokers.ts'
 import { topicsText } from '../render/summary/topics.ts'
 
@@ -17,6 +18,8 @@ the metadata log. The command is read-only.
 
 Records are counted from the batch headers, without control records and those below the log start offset. --fast \
 skips that count.
+
+--topic takes a name, or an RE2 expression for whole names, which leaves out the internal topics.
 
 If the node has several log directories, name them all. Absent and stray partitions are named on stderr. For a \
 topic with tiered storage, the records and bytes are the local ones, and the remote offsets are counted separately.
@@ -60,32 +63,34 @@ broker or a log directory. If one of a running cluster fails to answer, --by bro
     })(),
     internal: Flags.boolean({ summary: "List Kafka's internal topics too." }),
     fast: Flags.boolean({ summary: 'Do not count records.' }),
-    ...topicFlags,
     ...summaryFlags,
+    ...severalTopicFlags,
   }
 
   override async run(): Promise<
     readonly ReplicatedTopic[] | readonly ListedTopic[] | readonly BrokerSummary[]
   > {
     const { argv, flags } = await this.parse(Topics)
-    const source = await this.open(argv, flags)
+    const chosen = flags.topic && (await TopicSelection.of(flags.topic))
+    const source = await this.open(argv, { ...flags, topic: undefined }, { topics: chosen })
     const connection = connectionInsteadOf(argv, flags)
-    const { fast, internal, topic, partition } = flags
+    const { fast, internal, partition } = flags
+    const choice = { topics: source.topics, partition }
     const { tableWidth: width, color } = this
     if (flags.by === 'broker') {
       return this.printSummary(
         async (observers) => {
-          const options = { ...observers, fast, topic, partition }
+          const options = { ...observers, fast, ...choice }
           if (connection === undefined) return listBrokers(source, options)
           const { brokersOfCluster } = await import('../operations/cluster/summary/brokers.ts')
           return brokersOfCluster(connection, options)
         },
-        (brokers) => brokersText(brokers, { topic, partition, width, color }),
+        (brokers) => brokersText(brokers, { ...choice, width, color }),
       )
     }
     const { topics } = await this.printSummary(
       async (observers) => {
-        const options = { ...observers, fast, internal, topic, partition }
+        const options = { ...observers, fast, internal, ...choice }
         if (connection === undefined) return listTopics(source, options)
         const { topicsOfCluster } = await import('../operations/cluster/summary/topics.ts')
         return topicsOfCluster(connection, options)

@@ -2,7 +2,7 @@ import type { Catalog, ClusterTopic } from '../client/catalog.ts'
 import { type Cluster, metadataRequest } from '../client/cluster.ts'
 import { METADATA, METADATA_BY_ID } from '../client/exchanges.ts'
 import { refusal } from '../client/refusal.ts'
-import { type TopicPattern, topicPattern } from '../internal-topics/topic-pattern.ts'
+import { TopicPattern } from '../internal-topics/topic-pattern.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { isKafkasOwn } from '../internal-topics/internal-topics.ts'
@@ -26,7 +26,7 @@ export class Selection {
    * @throws InvalidArgumentError for an invalid expression
    */
   constructor(wanted: readonly string[] = [ALL], internal: boolean) {
-    this.#wanted = new Map(wanted.map((each) => [each, topicPattern(each)]))
+    this.#wanted = new Map(wanted.map((each) => [each, new TopicPattern(each)]))
     this.internal = internal
   }
 
@@ -78,14 +78,21 @@ export class Selection {
     return { listed, unlisted }
   }
 
-  /** The topics of each name and expression. */
+  /**
+   * The topics of each name and expression.
+   * @throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}, also for a topic that is created later
+   */
   #match({ topics }: Catalog, mirrored: readonly string[]): ReadonlyMap<string, readonly string[]> {
     const ordinary = new Set(
       [...topics.keys(), ...mirrored].filter(
         (name) => !(topics.get(name)?.isInternal ?? isKafkasOwn(name)),
       ),
     )
-    return new Map(Array.from(this.#wanted, ([wanted, pattern]) => [wanted, pattern(ordinary)]))
+    const found = new Map(Array.from(this.#wanted, ([text, each]) => [text, each.among(ordinary)]))
+    const chosen = new Set([...found.values()].flat())
+    const others = [...ordinary].filter((name) => !chosen.has(name))
+    for (const pattern of this.#wanted.values()) pattern.refuseLeftOut(others)
+    return found
   }
 }
 

@@ -1,11 +1,21 @@
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
+import Mirror from '../../src/commands/mirror.ts'
 import Read from '../../src/commands/read.ts'
-import { exportRecords, readRecords } from '../../src/operations/index.ts'
+import Topics from '../../src/commands/topics.ts'
+import { exportRecords, readRecords, topics as topicsOf } from '../../src/operations/index.ts'
 import { type Broker, startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -14,6 +24,7 @@ import { jbodNode } from '../support/folders/unpacked.ts'
 import { adminOf } from '../support/follower.ts'
 import { withPieces } from '../support/pieces.ts'
 import { TieredSet } from '../support/remote/tiered-fixtures.ts'
+import { newTarget } from '../support/restore.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 import { avroRecord } from '../support/schema-log.ts'
 
@@ -165,8 +176,6 @@ describe.each(Object.entries(SOURCES))('the %s', (name, source) => {
     ['-t solo -t shard-2 -p 1', /no partition 1/],
     ['-t solo -t x.+ -t y.+', /no topic that matches "x.\+" or "y.\+"/],
     ['-t so.+ -p 1', /no partition 1 of a topic that matches "so.\+".*without --partition/s],
-    ['-t shard*', /--topic 'shard\.\*'/],
-    ['-t ^shard', /--topic 'shard\.\*'/],
     ['-t so.+,ax.+', /once for each/],
     ['-t shard.2', /topic shard\.2/],
   ])('refuses %s as it refuses one missing topic', async (flags, message) => {
@@ -185,11 +194,118 @@ describe.each(Object.entries(SOURCES))('the %s', (name, source) => {
     expect([exitStatus, stderr]).toEqual([2, expect.stringContaining(text)])
   })
 
-  it('notes what a shell would have matched too', async () => {
-    const notesOf = async (...values: string[]) =>
-      (await read(...source(), ...flagsOf(values), '--count')).stderr
-    expect(await notesOf('solo*')).toMatch(/leaves out solo-old; --topic 'solo\.\*' does not/)
-    expect(await notesOf('solo*', 'solo-old')).toBe('')
+  it.each([
+    ['solo*', 'solo-old', 'solo.*'],
+    ['^solo', 'solo-old', 'solo.*'],
+    ['shard*', 'shard-2 and shard-10', 'shard.*'],
+    ['shard-?', 'shard-2', 'shard-.{1}'],
+    ['shard-[!1]', 'shard-2', 'shard-[^1]'],
+    ['^(solo|axb)', 'solo-old', '((solo|axb)).*'],
+  ])('refuses %s, of which a shell or kcat would take %s', async (value, topics, spelling) => {
+    const { exitStatus, stdout, stderr } = await read(...source(), '-t', value, '--count')
+    expect([exitStatus, stdout]).toEqual([2, ''])
+    expect(stderr).toContain(`does not match ${topics} as`)
+    expect(stderr).toContain(spelling)
+    expect(Number(await printed(...source(), '-t', spelling, '--count'))).toBeGreaterThan(0)
+  })
+
+  it.each(['solo* solo-old', '^solo$ ^solo-old$', 'solo.*', '^solo.*', 'solo(-old)?'])(
+    'takes %s, which leaves nothing out',
+    async (values) => {
+      const run = await read(...source(), ...flagsOf(values.split(' ')), '--count')
+      expect(run).toMatchObject({ stdout: '24\n', stderr: '' })
+    },
+  )
+})
+
+describe.each(['directory', 'cluster'] as const)('topics of the %s', (of) => {
+  const topics = (flags: string) => runCommand(Topics, [...SOURCES[of](), ...shellWords(flags)])
+
+  it.each([
+    ['-t sh.* -t solo', ['shard-2', 'shard-10', 'solo']],
+    ['-t solo,a.b', ['a.b', 'solo']],
+    ['-t .* -p 2', ['shard-10']],
+  ])('lists %s', async (flags, names) => {
+    const rows = JSON.parse((await topics(`${flags} --json`)).stdout) as { topic: string }[]
+    expect(rows.map(({ topic }) => topic)).toEqual(names)
+  })
+
+  it('sums the chosen topics by broker', async () => {
+    expect((await topics('-t sh.* --by broker')).stdout).toContain('The chosen topics: 5 replicas')
+  })
+
+  it.each(['-t solo*', '-t solo* --by broker', '-t x.+'])('refuses %s', async (flags) => {
+    expect(await topics(flags)).toMatchObject({ exitStatus: 2, stdout: '' })
+  })
+})
+
+describe('the other users of an expression', () => {
+  it('topics() takes one', async () => {
+    expect(await topicsOf(data, { topic: ['so.*'] })).toMatchObject([
+      { topic: 'solo' },
+      { topic: 'solo-old' },
+    ])
+    await expect(topicsOf(data, { topic: 'solo*' })).rejects.toThrow('solo-old')
+  })
+
+  it.each(['solo*', '^solo'])('mirror refuses %s before it copies', async (value) => {
+    const dir = join(temporaryFolder(), 'backup')
+    const run = await runCommand(Mirror, [
+      dir,
+      ...clusterOf(served),
+      '--once',
+      '--keep=0',
+      '-t',
+      value,
+    ])
+    expect([run.exitStatus, existsSync(dir)]).toEqual([2, false])
+    expect(run.stderr).toMatch(/solo-old.*--topic 'solo\.\*'/s)
+  })
+
+  it('restore takes one, and refuses one that chooses or excludes too little', async () => {
+    const target = await newTarget()
+    const names = () => [...target.broker.services.metadata.image.topics.keys()].sort()
+    for (const flag of ['--topic', '--exclude-topic']) {
+      const { exitStatus, stderr } = await target.restore(data, flag, 'solo*')
+      expect([exitStatus, names()]).toEqual([2, []])
+      expect(stderr).toMatch(new RegExp(`solo-old.* ${flag} 'solo\\.\\*'`, 's'))
+    }
+    // The topic that a shell would exclude too is not restored anyway.
+    const run = await target.restore(data, '--topic=a.+|solo', '--exclude-topic=solo*')
+    expect([run.exitStatus, names()]).toEqual([0, ['a.b', 'axb']])
+  })
+})
+
+describe('without --topic', () => {
+  const root = join(FIXTURES, 'broker-4.1.0')
+  const metadata = join(data, '__cluster_metadata-0')
+
+  it('a log directory stands for the topics of its users', async () => {
+    const expected = await printed(root, '-t', '.*', '--json', '-n', '1')
+    expect(await printed(root, '--json', '-n', '1')).toBe(expected)
+    expect((await runCommand(Export, [root, '-n', '1'])).stdout).not.toContain('"topic":"__')
+    const output = join(temporaryFolder(), 'all.csv')
+    expect(await exportRecords(data, { output })).toMatchObject({ records: 72 })
+    let count = 0
+    for await (const { topic } of readRecords(data)) count += Number(topic !== undefined)
+    expect(count).toBe(72)
+  })
+
+  it('a named internal partition is read, but the metadata log not among others', async () => {
+    const [solo, offsets] = [join(data, 'solo-0'), join(root, '__consumer_offsets-0')]
+    expect(await printed(metadata)).toContain('TopicRecord')
+    const run = await read(metadata, solo, offsets, '-n', '1', '-f', '%t ')
+    expect(run).toMatchObject({ exitStatus: 0, stdout: 'solo __consumer_offsets ' })
+    expect(run.stderr).toContain('--topic __cluster_metadata')
+    expect(await printed(metadata, solo, '-t', '__cluster_metadata')).toContain('TopicRecord')
+  })
+
+  it('a log directory with only internal topics is refused', async () => {
+    const dir = temporaryFolder()
+    await (await startBroker({ dir })).close()
+    const { exitStatus, stdout, stderr } = await runCommand(Export, [dir])
+    expect([exitStatus, stdout]).toEqual([2, ''])
+    expect(stderr).toContain('--topic __cluster_metadata')
   })
 })
 

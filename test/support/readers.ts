@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect, vi } from 'vitest'
 import { crc32 } from '../../src/base/bytes/checksum.ts'
@@ -124,6 +124,16 @@ const ofTopics =
     basename(dir) === METADATA_FOLDER ? Promise.resolve(0) : share({ paths: [dir] })
 const count = async (named: Named): Promise<number> =>
   Number((await run(Read, named, '--count')).stdout)
+/** The records of all partitions in a directory, also those of the internal topics. */
+async function countAll(root: string, except?: string): Promise<number> {
+  let records = 0
+  for (const name of readdirSync(root))
+    if (/-\d+$/.test(name) && name !== except) records += await count({ paths: [join(root, name)] })
+  return records
+}
+/** A log directory stands for the topics of its users. */
+const readIfOfUser = (dir: string): Promise<number> =>
+  basename(dir).startsWith('__') ? Promise.resolve(0) : read({ paths: [dir] })
 const logEnds = field(Offsets, 'logEndOffset')
 
 function positionsOf(all: readonly GroupSummary[], only?: string): number {
@@ -174,9 +184,7 @@ export const READERS: Readonly<Record<string, Reader>> = {
       const root = newPath('root')
       const { stdout } = await run(Adopt, named, '--into', root)
       if (stdout.includes('Recovery truncated')) throw new Refusal(3, stdout)
-      return (
-        (await count({ paths: [root] })) - (await count({ paths: [join(root, METADATA_FOLDER)] }))
-      )
+      return countAll(root, METADATA_FOLDER)
     },
     shareOf: ofTopics(count),
   },
@@ -186,7 +194,7 @@ export const READERS: Readonly<Record<string, Reader>> = {
       const isNewTopic =
         named.topic !== undefined && (named.partition ?? named.bootstrapServer) === undefined
       await run(Copy, named, copy, ...(isNewTopic ? ['--partitions=1'] : []))
-      return count({ paths: [copy] })
+      return countAll(copy)
     },
     shareOf: (dir) => count({ paths: [dir] }),
   },
@@ -210,7 +218,10 @@ export const READERS: Readonly<Record<string, Reader>> = {
       total((await run(DumpIndex, named, '--format=ndjson')).stdout, 'position'),
   },
   epochs: field(Epochs, 'endOffset'),
-  export: { answer: async (named) => digestOfLines((await run(Export, named)).stdout) },
+  export: {
+    answer: async (named) => digestOfLines((await run(Export, named)).stdout),
+    shareOf: readIfOfUser,
+  },
   groups: {
     answer: async ({ partition, ...named }) => {
       const own =
@@ -227,12 +238,12 @@ export const READERS: Readonly<Record<string, Reader>> = {
   },
   offsets: logEnds,
   producers: field(Producers, 'lastSequence'),
-  read: { answer: read },
+  read: { answer: read, shareOf: readIfOfUser },
   redact: {
     answer: async (named) => {
       const copy = newPath('copy')
       await run(Redact, named, '--output', copy)
-      return count({ paths: [copy] })
+      return countAll(copy)
     },
   },
   report: {
@@ -258,7 +269,7 @@ export const READERS: Readonly<Record<string, Reader>> = {
       await exportRecords(paths, { ...options, output })
       return digestOfLines(readFileSync(output, 'utf8'))
     }),
-    shareOf: (dir) => read({ paths: [dir] }),
+    shareOf: readIfOfUser,
   },
   'groups()': {
     answer: called(async (paths, options) => positionsOf(await groups(paths, options))),
@@ -278,7 +289,7 @@ export const READERS: Readonly<Record<string, Reader>> = {
       for await (const record of readRecords(paths, options)) digest += digestOf(record)
       return digest
     }),
-    shareOf: (dir) => read({ paths: [dir] }),
+    shareOf: readIfOfUser,
   },
   'recover()': {
     answer: called(async (paths, options) => {

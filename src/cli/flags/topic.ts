@@ -16,7 +16,7 @@ export const topicFlags = {
   }),
 }
 
-/** For the commands that read the records of several topics; spread them after `clusterFlags`. */
+/** For the commands that take several topics; spread them after `clusterFlags`. */
 export const severalTopicFlags = {
   topic: Flags.string({
     summary: 'Use this topic, or those that an RE2 expression matches; repeatable.',

@@ -13,8 +13,8 @@ import { entryTest } from '../verify/named-paths.ts'
 /** Options of every function that reads. Its paths may lead into archives, S3 and the buckets of tiered storage. */
 export interface ReadingOptions extends OperationOptions {
   /**
-   * Only this topic of a log directory. `readRecords` and `exportRecords` take an RE2 expression
-   * too.
+   * Only this topic of a log directory. `readRecords`, `exportRecords` and `topics` take an RE2
+   * expression too.
    */
   readonly topic?: string | undefined
   /** Only this partition of `topic`. */
@@ -29,7 +29,7 @@ export interface ReadingOptions extends OperationOptions {
   readonly noSignRequest?: boolean | undefined
 }
 
-/** The options `O` of `readRecords` or `exportRecords`, with several names or expressions. */
+/** The options `O` of a function, with several names or expressions. */
 export type WithTopics<O> = Omit<O, 'topic'> & {
   /**
    * Only these topics. Each is a name, or an RE2 expression that leaves out the internal topics.
@@ -62,6 +62,7 @@ export function sourceOfCall(call: Call): Promise<OpenedSource> {
     onDamage,
     signal,
     topics,
+    skipsInternal: name === 'readRecords' || name === 'exportRecords',
     byNameOnly: name === 'verify' ? entryTest(paths) : () => name === 'recover',
     // An unset variable of the environment often arrives as an empty string.
     remote: remote || undefined,

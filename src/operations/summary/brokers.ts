@@ -15,7 +15,7 @@ export async function listBrokers(
   source: Source,
   options: ListTopicsOptions,
 ): Promise<readonly BrokerSummary[]> {
-  if (source.topic === METADATA_TOPIC) {
+  if (source.topics?.isNamed(METADATA_TOPIC) === true) {
     throw new InvalidArgumentError(`a broker does not count ${METADATA_TOPIC} among its replicas`, {
       hint: '"kafkats metadata" shows its copies',
     })
@@ -26,7 +26,7 @@ export async function listBrokers(
   const stored = await walkToEnd(walk, options)
   source.reportLacks('metadata')
   if (options.fast !== true) source.checkLostLogs()
-  const { brokers, omissions } = sumByBroker(stored, source.topic === undefined)
+  const { brokers, omissions } = sumByBroker(stored, source.topics === undefined)
   const notes = [
     ...(source.cluster?.layout.metadataNotes ?? []),
     ...stored.guesses,

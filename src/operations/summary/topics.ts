@@ -87,7 +87,7 @@ export async function listTopics(
   options: ListTopicsOptions,
 ): Promise<{ readonly topics: readonly ReplicatedTopic[]; readonly leftOut: number }> {
   const { fast = false, internal = false, onNote } = options
-  const isAll = source.topic === undefined
+  const isAll = source.topics === undefined
   notedNodeOf(source)
   source.reportLacks(isAll ? 'logs' : 'partitions')
   const knownBytes = new Map<string, number>()
@@ -106,7 +106,7 @@ export async function listTopics(
   const measuring = measureReplicas(source, {
     isWanted: (each) => listed.has(each.topic) && isChosen(source, each),
     knownBytes,
-    ranked: source.cluster?.replicas(source.topic).flatMap(({ replicas }) => replicas),
+    ranked: source.cluster && source.replicas().flatMap(({ replicas }) => replicas),
   })
   const stored = await walkToEnd(measuring, { signal: options.signal })
   const { sizeOf, notes } = sumByTopic(stored)

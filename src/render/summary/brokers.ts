@@ -1,5 +1,6 @@
 import { escapeLine } from '../../base/text/escape.ts'
 import type { BrokerSummary, LogDirSummary } from '../../operations/summary/replica-sizes.ts'
+import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
 import { formatBytes, formatCount, plural, renderTable, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'
 
@@ -16,14 +17,14 @@ export function sumText(bytes: number | bigint | null, isComplete: boolean): str
 export function brokersText(
   brokers: readonly BrokerSummary[],
   options: {
-    readonly topic?: string | undefined
+    readonly topics?: TopicSelection | undefined
     readonly partition?: number | undefined
     readonly width?: number
     readonly color?: boolean
   } = {},
 ): string {
   if (brokers.length === 0) return 'No brokers.\n'
-  const { topic, partition, ...layout } = options
+  const { topics, partition, ...layout } = options
   const logDirs = brokers.flatMap((each) => each.logDirs)
   const hasFree = logDirs.some(({ usableBytes }) => usableBytes !== null)
   const rowsOf = (summary: BrokerSummary): string[][] => {
@@ -56,9 +57,7 @@ export function brokersText(
   const replicas = plural(sum(counted.map((each) => each.replicas)), 'replica')
   const bytes = sumText(sum(brokers.map((each) => each.bytes)), isComplete)
   const futureBytes = sum(logDirs.map((each) => each.futureBytes))
-  const chosen =
-    partition === undefined ? `The topic ${topic}` : `The partition ${topic}-${partition}`
-  const scope = topic === undefined ? "All topics, including Kafka's own" : chosen
+  const scope = scopeText(topics, partition)
   const notes = [
     brokers.every((each) => each.bytes === null)
       ? `${scope}: ${replicas} of unknown size.`
@@ -70,6 +69,16 @@ export function brokersText(
     ...(hasFree && brokers.some((each) => each.logDirs.length > 1) ? [FREE_NOTE] : []),
   ]
   return `${table}\n\n${notes.map((text) => wrap(text, textWidth(layout.width))).join('\n')}\n`
+}
+
+function scopeText(topics: TopicSelection | undefined, partition: number | undefined): string {
+  if (topics === undefined) return "All topics, including Kafka's own"
+  if (topics.isSeveral)
+    return partition === undefined
+      ? 'The chosen topics'
+      : `Partition ${partition} of the chosen topics`
+  const [topic] = topics.names
+  return partition === undefined ? `The topic ${topic}` : `The partition ${topic}-${partition}`
 }
 
 const FREE_NOTE = 'Log directories on one file system show the same free space.'

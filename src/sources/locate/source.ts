@@ -1,7 +1,8 @@
 import { resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { byTopic } from '../../internal-topics/internal-topics.ts'
+import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import {
   type FileSystem,
   inStoredCase,
@@ -48,12 +49,14 @@ const MAX_LISTED = 10
 /** The topic to read, and the partition of it; all by default. */
 export interface TopicChoice {
   readonly topic?: string | undefined
+  /** In place of `topic`, for a caller that takes several topics. */
+  readonly topics?: TopicSelection | undefined
   readonly partition?: number | undefined
 }
 
 export interface SourceOptions extends TopicChoice {
-  /** In place of `topic`, for a caller that takes several topics. */
-  readonly topics?: TopicSelection | undefined
+  /** Unless a topic is chosen, a log directory stands for the topics of its users. */
+  readonly skipsInternal?: boolean | undefined
   /** `logs` and `partitions` give every replica in the log directories of a cluster, and not only the best. */
   readonly allReplicas?: boolean | undefined
   /** The topic or a path may name a partition whose directory is lost, for a caller that reports or rebuilds it. */
@@ -78,7 +81,7 @@ interface NamedSegments extends JoinedFiles {
 }
 
 /** The topics that the options choose in either way; undefined for all. */
-export function chosenTopicsOf({ topic, topics }: SourceOptions): TopicSelection | undefined {
+export function chosenTopicsOf({ topic, topics }: TopicChoice): TopicSelection | undefined {
   // A program without types may pass null for none.
   return topics ?? (topic === undefined || topic === null ? undefined : new TopicSelection([topic]))
 }
@@ -104,6 +107,7 @@ export class Source implements TopicChoice {
   #losses = new LossReport((text) => this.note(text))
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
+  readonly #skipsInternal: boolean
   readonly #namedTopics: SourceOptions['namedTopics']
   readonly #givenTopics: TopicSelection | undefined
   #topics: TopicSelection | undefined
@@ -127,6 +131,7 @@ export class Source implements TopicChoice {
     this.#onNote = options.onNote
     this.#namedTopics = options.namedTopics
     this.#givenTopics = chosenTopicsOf(options)
+    this.#skipsInternal = options.skipsInternal === true && this.#givenTopics === undefined
   }
 
   /**
@@ -142,7 +147,8 @@ export class Source implements TopicChoice {
 
   /** Whether a partition is among the chosen ones. */
   readonly chooses = ({ topic, partition }: TopicPartition): boolean =>
-    partition === (this.partition ?? partition) && (this.topics?.has(topic) ?? true)
+    partition === (this.partition ?? partition) &&
+    (this.topics?.has(topic) ?? !(this.#skipsInternal && isKafkasOwn(topic)))
 
   /** What each path is, whatever topic is chosen. The log directories of a cluster take the place of their parent. */
   get named(): readonly ResolvedPath[] {
@@ -156,7 +162,7 @@ export class Source implements TopicChoice {
 
   /** The same without other topics: their paths are left out, and a log directory has only the chosen partitions. */
   get chosen(): readonly ResolvedPath[] {
-    if (this.topics === undefined) return this.named
+    if (this.topics === undefined && !this.#skipsInternal) return this.named
     this.#requireAmong(this.named.flatMap(partitionsAt))
     return this.named.flatMap((found): ResolvedPath[] => {
       const partitions = this.#chosenAt(found)
@@ -265,6 +271,7 @@ export class Source implements TopicChoice {
         : withLogs(found).map((partition) => ({ partition, segment: undefined })),
     )
     this.#requireAmong(logs.map(({ partition }) => partition))
+    if (this.#skipsInternal) this.#reportInternal(logs)
     const distinct = logs.map((each) => each.joined?.log.placed[0].file ?? each)
     if (!this.allReplicas) this.#noteOnce(namedReplicaNotes(distinct, this.named))
     if (this.topics?.isSeveral !== true) return logs
@@ -350,6 +357,7 @@ export class Source implements TopicChoice {
       topics: this.#severalTopics,
       partition,
       allReplicas,
+      skipsInternal: this.#skipsInternal,
       namedTopics: this.#namedTopics,
       onNote: this.#onNote,
     }
@@ -564,10 +572,7 @@ export class Source implements TopicChoice {
         requireChosen({ topic, partition }, found, where)
     }
     const known = topics.hasExpressions ? this.#known() : []
-    const unmatched = topics.findUnmatched(known, where, partition)
-    if (unmatched !== undefined)
-      throw new InvalidArgumentError(unmatched.message, { hint: unmatched.hint })
-    this.#noteOnce(topics.notes(known))
+    requireMatched(topics, partition, known, where)
     if (present.size > 0) return
     const [lost, ...others] = lostLogErrors(this, this.chooses)
     if (lost !== undefined) {
@@ -576,6 +581,23 @@ export class Source implements TopicChoice {
       throw lost
     }
     requireChosen({ topic: known.find(this.chooses)?.topic, partition }, found, where)
+  }
+
+  /** Notes a named metadata log that is left out. Throws if no log is left, unless one is lost. */
+  #reportInternal(logs: readonly NamedLog[]): void {
+    if (logs.length === 0 && lostLogErrors(this, this.chooses).length === 0) {
+      const internal = this.named.flatMap(partitionsAt).find(({ topic }) => isKafkasOwn(topic))
+      throw new InvalidArgumentError(`${this.paths.join(', ')} has no records of a user's topic`, {
+        hint: internal && `an internal topic is read by its name: --topic ${internal.topic}`,
+      })
+    }
+    if (!this.#skipsMetadataLog || !this.named.some(isOfMetadataLog)) return
+    this.#noteOnce([`the metadata log is left out; --topic ${METADATA_TOPIC} reads it`])
+  }
+
+  /** The metadata log has the brokers' passwords, and a shell's `data/*-0` names it among the others. */
+  get #skipsMetadataLog(): boolean {
+    return this.#skipsInternal && !this.named.every(isOfMetadataLog)
   }
 
   /** The partitions that an expression can match, also those that only the metadata log has. */
@@ -594,6 +616,8 @@ export class Source implements TopicChoice {
   /** The chosen partitions at a path. */
   #chosenAt(found: ResolvedPath): readonly PartitionPath[] {
     const { topics } = this
+    if (this.#skipsInternal && found.kind !== 'data-root')
+      return isOfMetadataLog(found) && this.#skipsMetadataLog ? [] : partitionsAt(found)
     return partitionsAt(found).filter(
       (each) => this.chooses(each) && (isOfTopic(found) || (topics?.isNamed(each.topic) ?? true)),
     )
@@ -607,14 +631,18 @@ export function notedNodeOf(source: Source): NodePaths {
   return found
 }
 
-export function isChosen({ topic, partition }: TopicChoice, found: TopicPartition): boolean {
+export function isChosen(
+  { topic, topics, partition }: TopicChoice,
+  found: TopicPartition,
+): boolean {
   return (
-    found.topic === (topic ?? found.topic) && found.partition === (partition ?? found.partition)
+    (topics?.has(found.topic) ?? found.topic === (topic ?? found.topic)) &&
+    found.partition === (partition ?? found.partition)
   )
 }
 
 /**
- * Throws InvalidArgumentError if the chosen topic or partition is not among those that were found.
+ * Throws InvalidArgumentError if a chosen topic or partition is not among those that were found.
  * @param where what was searched, for the message
  */
 export function requireChosen(
@@ -622,8 +650,31 @@ export function requireChosen(
   found: readonly TopicPartition[],
   where: string,
 ): void {
-  const { topic, partition } = choice
-  if (topic === undefined || found.some((each) => isChosen(choice, each))) return
+  const { partition } = choice
+  const topics = chosenTopicsOf(choice)
+  for (const topic of topics?.names ?? []) requireTopic(topic, partition, found, where)
+  if (topics !== undefined) requireMatched(topics, partition, found, where)
+}
+
+function requireMatched(
+  topics: TopicSelection,
+  partition: number | undefined,
+  known: readonly TopicPartition[],
+  where: string,
+): void {
+  topics.refuseLeftOut(known)
+  const unmatched = topics.findUnmatched(known, where, partition)
+  if (unmatched !== undefined)
+    throw new InvalidArgumentError(unmatched.message, { hint: unmatched.hint })
+}
+
+function requireTopic(
+  topic: string,
+  partition: number | undefined,
+  found: readonly TopicPartition[],
+  where: string,
+): void {
+  if (found.some((each) => isChosen({ topic, partition }, each))) return
   const numbers = found.filter((each) => each.topic === topic).map((each) => each.partition)
   if (numbers.length > 0) {
     throw new InvalidArgumentError(`${where} has no partition ${partition} of ${topic}`, {
@@ -649,6 +700,10 @@ export function partitionsAt(found: ResolvedPath): readonly PartitionPath[] {
 function isOfTopic(found: ResolvedPath): boolean {
   if (found.kind === 'file') return isSegment(found) && found.partition.partition >= 0
   return found.kind === 'data-root' || found.partition >= 0
+}
+
+function isOfMetadataLog(found: ResolvedPath): boolean {
+  return found.kind !== 'data-root' && partitionsAt(found)[0]?.topic === METADATA_TOPIC
 }
 
 function isSegment(file: FilePath): boolean {

@@ -1,14 +1,9 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { commaList } from '../../base/text/comma-list.ts'
-import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
+import type { TopicPattern } from '../../internal-topics/topic-pattern.ts'
 import { isValidTopicName, type TopicPartition } from '../../storage/index.ts'
-
-/** A name with the wildcards of a shell, and with a `*` that is not that of `.*`. */
-const WILDCARDS = /^(?=.*(?<!\.)\*)[\w.*?-]+$/
-/** kcat takes this for the beginning of a name. */
-const KCAT_PREFIX = /^\^[\w.-]+$/
 
 interface Expression {
   readonly text: string
@@ -18,8 +13,8 @@ interface Expression {
   readonly fault?: InvalidArgumentError
   /** Set if it is no expression, but topic names with commas between them. */
   readonly listed?: readonly string[]
-  /** What a shell or kcat would mean by the same text. */
-  readonly meant?: Expression | undefined
+  /** Set if it is a valid expression. */
+  readonly pattern?: TopicPattern
 }
 
 /**
@@ -94,6 +89,12 @@ export class TopicSelection {
     return new TopicSelection([...this.#names, ...names], expressions)
   }
 
+  /** Throws InvalidArgumentError for a known topic that is left out although a shell or kcat would take it. */
+  refuseLeftOut(known: readonly TopicPartition[]): void {
+    for (const { pattern } of this.#expressions)
+      pattern?.refuseLeftOut(topicsOf(known).filter((topic) => !this.has(topic)))
+  }
+
   /**
    * What to say of the expressions that choose none of the known partitions; undefined if each
    * chooses some.
@@ -116,16 +117,6 @@ export class TopicSelection {
       hint: unmatchedHint(first, topicsOf(known)),
     }
   }
-
-  /** Names the topics that are left out although a shell or kcat would take them. */
-  notes(known: readonly TopicPartition[]): readonly string[] {
-    return this.#expressions.flatMap(({ text, meant }) => {
-      if (meant === undefined) return []
-      const others = topicsOf(known).filter((it) => chooses(meant, it) && !this.has(it))
-      if (others.length === 0) return []
-      return `"${text}" is a regular expression for whole names, and leaves out ${namesText(others)}; --topic ${shellQuoted(meant.text)} does not`
-    })
-  }
 }
 
 function chooses({ matches }: Expression, topic: string): boolean {
@@ -140,39 +131,23 @@ async function expressionOf(text: string): Promise<Expression> {
   const listed = commaList(text)
   if (text.includes(',') && listed.length > 0 && listed.every(isValidTopicName))
     return { text, matches: (topic) => topic === text || listed.includes(topic), listed }
-  const { topicPattern } = await import('../../internal-topics/topic-pattern.ts')
-  const other = meantText(text)
-  const meant = other === undefined ? undefined : await expressionOf(other)
+  const { TopicPattern } = await import('../../internal-topics/topic-pattern.ts')
   try {
-    const pattern = topicPattern(text)
-    return { text, matches: (topic) => pattern(new Set([topic])).length > 0, meant }
-  } catch (error) {
-    if (!(error instanceof InvalidArgumentError)) throw error
-    const hint =
-      meant === undefined ? "give a topic's name, or an RE2 expression" : meantHint(meant)
-    const fault = new InvalidArgumentError(`--topic ${error.message}`, { hint })
+    const pattern = new TopicPattern(text)
+    return { text, matches: (topic) => topic === text || pattern.matches(topic), pattern }
+  } catch (fault) {
+    if (!(fault instanceof InvalidArgumentError)) throw fault
     return { text, matches: (topic) => topic === text, fault }
   }
 }
 
-function meantText(text: string): string | undefined {
-  if (KCAT_PREFIX.test(text)) return `${text.slice(1)}.*`
-  if (!WILDCARDS.test(text)) return undefined
-  return text.replace(/\.?\*+|[.?]/g, (mark) => ({ '.': '\\.', '?': '.' })[mark] ?? '.*')
-}
-
-function meantHint({ text }: Expression): string {
-  return `an expression must match the whole name, and ".*" stands for any text: --topic ${shellQuoted(text)}`
-}
-
 function unmatchedHint(expression: Expression, topics: readonly string[]): string {
-  const { text, matches, meant } = expression
+  const { text, matches } = expression
   const matched = topics.filter((topic) => chooses(expression, topic))
   if (matched.length > 0) return `without --partition it chooses ${namesText(matched)}`
   const internal = topics.find(matches)
   if (internal !== undefined)
     return `an expression leaves out the internal topics; --topic ${internal} reads one`
-  if (meant !== undefined && topics.some((topic) => chooses(meant, topic))) return meantHint(meant)
   if (/,(?!\d*\})/.test(text)) return 'give --topic once for each name or expression'
   const others = topics.filter((topic) => !isKafkasOwn(topic))
   return others.length === 0
