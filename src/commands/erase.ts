@@ -21,6 +21,7 @@ import { asksFirst } from '../cli/question.ts'
 import { eachPartition, oneOrList, type OneOrList } from '../operations/repair/each.ts'
 import type { OffsetRange } from '../operations/repair/offset-set.ts'
 import { topicTargets } from '../operations/repair/target.ts'
+import { requireAllDirectories } from '../sources/locate/losses/parts.ts'
 import { termsOf } from '../sources/read/where/condition-slips.ts'
 import type { Condition } from '../sources/read/where/condition-syntax.ts'
 import { ensureAccepted } from '../operations/repair/stakes.ts'
@@ -30,7 +31,7 @@ export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
   static override description = `Removes the records that match --offset and all filters, such as a message that \
 crashes its consumers, or the data of one person. Run "kafkats read" with the same filters to see the records \
 first. Aborted records and those below the log start offset are erased too, but transaction markers never are. \
-DIR is a partition directory, or with --topic a log directory. All partitions are checked before the first is changed.
+DIR is a partition directory, or with --topic the log directories of a node. All partitions are checked before the first is changed.
 
 The affected segments are rewritten as in compaction, including the active one. All other records keep their \
 offsets, and the log end, producers, leader epochs and the outcomes of transactions are unchanged. For a compacted \
@@ -104,6 +105,10 @@ the same command. A topic with tiered storage is refused.`
     const options = { ...this.optionsOf(flags), acceptsCut: false }
     const source = this.sourceOf(paths, flags, options)
     const targets = topicTargets(source)
+    requireAllDirectories(source, {
+      needsEveryReplica: true,
+      otherwise: 'to erase only from some partitions, name their directories',
+    })
     source.reportLacks('partitions')
     const onNote = this.noteOnce
     const reading = { decoding: await decodingOf(decodingOptionsOf(flags), onNote), onNote }

@@ -41,8 +41,8 @@ function withOutputHint(error: Error): Error {
 export default class Export extends RecordsCommand<ExportResult | undefined> {
   static override enableJsonFlag = true
   static override summary = 'Write records to a Parquet, CSV, TSV or JSON file.'
-  static override description = `Writes the records of a partition, a log directory, or topics of a running \
-cluster. "kafkats import" appends them again with the same keys, values, headers and timestamps. Without --output, \
+  static override description = `Writes the records of a partition, of the users' topics in a log directory, or of \
+topics of a running cluster. "kafkats import" appends them again with the same keys, values, headers and timestamps. Without --output, \
 or with --output -, the records go to stdout, which does not work for Parquet.
 
 The command writes FILE.partial, and renames it to FILE when it is complete. It refuses an existing file unless you \
@@ -55,7 +55,8 @@ note, and --escape-formulas makes them safe.
 
 Records of aborted and open transactions are exported too, and counted at the end; --isolation read_committed \
 leaves them out. At a damaged batch the command stops, leaves FILE.partial, and exits with 3. --skip-damaged \
-continues after the damage.`
+continues after the damage. Without it, the command also refuses a source whose records are partly in another \
+log directory of the node, or in tiered storage that --remote does not name.`
   static override examples = [
     {
       description: 'Write a table of all records.',
@@ -154,6 +155,7 @@ continues after the damage.`
       decoders: decodingOptionsOf({ ...flags, ...columns.decoders }),
       progress: { text: 'Exporting', isHidden: isHidden || !hasFirstPass },
       isParquet: format === 'parquet',
+      isResumed: resume && output?.isBegun === true,
     })
     try {
       const { sources } = records

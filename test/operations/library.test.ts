@@ -127,11 +127,12 @@ describe.each<[string, (root: string, options: OperationOptions) => Promise<unkn
     'exportRecords',
     (root, options) => exportRecords(root, { ...options, output: outputFile('all.csv') }),
   ],
-])('%s', (_, operation) => {
+])('%s', (name, operation) => {
   test('reports progress, and prints nothing', async () => {
     const writes = [vi.spyOn(process.stdout, 'write'), vi.spyOn(process.stderr, 'write')]
     const seen: Progress[] = []
-    await operation(jbodNode().second, { onNote: () => undefined })
+    const partial = operation(jbodNode().second, { onNote: () => undefined })
+    await (name.endsWith('Records') ? expect(partial).rejects.toThrow('incomplete') : partial)
     await operation(ROOT, { onProgress: (progress) => seen.push(progress) })
     const written = writes.flatMap((write) => write.mock.calls.map(([text]) => String(text)))
     for (const write of writes) write.mockRestore()

@@ -7,6 +7,7 @@ import type { OpenedSource } from '../../sources/mount/open-source.ts'
 import type { Encodings } from '../../sources/read/record-json.ts'
 import { RecordSearch, type SearchOptions } from '../../sources/read/record-search.ts'
 import type { SourceSelection, OpenedRecords } from '../../sources/read/record-source.ts'
+import { openWhole } from '../../sources/read/whole-records.ts'
 import { type Connection, consumerOf, needOneTarget } from '../flags/cluster.ts'
 import { encodingsOf } from '../flags/common.ts'
 import { filterOf } from '../flags/filter.ts'
@@ -23,6 +24,7 @@ type RecordFlags = Omit<Interfaces.InferredFlags<typeof rangeFlags>, 'json'> &
   Parameters<typeof filterOf>[0] & {
     readonly 'latest-per-key': boolean
     readonly follow?: boolean
+    readonly count?: boolean
     readonly threads?: number | undefined
   }
 
@@ -44,11 +46,12 @@ interface Reading extends Pick<SearchOptions, 'printedWith' | 'watched'> {
   readonly decoders: DecodingOptions
   readonly progress: ProgressOptions
   readonly isParquet?: boolean
+  readonly isResumed?: boolean
 }
 
 /** A command that selects records of files or of a running cluster. */
 export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
-  /** {@link open} for the names and expressions of `--topic`. */
+  /** {@link open} for the names and expressions of `--topic`, or else for the users' topics. */
   protected async openTopics(
     paths: readonly unknown[],
     {
@@ -58,7 +61,7 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
     options: { readonly skipsDamage: boolean; readonly readsLittle?: boolean },
   ): Promise<OpenedSource> {
     const topics = topic && (await TopicSelection.of(topic))
-    return this.open(paths, flags, { ...options, topics })
+    return this.open(paths, flags, { ...options, topics, skipsInternal: true })
   }
 
   protected async requestOf(
@@ -94,7 +97,14 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
   /** Opens the selected records, and shows the progress of reading them until they are closed. */
   protected async openRecords(
     { flags, source, target, options }: RecordRequest,
-    { decoders, progress, isParquet, printedWith, watched = (stored) => stored }: Reading,
+    {
+      decoders,
+      progress,
+      isParquet,
+      isResumed,
+      printedWith,
+      watched = (stored) => stored,
+    }: Reading,
   ): Promise<OpenedRecords & Pick<RecordSearch, 'noteFindings'>> {
     const decoding = await decodingOf(decoders, (text) => this.note(text))
     const line = await startReadProgress(progress, flags)
@@ -106,9 +116,13 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
       watched: (stored) => watched(line.counted(stored)),
     })
     let records: OpenedRecords
-    if (target === undefined)
-      records = await search.openFiles(source, { threads: flags.threads, isParquet })
-    else {
+    if (target === undefined) {
+      const open = (): Promise<OpenedRecords> =>
+        search.openFiles(source, { threads: flags.threads, isParquet })
+      // Whoever looks at printed records sees the notes on what they lack.
+      const mayBePart = (printedWith !== undefined && !flags.count) || options.skipDamaged
+      records = await (mayBePart ? open() : openWhole(source, { ...options, isResumed }, open))
+    } else {
       const { openTopics } = await import('../../operations/cluster/topic-sources.ts')
       records = await search.open(await openTopics(target))
     }

@@ -50,6 +50,11 @@ export class OutputPath {
     this.#check()
   }
 
+  /** Whether there is a file, complete or not, that `resume` would continue. */
+  get isBegun(): boolean {
+    return (this.#found ?? findFile(partialPathOf(this.path))) !== undefined
+  }
+
   /**
    * Throws InvalidArgumentError for a file that exists without `force` or `resume`, and StorageIoError if another command is
    * writing it.

@@ -10,6 +10,7 @@ import { partitionsAt, type Source } from './source.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { lossError } from './losses/absence.ts'
 import { lostLogs } from './losses/loss-report.ts'
+import { requireWhole } from './losses/parts.ts'
 import type { LogAbsence } from './losses/root-losses.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { MissingOffsets } from './losses/missing-offsets.ts'
@@ -36,8 +37,12 @@ export interface AdoptedPaths {
   readonly absences: readonly LogAbsence[]
 }
 
-/** The partition directories that an adoption takes of a source, after notes on what it leaves out. Throws NotAPartitionError for a file. */
+/**
+ * The partition directories that an adoption takes of a source, after notes on what it leaves out.
+ * Throws NotAPartitionError for a file, and as {@link requireWhole}.
+ */
 export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths {
+  if (!acceptLoss) requireWhole(source, { otherwise: '--accept-loss adopts only what is here' })
   const roots = source.chosen.filter((found) => found.kind === 'data-root')
   const given = new Set(
     source.named.flatMap((found) => (found.kind === 'partition' ? found.dir : [])),

@@ -109,9 +109,10 @@ describe('a command that reads', () => {
 
   it('names the partitions that it does not see', async () => {
     const dir = firstAlone()
-    for (const command of [Topics, Info, Read, Segments]) {
+    for (const command of [Topics, Info, Segments]) {
       expect((await runCommand(command, [dir])).output).toContain(ON_SECOND)
     }
+    expect((await runCommand(Read, [dir])).stderr).toContain('orders-1, orders-3 and prices-0')
     const { stderr } = await runCommand(Read, [dir, '--topic', 'prices'])
     expect(stderr).toContain('log, prices-0 is in another log directory')
     expect((await runCommand(Groups, [dir])).stderr).toContain('__consumer_offsets-1 is in')

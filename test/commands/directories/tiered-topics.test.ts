@@ -31,7 +31,7 @@ const REMOTE = 'offsets 0 to 439 of orders-0 are only in remote storage'
 describe('reading a tiered partition without its bucket', () => {
   it.each([
     [[]],
-    [['--count']],
+    [['--count', '--skip-damaged']],
     [['--timestamp', '0']],
     [['--last', '500']],
     [['--last', '5', '--key', 'none']],
@@ -112,8 +112,11 @@ describe('reading a tiered partition without its bucket', () => {
 
   it('copy, adopt and serve --read-only say what they lack', async () => {
     const to = temporaryFolder()
-    expect((await runCommand(Copy, [ORDERS, join(to, 'copy')])).stderr).toContain(REMOTE)
-    expect((await runCommand(Adopt, [ORDERS, '--into', join(to, 'new')])).stderr).toContain(REMOTE)
+    for (const run of [
+      await runCommand(Copy, [ORDERS, join(to, 'copy'), '--skip-damaged']),
+      await runCommand(Adopt, [ORDERS, '--into', join(to, 'new'), '--accept-loss']),
+    ])
+      expect([run.exitStatus, run.stderr]).toEqual([0, expect.stringContaining(REMOTE)])
     const adopted = await served({ dir: join(to, 'new') })
     expect(adopted.logs.logs.get('orders-0')?.log.logStartOffset).toBe(440n)
     const mounted = await served({ dir: ROOT, readOnly: true })

@@ -1,7 +1,12 @@
-import { topicPattern } from '../../../internal-topics/topic-pattern.ts'
+import { TopicPattern } from '../../../internal-topics/topic-pattern.ts'
+import { nameOf } from '../../../client/list-offsets.ts'
 import { groupBy } from '../../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import { byTopicAndNumber, isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
+import {
+  byTopicAndNumber,
+  isKafkasOwn,
+  OFFSETS_TOPIC,
+} from '../../../internal-topics/internal-topics.ts'
 import { compactionOf } from '../../../internal-topics/placement/compaction.ts'
 import {
   type MirrorState,
@@ -10,13 +15,18 @@ import {
 import { namesText, REMOTE_HINT, remoteNotes } from '../../../internal-topics/placement/notes.ts'
 import { uncopiedDefaultNotes } from '../../../internal-topics/placement/topic-configs.ts'
 import { type ConfigProperties, isValidTopicName, topicIdIn } from '../../../storage/index.ts'
+import {
+  requireAllDirectories,
+  requireAllPartitions,
+  requireOnDisk,
+} from '../../../sources/locate/losses/parts.ts'
 import type { NodePaths } from '../../../sources/locate/nodes.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
-import { notedNodeOf, requireChosen, Source } from '../../../sources/locate/source.ts'
+import { notedNodeOf, partitionsAt, requireChosen, Source } from '../../../sources/locate/source.ts'
+import { absentLogs } from './source-damage.ts'
 
+/** What becomes of the topics that the source has chosen. */
 export interface TopicSelection {
-  /** All topics by default. */
-  readonly topics?: readonly string[] | undefined
   /** Names or regular expressions of topics to leave out. */
   readonly excluded: readonly string[]
   /** New names, by the names in the source. */
@@ -63,39 +73,43 @@ export function mirrorStateOf(
   return around?.roots.flatMap(({ dir }) => readMirrorState(fs, dir) ?? [])[0]
 }
 
-/** Tells whether a topic is to be restored, even if its partitions are lost. Throws InvalidArgumentError for an exclusion that fits none. */
+/** Tells whether a topic is to be restored, even if its partitions are lost. Throws InvalidArgumentError for an exclusion that fits none, or fewer than it seems to. */
 export function topicFilter(
   source: Source,
   around: NodePaths | undefined,
-  { topics, excluded }: TopicSelection,
+  { excluded }: TopicSelection,
 ): (topic: string) => boolean {
   const names = new Set([
-    ...source.partitions().map(({ topic }) => topic),
-    ...source.replicas().map(({ topic }) => topic),
+    ...source.named.flatMap(partitionsAt).map(({ topic }) => topic),
+    ...source.clusters.flatMap(({ topicNames }) => topicNames),
     ...(around?.node.topicNames ?? []),
   ])
-  const leftOut = new Set(
-    excluded.flatMap((each) => {
-      const found = topicPattern(each)(names)
-      if (found.length > 0) return found
-      throw new InvalidArgumentError(`--exclude-topic ${each} matches no topic of the source`, {
-        hint: 'give a name, or a regular expression for whole names',
-      })
-    }),
+  const patterns = new Map(
+    excluded.map((text) => [text, new TopicPattern(text, '--exclude-topic')]),
   )
-  return (topic) => !leftOut.has(topic) && (topics?.includes(topic) ?? !isKafkasOwn(topic))
+  const leftOut = new Set([...patterns.values()].flatMap((pattern) => pattern.among(names)))
+  const isWanted = (topic: string): boolean =>
+    !leftOut.has(topic) && (source.topics?.has(topic) ?? !isKafkasOwn(topic))
+  for (const [text, pattern] of patterns) {
+    pattern.refuseLeftOut([...names].filter(isWanted))
+    if (pattern.among(names).length > 0) continue
+    throw new InvalidArgumentError(`--exclude-topic ${text} matches no topic of the source`, {
+      hint: 'give a name, or a regular expression for whole names',
+    })
+  }
+  return isWanted
 }
 
-/** The topics to restore, after notes on what is not known of them. Throws InvalidArgumentError for names that do not fit the source. */
+/** The topics to restore, after notes on what is not known of them. Throws InvalidArgumentError for names that do not fit the source, and for a source that is only a part. */
 export function sourceTopics(
   source: Source,
   around: NodePaths | undefined,
-  selection: TopicSelection,
+  selection: TopicSelection & { readonly skipDamaged: boolean; readonly restoresGroups: boolean },
   isWanted: (topic: string) => boolean,
 ): SourceTopic[] {
   const mirror = mirrorStateOf(source, around)
   const mirrored = new Map(mirror?.topics.map((each) => [each.topic, each]))
-  const byName = groupBy(chosenPartitions(source, selection, isWanted), ({ topic }) => topic)
+  const byName = groupBy(chosenPartitions(source, isWanted), ({ topic }) => topic)
   const topics = Array.from(byName, ([name, partitions]): SourceTopic => {
     const id = onlyTopicId(partitions)
     const current = around?.node.topic(name)
@@ -135,6 +149,10 @@ export function sourceTopics(
     }
   })
   checkNames(topics, selection)
+  if (!selection.skipDamaged) {
+    requireWholeTopics(source, around, topics, isWanted)
+    if (selection.restoresGroups && around !== undefined) requireAllGroups(source, around)
+  }
   source.reportLacks('restored')
   const former = topics.flatMap(({ name }) => around?.node.effectiveConfigsOf(name) ?? [])
   for (const text of uncopiedDefaultNotes(former)) source.note(text)
@@ -153,13 +171,46 @@ export function sourceTopics(
   return topics
 }
 
-function chosenPartitions(
+/** A topic that has no partition here can be restored later, unless it is on another disk of a named node. */
+function requireWholeTopics(
   source: Source,
-  { topics }: TopicSelection,
+  around: NodePaths | undefined,
+  topics: readonly SourceTopic[],
   isWanted: (topic: string) => boolean,
-): PartitionPath[] {
+): void {
+  const otherwise = '--skip-damaged restores only what is here'
+  requireAllDirectories(source, { otherwise, isWanted: ({ topic }) => isWanted(topic) })
+  // The metadata log has the partitions of the later topic.
+  const names = new Set(topics.filter((each) => !each.isReplaced).map(({ name }) => name))
+  // The plan reports the lost partitions as damage.
+  const lost = around && namesRoots(source) ? absentLogs(source, around, isWanted).damage : []
+  const lostNames = new Set(lost.map(({ partition }) => partition))
+  requireAllPartitions(source, {
+    otherwise,
+    isWanted: (each) => names.has(each.topic) && !lostNames.has(nameOf(each)),
+  })
+  requireOnDisk(
+    topics.flatMap(({ partitions }) => partitions),
+    { otherwise: `${otherwise}, and the older records cannot be added afterwards` },
+  )
+}
+
+/** A group's offsets can be restored only together with the records that they refer to. */
+function requireAllGroups(source: Source, { node }: NodePaths): void {
+  const otherwise =
+    '--no-groups restores no offsets of groups, and --skip-damaged those that are here'
+  requireAllDirectories(source, { otherwise, isWanted: ({ topic }) => topic === OFFSETS_TOPIC })
+  // A backup may leave the topic out on purpose, so only the partitions of other brokers count.
+  requireAllPartitions(source, {
+    otherwise,
+    isWanted: (each) =>
+      each.topic === OFFSETS_TOPIC && node.absenceOf(each)?.whereabouts.kind === 'other-brokers',
+  })
+}
+
+function chosenPartitions(source: Source, isWanted: (topic: string) => boolean): PartitionPath[] {
   const where = source.paths.join(', ')
-  const own = topics?.find(isKafkasOwn)
+  const own = source.topics?.names.find(isKafkasOwn)
   if (own !== undefined) {
     throw new InvalidArgumentError(`${own} is an internal topic, which only Kafka writes`, {
       hint: 'the offsets of groups are restored with the topics that they read',
@@ -168,7 +219,7 @@ function chosenPartitions(
   const all = [...new Map(source.partitions().map((each) => [each.dir, each])).values()].filter(
     ({ topic }) => !isKafkasOwn(topic),
   )
-  for (const topic of topics ?? []) requireChosen({ topic }, all, where)
+  for (const topic of source.topics?.names ?? []) requireChosen({ topic }, all, where)
   const chosen = all.filter(({ topic }) => isWanted(topic)).sort(byTopicAndNumber)
   if (chosen.length === 0) throw new InvalidArgumentError(`${where} has no topic to restore`)
   for (const [index, each] of chosen.entries()) {

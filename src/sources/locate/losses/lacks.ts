@@ -62,9 +62,9 @@ export function layoutsOf(source: Named): readonly NodeLayout[] {
 }
 
 /** Without a metadata log, only the numbers of the partitions show that some are absent. */
-function numberGaps(
+export function numberGaps(
   source: Named,
-  { isChosen, created }: Taken,
+  { isChosen, created }: Pick<Taken, 'isChosen' | 'created'>,
   layouts: readonly NodeLayout[],
 ): readonly string[] {
   const unlisted = layouts.flatMap((node) => node.partitionsWithoutMetadata()).filter(isChosen)

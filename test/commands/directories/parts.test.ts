@@ -1,0 +1,178 @@
+import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { exportRecords, readRecords } from '../../../src/operations/index.ts'
+import { FIXTURES } from '../../support/fixtures.ts'
+import { copyAsBroker } from '../../support/folders/replicas.ts'
+import { folderState } from '../../support/folders/state.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { jbodNode } from '../../support/folders/unpacked.ts'
+import { commandNamed } from '../../support/readers.ts'
+import { TieredSet } from '../../support/remote/tiered-fixtures.ts'
+import { newTarget } from '../../support/restore.ts'
+import { runCommand } from '../../support/run-command.ts'
+
+/** Of `orders-0`, offsets 0 to 439 are only in the bucket, and 440 to 599 on the disk. */
+const tiered = new TieredSet('aiven-plain')
+const BROKER = tiered.path('broker-1')
+const ORDERS = join(BROKER, 'orders-0')
+const { first, second } = jbodNode()
+
+/** Runs a line in which PATH stands for the paths, and NEW for one in an empty directory. */
+async function run(line: string, ...paths: string[]) {
+  const [name = '', ...words] = line.split(' ')
+  const dir = temporaryFolder()
+  const argv = words.flatMap((word) =>
+    word === 'PATH' ? paths : word.replace('NEW', `${dir}/new`),
+  )
+  return { ...(await runCommand(await commandNamed(name), argv)), written: readdirSync(dir) }
+}
+
+async function countOf(...call: Parameters<typeof readRecords>): Promise<number> {
+  const offsets = []
+  for await (const { offset } of readRecords(...call)) offsets.push(offset)
+  return offsets.length
+}
+
+describe.each([
+  ['read PATH --count', '--skip-damaged'],
+  ['export PATH --topic orders', '--skip-damaged'],
+  ['export PATH --topic orders -o NEW.csv --resume', '--skip-damaged'],
+  ['copy PATH NEW', '--skip-damaged'],
+  ['copy PATH NEW --topic orders --partitions 1', '--skip-damaged'],
+  ['adopt PATH --topic orders --into NEW', '--accept-loss'],
+])('%s', (line, flag) => {
+  it.each([
+    ['one disk of two', [first], second, [first, second]],
+    ['the disk without the metadata log', [second], first, [first, second]],
+    ['a tiered topic', [BROKER], '--remote', [BROKER, '--remote', tiered.bucket]],
+  ])('refuses %s, and names what is missing', async (_, part, missing, whole) => {
+    const refused = await run(line, ...part)
+    expect(refused).toMatchObject({ exitStatus: 2, stdout: '', written: [] })
+    expect(refused.stderr).toContain(missing)
+    expect(refused.stderr).toContain(flag)
+    expect((await run(line, ...whole)).exitStatus).toBe(0)
+    expect((await run(`${line} ${flag}`, ...part)).exitStatus).toBe(0)
+  })
+})
+
+describe('one disk of two', () => {
+  it('gives the partitions that are named', async () => {
+    const count = async (flags: string, ...paths: string[]) =>
+      (await run(`read PATH --count${flags}`, ...paths)).stdout
+    expect(await count('', join(first, 'orders-0'), join(first, 'orders-2'))).toBe('20\n')
+    expect(await count(' --topic orders --partition 2', first)).toBe('10\n')
+    expect(await count(' --topic prices', first, join(second, 'prices-0'))).toBe('20\n')
+  })
+
+  it('is refused also if the other cannot be found, or beside other brokers', async () => {
+    const [alone, other] = [join(temporaryFolder(), 'data'), join(temporaryFolder(), 'data')]
+    cpSync(first, alone, { recursive: true })
+    copyAsBroker(first, other, 9)
+    for (const paths of [[alone], [alone, other]]) {
+      const { exitStatus, stderr } = await run('export PATH', ...paths)
+      expect([exitStatus, stderr]).toEqual([2, expect.stringMatching(/orders-1.*another log dir/s)])
+    }
+  })
+
+  it('is not erased from', async () => {
+    const node = jbodNode()
+    const before = folderState(node.top)
+    const line = 'erase PATH --topic orders --key k1'
+    const { exitStatus, stderr } = await run(line, node.first)
+    expect([exitStatus, stderr]).toEqual([2, expect.stringContaining(node.second)])
+    expect(folderState(node.top)).toEqual(before)
+    expect((await run(`${line} --partition 0`, node.first)).exitStatus).toBe(0)
+    expect((await run(line, node.first, node.second)).exitStatus).toBe(0)
+  })
+})
+
+describe('a tiered partition without its bucket', () => {
+  const timeOf = async (offset: number) =>
+    Number((await run(`read PATH -f %T -n 1 --offset ${offset}`, ORDERS)).stdout)
+  const count = (flags: string) => run(`read PATH --count ${flags}`, ORDERS)
+
+  it('gives a range that is on the disk', async () => {
+    expect((await count('--offset 500')).stdout).toBe('100\n')
+    expect((await count('--last 160')).stdout).toBe('160\n')
+    // One later record is older than the first.
+    expect((await count(`--timestamp ${await timeOf(440)}`)).stdout).toBe('159\n')
+    const [segment = ''] = readdirSync(ORDERS).filter((name) => name.endsWith('.log'))
+    expect((await run('read PATH --count', join(ORDERS, segment))).exitStatus).toBe(0)
+  })
+
+  it('refuses a range that begins in the bucket', async () => {
+    const time = `--timestamp ${(await timeOf(440)) - 1}`
+    for (const flags of ['--offset earliest', '-n 1', '--last 161', '--last 1 --key none', time])
+      expect(await count(flags), flags).toMatchObject({ exitStatus: 2, stdout: '' })
+  })
+
+  it('continues an export that has the remote records, and no other', async () => {
+    const file = join(temporaryFolder(), 'orders.ndjson')
+    const resume = (...more: string[]) =>
+      run('export PATH --topic orders --resume', BROKER, '-o', file, ...more)
+    const remote = ['--remote', tiered.bucket]
+    await resume(...remote, '--until-offset', '445')
+    expect((await resume()).exitStatus).toBe(0)
+    expect(readFileSync(file, 'utf8').match(/\n/g)).toHaveLength(1000)
+    rmSync(file)
+    await resume(...remote, '--key', 'none')
+    expect((await resume()).stderr).toContain('Error: the source is incomplete')
+  })
+})
+
+it('readRecords and exportRecords reject a part', async () => {
+  const dir = temporaryFolder()
+  const options = { topic: 'orders', onNote: () => undefined }
+  const output = join(dir, 'orders.csv')
+  for (const [path, text] of [
+    [first, 'another log directory'],
+    [BROKER, 'remote storage'],
+  ] as const) {
+    await expect(readRecords(path, options).next()).rejects.toThrow(text)
+    await expect(exportRecords(path, { ...options, output })).rejects.toThrow(text)
+  }
+  expect(readdirSync(dir)).toEqual([])
+  expect(await countOf(BROKER, { ...options, skipDamaged: true })).toBe(267)
+  expect(await countOf(BROKER, { ...options, partition: 0, offset: 500n })).toBe(100)
+})
+
+describe('restore', () => {
+  /** A copy of a broker's directory that has only some partitions of `keyed`. */
+  function withSomeKeyed(...names: string[]): string {
+    const dir = temporaryFolder()
+    for (const name of ['meta.properties', 'keyed-0', 'keyed-2', ...names])
+      cpSync(join(FIXTURES, 'broker-4.1.0', name), join(dir, name), { recursive: true })
+    return dir
+  }
+
+  it.each([
+    ['one disk of two', () => [first], 'orders-1, orders-3 and prices-0'],
+    ['a tiered topic', () => [BROKER, '--topic=orders'], '--remote'],
+    ['a tiered partition', () => [ORDERS], '--remote'],
+    ['a topic that lacks partitions', () => [withSomeKeyed('__cluster_metadata-0')], 'keyed-3'],
+    ['a gap in the partition numbers', () => [withSomeKeyed()], 'keyed-1'],
+  ])('refuses %s without --skip-damaged', async (_, source, missing) => {
+    const [argv, target] = [source(), await newTarget()]
+    for (const flags of [[], ['--dry-run']]) {
+      const { exitStatus, stderr } = await target.restore(...argv, ...flags)
+      expect([exitStatus, stderr]).toEqual([2, expect.stringContaining(missing)])
+    }
+    expect(target.broker.services.metadata.image.topics.size).toBe(0)
+    expect((await target.restore(...argv, '--skip-damaged')).exitStatus).toBe(0)
+  })
+
+  it('takes the partitions that are named', async () => {
+    const dir = withSomeKeyed('__cluster_metadata-0')
+    const { exitStatus } = await (await newTarget()).restore(join(dir, 'keyed-2'))
+    expect(exitStatus).toBe(0)
+  })
+
+  it('needs the offsets of all groups, unless it restores none', async () => {
+    const [node, target] = [jbodNode(), await newTarget()]
+    cpSync(join(node.second, 'prices-0'), join(node.first, 'prices-0'), { recursive: true })
+    const { exitStatus, stderr } = await target.restore(node.first, '--topic=prices')
+    expect([exitStatus, stderr]).toEqual([2, expect.stringMatching(/offsets-1.*--no-groups/s)])
+    expect((await target.restore(node.first, '--topic=prices', '--no-groups')).exitStatus).toBe(0)
+  })
+})
