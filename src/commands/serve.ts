@@ -49,8 +49,9 @@ A single node changes nothing and exits with status 3 if it would lose more than
 records are lost, or if retention would empty a partition of a directory that Kafka ran last. --accept-loss starts \
 it anyway.
 
-With --read-only, nothing is written or locked, so DIR may be a backup or a read-only mount. Records are served up \
-to the checkpointed high watermark, or with --to-end up to the log end.
+With --read-only, nothing is written or locked, so DIR may be a backup or a read-only mount. The only in-sync \
+replica is served to its end, and others up to the checkpointed high watermark, unless you give --to-end. A fetch \
+of lost offsets fails, unless you give --accept-loss.
 
 A command after "--" runs with the broker's address in KAFKA_BOOTSTRAP_SERVERS and KAFKA_BROKERS, by default on a \
 free port. When the command ends, the broker stops and exits with the command's status.

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, existsSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, rmSync, unlinkSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
@@ -126,7 +126,7 @@ describe('kafkats serve', () => {
     )
   })
 
-  it('serves a copy of a directory without writing, up to its high watermark', async () => {
+  it('serves a log up to its high watermark, unless it is known to be the only replica', async () => {
     const dir = temporaryFolder()
     const broker = await startBroker({ dir, topics: { orders: {} } })
     await broker.close()
@@ -139,6 +139,8 @@ describe('kafkats serve', () => {
       if (batch !== undefined) log.appendAsLeader(batch)
     }
     log.close()
+    expect((await served([dir, '--read-only'])).stderr).not.toContain('watermark')
+    rmSync(join(dir, '__cluster_metadata-0'), { recursive: true })
     const run = await served([dir, '--read-only'])
     expect(run.stderr).toMatch(/1 partition; read-only, opened in /)
     expect(run.stderr).toContain('2 offsets of 1 partition are after the high watermark')

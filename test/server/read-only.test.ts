@@ -28,8 +28,13 @@ import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.t
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { startBroker, type Broker, type StartOptions } from '../../src/server/index.ts'
-import { diskFileSystem, Log } from '../../src/storage/index.ts'
+import { diskFileSystem, Log, logFileName } from '../../src/storage/index.ts'
 import { ProducerState } from '../../src/storage/producers/state.ts'
+import { NodeLayout } from '../../src/internal-topics/placement/node-layout.ts'
+import Read from '../../src/commands/read.ts'
+import { copyFixture } from '../support/fixtures.ts'
+import { runCommand } from '../support/run-command.ts'
+import { threeNodes } from '../support/folders/three-nodes.ts'
 import { folderState } from '../support/folders/state.ts'
 import { RawClient } from '../support/server/raw-client.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -341,6 +346,55 @@ describe('a mount', () => {
     expect(answer.highWatermark).toBe(highWatermark)
     const whole = logBytes(join(dir, 'orders-0'))
     expect(bytesOf(answer)).toEqual(whole.subarray(0, (whole.length / 5) * Number(highWatermark)))
+  })
+
+  it('ends at the checkpoint if other replicas are in sync too', async () => {
+    const dir = join(threeNodes(), 'node-1')
+    writeFileSync(join(dir, 'replication-offset-checkpoint'), '0\n1\nforked 0 0\n')
+    expect((await fetched((await mount(dir)).client, 'forked')).highWatermark).toBe(0n)
+  })
+
+  it.each([
+    [{ isr: [1] }, true],
+    [{ isr: [], eligibleLeaderReplicas: [1] }, true],
+    [{ isr: [2] }, false],
+    [{ isr: [], eligibleLeaderReplicas: [1, 2] }, false],
+  ])('of node 1 with %j has the only in-sync replica: %s', (members, isSole) => {
+    const node = new NodeLayout([join(threeNodes(), 'node-1')], { fs: diskFileSystem })
+    const { partitions } = node.topic('forked') ?? expect.fail('no topic')
+    partitions.set(0, { ...(partitions.get(0) ?? expect.fail('no partition')), ...members })
+    expect(node.isSoleInSync({ topic: 'forked', partition: 0 })).toBe(isSole)
+  })
+
+  describe('of a log that has lost a segment', () => {
+    /** `orders-none-0` has segments at the offsets 0, 450 and 900. */
+    function without(base: bigint): string {
+      const dir = copyFixture('broker-4.1.0')
+      rmSync(join(dir, 'orders-none-0', logFileName(base)))
+      return dir
+    }
+    const count = ({ bootstrapServers }: Broker) =>
+      runCommand(Read, ['-b', bootstrapServers.join(), '-t', 'orders-none', '--count'])
+
+    it.each([0n, 450n])('fails the fetches of the offsets from %d on', async (base) => {
+      const onTaskFailure = vi.fn()
+      const { broker, client } = await mount(without(base), { onTaskFailure })
+      const codeAt = async (offset: bigint) =>
+        (await fetched(client, 'orders-none', { offset })).errorCode
+      expect(await codeAt(base)).toBe(ERROR_CODES.CORRUPT_MESSAGE)
+      expect(await codeAt(base + 449n)).toBe(ERROR_CODES.CORRUPT_MESSAGE)
+      expect(await codeAt(base + 450n)).toBe(ERROR_CODES.NONE)
+      expect((await count(broker)).exitStatus).not.toBe(0)
+      expect(onTaskFailure).toHaveBeenCalledOnce()
+      expect(String(onTaskFailure.mock.calls[0])).toMatch(
+        /offsets \d+ to \d+ are lost.*--accept-loss/,
+      )
+    })
+
+    it.each([0n, 450n])('passes the offsets from %d on if the loss is accepted', async (base) => {
+      const { broker } = await mount(without(base), { acceptLoss: true })
+      expect(await count(broker)).toMatchObject({ exitStatus: 0, stdout: '1550\n' })
+    })
   })
 
   it('of a missing directory is an error, and creates nothing', async () => {

@@ -53,8 +53,7 @@ export const serveFlags = {
     dependsOn: ['read-only'],
   }),
   'accept-loss': Flags.boolean({
-    summary: 'Start even if records are lost, or would be.',
-    exclusive: ['read-only'],
+    summary: 'Start, or with --read-only serve, even if records are lost or would be.',
   }),
   'no-backup': Flags.boolean({ summary: 'Keep no backup of what recovery truncates.' }),
   adopt: Flags.string({

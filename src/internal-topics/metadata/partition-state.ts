@@ -113,3 +113,10 @@ export function withoutElr(partition: PartitionState): PartitionState {
     partitionEpoch: partitionEpoch + 1,
   }
 }
+
+/** With eligible leader replicas (KIP-966), the ISR becomes empty when its last member stops. */
+export function lastInSync(state: PartitionState): readonly number[] | undefined {
+  return [state.isr, state.eligibleLeaderReplicas, state.lastKnownElr].find(
+    ({ length }) => length > 0,
+  )
+}

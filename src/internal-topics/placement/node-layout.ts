@@ -16,7 +16,7 @@ import { byTopicAndNumber } from '../internal-topics.ts'
 import { readDamagedMetadata } from '../metadata/damaged-log.ts'
 import type { ConfigValues } from '../metadata/image.ts'
 import { METADATA_FOLDER } from '../metadata/log.ts'
-import type { PartitionState } from '../metadata/partition-state.ts'
+import { lastInSync, type PartitionState } from '../metadata/partition-state.ts'
 import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState, TopicState } from '../metadata/state.ts'
 import { cleanedTopics, type Compaction, compactionOf } from './compaction.ts'
@@ -225,6 +225,18 @@ export class NodeLayout {
   assignmentEpochOf({ topic, partition }: TopicPartition): number | undefined {
     const state = this.topic(topic)
     return state && this.#state()?.assignmentEpochs.get(state)?.[partition]
+  }
+
+  /**
+   * Whether this node has the only in-sync replica, whose records are therefore all committed.
+   * @internal
+   */
+  isSoleInSync({ topic, partition }: TopicPartition): boolean {
+    const state = this.topic(topic)?.partitions.get(partition)
+    if (state === undefined) return false
+    const [only, ...others] =
+      state.replicas.length === 1 ? state.replicas : (lastInSync(state) ?? [])
+    return only !== undefined && others.length === 0 && only === (this.nodeId ?? state.replicas[0])
   }
 
   /**

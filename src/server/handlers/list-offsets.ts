@@ -26,6 +26,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import type { BrokerServices } from '../services.ts'
 import { loadProducers } from '../replicas/background-scans.ts'
+import type { LostOffsets } from '../replicas/lost-offsets.ts'
 import type { Partition } from '../replicas/partition.ts'
 import { checkLeaderEpoch } from '../replicas/replica-reader.ts'
 import { int32Key } from '../../base/collections/safe-key.ts'
@@ -61,6 +62,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
       /** How often each partition is named, by topic. */
       const asked = new Map<string, Map<number, number>>()
       const own = replicas.codecs.until(connection.signal)
+      const { lostOffsets } = replicas
       const endMs = performance.now() + MAX_MS
       const answer = function* (
         name: string,
@@ -78,7 +80,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         if (connection.isClosed || performance.now() > endMs)
           return refused(wanted, 'REQUEST_TIMED_OUT')
         try {
-          return yield* lookup(request, wanted, partition, { apiVersion, codecs })
+          return yield* lookup(request, wanted, partition, { apiVersion, codecs, lostOffsets })
         } catch (error) {
           if (isMachineFailure(error)) replicas.onMachineFailure(partition, error)
           return refused(wanted, errorNameOf(error))
@@ -143,7 +145,15 @@ function* lookup(
   request: ListOffsetsRequest,
   wanted: ListOffsetsPartition,
   { log, leaderEpoch, followers }: Partition,
-  { apiVersion, codecs }: { readonly apiVersion: number; readonly codecs: BatchCodecs },
+  {
+    apiVersion,
+    codecs,
+    lostOffsets,
+  }: {
+    readonly apiVersion: number
+    readonly codecs: BatchCodecs
+    readonly lostOffsets: LostOffsets | undefined
+  },
 ): Steps<ListOffsetsPartitionResponse> {
   const { timestamp, partitionIndex } = wanted
   const epochError = checkLeaderEpoch(wanted.currentLeaderEpoch, leaderEpoch)
@@ -174,6 +184,9 @@ function* lookup(
     return refused(wanted, apiVersion < 5 ? 'LEADER_NOT_AVAILABLE' : 'OFFSET_NOT_AVAILABLE')
   }
   if (timestamp === LATEST_TIMESTAMP) return found(bound, -1n, leaderEpoch)
+  // A consumer that began after lost segments would never learn of them.
+  const lostStart = timestamp === EARLIEST ? lostOffsets?.findStart(log) : undefined
+  if (lostStart !== undefined) return found(lostStart, -1n, -1)
   const place = yield* withoutBlocking(() => log.offsetForTimestampInSteps(timestamp, codecs))
   // A record that the reader's isolation hides is not found; the offsets at which a log or a tier begins or ends are returned as they are.
   if (place === undefined || (isSearch(wanted) && place.offset >= bound)) return found(-1n, -1n, -1)

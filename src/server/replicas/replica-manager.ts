@@ -15,6 +15,7 @@ import { errorNameOf } from './api-error.ts'
 import { BackgroundScans } from './background-scans.ts'
 import type { Followers } from './followers.ts'
 import { keyIn, partitionKey, type Partition } from './partition.ts'
+import type { LostOffsets } from './lost-offsets.ts'
 import { ProducerLimit } from './producer-limit.ts'
 import { Purgatory } from './purgatory.ts'
 import {
@@ -67,6 +68,8 @@ export class ReplicaManager {
   hasMounts = false
   /** Called when a bucket or an archive fails a read, or is damaged. */
   onRemoteFailure: (partition: Partition, error: Error) => void = () => undefined
+  /** Set for a read-only broker, unless its losses are accepted. */
+  lostOffsets: LostOffsets | undefined
   readonly #logs: BrokerLogs
   readonly #image: () => MetadataImage
   readonly #appender: ReplicaAppender
@@ -208,7 +211,7 @@ export class ReplicaManager {
     try {
       // While a long scan of the log runs in the background, the client gets an error that it retries.
       return this.scans.canRead(partition.log, fetchOffset, isolation)
-        ? readLog(request)
+        ? (this.lostOffsets?.read(request) ?? readLog(request))
         : failedRead('NOT_LEADER_OR_FOLLOWER')
     } catch (error) {
       return this.failedToRead(partition, error)

@@ -1,4 +1,4 @@
-import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
+import { lastInSync, type PartitionState } from '../../internal-topics/metadata/partition-state.ts'
 import type { ReplicaExtent } from './replica-extent.ts'
 
 export type IsrMembership = 'in' | 'out' | 'unknown'
@@ -13,10 +13,7 @@ export function isrMembership(
 ): (brokerId: number | undefined) => IsrMembership {
   if (state === undefined || replicas.some(({ lastEpoch }) => lastEpoch > state.leaderEpoch))
     return () => 'unknown'
-  // With eligible leader replicas (KIP-966), the ISR becomes empty when its last member stops.
-  const members = [state.isr, state.eligibleLeaderReplicas, state.lastKnownElr].find(
-    ({ length }) => length > 0,
-  )
+  const members = lastInSync(state)
   return (brokerId) => {
     if (members === undefined || brokerId === undefined) return 'unknown'
     return members.includes(brokerId) ? 'in' : 'out'

@@ -151,10 +151,11 @@ export class LogOpener {
     options: LogOptions,
     writeFailure?: unknown,
   ): Steps<ManagedLog> {
-    const { configOf, readOnly, fs, now, areReplicas } = this.#parts.options
+    const { configOf, readOnly, fs, now, areReplicas, toEnd } = this.#parts.options
     const name = partitionFolderName(topic, partition)
     const dir = pathIn(this.#parts.root, name)
-    const highWatermark = this.#parts.startup.highWatermarks.get(name)
+    const isToEnd = readOnly === true && toEnd?.({ topic, partition }) === true
+    const highWatermark = isToEnd ? undefined : this.#parts.startup.highWatermarks.get(name)
     const changesBefore = this.#configChanges
     const log = yield* (writeFailure === undefined ? openUnlessLosing : openRecoveredInMemory)(
       dir,

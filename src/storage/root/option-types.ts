@@ -40,6 +40,6 @@ export const MANAGER_OPTION_TYPES: OptionTypes<LogManagerOptions> = {
   onLocked: internal(FUNCTION),
   onSegmentLimit: internal(FUNCTION),
   producerIdExpirationMs: internal(FUNCTION),
-  toEnd: internal(BOOLEAN),
+  toEnd: internal(FUNCTION),
   verifiedLogs: internal(OBJECT),
 }

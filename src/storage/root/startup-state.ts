@@ -31,8 +31,8 @@ export class StartupState {
   verifiedLogs: VerifiedLogs | undefined
 
   constructor(fs: FileSystem, root: string, options: LogManagerOptions) {
-    const { areReplicas, readOnly, toEnd } = options
-    const hasWatermarks = areReplicas === true || (readOnly === true && toEnd !== true)
+    const { areReplicas, readOnly } = options
+    const hasWatermarks = areReplicas === true || readOnly === true
     const read = (name: string): Offsets => readRootCheckpoint(fs, root, name)
     this.wasClean = fs.exists(join(root, CLEAN_SHUTDOWN_NAME))
     this.recoveryPoints = read(RECOVERY_POINT_CHECKPOINT_NAME)

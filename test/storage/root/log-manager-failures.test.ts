@@ -184,7 +184,7 @@ it('a mount of a root that was not closed finds offsets by the index', () => {
   for (const value of 'abcde') append(orders(before), value)
   orders(before).flush()
   before.abandon()
-  const mount = LogManager.open(root, { configOf, readOnly: true, toEnd: true })
+  const mount = LogManager.open(root, { configOf, readOnly: true, toEnd: () => true })
   const positions = [0n, 2n, 4n].map((offset) => orders(mount).segments[0]?.indexedPosition(offset))
   const size = orders(mount).sizeInBytes / 5
   expect(positions).toEqual([0, 2 * size, 4 * size])

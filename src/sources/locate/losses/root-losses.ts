@@ -3,6 +3,7 @@ import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
 import { METADATA_FOLDER, METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
 import { countUpTo } from '../../../base/collections/count-while.ts'
 import { highest } from '../../../base/collections/highest.ts'
+import { type KafkatsError, LossNotAcceptedError } from '../../../base/errors.ts'
 import { advice } from '../../../base/text/advice.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import {
@@ -16,7 +17,7 @@ import {
   parsePartitionFolder,
   type TopicPartition,
 } from '../../../storage/index.ts'
-import { type Absence, absenceNote, reportedPart } from './absence.ts'
+import { type Absence, absenceNote, type OffsetSpan, reportedPart } from './absence.ts'
 import { refillHint } from '../../hints.ts'
 import { isAtStake, lostOffsetsOf, WriterLosses } from './writer-losses.ts'
 import { FormerLog } from '../former-log.ts'
@@ -24,7 +25,7 @@ import { lostLogs } from './loss-report.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { PassedOverSearch } from '../passed-over.ts'
 import { passedOverNotes } from '../passed-over-note.ts'
-import { type PartitionPath, partitionPath } from '../resolve-path.ts'
+import { type PartitionPath, partitionPath, shownOn } from '../resolve-path.ts'
 import { partitionsAt, Source } from '../source.ts'
 
 /** The proven losses of the topics in a log directory, for a writer that is about to load it and so remove their evidence. */
@@ -110,6 +111,25 @@ function hiddenByLoading(missing: MissingOffsets, isThorough: boolean): readonly
   if (named <= (bases.at(-1) ?? 0n)) return []
   // The broker itself names a log that only may have been longer.
   return reportedPart(missing.atEnd()).filter(({ fate }) => fate === 'lost')
+}
+
+/** Gives the offsets in a range of a log that a consumer must not pass unless their loss is accepted. */
+export function lossesAtStake(
+  node: NodeLayout,
+  dir: string,
+): (
+  range: Parameters<MissingOffsets['within']>[0],
+) => (OffsetSpan & { readonly error: KafkatsError })[] {
+  const { fs } = node
+  const missing = new MissingOffsets({ fs, dir, node })
+  const hint = '--accept-loss lets consumers pass them'
+  return (range) =>
+    (ifReadable(() => missing.within(range)) ?? [])
+      .filter((absence) => isAtStake(absence, missing.former))
+      .map((absence) => ({
+        ...absence,
+        error: new LossNotAcceptedError(`${absenceNote(absence, shownOn(fs, dir))}; ${hint}`),
+      }))
 }
 
 /** The sentence on an absence, for a start that goes on in spite of it. */
