@@ -1,5 +1,4 @@
 import { TopicPattern } from '../../../internal-topics/topic-pattern.ts'
-import { nameOf } from '../../../client/list-offsets.ts'
 import { groupBy } from '../../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import {
@@ -14,7 +13,12 @@ import {
 } from '../../../internal-topics/placement/mirror-state.ts'
 import { namesText, REMOTE_HINT, remoteNotes } from '../../../internal-topics/placement/notes.ts'
 import { uncopiedDefaultNotes } from '../../../internal-topics/placement/topic-configs.ts'
-import { type ConfigProperties, isValidTopicName, topicIdIn } from '../../../storage/index.ts'
+import {
+  type ConfigProperties,
+  isValidTopicName,
+  partitionFolderName,
+  topicIdIn,
+} from '../../../storage/index.ts'
 import {
   requireAllDirectories,
   requireAllPartitions,
@@ -187,7 +191,8 @@ function requireWholeTopics(
   const lostNames = new Set(lost.map(({ partition }) => partition))
   requireAllPartitions(source, {
     otherwise,
-    isWanted: (each) => names.has(each.topic) && !lostNames.has(nameOf(each)),
+    isWanted: (each) =>
+      names.has(each.topic) && !lostNames.has(partitionFolderName(each.topic, each.partition)),
   })
   requireOnDisk(
     topics.flatMap(({ partitions }) => partitions),

@@ -45,12 +45,15 @@ const metadataFiles: Notes = ({ named, fs }) =>
   named.flatMap((found) => (found.kind === 'data-root' ? metadataFileNotes(found.dir, fs) : []))
 
 /** The same for the files beside the other logs. */
-const sideFiles: Notes = (source, { isChosen }) => {
-  const all = source.named.flatMap((found) =>
-    found.kind === 'data-root' ? found.partitions : found.kind === 'file' ? found.partition : found,
+const sideFiles: Notes = ({ named, topics }, { isChosen }) =>
+  damageNotes(
+    named.flatMap((found) => {
+      if (found.kind === 'data-root') return found.partitions.filter(isChosen)
+      // An internal partition that is named by itself is read without being chosen.
+      const partition = found.kind === 'file' ? found.partition : found
+      return topics === undefined || isChosen(partition) ? partition : []
+    }),
   )
-  return damageNotes(all.filter(isChosen))
-}
 
 /** A layout for each cluster, and for each other node, whose log directories are named. */
 export function layoutsOf(source: Named): readonly NodeLayout[] {

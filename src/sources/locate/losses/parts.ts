@@ -6,13 +6,13 @@ import { InvalidArgumentError } from '../../../base/errors.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { NodeInCluster } from '../../../internal-topics/placement/cluster-layout.ts'
-import type { AbsentPartition } from '../../../internal-topics/placement/node-layout.ts'
+import type { AbsentPartition, NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
 import { absenceNotes, REMOTE_HINT, remoteNotes } from '../../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../../internal-topics/placement/tiering.ts'
 import { offsetOfFileName } from '../../../storage/index.ts'
 import { readOnlyContext } from '../../scan/partition-walk.ts'
 import { searchTime } from '../../scan/time-search.ts'
-import { groupByNode } from '../nodes.ts'
+import { groupByNode, type NodePaths } from '../nodes.ts'
 import type { PartitionPath, ResolvedPath } from '../resolve-path.ts'
 import { partitionsAt, type Source } from '../source.ts'
 import { layoutsOf, numberGaps } from './lacks.ts'
@@ -46,23 +46,9 @@ export function requireWhole(source: Source, need: Need): void {
 /** Throws InvalidArgumentError if wanted partitions are in another log directory of a named node. */
 export function requireAllDirectories(source: Source, need: Need): void {
   const { isWanted = source.chooses, needsEveryReplica = source.allReplicas } = need
-  const { fs, named, clusters } = source
-  const roots = named.filter((found) => found.kind === 'data-root')
-  const alone = roots.filter((root) => source.clusterOf(root) === undefined)
-  const nodes = [
-    ...groupByNode(alone, fs).map(({ node }) => node),
-    ...clusters.flatMap(({ nodes, layout }) =>
-      nodes.map(
-        ({ roots }) =>
-          new NodeInCluster(
-            roots.map(({ dir }) => dir),
-            layout,
-          ),
-      ),
-    ),
-  ]
+  const { named } = source
   const here = namesAt(needsEveryReplica ? named.filter(({ kind }) => kind !== 'data-root') : named)
-  const absent = nodes
+  const absent = nodesOf(source)
     .filter((node) => node.hasOtherDirectories)
     .flatMap((node) => node.absentPartitions())
     .filter(({ whereabouts }) => whereabouts.kind === 'other-directory')
@@ -114,6 +100,19 @@ export function needsRemote(
   const range = { startOffset: tiering.localLogStartOffset }
   const first = ifReadable(() => searchTime(readOnlyContext(fs, dir), 0n, range).found)
   return first === undefined || startTimestamp < first.timestamp
+}
+
+/** Each node whose log directories are named, with the newest metadata of its cluster. */
+function nodesOf(source: Source): readonly NodeLayout[] {
+  const roots = source.named.filter((found) => found.kind === 'data-root')
+  const alone = roots.filter((root) => source.clusterOf(root) === undefined)
+  const dirsOf = (node: NodePaths): string[] => node.roots.map(({ dir }) => dir)
+  return [
+    ...groupByNode(alone, source.fs).map(({ node }) => node),
+    ...source.clusters.flatMap(({ nodes, layout }) =>
+      nodes.map((node) => new NodeInCluster(dirsOf(node), layout)),
+    ),
+  ]
 }
 
 /** A segment that is named by itself lacks nothing. */
