@@ -355,11 +355,6 @@ const REMOVALS: Readonly<Record<string, () => Promise<readonly [string, string]>
     Promise.resolve([adopted('cleaner-mid/compacted-0'), 'compacted']),
   compaction: () => Promise.resolve([copyFixture('broker-4.1.0'), 'compacted']),
   DeleteRecords: () => Promise.resolve([copyFixture('broker-4.1.0'), 'trimmed']),
-  tiering: () =>
-    Promise.resolve([
-      join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1'),
-      'orders',
-    ]),
 }
 
 async function expectNoLoss(row: number, root: string, topic: string): Promise<string> {
@@ -378,6 +373,20 @@ async function expectNoLoss(row: number, root: string, topic: string): Promise<s
 it.each(Object.entries(REMOVALS))('%s is no loss to any reader', async (name, make) => {
   const row = Object.keys(REMOVALS).indexOf(name)
   expect(await expectNoLoss(row, ...(await make()))).not.toContain('lost')
+})
+
+it('tiering is no loss to any reader, but some refuse the local part', async () => {
+  const root = join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1')
+  for (const [name, reader] of readersNamed(EDGE_READERS)) {
+    const named =
+      name === 'copy'
+        ? { paths: [join(root, 'orders-0')] }
+        : { paths: [root], topic: 'orders', partition: 0 }
+    const outcome = await outcomeOf(reader, named)
+    if (/^(adopt|copy|export|.*Records\(\))$/.test(name))
+      expect(outcome, name).toMatchObject({ exitStatus: 2 })
+    else expect(outcome, `${name}: ${String(outcome)}`).toBeTypeOf('number')
+  }
 })
 
 /** Each leaves offsets whose fate is unknown. */

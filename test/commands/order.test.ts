@@ -15,7 +15,15 @@ it("all commands over a log directory come to Kafka's own topics last", async ()
   for (const name of [...names].sort()) {
     cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name), { recursive: true })
   }
-  const { stdout: records } = await runCommand(Read, [root, '-n', '1'])
+  const { stdout: records } = await runCommand(Read, [
+    root,
+    '-n',
+    '1',
+    '-t',
+    '__transaction_state,__consumer_offsets',
+    '-t',
+    '.*',
+  ])
   expect(records.match(/(?<=^==> ).*(?= <==$)/gm)).toEqual(names)
   for (const command of [Offsets, Segments]) {
     const { stdout } = await runCommand(command, [root])
