@@ -121,7 +121,7 @@ and group offsets.`
       { ...flags, topic: undefined, partition: undefined },
       { skipsDamage: flags['skip-damaged'] === true },
     )
-    const sources = copiedSources(named, flags.topic)
+    const sources = copiedSources(named, flags.topic, flags['skip-damaged'])
     const reading = {
       skipDamaged: flags['skip-damaged'],
       signal: this.interruption.signal,

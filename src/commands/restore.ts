@@ -13,6 +13,7 @@ import { RepairCommand } from '../cli/base/repair-command.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import type { ClusterRestore } from '../operations/cluster/restore/result.ts'
 import { newestBackup } from '../sources/locate/backup-manifests.ts'
+import { TopicSelection } from '../sources/locate/topic-selection.ts'
 import { restoreBackup } from '../operations/repair/undo.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
 import { repairTarget } from '../operations/repair/target.ts'
@@ -109,11 +110,11 @@ undo several repairs, restore the newest backup first; a refusal names it.`
     const { 'dry-run': dryRun, 'skip-damaged': skipDamaged, 'command-config': file } = flags
     const connection = connectionOf(bootstrap, flags)
     const options = planOptionsOf(flags)
-    const topic = flags.topic?.length === 1 ? flags.topic[0] : undefined
+    const topics = flags.topic && (await TopicSelection.of(flags.topic))
     const source = await this.open(
       paths,
-      { ...flags, topic },
-      { skipsDamage: skipDamaged === true, namedTopics: flags.topic, byNameOnly: () => true },
+      { ...flags, topic: undefined },
+      { skipsDamage: skipDamaged === true, topics, byNameOnly: () => true },
     )
     const layout = { width: this.width, color: this.color }
     const tableLayout = { ...layout, width: this.tableWidth }

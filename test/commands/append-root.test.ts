@@ -123,7 +123,8 @@ test.each([
 test('an export of a whole log directory becomes a directory that can be served', async () => {
   const file = join(temporaryFolder(), 'all.ndjson')
   const copy = join(temporaryFolder(), 'copy')
-  await runCommand(Export, [join(FIXTURES, 'share-groups'), '-o', file])
+  const topics = ['--topic=.*', '--topic=__cluster_metadata,__consumer_offsets']
+  await runCommand(Export, [join(FIXTURES, 'share-groups'), ...topics, '-o', file])
   const run = await runCommand(Import, [copy, file])
   expect(run.exitStatus).toBe(0)
   expect(run.stderr).toMatch(/^Note: the records of __cluster_metadata-0 are left out: [^\n]*\n$/)

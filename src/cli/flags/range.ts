@@ -68,7 +68,7 @@ export const rangeFlags = {
     helpGroup: 'RANGE',
   }),
   'skip-damaged': Flags.boolean({
-    summary: 'Continue after damage, at the next valid batch.',
+    summary: 'Continue after damage at the next valid batch, and take an incomplete source.',
     helpGroup: 'RANGE',
   }),
   'max-decompressed-bytes': sizeFlag({

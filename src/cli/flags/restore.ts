@@ -11,7 +11,7 @@ const REPEATABLE = { multiple: true, multipleNonGreedy: true } as const
 
 const choiceFlags = {
   topic: Flags.string({
-    summary: 'Restore only this topic of the source; repeatable.',
+    summary: 'Restore only this topic, or those that an RE2 expression matches; repeatable.',
     helpValue: 'NAME',
     helpGroup: 'TOPIC',
     ...REPEATABLE,
@@ -51,7 +51,8 @@ const choiceFlags = {
     helpGroup: 'RANGE',
   }),
   'skip-damaged': Flags.boolean({
-    summary: 'Restore what can be read of a damaged source, and topics that may lack tombstones.',
+    summary:
+      'Restore what a damaged or incomplete source has, and topics that may lack tombstones.',
     helpGroup: 'RANGE',
   }),
   'no-compare': Flags.boolean({
@@ -94,7 +95,6 @@ function withCluster<F extends Interfaces.FlagInput>(flags: F): F {
 /** Throws InvalidArgumentError for a value of the wrong form. */
 export function planOptionsOf(flags: ClusterRestoreFlags): PlanOptions {
   return {
-    topics: flags.topic,
     excluded: flags['exclude-topic'] ?? [],
     redelivers: flags.redeliver === true,
     renames: renamesOf(flags.rename ?? []),

@@ -26,16 +26,16 @@ export class ChosenPartitions {
    * Those that there are now, in the order of topics and numbers.
    * @throws BrokerRefusedError for a name or an expression that finds nothing
    */
-  async first(onNote?: (text: string) => void): Promise<readonly TopicPartition[]> {
+  async first(): Promise<readonly TopicPartition[]> {
     const cluster = this.#cluster
     const { topics, partition } = this.#choice
     const listed = await cluster.retrying(() => this.#listed())
+    topics.refuseLeftOut(listed)
     const unmatched = topics.findUnmatched(listed, cluster.bootstrap, partition)
     if (unmatched !== undefined) {
       const hint = `${unmatched.hint} (a cluster lists only the topics that the user may DESCRIBE)`
       throw refusal('UNKNOWN_TOPIC_OR_PARTITION', unmatched.message, { hint })
     }
-    for (const text of topics.notes(listed)) onNote?.(text)
     const all = await Promise.all(
       this.#topicsOf(listed).map((topic) => partitionsOfTopic(cluster, topic, { partition })),
     )

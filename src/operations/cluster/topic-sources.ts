@@ -29,7 +29,7 @@ export async function openTopics(target: ClusterOptions & TopicsChoice): Promise
   try {
     const chosen = new ChosenPartitions(cluster, target)
     const topics = new TopicSources(cluster, () => chosen.added())
-    const sources = topics.sourcesOf(await chosen.first(target.onNote))
+    const sources = topics.sourcesOf(await chosen.first())
     return { sources, changes: topics, close: () => cluster.close() }
   } catch (error) {
     await cluster.close()

@@ -15,6 +15,7 @@ import {
 } from '../../storage/index.ts'
 import { isPartitionName, refuseTopicInLog } from '../../sources/locate/destination.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
+import { requireWhole, SKIPPING } from '../../sources/locate/losses/parts.ts'
 import { NewPartitions } from '../../sources/locate/new-partitions.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
@@ -155,8 +156,13 @@ export function isCompacted({ topic, folder }: RecordSource): boolean {
 export function copiedSources(
   named: Source,
   newTopic: string | undefined,
+  skipDamaged: boolean,
 ): readonly RecordSource[] {
-  if (newTopic === undefined) return wholeSourcesOf(named)
+  const whole = (source: Source): Source => {
+    if (!skipDamaged) requireWhole(source, { otherwise: SKIPPING })
+    return source
+  }
+  if (newTopic === undefined) return wholeSourcesOf(whole(named))
   const [only, ...others] = new Set(
     named
       .with({ onNote: undefined })
@@ -168,5 +174,5 @@ export function copiedSources(
   const topic = isRenamed ? only : newTopic
   // Renamed files have no topic in common, so nothing is chosen among the files of one log.
   const isOneLog = isRenamed && named.named.every(({ kind }) => kind === 'file')
-  return sourcesOf(isOneLog ? named : named.with({ topic }))
+  return sourcesOf(whole(isOneLog ? named : named.with({ topic })))
 }

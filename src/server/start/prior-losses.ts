@@ -3,6 +3,7 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import type { LogManager } from '../../storage/index.ts'
+import { LostOffsets } from '../replicas/lost-offsets.ts'
 import type { StartPlan } from './plan.ts'
 
 export interface PriorLosses {
@@ -45,6 +46,15 @@ export async function priorLosses(
   }
   const names = new Set(absences.map(({ path }) => path.name))
   return { names, texts: absences.map(unservedNote), notes, ensureAccepted }
+}
+
+/** What a read-only broker asks before a consumer passes a gap. */
+export async function lostOffsetsIn(
+  node: NodeLayout,
+  onRefused: (partition: string, error: Error) => void,
+): Promise<LostOffsets> {
+  const { lossesAtStake } = await import('../../sources/locate/losses/root-losses.ts')
+  return new LostOffsets((dir) => lossesAtStake(node, dir), onRefused)
 }
 
 /** Loads the logs that have lost offsets and checkpoints their ends, so that a start after a kill does not ask about them again. */

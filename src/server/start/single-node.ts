@@ -41,7 +41,7 @@ import { lossText, shortenedText, strayText } from './keep.ts'
 import { KEEPING_CONFIG, mirroredGroups, mirroredTopics, mirrorNote } from './kept-mirror.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
 import { notedEnds, planStart, shortenedLogs } from './plan.ts'
-import { priorLosses, settleLosses } from './prior-losses.ts'
+import { lostOffsetsIn, priorLosses, settleLosses } from './prior-losses.ts'
 import { retentionNotes } from './retention.ts'
 import { openRest, runInBackground } from '../scheduling/background.ts'
 import { registryOptionsOf } from '../registry/options.ts'
@@ -152,7 +152,7 @@ async function startOnce(
     ...logOptionsOf(config, options),
     fs,
     readOnly,
-    toEnd: options.toEnd,
+    toEnd: (partition) => options.toEnd === true || node.isSoleInSync(partition),
     keepsTopic: hasTopic,
     configOf: (topic) =>
       topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
@@ -224,6 +224,10 @@ async function startOnce(
     }
     const replicas = new ReplicaManager(logs, () => store.image, options.onWritability)
     replicas.onRemoteFailure = ({ key }, error) => options.onTaskFailure?.(key, error)
+    if (readOnly && options.acceptLoss !== true)
+      replicas.lostOffsets = await lostOffsetsIn(node, (...lost) =>
+        options.onTaskFailure?.(...lost),
+      )
     replicas.hasMounts = fs.mounts !== undefined
     if (replicas.hasMounts) loadMountedProducers(logs.opened.values())
     const producerIds = new ProducerIdManager(store, readOnly ? [] : logs.opened.values())

@@ -13,9 +13,9 @@ import type { TopicSelection } from './source-topics.ts'
 export async function withDeletedTopics(
   cluster: Cluster,
   source: Source,
-  { topics, renames }: TopicSelection,
+  { renames }: TopicSelection,
 ): Promise<Source> {
-  if (topics !== undefined) return source
+  if (source.topics !== undefined) return source
   const deleted = new Set(
     source.clusters
       .flatMap((each) => each.replicas().filter((found) => each.isDeleted(found)))

@@ -26,7 +26,7 @@ export function brokersOfCluster(
       ids,
       Math.max(FOLLOWER_WAIT_MS, cluster.settings.retryTimeoutMs),
     )
-    const isAll = options.topic === undefined
+    const isAll = options.topics === undefined
     const { brokers, omissions } = sumByBroker({ brokers: sized, assignments }, isAll)
     const names = new Set(topics.map(({ name }) => name))
     // A broker reports all its replicas, whatever the ACLs of their topics say.

@@ -58,9 +58,9 @@ export function topicsOfCluster(
   return withCluster(connection, async (cluster) => {
     const { topics: all, brokers: running } = await readTopics(cluster)
     requireChosen(options, all.flatMap(placesOf), connection.bootstrap)
-    const isAll = options.topic === undefined
+    const isAll = options.topics === undefined
     const shown = all
-      .filter(({ name }) => (isAll ? internal || !isKafkasOwn(name) : name === options.topic))
+      .filter(({ name }) => options.topics?.has(name) ?? (internal || !isKafkasOwn(name)))
       .map((topic) => ({
         ...topic,
         leaders: topicLeadersIn(topic),
@@ -68,6 +68,7 @@ export function topicsOfCluster(
           isChosen(options, { topic: topic.name, partition }),
         ),
       }))
+      .filter(({ partitions }) => isAll || partitions.length > 0)
     const targets = [LOG_START, LOCAL_LOG_START, HIGH_WATERMARK, ...(fast ? [] : [OLDEST, NEWEST])]
     const listed = await listOffsets(cluster, shown.flatMap(placesOf), targets)
     const names = shown.map(({ name }) => name)
