@@ -45,12 +45,15 @@ const metadataFiles: Notes = ({ named, fs }) =>
   named.flatMap((found) => (found.kind === 'data-root' ? metadataFileNotes(found.dir, fs) : []))
 
 /** The same for the files beside the other logs. */
-const sideFiles: Notes = (source, { isChosen }) => {
-  const all = source.named.flatMap((found) =>
-    found.kind === 'data-root' ? found.partitions : found.kind === 'file' ? found.partition : found,
+const sideFiles: Notes = ({ named, topics }, { isChosen }) =>
+  damageNotes(
+    named.flatMap((found) => {
+      if (found.kind === 'data-root') return found.partitions.filter(isChosen)
+      // An internal partition that is named by itself is read without being chosen.
+      const partition = found.kind === 'file' ? found.partition : found
+      return topics === undefined || isChosen(partition) ? partition : []
+    }),
   )
-  return damageNotes(all.filter(isChosen))
-}
 
 /** A layout for each cluster, and for each other node, whose log directories are named. */
 export function layoutsOf(source: Named): readonly NodeLayout[] {
@@ -62,9 +65,9 @@ export function layoutsOf(source: Named): readonly NodeLayout[] {
 }
 
 /** Without a metadata log, only the numbers of the partitions show that some are absent. */
-function numberGaps(
+export function numberGaps(
   source: Named,
-  { isChosen, created }: Taken,
+  { isChosen, created }: Pick<Taken, 'isChosen' | 'created'>,
   layouts: readonly NodeLayout[],
 ): readonly string[] {
   const unlisted = layouts.flatMap((node) => node.partitionsWithoutMetadata()).filter(isChosen)
