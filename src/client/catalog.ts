@@ -14,6 +14,8 @@ import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 export interface ClusterTopic extends TopicLeaders {
   readonly name: string
   readonly isInternal: boolean
+  /** The fewest replicas of a partition. One that is being moved has more. */
+  readonly replicationFactor: number
 }
 
 /** What a cluster tells those who may read its topics. */
@@ -78,7 +80,9 @@ export async function readCatalog(cluster: Cluster): Promise<Catalog> {
 function topicOf(topic: MetadataResponseTopic): ClusterTopic[] {
   const { errorCode, name, topicId, isInternal = false } = topic
   if (errorCode !== ERROR_CODES.NONE || name === null || topicId === undefined) return []
-  return [{ name, isInternal, ...topicLeadersIn(topic) }]
+  const counts = topic.partitions.map(({ replicaNodes }) => replicaNodes.length)
+  const replicationFactor = counts.reduce((min, count) => Math.min(min, count), counts[0] ?? 1)
+  return [{ name, isInternal, replicationFactor, ...topicLeadersIn(topic) }]
 }
 
 /**

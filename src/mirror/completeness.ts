@@ -81,7 +81,7 @@ export class Completeness {
    * Records a topic that is copied, after the folder has taken it over.
    * @param isNew the mirror did not have the topic, or had an earlier one of its name
    */
-  follow({ name, settings }: MirroredTopic, isNew: boolean): void {
+  follow({ name, settings, replicationFactor }: MirroredTopic, isNew: boolean): void {
     if (isNew)
       this.#topics.set(name, {
         ...unrecorded(name),
@@ -93,7 +93,7 @@ export class Completeness {
       ['read', 'outdated'].includes(before.configs) ||
       (this.#folder.image.topicConfigs.get(name)?.size ?? 0) > 0
     const otherwise = hadConfigs ? 'outdated' : 'unread'
-    this.#change(name, { configs: settings === undefined ? otherwise : 'read' })
+    this.#change(name, { configs: settings === undefined ? otherwise : 'read', replicationFactor })
     if (before.mayLackTombstones === null && !this.#mayBeCompacted(name))
       this.#change(name, { mayLackTombstones: false })
   }

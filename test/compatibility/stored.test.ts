@@ -25,6 +25,7 @@ import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
 import { openLog } from '../../src/index.ts'
 import { readHolds, writeHold } from '../../src/internal-topics/placement/mirror-holds.ts'
+import { readMirrorState } from '../../src/internal-topics/placement/mirror-state.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { parseUsers } from '../../src/server/security/users.ts'
 import { readConfirmedOffsets } from '../../src/storage/checkpoints/confirmed-offsets.ts'
@@ -171,6 +172,34 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
       { offset: 3, value: 'b' },
     ])
   })
+
+  test.runIf(archive === '0.6.0.tar.gz')(
+    'a mirror without replicas restores and continues',
+    async () => {
+      newStateDirectory()
+      const [root, dir] = [temporaryFolder(), temporaryFolder()]
+      cpSync(at('mirror'), root, { recursive: true })
+      cpSync(at('stopped'), dir, { recursive: true })
+      const orders = () =>
+        readMirrorState(diskFileSystem, root)?.topics.find(({ topic }) => topic === 'orders')
+      const restoredCount = async () => {
+        const target = await newTarget()
+        expect((await target.restore(root)).exitStatus).toBe(0)
+        return (await target.values('orders')).length
+      }
+      const before = orders()
+      expect([before?.records, before?.replicationFactor]).toEqual(['complete', undefined])
+      expect(await restoredCount()).toBe(30)
+      const source = await newTarget({ dir })
+      await source.broker.seed('orders', [{ value: 'later' }])
+      await once(source.broker, root)
+      expect(orders()).toMatchObject({
+        startTimestamp: before?.startTimestamp,
+        replicationFactor: 1,
+      })
+      expect(await restoredCount()).toBe(31)
+    },
+  )
 
   test.skipIf(BEFORE_REGISTRY.includes(archive))('schemas keep their texts and ids', async () => {
     const { ask } = await servedRegistry({ dir: at('registry') })

@@ -24,6 +24,8 @@ export interface MirroredTopicState {
   readonly lastCompleteTimestamp: number | null
   /** `outdated`: only an earlier run could read them. `unread`: no run could. `unknown`: no run has recorded it. */
   readonly configs: 'read' | 'outdated' | 'unread' | 'unknown'
+  /** How many replicas the topic had in the cluster; absent if no run has recorded that. */
+  readonly replicationFactor?: number
   /** The cluster may have removed tombstones before they were copied; null if some run has not recorded that. */
   readonly mayLackTombstones: boolean | null
   /** When the mirror last found that records, or the whole topic, were deleted before it had caught up, or that it had lost some. */
@@ -104,6 +106,7 @@ function isState(found: Partial<MirrorState> | undefined): found is MirrorState 
   const isTopic = (each: Partial<MirroredTopicState> | null): boolean =>
     typeof each?.topic === 'string' &&
     [each.lastCompleteTimestamp, each.lastGapTimestamp].every(isTime) &&
+    Number.isInteger(each.replicationFactor ?? 1) &&
     (each.lostOffsets === undefined || areRanges(each.lostOffsets))
   return (
     typeof found?.isComplete === 'boolean' &&

@@ -10,8 +10,16 @@ import { startCluster } from '../../../src/server/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { adminOf, numbered, put } from '../../support/follower.ts'
-import { clusterAt, memberOf, newTarget, recordsIn, withoutOffsets } from '../../support/restore.ts'
+import {
+  clusterAt,
+  memberOf,
+  newStateDirectory,
+  newTarget,
+  recordsIn,
+  withoutOffsets,
+} from '../../support/restore.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
 
 const VALUES = numbered(6, 'v', 70_000)
 const EMPTY_TOPIC = { topics: { t: {} } }
@@ -251,4 +259,22 @@ test('a cluster takes a restore while its leader moves, and its disks restore in
     'min.insync.replicas=2 is lowered to 1 for t',
   )
   expect([await single.values(), await single.offsets()]).toEqual([VALUES, ['g 4']])
+}, 60_000)
+
+test('a mirror records the number of replicas, and a restore gives it back', async () => {
+  newStateDirectory()
+  const topics = { t: { replicationFactor: 2 } }
+  const cluster = await startCluster({ dir: temporaryFolder(), topics })
+  onTestFinished(() => cluster.close())
+  const { flags, restore } = clusterAt(cluster.bootstrapServers.join())
+  const backup = temporaryFolder()
+  await succeeds(Mirror, backup, ...flags, '--once', '--keep', '30d')
+  const replicasOf = async (run: Promise<{ stdout: string }>) =>
+    (JSON.parse((await run).stdout) as { topics: { replicationFactor: number }[] }).topics[0]
+      ?.replicationFactor
+  expect(await replicasOf(restore(backup, '--rename', 't=same', '--json'))).toBe(2)
+  expect(cluster.isrOf('same', 0)).toHaveLength(2)
+  const given = ['--rename', 't=more', '--replication-factor', '3', '--json']
+  expect(await replicasOf(restore(backup, ...given))).toBe(3)
+  expect(await replicasOf((await newTarget()).restore(backup, '--json'))).toBe(1)
 }, 60_000)

@@ -80,11 +80,11 @@ export async function planRestore(
   for (const text of lacks ?? []) onNote(text)
   const shared = await readTargetCluster(cluster)
   hold.take(chosen, shared.clusterId)
-  const pairs = await mapInChunks(
-    chosen,
-    async (topic) =>
-      [topic, await TargetTopic.find(shared, topic, { ...options, onNote })] as const,
-  )
+  const replicas = new Map(mirror?.topics.map((each) => [each.topic, each.replicationFactor]))
+  const pairs = await mapInChunks(chosen, async (topic) => {
+    const own = { ...options, mirroredReplicas: replicas.get(topic.name), onNote }
+    return [topic, await TargetTopic.find(shared, topic, own)] as const
+  })
 
   const groups =
     options.restoresGroups && around !== undefined ? sourceOffsets(around, onNote) : undefined

@@ -34,6 +34,8 @@ import type { TargetCluster } from './target-cluster.ts'
 
 export interface TargetOptions {
   readonly replicationFactor: number | undefined
+  /** The number of replicas that a mirror has recorded. */
+  readonly mirroredReplicas: number | undefined
   readonly onNote: (text: string) => void
 }
 
@@ -98,8 +100,8 @@ export class TargetTopic {
           : '',
       )
     }
-    // A mirror has one replica of everything, which says nothing about its cluster.
-    const before = layout?.replicationFactor ?? 1
+    // One replica says nothing about a cluster, because the metadata log of a mirror has one of everything.
+    const before = options.mirroredReplicas ?? layout?.replicationFactor ?? 1
     this.replicationFactor =
       existing?.partitions[0]?.replicaNodes.length ??
       options.replicationFactor ??
