@@ -1,13 +1,18 @@
 import type { AppendedTotals, PartitionTotals } from '../operations/append/sink.ts'
 import type { AppendTotals } from '../storage/index.ts'
 import { formatBytes, formatOffsets, plural } from './format.ts'
+import { retentionOffText } from './retention-text.ts'
 import { wrap } from './wrap.ts'
 
 /** The human-readable totals of an append: one line for a directory, one for each partition of a topic. */
 export function appendText(totals: AppendedTotals, width = Infinity): string {
   if (!isOfTopic(totals)) return wrap(folderText(totals), width)
   if (totals.length === 0) return 'nothing appended'
-  return totals.map((each) => wrap(`${each.partition}: ${appendedText(each)}`, width)).join('\n')
+  const lines = totals.map((each) => wrap(`${each.partition}: ${appendedText(each)}`, width))
+  const { partition = '', retention } = totals[0] ?? {}
+  if (retention === undefined) return lines.join('\n')
+  const topic = partition.slice(0, partition.lastIndexOf('-'))
+  return [...lines, '', retentionOffText(topic, topic, retention, width)].join('\n')
 }
 
 function isOfTopic(totals: AppendedTotals): totals is readonly PartitionTotals[] {

@@ -65,6 +65,7 @@ describe('append to a topic', () => {
         records: 3,
         batches: 1,
         bytes: expect.any(Number) as number,
+        retention: { 'retention.ms': null },
       },
     ])
     expect(await contents(join(dir, 'orders-0'))).toEqual(
@@ -156,7 +157,6 @@ it.each([
   [['--input', 'batches'], '--input batches'],
   [['--fsync', 'never'], '--fsync'],
   [['--producer-id', '5'], '--producer-id'],
-  [['--config', 'segment.bytes=1000'], '--config'],
   [['--partition', '-1'], '--partition'],
   [['a-0', 'b'], 'exclude each other'],
 ])('%j is wrong usage with a cluster', async (argv, talk) => {

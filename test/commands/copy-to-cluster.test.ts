@@ -14,6 +14,7 @@ import { forbid, rewriteConfigs } from '../support/server/managed.ts'
 import { served } from '../support/server/served.ts'
 
 const WRITTEN = '2020-01-01T00:00:00Z'
+const WEEK_LATER = '2020-01-07T23:00:00Z'
 const to = (broker: Broker): string[] => [
   '--bootstrap-server',
   addressOf(broker),
@@ -61,13 +62,13 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     expect(await valuesIn(broker)).toBe('1 1')
   })
 
-  test('sets no --config that could remove earlier records, and none if it cannot write', async () => {
+  test('refuses a --config that could remove earlier records, and sets none if it cannot write', async () => {
     const broker = await served()
     await send(broker, one, [])
     for (const config of ['retention.ms=1000', 'retention.bytes=5', 'cleanup.policy=compact']) {
-      expect((await send(broker, one, ['--config', config])).stderr).toContain(
-        `${config} has no effect`,
-      )
+      const { exitStatus, stderr } = await send(broker, one, ['--config', config])
+      expect([exitStatus, await valuesIn(broker)]).toEqual([2, '1'])
+      expect(stderr).toContain(`${config} could remove`)
     }
     expect(
       (await send(broker, one, ['--config', 'segment.ms=5000', '--partition', '5'])).exitStatus,
@@ -101,14 +102,65 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   })
 
   test.each([
-    ['retention.ms=604800000', /soon delete 1 old record.*kafkats restore/],
-    ['retention.bytes=10', /exceed retention.bytes=10/],
+    ['retention.ms=604800000', /may soon delete.*a record is from 2020-01-01/],
     ['retention.ms=-1', /^$/],
     ['message.timestamp.type=LogAppendTime', /^$/],
     ['cleanup.policy=compact', /^$/],
-  ])('says whether records expire with %s', async (config, note) => {
-    const run = await send(await served(), one, ['--config', config], '2020-01-07T23:00:00Z')
+  ])('sends old records with %s, and turns nothing off', async (config, note) => {
+    const broker = await served()
+    const run = await send(broker, one, ['--config', config], WEEK_LATER)
+    expect([run.exitStatus, Object.keys(configsIn(broker)).length]).toEqual([0, 1])
     expect(run.stderr).toMatch(note)
+  })
+
+  test('turns retention off in a topic that it creates, before the old record is sent', async () => {
+    const broker = await served()
+    const whenSent: object[] = []
+    broker.intercept('Produce', () => (whenSent.push(configsIn(broker)), 'pass'))
+    const { stdout } = await send(broker, one, ['--batch-size', '1'], WEEK_LATER)
+    expect(whenSent).toEqual([{ 'retention.ms': '-1' }])
+    expect(stdout).toMatch(/Retention is off for orders.*--add-config retention.ms=MS/s)
+    const json = await send(await served(), one, ['--json'], WEEK_LATER)
+    expect(JSON.parse(json.stdout)).toMatchObject([{ retention: { 'retention.ms': null } }])
+  })
+
+  test('refuses old records for any other topic, and each flag of the hint works', async () => {
+    for (const index of [0, 1]) {
+      const broker = await served({ topics: { orders: {} } })
+      const { exitStatus, stderr } = await send(broker, one, [], WEEK_LATER)
+      expect([exitStatus, await valuesIn(broker), configsIn(broker)]).toEqual([2, '', {}])
+      const flags = stderr.match(/--config\s\S+/g)?.[index]?.split(/\s/)
+      expect((await send(broker, one, flags, WEEK_LATER)).exitStatus).toBe(0)
+      expect(configsIn(broker)).toEqual(index === 0 ? { 'retention.ms': '-1' } : {})
+    }
+  })
+
+  test('refuses old records if the cluster keeps retention on', async () => {
+    const [forbidding, capping] = [await served(), await served()]
+    forbid(forbidding, /^retention/)
+    expect((await send(forbidding, one, [], WEEK_LATER)).exitStatus).toBe(2)
+    rewriteConfigs({ 'retention.ms=-1': '1000' })
+    expect((await send(capping, one, [], WEEK_LATER)).exitStatus).toBe(2)
+    expect([await valuesIn(forbidding), await valuesIn(capping)]).toEqual(['', ''])
+  })
+
+  test('refuses nothing if it may not read the configs', async () => {
+    const broker = await served({ topics: { orders: {} } })
+    broker.intercept('DescribeConfigs', () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
+    const { exitStatus, stderr } = await send(broker, one, [], WEEK_LATER)
+    expect([exitStatus, await valuesIn(broker)]).toEqual([0, '1'])
+    expect(stderr).toContain('may have the default retention.ms')
+  })
+
+  test('sends more than retention.bytes only into its own topic, or from a pipe', async () => {
+    const brokerConfig = { 'log.retention.bytes': '3' }
+    const [own, other] = [
+      await served({ brokerConfig }),
+      await served({ brokerConfig, topics: { orders: {} } }),
+    ]
+    await send(own, one)
+    expect(configsIn(own)).toMatchObject({ 'retention.bytes': '-1' })
+    expect((await send(other, one)).exitStatus).toBe(how === 'import of a pipe' ? 0 : 2)
   })
 
   test('compresses a record that fits only so', async () => {
@@ -121,10 +173,46 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   })
 })
 
-test('copy notes that a compacted topic becomes one that deletes', async () => {
-  const root = await directoryOf({ '_schemas-0': 'a:1' })
-  const run = await runCommand(Copy, [root, ...to(await served()), '--now', WRITTEN])
-  expect(run.stderr).toContain('set cleanup.policy=compact')
+test.each([
+  ['a:1', { 'cleanup.policy': 'compact' }],
+  ['a:1\nwithout a key', { 'retention.ms': '-1' }],
+])('copy of a compacted topic with %j creates one with %j', async (lines, configs) => {
+  const [root, broker] = [await directoryOf({ '_schemas-0': lines }), await served()]
+  const run = await runCommand(Copy, [root, ...to(broker), '--now', WRITTEN])
+  expect([run.exitStatus, configsIn(broker)]).toEqual([0, configs])
+})
+
+test.each(['append', 'import', 'copy'])('%s finds an old record at the end', async (command) => {
+  const rows = Array.from({ length: 5000 }, (_, i) => ({
+    ...{ key: `k${i}`, value: `v${i}`, headers: [{ key: 'h', value: `${i}` }] },
+    timestamp: i === 4999 ? Date.parse(WRITTEN) : Date.now(),
+  }))
+  const [file, dir] = [join(temporaryFolder(), 'rows.ndjson'), join(temporaryFolder(), 'orders-0')]
+  writeFileSync(file, rows.map((row) => `${JSON.stringify(row)}\n`).join(''))
+  await runCommand(Append, [dir, file, '--input', 'ndjson'])
+  const send = (broker: Broker, ...flags: string[]): Promise<CommandRun> => {
+    const argv = [...to(broker), ...flags]
+    if (command === 'append') return runCommand(Append, [file, '--input', 'ndjson', ...argv])
+    return command === 'copy'
+      ? runCommand(Copy, [dir, ...argv])
+      : runCommand(Import, [file, ...argv])
+  }
+  const [existing, created] = [await served({ topics: { orders: {} } }), await served()]
+  const { exitStatus } = await send(existing, '--config', 'segment.ms=5000')
+  expect([exitStatus, await valuesIn(existing), configsIn(existing)]).toEqual([2, '', {}])
+  await send(created)
+  expect(configsIn(created)).toEqual({ 'retention.ms': '-1' })
+  const template = ['--template', '%k %s %h %T\n']
+  expect((await runCommand(Read, [...to(created), ...template])).stdout).toBe(
+    (await runCommand(Read, [dir, ...template])).stdout,
+  )
+})
+
+test('append --timestamp sends old records, and leaves retention on', async () => {
+  const broker = await served()
+  const argv = [...to(broker), '--input', 'ndjson', '--timestamp', WRITTEN]
+  const run = await runCommand(Append, argv, { stdin: '{"value":"x"}' })
+  expect([run.exitStatus, run.stderr, configsIn(broker)]).toEqual([0, '', {}])
 })
 
 test('copy does not take the metadata log for the topic', async () => {

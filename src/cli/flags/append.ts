@@ -403,7 +403,6 @@ const OF_FOLDERS = [
   'allow-lower-epoch',
   'producer-id',
   'topic-id',
-  'config',
   'max-decompressed-bytes',
   'broker-is-stopped',
   'accept-loss',

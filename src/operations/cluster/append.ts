@@ -1,24 +1,16 @@
 import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
-import { unlessRefused } from '../../client/refusal.ts'
-import { describeTopicConfigs } from '../../client/topic-admin.ts'
 import { BrokerRefusedError } from '../../base/errors.ts'
-import type { ConfigProperties } from '../../storage/index.ts'
 import type { AppendOutcome, PartitionTotals, RecordFeed } from '../append/sink.ts'
-import { configureTopic } from './configure-topic.ts'
-import { CopyNotes } from './copy-notes.ts'
+import { type DestinationOptions, DestinationTopic } from './destination-topic.ts'
+import { MovedRecords } from './moved-records.ts'
 import { TopicAppender, type TopicAppenderOptions } from './topic-appender.ts'
 
 type TopicTarget = ClusterOptions & { readonly topic: string }
 type Outcome = AppendOutcome<readonly PartitionTotals[]>
 
-export interface ClusterCopyOptions extends TopicAppenderOptions {
-  /** They are set before the first record is sent. */
-  readonly configs: ConfigProperties
+export interface ClusterCopyOptions extends TopicAppenderOptions, DestinationOptions {
   /** The user chose no codec, so a record that is too large for the topic may be compressed. */
   readonly mayCompress: boolean
-  readonly isSourceCompacted?: boolean
-  readonly nowMs: bigint
-  readonly onNote: (text: string) => void
 }
 
 /** Connects to a cluster and appends records to a topic. Throws BrokerUnreachableError, BrokerRefusedError. */
@@ -30,28 +22,32 @@ export function appendToTopic(
   return withCluster(target, (cluster) => append(cluster, target.topic, options, feed))
 }
 
-/** {@link appendToTopic} for records that were stored before. It notes if they change partition or are about to expire. */
+/**
+ * {@link appendToTopic} for records that were stored before, into a topic that keeps them. Throws as
+ * {@link DestinationTopic.prepare}.
+ */
 export function copyToCluster(
   target: TopicTarget,
   options: ClusterCopyOptions,
   feed: RecordFeed,
 ): Promise<Outcome> {
   const { topic } = target
-  const { isSourceCompacted = false, nowMs, onNote } = options
   return withCluster(target, async (cluster) => {
-    await configureTopic(cluster, { topic, partition: options.partition }, options.configs, onNote)
-    await cluster.leadersOf(topic, { create: true })
-    const configs = (await unlessRefused(describeTopicConfigs(cluster, topic)))?.effective
-    const notes = new CopyNotes({ topic, configs, isSourceCompacted, nowMs })
-    const maxBytes = options.mayCompress ? configs?.['max.message.bytes'] : undefined
+    const destination = await DestinationTopic.prepare(cluster, topic, options)
+    const moved = new MovedRecords()
+    const maxBytes = options.mayCompress ? destination.configs['max.message.bytes'] : undefined
     const watched: TopicAppenderOptions = {
       ...options,
       compressAboveBytes: Number(maxBytes ?? Infinity),
-      onRecord: (timestamp, from, to) => notes.add(timestamp, from, to),
+      onRecord: (_, from, to) => moved.add(from, to),
     }
-    const outcome = await append(cluster, topic, watched, feed)
-    for (const text of notes.notes(outcome.totals)) onNote(text)
-    return outcome
+    const outcome = await append(cluster, topic, watched, (sink) => feed(destination.guard(sink)))
+    const { totals } = outcome
+    if (totals.length > 0 && moved.note !== undefined) options.onNote(moved.note)
+    const retention = destination.formerRetention
+    if (retention === undefined) return outcome
+    if (totals.length === 0) options.onNote(`${topic} was created with retention turned off`)
+    return { ...outcome, totals: totals.map((each) => ({ ...each, retention })) }
   })
 }
 

@@ -10,31 +10,93 @@ import {
 } from '../../client/topic-admin.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { BrokerRefusedError } from '../../base/errors.ts'
+import { findRemovingChange } from '../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { acceptedConfigs, objectionTo } from './accepted-configs.ts'
 
 type OnNote = (text: string) => void
 
 /**
- * Creates a topic with configs, or sets them on the existing one. Notes say what ACLs or a policy forbid, and what the cluster changes.
+ * Creates a missing topic: with the configs of `--config`, or else as a producer does, which the cluster may forbid. Notes say what
+ * ACLs or a policy forbid, and what the cluster changes.
+ * @returns false if it existed
  * @throws BrokerRefusedError for an invalid config, and if the cluster keeps failing
  */
-export async function configureTopic(
+export async function createIfMissing(
   cluster: Cluster,
-  { topic, partition }: { readonly topic: string; readonly partition?: number | undefined },
+  topic: string,
   configs: ConfigProperties,
   onNote: OnNote,
-): Promise<void> {
-  if (Object.keys(configs).length === 0) return
+): Promise<boolean> {
+  if (!(await isMissing(cluster, topic))) return false
+  const hasConfigs = Object.keys(configs).length > 0
+  if (
+    hasConfigs &&
+    (await unlessForbidden(create(cluster, topic, configs, onNote), onNote)) === false
+  )
+    return false
+  await cluster.leadersOf(topic, { create: true })
+  return true
+}
+
+/**
+ * Those configs of `--config` that an existing topic lacks and the cluster allows. It changes nothing.
+ * @throws InvalidArgumentError if one of them could remove records that the topic has, and as {@link createIfMissing}
+ */
+export async function planChanges(
+  cluster: Cluster,
+  topic: string,
+  configs: ConfigProperties,
+  before: ConfigProperties,
+  onNote: OnNote,
+): Promise<ConfigProperties> {
+  const wanted = Object.entries(configs).filter(
+    ([name, value]) => !isSameConfig(value, before[name]),
+  )
+  const validated = allowed(Object.fromEntries(wanted), onNote, (each) =>
+    alterTopicConfigs(cluster, topic, each, { validateOnly: true }),
+  )
+  const changes = (await unlessForbidden(validated, onNote)) ?? {}
+  const removing = findRemovingChange(topic, changes, before)
+  if (removing !== undefined && (await hasRecords(cluster, topic))) throw removing
+  return changes
+}
+
+/** Changes configs, and waits until the leaders know that. @returns what they then describe; undefined if `before` is */
+export async function setConfigs(
+  cluster: Cluster,
+  topic: string,
+  changes: ConfigProperties,
+  before: TopicConfigs | undefined,
+): Promise<TopicConfigs | undefined> {
+  if (Object.keys(changes).length === 0) return before
+  await alterTopicConfigs(cluster, topic, changes)
+  return before && awaitTopicConfigs(cluster, topic, before, changes)
+}
+
+/** One sentence for each config of `--config` that was set on an existing topic. */
+export function changeNotes(
+  topic: string,
+  changes: ConfigProperties,
+  { before, after }: Readonly<Record<'before' | 'after', TopicConfigs | undefined>>,
+): string[] {
+  return Object.entries(changes).map(([name, value]) => {
+    const was = before?.effective[name]
+    return (
+      deviationText([name, value], after) ??
+      `${name} of the existing topic ${topic} is now ${value}${was === undefined ? '' : `; it was ${was}`}`
+    )
+  })
+}
+
+async function unlessForbidden<T>(request: Promise<T>, onNote: OnNote): Promise<T | undefined> {
   try {
-    if ((await isMissing(cluster, topic)) && (await create(cluster, topic, configs, onNote))) return
-    // A copy that is going to fail for its partition must change nothing.
-    await partitionsOfTopic(cluster, topic, { partition })
-    await alter(cluster, topic, configs, onNote)
+    return await request
   } catch (error) {
     if (!(error instanceof BrokerRefusedError)) throw error
     if (error.kafkaError === 'INVALID_CONFIG' || isRetriable(error)) throw error
     onNote(`--config has no effect, because ${error.message}`)
+    return undefined
   }
 }
 
@@ -68,40 +130,6 @@ async function create(
   return true
 }
 
-async function alter(
-  cluster: Cluster,
-  topic: string,
-  configs: ConfigProperties,
-  onNote: OnNote,
-): Promise<void> {
-  const described = await configsIfDescribed(cluster, topic)
-  const before = described?.effective ?? {}
-  const wanted = Object.entries(configs).filter(
-    ([name, value]) => !isSameConfig(value, before[name]),
-  )
-  const removing = wanted.filter(([name, value]) => mayRemoveRecords(name, value, before[name]))
-  const spared = removing.length > 0 && (await hasRecords(cluster, topic)) ? removing : []
-  for (const [name, value] of spared) {
-    onNote(
-      `--config ${name}=${value} has no effect, because it could remove records that ${topic} has already; kafka-configs.sh sets it`,
-    )
-  }
-  const harmless = Object.fromEntries(wanted.filter((each) => !spared.includes(each)))
-  const changes = await allowed(harmless, onNote, (each) =>
-    alterTopicConfigs(cluster, topic, each, { validateOnly: true }),
-  )
-  if (Object.keys(changes).length === 0) return
-  await alterTopicConfigs(cluster, topic, changes)
-  const after = described && (await awaitTopicConfigs(cluster, topic, described, changes))
-  for (const [name, value] of Object.entries(changes)) {
-    const was = before[name] === undefined ? '' : `; it was ${before[name]}`
-    onNote(
-      deviationText([name, value], after) ??
-        `${name} of the existing topic ${topic} is now ${value}${was}`,
-    )
-  }
-}
-
 /** The configs that no policy forbids, after a note on each other one. */
 async function allowed(
   wanted: ConfigProperties,
@@ -125,13 +153,6 @@ function deviationText(
   const actual = described?.effective[name]
   if (described === undefined || isSameConfig(value, actual)) return undefined
   return `the cluster has accepted --config ${name}=${value}, but the topic has ${actual ?? 'no such config'}`
-}
-
-/** Releases have ignored `--config` for a cluster, so a script that gives it must not begin to delete records. */
-function mayRemoveRecords(name: string, value: string, before = '-1'): boolean {
-  if (name === 'cleanup.policy') return true
-  if (name !== 'retention.ms' && name !== 'retention.bytes') return false
-  return Number(value) >= 0 && (Number(before) < 0 || Number(value) < Number(before))
 }
 
 async function hasRecords(cluster: Cluster, topic: string): Promise<boolean> {

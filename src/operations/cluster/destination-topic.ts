@@ -1,0 +1,260 @@
+import { BrokerRefusedError, InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
+import { type Cluster, isRetriable } from '../../client/cluster.ts'
+import { unlessRefused } from '../../client/refusal.ts'
+import {
+  alterTopicConfigs,
+  describeTopicConfigs,
+  isSameConfig,
+  type TopicConfigs,
+} from '../../client/topic-admin.ts'
+import { partitionsOfTopic } from '../../client/topic-partition.ts'
+import {
+  type FormerRetention,
+  formerRetention,
+  hasPolicy,
+  POLICY,
+  RETENTION,
+  retentionOff,
+} from '../../internal-topics/placement/destination-configs.ts'
+import type { CompressionType } from '../../records/compression.ts'
+import type { InputRows } from '../../records/input-table.ts'
+import type { ConfigProperties } from '../../storage/index.ts'
+import type { RecordFeed, RecordSink } from '../append/sink.ts'
+import { changeNotes, createIfMissing, planChanges, setConfigs } from './configure-topic.ts'
+import { PausingSink } from './pausing-sink.ts'
+import { type Excess, RetentionLimits } from './retention-limits.ts'
+import type { SourceCompaction } from './source-compaction.ts'
+
+export interface DestinationOptions {
+  /** The only partition that is written to. */
+  readonly partition?: number | undefined
+  readonly compressionType: CompressionType
+  /** Those of `--config`. */
+  readonly configs: ConfigProperties
+  readonly sourceCompaction?: SourceCompaction | undefined
+  /** A second, independent reading of the input; undefined for a pipe. */
+  readonly preview?: (() => Promise<RecordFeed>) | undefined
+  readonly now: () => bigint
+  readonly onNote: (text: string) => void
+}
+
+/**
+ * The topic of a cluster that records with their own timestamps are sent to. If retention would delete them, it is turned off in a
+ * topic that this command has created, and any other topic is refused.
+ */
+export class DestinationTopic {
+  /** Undefined unless retention was turned off. */
+  formerRetention: FormerRetention | undefined
+  readonly #cluster: Cluster
+  readonly #name: string
+  readonly #partitionCount: number
+  readonly #options: DestinationOptions
+  /** Undefined if the user may not see them. */
+  #described: TopicConfigs | undefined
+  #mayTurnOff = false
+  /** Why the retention of a created topic stays on. */
+  #objection: string | undefined
+
+  private constructor(
+    cluster: Cluster,
+    name: string,
+    partitionCount: number,
+    options: DestinationOptions,
+  ) {
+    this.#cluster = cluster
+    this.#name = name
+    this.#partitionCount = partitionCount
+    this.#options = options
+  }
+
+  /**
+   * Creates or configures the topic. An existing one is changed only after all checks.
+   * @throws InvalidArgumentError if it would not keep its own records or those of the preview, and BrokerRefusedError
+   */
+  static async prepare(
+    cluster: Cluster,
+    name: string,
+    options: DestinationOptions,
+  ): Promise<DestinationTopic> {
+    const { partition, configs, onNote } = options
+    const isCreated = await createIfMissing(cluster, name, configs, onNote)
+    const { length } = await partitionsOfTopic(cluster, name, { partition })
+    const topic = new DestinationTopic(cluster, name, length, options)
+    topic.#described = await unlessRefused(describeTopicConfigs(cluster, name))
+    await (isCreated ? topic.#prepareCreated() : topic.#prepareExisting())
+    return topic
+  }
+
+  /** All configs of the topic; none if the user may not see them. */
+  get configs(): ConfigProperties {
+    return this.#described?.effective ?? {}
+  }
+
+  /** The sink through which the records go. It throws InvalidArgumentError for an old record that no preview has shown. */
+  guard(sink: RecordSink): RecordSink {
+    let check = this.#arrivalCheck()
+    return new PausingSink(sink, {
+      mustWait: (rows) => check(rows),
+      prepare: async () => {
+        await this.#turnOff()
+        check = this.#arrivalCheck()
+      },
+    })
+  }
+
+  async #prepareCreated(): Promise<void> {
+    const { sourceCompaction: compaction, configs: given } = this.#options
+    const wantsCompaction = compaction !== undefined && given[POLICY] === undefined
+    const isCompacted = wantsCompaction && (await this.#compact(compaction))
+    const changes = retentionOff(this.configs, this.#chosenLimits(this.configs))
+    this.#objection = await this.#objectionTo(changes)
+    this.#mayTurnOff = this.#objection === undefined && Object.keys(changes).length > 0
+    if (!this.#mayTurnOff) await this.#checkPreview(this.configs)
+    else if (wantsCompaction && !isCompacted) await this.#turnOff()
+    if (wantsCompaction) this.#noteLostCompaction()
+  }
+
+  /** @returns false if the topic stays as it is */
+  async #compact({ configs, isGuess }: SourceCompaction): Promise<boolean> {
+    const changes = { ...configs, ...this.#options.configs }
+    if (isGuess || (await this.#objectionTo(changes)) !== undefined) return false
+    // A topic that was made compacted later may have records without a key, which it would not take now.
+    const keyless = await this.#findInPreview(({ table, start, end }) => {
+      for (let row = start; row < end; row++) if (!table.hasKey(row)) return row
+      return undefined
+    })
+    if (keyless === undefined) await this.#set(changes)
+    return keyless === undefined
+  }
+
+  async #prepareExisting(): Promise<void> {
+    const { configs: given, sourceCompaction, onNote } = this.#options
+    const before = this.#described
+    const changes = await planChanges(this.#cluster, this.#name, given, this.configs, onNote)
+    await this.#checkPreview({ ...this.configs, ...changes })
+    await this.#set(changes)
+    for (const text of changeNotes(this.#name, changes, { before, after: this.#described }))
+      onNote(text)
+    if (sourceCompaction !== undefined) this.#noteLostCompaction()
+  }
+
+  #noteLostCompaction(): void {
+    const { configs } = this
+    if (this.#described === undefined || hasPolicy(configs, 'compact')) return
+    if (configs['retention.ms'] !== '-1')
+      this.#options.onNote(
+        `the source is compacted, but ${this.#name} deletes records by their age`,
+      )
+  }
+
+  async #checkPreview(configs: ConfigProperties): Promise<void> {
+    // The size of compressed batches is not known beforehand.
+    const isPlain =
+      this.#options.compressionType === 'none' &&
+      ['producer', 'uncompressed'].includes(configs['compression.type'] ?? 'producer')
+    const limits = this.#enforcedLimits(configs, isPlain ? this.#partitionCount : Infinity)
+    if (this.#described === undefined || limits.isUnlimited) return
+    const excess = await this.#findInPreview((rows) => limits.findExcess(rows))
+    if (excess !== undefined) throw this.#refusal('no record was sent', excess)
+  }
+
+  /** Returns a check of the rows that arrive, which says whether retention must be turned off first. */
+  #arrivalCheck(): (rows: InputRows) => boolean {
+    const { configs } = this
+    const { now, onNote } = this.#options
+    // A topic with a size limit is often fed by an endless pipe, so only a created one counts the bytes.
+    const enforced = this.#enforcedLimits(configs, this.#mayTurnOff ? 1 : Infinity)
+    let noted =
+      this.formerRetention === undefined
+        ? new RetentionLimits(configs, this.#partitionCount, now)
+        : undefined
+    return (rows) => {
+      const excess = enforced.findExcess(rows)
+      if (excess !== undefined && this.#mayTurnOff) return true
+      if (excess !== undefined && this.#described !== undefined)
+        throw this.#refusal('the remaining records were not sent', excess)
+      const accepted = noted?.findExcess(rows)
+      if (accepted === undefined) return false
+      noted = undefined
+      onNote(`retention may soon delete records, because ${this.#excessText(accepted)}`)
+      return false
+    }
+  }
+
+  /** The limits other than those that the user has chosen. */
+  #enforcedLimits(configs: ConfigProperties, partitions: number): RetentionLimits {
+    const chosen = Object.keys(this.#chosenLimits(configs)).map((name) => [name, '-1'] as const)
+    const others = { ...configs, ...Object.fromEntries(chosen) }
+    return new RetentionLimits(others, partitions, this.#options.now)
+  }
+
+  /** The limits that the user has given, unless the cluster is known to have others. */
+  #chosenLimits(configs: ConfigProperties): ConfigProperties {
+    return Object.fromEntries(
+      Object.entries(this.#options.configs).filter(
+        ([name, value]) => RETENTION.includes(name) && isSameConfig(value, configs[name] ?? value),
+      ),
+    )
+  }
+
+  async #turnOff(): Promise<void> {
+    const changes = retentionOff(this.configs, this.#chosenLimits(this.configs))
+    const former = formerRetention(changes, this.#described?.own ?? {})
+    this.#mayTurnOff = false
+    await this.#set(changes)
+    const isOff = Object.keys(changes).every((name) => (this.configs[name] ?? '-1') === '-1')
+    if (isOff) this.formerRetention = former
+    else this.#objection = 'the cluster has kept a limit'
+  }
+
+  async #set(changes: ConfigProperties): Promise<void> {
+    this.#described = await setConfigs(this.#cluster, this.#name, changes, this.#described)
+  }
+
+  /** Why the cluster does not take some configs; undefined if it does. */
+  async #objectionTo(changes: ConfigProperties): Promise<string | undefined> {
+    try {
+      await alterTopicConfigs(this.#cluster, this.#name, changes, { validateOnly: true })
+      return undefined
+    } catch (error) {
+      if (error instanceof BrokerRefusedError && !isRetriable(error)) return error.message
+      throw error
+    }
+  }
+
+  /** Reads the preview up to the first rows in which something is found. */
+  async #findInPreview<T>(find: (rows: InputRows) => T | undefined): Promise<T | undefined> {
+    const feed = await this.#options.preview?.()
+    const end = new Error('the preview is not needed any more')
+    let found: T | undefined
+    const add = (rows: InputRows): void => {
+      found = find(rows)
+      if (found !== undefined) throw end
+    }
+    const nothing = (): undefined => undefined
+    try {
+      await feed?.({ hasPending: false, add, appendReady: nothing, flush: nothing })
+    } catch (error) {
+      // The append ends at an invalid row too, and reports it.
+      if (error !== end && !(error instanceof InvalidInputError)) throw error
+    }
+    return found
+  }
+
+  #excessText({ name, value, reason }: Excess): string {
+    const has = this.#described === undefined ? 'may have the default' : 'has'
+    return `${this.#name} ${has} ${name}=${value} and ${reason}`
+  }
+
+  #refusal(outcome: string, excess: Excess): InvalidArgumentError {
+    const { name, value } = excess
+    const remedy =
+      this.#objection === undefined
+        ? `--config ${name}=-1 turns that limit off`
+        : `retention cannot be turned off, because ${this.#objection}`
+    return new InvalidArgumentError(
+      `${outcome}, because retention would soon delete records: ${this.#excessText(excess)}`,
+      { hint: `${remedy}; --config ${name}=${value} sends the records anyway` },
+    )
+  }
+}

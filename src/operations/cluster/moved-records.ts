@@ -1,0 +1,23 @@
+import { parsePartitionFolder } from '../../storage/index.ts'
+
+/** Counts the records that a partitioner sends to another partition than the one they came from. */
+export class MovedRecords {
+  #from: string | undefined
+  #fromPartition: number | undefined
+  #count = 0
+
+  /** @param to the partition that a partitioner chose; undefined if the user did */
+  add(from: string | undefined, to: number | undefined): void {
+    if (from !== this.#from) {
+      this.#from = from
+      this.#fromPartition = parsePartitionFolder(from ?? '')?.partition
+    }
+    if (to !== undefined && to !== (this.#fromPartition ?? to)) this.#count++
+  }
+
+  /** Undefined if none has moved. */
+  get note(): string | undefined {
+    if (this.#count === 0) return undefined
+    return `${this.#count} ${this.#count === 1 ? 'record' : 'records'} changed partition; "kafkats restore DIR --bootstrap-server HOST:PORT" keeps the partitions of a log directory`
+  }
+}

@@ -1,0 +1,30 @@
+import { compactionOf } from '../../internal-topics/placement/compaction.ts'
+import { configsOfCopy, POLICY } from '../../internal-topics/placement/destination-configs.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { ConfigProperties } from '../../storage/index.ts'
+
+/** The configs that keep the cleaner from removing records early. */
+const LAGS = ['min.compaction.lag.ms', 'delete.retention.ms']
+
+/** How the topic that records are copied from is compacted. */
+export interface SourceCompaction {
+  readonly configs: ConfigProperties
+  /** That is enough to turn retention off, but not to let the cleaner remove records. */
+  readonly isGuess: boolean
+}
+
+/** Undefined unless its node, or else the topic's name, says that one of the sources is compacted. */
+export function findCompaction(sources: readonly RecordSource[]): SourceCompaction | undefined {
+  for (const { topic, folder } of sources) {
+    const node = folder?.node
+    const found = node ? node.compactionOf(topic) : compactionOf(topic, { wasCleaned: false })
+    if (found === undefined) continue
+    const known = node === undefined ? {} : configsOfCopy(node.effectiveConfigsOf(topic))
+    const lags = Object.entries(known).filter(([name]) => LAGS.includes(name))
+    return {
+      configs: { ...Object.fromEntries(lags), [POLICY]: found.policy },
+      isGuess: found.isGuess === true,
+    }
+  }
+  return undefined
+}
