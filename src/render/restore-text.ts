@@ -8,9 +8,9 @@ import type {
 } from '../operations/cluster/restore/result.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { formatCount, formatTime, plural } from './format.ts'
+import { configsCommand, placeholderFlags } from './retention-text.ts'
 import { renderTable, textWidth } from './table.ts'
 import { wrap } from './wrap.ts'
-import { hasWindowsShell } from '../base/platform/user.ts'
 
 interface Layout {
   readonly width: number
@@ -116,7 +116,9 @@ function retentionLines(
   width: number,
 ): string[] {
   const namesOf = (own: readonly RestoredTopic[]): string[] => own.map(({ topic }) => topic)
-  const commands = Array.from(groupBy(topics, retentionFlags), ([flags, own]) =>
+  const flagsOf = (topic: RestoredTopic): string =>
+    topic.expiringRecords === 0 ? retentionFlags(topic) : placeholderFlags(topic.retention)
+  const commands = Array.from(groupBy(topics, flagsOf), ([flags, own]) =>
     configsCommand(connection, namesOf(own), flags, width),
   )
   return [
@@ -133,7 +135,9 @@ function expiryText(topics: readonly RestoredTopic[]): string {
   if (count === 0) return 'Turning it on would delete none of the restored records now.'
   const all = sumOf(topics, 'records')
   const share = count === all ? 'all' : `up to ${formatCount(count)} of the`
-  return `Turning it on would delete ${share} ${plural(all, 'restored record')} at once. To keep them, set higher retention limits instead.`
+  const limits = topics.flatMap(({ retention }) => pairsOf(retention))
+  const named = topics.length === 1 && limits.length > 0 ? ` (${limits.join(', ')})` : ''
+  return `The former limits${named} would delete ${share} ${plural(all, 'restored record')} at once, so choose higher ones.`
 }
 
 function retentionFlags({ retention, hasSourceConfigs }: RestoredTopic): string {
@@ -145,24 +149,6 @@ function retentionFlags({ retention, hasSourceConfigs }: RestoredTopic): string 
     ...(added.length > 0 ? ['--add-config', shellQuoted(added.join())] : []),
     ...(deleted.length > 0 ? ['--delete-config', shellQuoted(deleted.join())] : []),
   ].join(' ')
-}
-
-/** The tool takes one topic at a time. The name of a topic needs no quotes. */
-function configsCommand(
-  connection: readonly string[],
-  topics: readonly string[],
-  flags: string,
-  width: number,
-): string {
-  const alter = `${connection.map(shellQuoted).join(' ')} --alter`
-  if (hasWindowsShell())
-    return topics
-      .map((topic) => `  kafka-configs.bat ${alter} --topic ${topic} ${flags}`)
-      .join('\n')
-  const tool = `kafka-configs.sh ${alter} \\`
-  if (topics.length === 1) return `  ${tool}\n    --topic ${topics.join()} ${flags}`
-  const loop = wrap(`for topic in ${topics.join(' ')}; do`, width - 6).replaceAll('\n', ' \\\n    ')
-  return `  ${loop}\n    ${tool}\n      --topic "$topic" ${flags}\n  done`
 }
 
 export function damageText({ partition, firstOffset, lastOffset, message }: RestoreDamage): string {

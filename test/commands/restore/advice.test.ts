@@ -30,7 +30,10 @@ it.each([
 ])('tells what %j would delete of the ages %j, in each run', async (config, ages, count, words) => {
   newStateDirectory()
   const [dir, target] = [await backup(config, ages), await newTarget()]
-  expect((await target.restore(dir)).stdout.replaceAll('\n', ' ')).toContain(words)
+  const { stdout } = await target.restore(dir)
+  expect(stdout.replaceAll('\n', ' ')).toContain(words)
+  // A ready command is printed only if it deletes nothing.
+  expect(/--add-config retention\.(ms=MS|bytes=BYTES)/.test(stdout)).toBe(count > 0)
   expect(JSON.parse((await target.restore(dir, '--json')).stdout)).toMatchObject({
     topics: [{ expiringRecords: count }],
   })

@@ -110,7 +110,8 @@ describe.each([
 test('records without a key are kept from retention where the policy is fixed', async () => {
   const [dir, target] = [logOf(VALUES), await newTarget({ topics: { t: { config: COMPACT } } })]
   const policy = forbid(target.broker, /^cleanup/, 'INVALID_REQUEST', ['IncrementalAlterConfigs'])
-  expect((await target.restore(dir)).stderr).toContain('rejects the records without a key')
+  const meant = await target.restore(dir, '--config', 'cleanup.policy=compact')
+  expect(meant.stderr).toContain('rejects the records without a key')
   expect([await target.values(), await target.configs()]).toEqual([[], COMPACT])
   const flags = ['--rename', 't=u', '--config', 'cleanup.policy=compact']
   expect((await target.restore(dir, ...flags)).stderr).toContain('is delete instead of compact')

@@ -158,7 +158,7 @@ test('the printed commands turn retention on for each topic', async () => {
     TOPICS.filter((topic) => topic !== 'compacted')
       .map(
         (topic) =>
-          `${target.flags.join(' ')} --alter --topic ${topic} --delete-config retention.ms`,
+          `${target.flags.join(' ')} --alter --topic ${topic} --add-config retention.ms=MS`,
       )
       .sort(),
   )

@@ -153,8 +153,8 @@ describe('a topic that exists', () => {
     await put(target.bootstrap, numbered(10))
     await target.commit('g', 10n)
     await target.purge('10')
-    expect((await target.restore(dir)).stdout).toContain(
-      '--add-config retention.bytes=900000 --delete-config retention.ms',
+    expect((await target.restore(dir)).stdout).toMatch(
+      /\(retention.bytes=900000\).*--add-config retention.ms=MS,retention.bytes=BYTES/s,
     )
     expect([await target.values(), await target.offsets()]).toEqual([VALUES, ['g 14']])
     expect(await target.configs()).toEqual({

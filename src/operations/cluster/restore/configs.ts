@@ -1,3 +1,8 @@
+import {
+  hasPolicy,
+  POLICY,
+  RETENTION,
+} from '../../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import { type AcceptedConfigs, without, withValuesOf } from '../accepted-configs.ts'
 import type { ReplacedConfig } from './journal.ts'
@@ -5,16 +10,7 @@ import { leftConfigs } from './left-configs.ts'
 import type { RestoredTopic } from './result.ts'
 import type { SourceTopic } from './source-topics.ts'
 import type { TargetTopic } from './target-topic.ts'
-import {
-  hasPolicy,
-  MARKER,
-  obstacleIn,
-  POLICY,
-  RETENTION,
-  risksIn,
-  SIZE_LIMITS,
-  temporaryConfigs,
-} from './temporary-configs.ts'
+import { MARKER, obstacleIn, risksIn, SIZE_LIMITS, temporaryConfigs } from './temporary-configs.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 import type { TopicNote } from './topic-notes.ts'
 
@@ -64,6 +60,8 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
     return typeof value === 'string' ? [[name, value] as const] : []
   })
   const wanted = { ...without(base, leftNames), ...Object.fromEntries(earlier), ...given }
+  if (hasRecordsToSend && !facts.hasBegun)
+    refuseKeyless({ ...target.configs.effective, ...wanted }, facts)
   const deletes = hasPolicy({ ...target.configs.effective, ...wanted }, 'delete')
   const staysOff = deletes ? RETENTION.filter((name) => given[name] === undefined) : []
 
@@ -105,6 +103,22 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
       })
   }
   return { during, after, replaced: Object.fromEntries(replaced), notes }
+}
+
+/**
+ * Throws InvalidArgumentError for records without a key if the topic will be compacted, and its source was not.
+ * @param values all configs of the topic after the restore
+ */
+function refuseKeyless(
+  values: ConfigProperties,
+  { source, target, given, needs }: ConfigFacts,
+): void {
+  if (!needs.hasNullKeys || !target.existed || given[POLICY] !== undefined) return
+  if (!hasPolicy(values, 'compact') || hasPolicy(source.configs, 'compact')) return
+  throw target.unfit(
+    `the source has records without a key, which compaction would remove from ${target.name}`,
+    `give --config ${POLICY}=delete, `,
+  )
 }
 
 /** The configs that turn retention on again, as far as they are known. */

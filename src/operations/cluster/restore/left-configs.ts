@@ -1,8 +1,9 @@
 import { isSameConfig } from '../../../client/topic-admin.ts'
+import { hasPolicy, RETENTION } from '../../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { ReplacedConfig } from './journal.ts'
 import type { TargetTopic } from './target-topic.ts'
-import { CLAMPED_MS, hasPolicy, MARKER, RETENTION, temporaryConfigs } from './temporary-configs.ts'
+import { CLAMPED_MS, MARKER, temporaryConfigs } from './temporary-configs.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 
 /** What an earlier restore has left in the configs of a topic. */

@@ -1,3 +1,4 @@
+import type { FormerRetention } from '../../../internal-topics/placement/destination-configs.ts'
 import type { MirrorState } from '../../../internal-topics/placement/mirror-state.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 
@@ -34,7 +35,7 @@ export interface RestoredTopic {
   /** If it is false, the brokers' default retention may delete what the topic used to keep. */
   readonly hasSourceConfigs: boolean
   /** The configs that turn retention on again, as far as they are known. Null stands for the brokers' default. */
-  readonly retention: Readonly<Record<string, string | null>>
+  readonly retention: FormerRetention
   /** How many restored records that retention would now delete at most; null if a default of the brokers is unknown. */
   readonly expiringRecords: number | null
   /** The partitions that the source has. */

@@ -1,9 +1,13 @@
+import {
+  hasPolicy,
+  POLICY,
+  RETENTION,
+} from '../../../internal-topics/placement/destination-configs.ts'
 import { isSameConfig } from '../../../client/topic-admin.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import { configChanges, withValuesOf } from '../accepted-configs.ts'
 import { type ConfigPlan, riskNotes } from './configs.ts'
 import { sentRecords } from './repeated.ts'
-import { hasPolicy, POLICY, RETENTION } from './temporary-configs.ts'
 import type { TopicNote } from './topic-notes.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 

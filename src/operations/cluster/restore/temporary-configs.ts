@@ -1,13 +1,16 @@
 /** The configs that may keep records from arriving unchanged: what a restore sets meanwhile, and what follows where it cannot. */
 import { MAX_INT32, MAX_INT64 } from '../../../base/bytes/limits.ts'
+import {
+  hasPolicy,
+  POLICY,
+  RETENTION,
+} from '../../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 import type { TopicNote } from './topic-notes.ts'
 
 /** This lag keeps the cleaner away. Nobody else sets it, so it also tells a run without the journal that a restore was interrupted. */
 export const MARKER = { name: 'min.compaction.lag.ms', value: String(MAX_INT64 - 1n) } as const
-export const POLICY = 'cleanup.policy'
-export const RETENTION = ['retention.ms', 'retention.bytes']
 export const SIZE_LIMITS = ['max.message.bytes', 'segment.bytes', 'internal.segment.bytes']
 /** Redpanda counts in nanoseconds, and lowers any longer time to this. */
 export const CLAMPED_MS = 9_223_372_036_854
@@ -45,11 +48,6 @@ export function temporaryConfigs(needs: TopicNeeds): Temporary[] {
       ? [[POLICY, 'delete', (policy) => policy.includes('compact')] satisfies Temporary]
       : []),
   ]
-}
-
-/** @param values all configs of the topic, as far as they are known */
-export function hasPolicy(values: ConfigProperties, policy: 'compact' | 'delete'): boolean {
-  return (values[POLICY] ?? 'delete').includes(policy)
 }
 
 export function mayCompact(values: ConfigProperties): boolean {
