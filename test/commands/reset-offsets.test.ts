@@ -449,7 +449,7 @@ it('commits no group if the batch of a later one is too large', () => {
     offset: 0n,
   }))
   const byHome = new Map(homes.map((each) => [each, offsets]))
-  expect(() => commitOffsets(byHome, undefined, { now: 0n, brokerIsStopped: false })).toThrow(
+  expect(() => commitOffsets(byHome, [], undefined, { now: 0n, brokerIsStopped: false })).toThrow(
     'the offsets of the group large take',
   )
   expect(folderState(root)).toEqual(before)

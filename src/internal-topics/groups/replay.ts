@@ -134,6 +134,11 @@ export class GroupReplay {
     })
   }
 
+  /** The last record of a classic group. */
+  classicValueOf(groupId: string): GroupMetadataValue | undefined {
+    return this.#classic.get(groupId)
+  }
+
   #read(key: Buffer | null, value: Buffer | null): GroupRecord | undefined {
     if (key === null) return undefined
     try {

@@ -14,7 +14,7 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import { knownEpochs } from '../../sources/scan/header-check.ts'
 import { appendLosses } from '../append/losses.ts'
-import type { ResetOffset } from './plan.ts'
+import type { GroupToReset, ResetOffset } from './plan.ts'
 
 export interface CommitOptions {
   /** Write the offsets; otherwise they are only checked. */
@@ -27,7 +27,8 @@ export interface CommitOptions {
 }
 
 /**
- * Appends what a coordinator appends for the OffsetCommit request of an admin client: one batch for each group.
+ * Appends what a coordinator appends for the OffsetCommit request of an admin client: one batch for each group. The batch also
+ * renews the time since which the group is empty.
  *
  * Throws InvalidArgumentError, before anything is written, if a batch is too large for its log, and
  * LossNotAcceptedError if a log is damaged or has lost offsets.
@@ -38,16 +39,18 @@ export interface CommitOptions {
  */
 export function commitOffsets(
   byHome: ReadonlyMap<PartitionPath, readonly ResetOffset[]>,
+  groups: readonly GroupToReset[],
   level: number | undefined,
   options: CommitOptions,
 ): readonly string[] {
+  const emptied = new Map(groups.map((group) => [group.groupId, group.emptied]))
   const settingsOf = topicSettings(diskFileSystem)
   const appends = Array.from(byHome, ([home, offsets]): Append => {
     const config = settingsOf(home.dir).applied
     const { maxMessageBytes, segmentBytes } = parseLogConfig(config)
     const maxBytes = Math.min(maxMessageBytes, segmentBytes)
     const batches = [...groupBy(offsets, ({ groupId }) => groupId)].flatMap(([groupId, own]) => {
-      const bytes = batchOf(own, level, options.now)
+      const bytes = batchOf(own, emptied.get(groupId), level, options.now)
       if (bytes === undefined) return []
       if (bytes.length <= maxBytes) return [bytes]
       throw new InvalidArgumentError(
@@ -85,6 +88,7 @@ interface Append {
 
 function batchOf(
   offsets: readonly ResetOffset[],
+  emptied: GroupToReset['emptied'],
   level: number | undefined,
   now: bigint,
 ): Buffer | undefined {
@@ -101,6 +105,7 @@ function batchOf(
     }
     builder.append(now, offsetRecord({ group: groupId, topic, partition }, committed, level))
   }
+  if (emptied !== undefined) builder.append(now, emptied)
   return builder.build()
 }
 

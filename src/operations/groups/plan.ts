@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
+import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import type { TopicPartition } from '../../storage/index.ts'
 import {
   type LogLookup,
@@ -42,6 +43,8 @@ export interface GroupToReset {
   readonly groupId: string
   /** By topic and partition. */
   readonly committed: ReadonlyMap<string, ReadonlyMap<number, { readonly offset: bigint }>>
+  /** On a stopped node, the record without which the new offsets would expire with the old ones. */
+  readonly emptied?: CoordinatorRecord | undefined
   /** What the operator should know if the group gets new offsets. */
   readonly notes: readonly string[]
 }

@@ -53,6 +53,7 @@ export function resetOffsets(named: NodePaths, request: ResetRequest): OffsetRes
   const { offsets, notes } = planOffsets(selections, storedLogLookup(stopped, timestampOf(request)))
   // A dry run needs this too, because it refuses the groups whose partition has other replicas.
   const byHome = groupBy(offsets, ({ groupId }) => homeOf(groupId, stopped))
-  const losses = commitOffsets(byHome, found.image.features.get(METADATA_VERSION_FEATURE), request)
+  const level = found.image.features.get(METADATA_VERSION_FEATURE)
+  const losses = commitOffsets(byHome, groups.groups, level, request)
   return { offsets, executed: execute, notes: [...notes, ...losses] }
 }

@@ -1,11 +1,11 @@
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
+import { emptiedRecord } from '../../internal-topics/groups/renewal.ts'
 import { GroupReplay, type ReplayedGroup } from '../../internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { absenceNotes, namesText, whereaboutsText } from '../../internal-topics/placement/notes.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
-import { OFFSETS_RETENTION_MS } from '../summary/groups.ts'
 import { consumerGroups, namedGroup } from './choose-groups.ts'
 import { nameOf } from './new-offset.ts'
 import type { FoundGroups, GroupToReset } from './plan.ts'
@@ -74,7 +74,8 @@ function replayGroups(home: PartitionPath, now: bigint): ReadonlyMap<string, Sto
   return new Map(
     replay.groups().map((group) => {
       const committed = replay.offsets.ofGroup(group.groupId)
-      return [group.groupId, { ...group, committed, notes: [...groupNotes(group, now)] }]
+      const emptied = emptiedRecord(replay, group.groupId, now)
+      return [group.groupId, { ...group, committed, emptied, notes: groupNotes(group) }]
     }),
   )
 }
@@ -121,15 +122,9 @@ export function homeOf(groupId: string, stopped: StoppedNode): PartitionPath {
   )
 }
 
-function* groupNotes(group: ReplayedGroup, now: bigint): Generator<string, void> {
-  const { groupId } = group
-  if (group.members.length > 0) {
-    yield `the group ${groupId} had members when the broker stopped. Stop them before it starts: a consumer that still runs keeps its position, and commits it over the new offset`
-  } else if (
-    group.protocolType !== null &&
-    group.stateTimestamp !== -1n &&
-    now - group.stateTimestamp >= OFFSETS_RETENTION_MS
-  ) {
-    yield `the group ${groupId} has been empty for more than 7 days, the default of offsets.retention.minutes. A broker removes its offsets, the new ones too, unless a consumer joins within 10 minutes of the start`
-  }
+function groupNotes({ groupId, members }: ReplayedGroup): string[] {
+  if (members.length === 0) return []
+  return [
+    `the group ${groupId} had members when the broker stopped. Stop them before it starts: a consumer that still runs keeps its position, and commits it over the new offset`,
+  ]
 }

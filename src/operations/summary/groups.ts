@@ -38,7 +38,7 @@ import {
 
 const SHARE_STATE_TOPIC = '__share_group_state'
 /** Kafka's default of `offsets.retention.minutes`. */
-export const OFFSETS_RETENTION_MS = 7n * 24n * 3_600_000n
+const OFFSETS_RETENTION_MS = 7n * 24n * 3_600_000n
 
 /** A partition that a group reads: what it committed there, or the start offset of a share group, beside the log. */
 export interface GroupOffset {

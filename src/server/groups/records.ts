@@ -11,13 +11,7 @@ import { NO_ASSIGNMENT, type GroupAssignments } from './answers.ts'
 import type { Clock } from '../scheduling/clock.ts'
 import { GroupMember } from './member.ts'
 import type { CommittedOffset } from '../../internal-topics/groups/offset-store.ts'
-
-/**
- * The version in which Kafka 4.1 writes the records of classic groups.
- *
- * Kafka: coordinator/group/GroupCoordinatorRecordHelpers.java
- */
-export const GROUP_VERSION = 3
+import { GROUP_VERSION } from '../../internal-topics/groups/renewal.ts'
 
 /** The value of an offset record; type 0 has fewer fields. */
 export function committedOffset(

@@ -1,0 +1,53 @@
+/** The records after which the offsets of a group count as committed now, so that they have the whole `offsets.retention.minutes`. */
+import { type CoordinatorRecord, writeGroupRecord } from '../../protocol/coordinator-record.ts'
+import { offsetRecord } from './offset-record.ts'
+import type { GroupReplay } from './replay.ts'
+
+/**
+ * The version in which Kafka 4.1 writes the records of classic groups.
+ *
+ * Kafka: coordinator/group/GroupCoordinatorRecordHelpers.java
+ */
+export const GROUP_VERSION = 3
+
+/**
+ * The offsets of a classic group without members expire by the time at which it became empty, whenever they were committed. This
+ * record sets that time. It is undefined for any other group.
+ *
+ * Kafka: ClassicGroup.offsetExpirationCondition
+ */
+export function emptiedRecord(
+  replay: GroupReplay,
+  group: string,
+  now: bigint,
+): CoordinatorRecord | undefined {
+  const stored = replay.classicValueOf(group)
+  if (stored === undefined || stored.members.length > 0 || stored.protocolType === '')
+    return undefined
+  const value = { ...stored, currentStateTimestamp: now }
+  return writeGroupRecord({ type: 'GroupMetadata', key: { group }, value }, GROUP_VERSION)
+}
+
+/**
+ * Commits all offsets again, apart from those that an open transaction has written too: the new commit would hide the transaction's.
+ * @param level of metadata.version
+ */
+export function* renewalRecords(
+  replay: GroupReplay,
+  now: bigint,
+  level: number,
+): Generator<CoordinatorRecord, void, void> {
+  const { offsets } = replay
+  for (const { groupId } of replay.groups()) {
+    const keys = [...offsets.keysOf(groupId)]
+    const emptied = keys.length === 0 ? undefined : emptiedRecord(replay, groupId, now)
+    if (emptied !== undefined) yield emptied
+    for (const key of keys) {
+      const committed = offsets.get(key)
+      if (committed === undefined || offsets.isPending(key)) continue
+      const { offset, leaderEpoch, metadata, topicId, recordOffset } = committed
+      const renewed = { offset, leaderEpoch, metadata, topicId, recordOffset }
+      yield offsetRecord(key, { ...renewed, commitTimestamp: now, expireTimestamp: -1n }, level)
+    }
+  }
+}
