@@ -1,5 +1,7 @@
+import type { FormerRetention } from '../internal-topics/placement/destination-configs.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { formatCount, plural } from './format.ts'
+import { retentionOffText } from './retention-text.ts'
 import { renderTable, textWidth } from './table.ts'
 import { wrap } from './wrap.ts'
 
@@ -15,7 +17,7 @@ export interface ShownAdoption {
     readonly topic: string
     readonly topicId: string
     readonly config: Readonly<Record<string, string>>
-    readonly existed: boolean
+    readonly retention: FormerRetention
     readonly hadUnknownConfig: boolean
   }[]
   readonly partitions: readonly {
@@ -47,7 +49,6 @@ export function adoptionText({ node, topics, partitions }: ShownAdoption, width:
     compacted.length === 0
       ? 'compaction is off'
       : `compaction is on only for ${namesText(compacted.map(({ topic }) => topic))}`
-  const kept = topics.filter(({ config, existed }) => !existed && config['retention.ms'] === '-1')
   const notes = [
     ...partitions.flatMap(({ partition, lost, recordsRemoved }) => [
       ...lost.map((what) => `Recovery truncated the copy of ${partition}: ${what}`),
@@ -60,16 +61,21 @@ export function adoptionText({ node, topics, partitions }: ShownAdoption, width:
       : [
           `The configs of ${plural(unknown.length, 'topic')} are unknown, and ${compaction}. Set the configs before clients depend on them. Users, quotas and ACLs were not copied either.`,
         ]),
-    ...(kept.length === 0
-      ? []
-      : [
-          `Retention is off for ${plural(kept.length, 'topic')}. Set retention.ms when old records may be deleted.`,
-        ]),
     ...(node === undefined
       ? []
       : [
           `The log directory is for Kafka ${node.releaseVersion} or later, with node.id=${node.nodeId} and the cluster id ${node.clusterId}.`,
         ]),
   ]
-  return [table, '', ...notes.map((note) => wrap(note, textWidth(width)))].join('\n')
+  const lines = notes.map((note) => wrap(note, textWidth(width)))
+  return [table, '', ...retentionLines(topics, textWidth(width)), ...lines].join('\n')
+}
+
+function retentionLines(topics: ShownAdoption['topics'], width: number): string[] {
+  const kept = topics.filter(({ retention }) => Object.keys(retention).length > 0)
+  const [first, second] = kept
+  if (first === undefined) return []
+  const [subject, name] =
+    second === undefined ? [first.topic, first.topic] : [plural(kept.length, 'topic'), 'TOPIC']
+  return [retentionOffText(subject, name, first.retention, width), '']
 }

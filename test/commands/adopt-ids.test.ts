@@ -14,12 +14,13 @@ import { succeeds } from '../support/succeeds.ts'
 
 const keyed = (n: number): string => join(FIXTURES, `broker-4.1.0/keyed-${n}`)
 
-it('says which ids it has chosen, and that the source is of an older release', async () => {
+it('says which ids it has chosen, and takes the release of the source', async () => {
   const root = temporaryFolder()
   const text = await succeeds(Adopt, keyed(0), '--into', root)
   const id = /cluster.id=(.*)/.exec(readFileSync(join(root, 'meta.properties'), 'utf8'))?.[1]
-  expect(text).toContain(`for Kafka 4.4 or later, with node.id=1 and the cluster id ${id}`)
-  expect(text).toContain('--release-version 4.1')
+  expect(text).toContain(`for Kafka 4.1 or later, with node.id=1 and the cluster id ${id}`)
+  const given = ['--into', temporaryFolder(), '--release-version', '4.4']
+  expect(await succeeds(Adopt, keyed(0), ...given)).toContain('for Kafka 4.4 or later')
 })
 
 it('writes the given ids, and refuses others for that directory', async () => {
@@ -31,7 +32,7 @@ it('writes the given ids, and refuses others for that directory', async () => {
     expect((await runCommand(Adopt, [keyed(1), '--into', root, flag])).exitStatus).toBe(2)
   expect(folderState(root)).toEqual(before)
   expect(JSON.parse(await succeeds(Adopt, keyed(1), '--into', root, '--json'))).toMatchObject({
-    node: { nodeId: 0, clusterId: 'shop', releaseVersion: '4.4' },
+    node: { nodeId: 0, clusterId: 'shop', releaseVersion: '4.1' },
   })
 })
 

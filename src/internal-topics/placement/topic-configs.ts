@@ -77,17 +77,3 @@ export function topicDefaultsIn(values: ConfigValues | undefined): ConfigPropert
 export function defaultText({ name, value, origin }: KnownConfig): string {
   return `the ${origin}'s default ${name}=${value}`
 }
-
-/** The defaults whose absence lets the cleaner remove more, or makes a broker refuse or stamp records differently. */
-const MISSED_IN_A_COPY =
-  /^(min\.compaction\.lag\.ms|delete\.retention\.ms|max\.message\.bytes|message\.timestamp\..*)$/
-
-/** Names the defaults that topics lose when they are copied to another cluster with only their own configs. */
-export function uncopiedDefaultNotes(topics: readonly TopicConfigs[]): readonly string[] {
-  const texts = topics
-    .flatMap((each) => each.from('broker', 'cluster'))
-    .filter(({ name }) => MISSED_IN_A_COPY.test(name))
-    .map(defaultText)
-  if (texts.length === 0) return []
-  return [`only the topics' own configs are copied, and not ${[...new Set(texts)].join(' or ')}`]
-}

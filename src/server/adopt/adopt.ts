@@ -2,9 +2,10 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { wallClockMs } from '../../base/platform/timers.ts'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
-import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { readMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { releaseOfLevel } from '../../internal-topics/metadata/releases.ts'
 import {
@@ -13,37 +14,31 @@ import {
   diskFileSystem,
   type FileSystem,
   isLivePartitionFolder,
-  lastBatchEpoch,
   LOG_SUFFIX,
   LogManager,
-  META_PROPERTIES_NAME,
-  parseLogConfig,
+  partitionFolderName,
   readRootCheckpoint,
   replaceFile,
   tryRemoveTree,
   writeOffsetCheckpoint,
 } from '../../storage/index.ts'
-import { partitionCountOf } from '../metadata/coordinator-topics.ts'
-import { carefulConfig, producerIdAbove } from '../metadata/folder-image.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
+import { type ArrivingTopic, registrationOf } from '../metadata/registration.ts'
+import { planConfigs, type PlannedConfigs } from './configs.ts'
+import { renewOffsets } from './offsets.ts'
 import { CHECKPOINTS, type Source, type SourceOptions, sourcesOf } from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
-import { compactionOf } from '../../internal-topics/placement/compaction.ts'
-import {
-  type ConfigLayers,
-  TopicConfigs,
-  uncopiedDefaultNotes,
-} from '../../internal-topics/placement/topic-configs.ts'
+import type { FormerRetention } from '../../internal-topics/placement/destination-configs.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { StoredAccess } from '../security/access.ts'
 import { aclNotes, aclsToAdopt } from './acls.ts'
 import { StagedCopies } from './staged-copies.ts'
 import { type CopiedDamage, damageNote, ensureNoDamage, findDamage } from './wrong-checksums.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { olderSourceNotes, plannedLevel, wantedNode } from './node.ts'
+import { plannedLevel, sourceLevel, wantedNode } from './node.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 
 export interface AdoptOptions {
@@ -51,7 +46,7 @@ export interface AdoptOptions {
   readonly config?: ConfigProperties | undefined
   /** Hard links instead of copies for the logs of closed segments. */
   readonly link?: boolean | undefined
-  /** The release of Kafka whose metadata.version a new root gets; default: the newest. */
+  /** The release of Kafka whose metadata.version a new root gets; default: that of the sources, or else the newest. */
   readonly releaseVersion?: string | undefined
   /** The `node.id` of a new root; default: 1. An existing root must have it. */
   readonly nodeId?: number | undefined
@@ -86,8 +81,10 @@ export interface AdoptedTopic {
   readonly topicId: string
   /** The topic was in the root already. */
   readonly existed: boolean
-  /** The settings that the topic got; an existing one keeps its own. */
+  /** The topic's own configs after the adoption. */
   readonly config: Readonly<Record<string, string>>
+  /** The limits of retention that were turned off, with the values that they had. Null stands for the brokers' default. */
+  readonly retention: FormerRetention
   /** The settings that it had are unknown. */
   readonly hadUnknownConfig: boolean
 }
@@ -108,7 +105,7 @@ export interface Adoption {
   readonly partitions: readonly AdoptedPartition[]
 }
 
-interface PlannedTopic extends AdoptedTopic {
+interface PlannedTopic extends AdoptedTopic, PlannedConfigs {
   readonly sources: readonly Source[]
   /** Of a new topic in the cluster that it comes from; 0 if its metadata is not there. */
   readonly knownPartitions: number
@@ -119,7 +116,7 @@ interface PlannedTopic extends AdoptedTopic {
  * above those in the logs, checkpoints, and producer ids that are not given out again. The sources are only read. A root
  * of ZooKeeper's time, or of a node of a larger cluster, becomes one of its own like this.
  *
- * Retention is off for the adopted topics, because old records would be deleted at once.
+ * Retention is off for the adopted topics, and the offsets of groups count as committed now, because a broker would delete old ones at once.
  * @param dirs partition directories
  * @throws LossNotAcceptedError if valid records would go or a batch is damaged, and KafkatsError for a root that cannot be written to, or that has
  * one of the partitions; nothing is changed
@@ -136,26 +133,29 @@ export function* adoptInSteps(
   options: AdoptOptions & Pick<SourceOptions, 'clusters' | 'logStarts'>,
 ): Steps<Adoption> {
   const { link = false } = options
-  const wanted = wantedNode(options)
+  const given = wantedNode(options)
   const named = sourcesOf(fs, dirs, options)
   if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
   ensureWholeNode(root, new NodeLayout([root], { fs: diskFileSystem }), false)
+  const wanted = { ...given, level: given.level ?? sourceLevel(root, named) }
   const level = plannedLevel(root, wanted)
   const { image, state } = readMetadata(root, diskFileSystem) ?? {}
   for (const source of named) ensureOwnTopic(source, root, image)
   const planned = planTopics(named, image, options)
   ensureRoom(root, image !== undefined, named)
+  for (const topic of planned) ensureOwnRecordsStay(root, topic, image)
+  const keyed = new Set(planned.filter(({ needsKeys }) => needsKeys).map(({ topic }) => topic))
   const configs = new Map(planned.map((each) => [each.topic, each.config]))
   const configOf = (topic: string): ConfigProperties =>
     configs.get(topic) ?? Object.fromEntries(image?.topicConfigs.get(topic) ?? [])
   const { acceptLoss = false, onRefused } = options
-  const tried = tryLogs(named, root, { configOf, acceptLoss, onRefused })
+  const tried = tryLogs(named, root, { configOf, keyed, acceptLoss, onRefused })
   const isWhole = ({ name }: Source): boolean => tried.has(name)
   const sources = named.filter(isWhole)
   const topics = planned
     .map((topic) => ({ ...topic, sources: topic.sources.filter(isWhole) }))
     .filter((topic) => topic.sources.length > 0)
-  if (sources.length === 0) return { root, topics, partitions: [] }
+  if (sources.length === 0) return { root, topics: [], partitions: [] }
   const present = state && [...state.accessControl.values()]
   const acls = aclsToAdopt(topics, present, level)
   options.onPlanned?.({
@@ -198,10 +198,15 @@ export function* adoptInSteps(
     })
     const [failure] = logs.offline.values()
     if (failure !== undefined) throw failure.error
+    const now = BigInt(wallClockMs())
+    for (const { topic, name } of sources) {
+      const log = topic === OFFSETS_TOPIC ? logs.logs.get(name)?.log : undefined
+      if (log !== undefined) yield* renewOffsets(log, now, level)
+    }
     store = KraftMetadataStore.open(root, { ...wanted, keepsListeners: true })
     store.apply([
       ...acls.map((entry) => ({ kind: 'add-acl' as const, entry })),
-      ...changesFor(topics, logs, store.image),
+      ...registrationOf(topics.map(arriving), logs, store.image),
     ])
     const partitions = sources.map(({ name, dir }) => ({
       ...adoptedPartition(name, fs.mounts?.shown(dir) ?? dir, logs),
@@ -215,12 +220,9 @@ export function* adoptInSteps(
       ...damage.map((each) => damageNote(each, root)),
       ...aclNotes(acls),
       ...guessedCountNotes(topics, store.image),
-      ...(namesBefore?.has(META_PROPERTIES_NAME) === true || wanted.level !== undefined
-        ? []
-        : olderSourceNotes(sources, level)),
     ]
     for (const text of notes) options.onNote?.(text)
-    return { root, node, topics: topics.map(withoutSources), partitions }
+    return { root, node, topics: topics.map(summaryOf), partitions }
   } catch (error) {
     store?.abandon()
     logs?.abandon()
@@ -276,11 +278,21 @@ function ensureOwnTopic(
   }
 }
 
-const withoutSources = ({
-  sources: _,
-  knownPartitions: __,
-  ...topic
-}: PlannedTopic): AdoptedTopic => topic
+function summaryOf(planned: PlannedTopic): AdoptedTopic {
+  const { topic, topicId, existed, config, retention, hadUnknownConfig } = planned
+  return { topic, topicId, existed, config, retention, hadUnknownConfig }
+}
+
+function arriving({
+  topic,
+  topicId,
+  config,
+  sources,
+  knownPartitions,
+}: PlannedTopic): ArrivingTopic {
+  const partitions = sources.map(({ partition }) => partition)
+  return { topic, topicId, configs: config, partitions, minPartitionCount: knownPartitions }
+}
 
 function adoptedPartition(
   name: string,
@@ -310,12 +322,6 @@ function planTopics(
     if (of === undefined) byTopic.set(source.topic, [source])
     else of.push(source)
   }
-  const former = Array.from(
-    byTopic,
-    ([topic, of]) => new TopicConfigs({ ...layersOf(topic, of), given: options.config }),
-  )
-  for (const text of uncopiedDefaultNotes(former))
-    options.onNote?.(`${text}; --config sets a config for all of them`)
   const taken = new Set(image?.topicsById.keys())
   return Array.from(byTopic, ([topic, of]) => {
     const existing = image?.topics.get(topic)
@@ -324,7 +330,6 @@ function planTopics(
         hint: 'groups and transactions can be adopted only into a new log directory; name the partitions of the other topics instead',
       })
     }
-    const known = layersOf(topic, of)
     const found = of.find(({ topicId }) => topicId !== undefined)?.topicId
     const isFree = found !== undefined && !taken.has(found)
     const topicId = existing?.topicId ?? (isFree ? found : randomUuid())
@@ -334,11 +339,7 @@ function planTopics(
       topic,
       topicId,
       existed: existing !== undefined,
-      config:
-        existing === undefined
-          ? configOf(topic, of, known, options)
-          : Object.fromEntries(image?.topicConfigs.get(topic) ?? []),
-      hadUnknownConfig: existing === undefined && known === undefined,
+      ...planConfigs(topic, of, image, options),
       sources: of,
       knownPartitions: existing === undefined ? partitionsBefore(topic, of) : 0,
     }
@@ -356,59 +357,6 @@ function partitionsBefore(topic: string, sources: readonly Source[]): number {
   return Math.max(...roots.map(({ image }) => image?.topics.get(topic)?.partitions.length ?? 0))
 }
 
-/**
- * The configs that a topic had; undefined if no metadata knows it. A deleted topic is found by its
- * id, because a later one may have its name. An adoption asks the image and not the node, because
- * it also takes the readable part of a damaged metadata log.
- */
-function layersOf(topic: string, sources: readonly Source[]): ConfigLayers | undefined {
-  for (const {
-    topicId = '',
-    from: { image, removedConfigs },
-  } of sources) {
-    const removed =
-      image?.topicsById.has(topicId) === true ? undefined : removedConfigs?.get(topicId)
-    if (image === undefined || (removed === undefined && !image.topics.has(topic))) continue
-    return {
-      configs: removed ?? image.topicConfigs.get(topic) ?? new Map(),
-      brokerConfigs: image.nodeConfigs,
-      clusterConfigs: image.clusterConfigs,
-    }
-  }
-  return undefined
-}
-
-const TIERING = /^(remote|local\.retention)\./
-
-function configOf(
-  topic: string,
-  sources: readonly Source[],
-  layers: ConfigLayers | undefined,
-  { config: given = {}, onNote }: AdoptOptions,
-): Record<string, string> {
-  const known = layers?.configs ?? new Map<string, string>()
-  const compaction = compactionOf(topic, {
-    ...layers,
-    wasCleaned: sources.some(({ from }) => from.cleaned.has(topic)),
-  })
-  if (compaction?.isGuess === true && given['cleanup.policy'] === undefined) {
-    onNote?.(
-      `${topic} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
-    )
-  }
-  const careful = known.size === 0 || compaction !== undefined ? carefulConfig(compaction) : []
-  // The copy has the local segments only, and no remote storage.
-  const local = [...known, ...careful].filter(([name]) => !TIERING.test(name))
-  const config = Object.fromEntries(local)
-  if ([config, { ...config, ...given }].some((each) => each['cleanup.policy'] !== 'compact')) {
-    config['retention.ms'] = '-1'
-    if (config['retention.bytes'] !== undefined) config['retention.bytes'] = '-1'
-  }
-  const all = { ...config, ...given }
-  parseLogConfig(all)
-  return all
-}
-
 /** @throws InvalidArgumentError if the root has records of one of the partitions, or partitions without metadata */
 function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source[]): void {
   const folders = existsSync(root)
@@ -422,16 +370,29 @@ function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source
   }
   for (const { name } of sources) {
     const dir = join(root, name)
-    if (!existsSync(dir)) continue
-    const hasRecords = readdirSync(dir).some(
-      (file) => file.endsWith(LOG_SUFFIX) && statSync(join(dir, file)).size > 0,
-    )
-    if (!hasRecords) continue
+    if (!hasRecords(dir)) continue
     throw new InvalidArgumentError(`${root} has records of ${name} already`, {
       file: dir,
       hint: 'move that partition out of the log directory first, or adopt into a new one',
     })
   }
+}
+
+/** @throws InvalidArgumentError if a given config could remove records from the other partitions of an existing topic */
+function ensureOwnRecordsStay(
+  root: string,
+  { topic, removing }: PlannedTopic,
+  image: MetadataImage | undefined,
+): void {
+  const isUsed = (_: unknown, partition: number): boolean =>
+    hasRecords(join(root, partitionFolderName(topic, partition)))
+  if (removing !== undefined && image?.topics.get(topic)?.partitions.some(isUsed)) throw removing
+}
+
+function hasRecords(dir: string): boolean {
+  const isFilled = (file: string): boolean =>
+    file.endsWith(LOG_SUFFIX) && statSync(join(dir, file)).size > 0
+  return existsSync(dir) && readdirSync(dir).some(isFilled)
 }
 
 /** @returns what brings back the checkpoints that were there */
@@ -458,36 +419,4 @@ function mergeCheckpoints(root: string, sources: readonly Source[]): void {
     }
     writeOffsetCheckpoint(diskFileSystem, join(root, checkpoint), merged)
   }
-}
-
-/** Topics, with each partition in an epoch above those of its log, and producer ids above all in the logs. */
-function changesFor(
-  topics: readonly PlannedTopic[],
-  logs: LogManager,
-  image: MetadataImage,
-): MetadataChange[] {
-  const changes: MetadataChange[] = []
-  for (const { topic, topicId, existed, config, sources, knownPartitions } of topics) {
-    const partitionCount = Math.max(knownPartitions, partitionCountOf(topic, logs))
-    const configs = new Map(Object.entries(config))
-    changes.push(
-      existed
-        ? { kind: 'create-partitions', topicId, partitionCount }
-        : { kind: 'create-topic', name: topic, topicId, partitionCount, configs },
-    )
-    for (const { name, partition } of sources) {
-      const log = logs.logs.get(name)?.log
-      // A leader with a lower epoch drops that of the last batch from the checkpoint.
-      const written = log && ifReadable(() => lastBatchEpoch(log))
-      const reached = Math.max(log?.leaderEpochs.latestEpoch ?? -1, written ?? -1)
-      const known = image.topicsById.get(topicId)?.partitions[partition]?.leaderEpoch ?? 0
-      if (reached < known) continue
-      changes.push({ kind: 'begin-epoch', topicId, partition, leaderEpoch: reached + 1 })
-    }
-  }
-  const nextProducerId = producerIdAbove(logs)
-  if (nextProducerId > image.nextProducerId) {
-    changes.push({ kind: 'reserve-producer-ids', nextProducerId })
-  }
-  return changes
 }

@@ -1,11 +1,16 @@
 /** The ids and the release of the log directory that an adoption writes. */
+import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { readBootstrap } from '../../internal-topics/metadata/bootstrap.ts'
 import {
   levelOfRelease,
   METADATA_VERSION_FEATURE,
   releaseOfLevel,
 } from '../../internal-topics/metadata/releases.ts'
+import { META_PROPERTIES_NAME } from '../../storage/index.ts'
 import { type MetadataPlanOptions, planMetadata } from '../metadata/plan.ts'
 import type { Source } from './source.ts'
 
@@ -41,15 +46,21 @@ export function plannedLevel(root: string, wanted: WantedNode): number {
   )
 }
 
-/** A sentence for sources whose own Kafka may be too old for a level; none for others. */
-export function olderSourceNotes(sources: readonly Source[], level: number): string[] {
-  const levels = new Set(
-    sources.flatMap(({ from }) => from.image?.features.get(METADATA_VERSION_FEATURE) ?? []),
+/**
+ * The level of metadata.version of the sources, so that their own Kafka starts on a new log directory. Undefined for one that is
+ * formatted already, and unless a source has a level that can be written.
+ */
+export function sourceLevel(root: string, sources: readonly Source[]): number | undefined {
+  if (existsSync(join(root, META_PROPERTIES_NAME))) return undefined
+  const roots = new Map(sources.map((source) => [dirname(source.dir), source]))
+  const levels = Array.from(
+    roots,
+    ([dir, { fs, from }]) =>
+      from.image?.features.get(METADATA_VERSION_FEATURE) ??
+      ifReadable(() => readBootstrap(fs, dir))?.level ??
+      [],
   )
-  const oldest = Math.min(level, ...levels)
-  const release = releaseOfLevel(oldest)
-  if (oldest === level || release === undefined) return []
-  return [
-    `the partitions come from Kafka ${release}, which starts only on a directory that was adopted with --release-version ${release}`,
-  ]
+    .flat()
+    .filter((level) => releaseOfLevel(level) !== undefined)
+  return levels.length === 0 ? undefined : Math.min(...levels)
 }

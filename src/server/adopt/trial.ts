@@ -6,6 +6,7 @@ import {
   diskFileSystem,
   ensureLossAccepted,
   ensureNoBroker,
+  type Log,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LogManager,
   lostRecords,
@@ -14,8 +15,8 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
-import type { KafkatsError } from '../../base/errors.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
+import { ifReadable, isDataError } from '../../base/machine-failure.ts'
 import { isPartOfLog } from './copy-partition.ts'
 import type { Source } from './source.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
@@ -24,6 +25,8 @@ export type OnRefused = (partition: Pick<Source, 'name' | 'dir'>, error: Kafkats
 
 export interface TrialOptions {
   readonly configOf: (topic: string) => ConfigProperties
+  /** The topics whose records must have keys. */
+  readonly keyed: ReadonlySet<string>
   /** Valid records may go because they follow damage. */
   readonly acceptLoss: boolean
   /** Receives a partition whose log cannot be opened. */
@@ -50,19 +53,29 @@ export function tryLogs(
   root: string,
   options: TrialOptions,
 ): ReadonlyMap<string, TriedLog> {
-  const { configOf, acceptLoss, onRefused } = options
+  const { configOf, keyed, acceptLoss, onRefused } = options
   const areClosed = sources.every(({ from }) => from.wasClosed)
   const cleanShutdown = areClosed && existsSync(join(root, CLEAN_SHUTDOWN_NAME))
   const copies = sources.flatMap((source) => {
     const config = configOf(source.topic)
     try {
-      return { ...source, ...tryLog(source, { config, cleanShutdown }) }
+      return { ...source, ...tryLog(source, { config, cleanShutdown }, keyed.has(source.topic)) }
     } catch (error) {
       if (onRefused === undefined || !isDataError(error)) throw error
       onRefused(source, error)
       return []
     }
   })
+  const keyless = copies.find(({ lacksKeys }) => lacksKeys)
+  if (keyless !== undefined) {
+    throw new InvalidArgumentError(
+      `nothing was changed, because ${keyless.name} has records without a key, which compaction would remove from ${keyless.topic}`,
+      {
+        file: keyless.dir,
+        hint: '--config cleanup.policy=delete keeps them, and --config cleanup.policy=compact adopts them anyway',
+      },
+    )
+  }
   ensureLossAccepted(copies, acceptLoss, (_, dirs) => {
     const folders = dirs.length === 1 ? dirs : [...new Set(dirs.map((dir) => dirname(dir)))]
     return advice`${kafkats('recover', { dirs: folders, flags: ['--salvage', 'DIR'] })} copies them, to be adopted instead; --accept-loss adopts the rest`
@@ -74,7 +87,8 @@ export function tryLogs(
 function tryLog(
   { fs: below, dir, name, from }: Source,
   options: { readonly config: ConfigProperties; readonly cleanShutdown: boolean },
-): TriedLog {
+  needsKeys: boolean,
+): TriedLog & { readonly lacksKeys: boolean } {
   const fs = new OverlayFileSystem(below)
   for (const file of fs.list(dir)) {
     if (!isPartOfLog(file) && fs.stat(join(dir, file))?.isFile === true) fs.remove(join(dir, file))
@@ -97,10 +111,18 @@ function tryLog(
       segments: log.segments.map(({ baseOffset, size }) => ({ baseOffset, size })),
       logStartOffset: log.logStartOffset,
       logEndOffset: log.logEndOffset,
+      // Damage is reported when the copy is checked.
+      lacksKeys: needsKeys && ifReadable(() => hasKeylessRecord(log)) === true,
     }
   } finally {
     log.abandon()
   }
+}
+
+function hasKeylessRecord(log: Log): boolean {
+  for (const batch of log.uncheckedBatches())
+    for (const { key } of batch.records()) if (key === null) return true
+  return false
 }
 
 /** The logs of a root that was not closed, or that counts as such because of the copies, are recovered, too, and so are damaged ones. */

@@ -89,7 +89,7 @@ it('a copy begins at the log start offset, inside a batch too', async () => {
   )
 })
 
-it('adopt names the groups whose offsets will expire', async () => {
+it('adopt renews the offsets that would expire', async () => {
   const root = copyFixture('broker-4.1.0')
   for (const [group, now] of [
     ['ancient', '2001-01-01'],
@@ -108,9 +108,10 @@ it('adopt names the groups whose offsets will expire', async () => {
       now,
     )
   }
-  const text = await succeeds(Adopt, root, '--into', temporaryFolder())
-  expect(text).toMatch(/offsets of the groups? ancient.*offsets\.retention\.minutes/)
-  expect(text).not.toContain('active')
+  const into = temporaryFolder()
+  await succeeds(Adopt, root, '--into', into)
+  expect(await succeeds(Groups, root, '--json')).toContain('"expired"')
+  expect(await succeeds(Groups, into, '--json')).not.toContain('"expired"')
 })
 
 it.each(['v0-gzip', 'v1-gzip', 'v1-none'])(

@@ -256,7 +256,7 @@ it('the command takes roots and directories, and says what is left to do', async
   expect(exitStatus).toBe(0)
   expect(stdout).toMatch(/t-txn-0 +0 +107/)
   expect(stdout).toContain('The configs of 1 topic are unknown')
-  expect(stdout).toContain('Retention is off for 1 topic')
+  expect(stdout).toContain('Retention is off for t-txn')
 })
 
 it('gives a copied topic an id of its own, in the way that verify names', async () => {

@@ -1,0 +1,111 @@
+/** The configs that the topics of an adoption get. */
+import type { InvalidArgumentError } from '../../base/errors.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { compactionOf } from '../../internal-topics/placement/compaction.ts'
+import {
+  configsOfCopy,
+  findRemovingChange,
+  type FormerRetention,
+  formerRetention,
+  hasPolicy,
+  POLICY,
+  retentionOff,
+} from '../../internal-topics/placement/destination-configs.ts'
+import { type ConfigLayers, TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
+import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
+import type { Source } from './source.ts'
+
+export interface PlannedConfigs {
+  /** The topic's own configs after the adoption. */
+  readonly config: ConfigProperties
+  readonly retention: FormerRetention
+  readonly hadUnknownConfig: boolean
+  /** The topic is compacted without the user's word, and its source is not known to be. The cleaner removes records without a key. */
+  readonly needsKeys: boolean
+  /** The refusal of a given config, if the topic has records. */
+  readonly removing: InvalidArgumentError | undefined
+}
+
+export interface ConfigOptions {
+  readonly config?: ConfigProperties | undefined
+  readonly onNote?: ((text: string) => void) | undefined
+}
+
+const TIERING = /^(remote|local\.retention)\./
+
+/**
+ * A new topic gets the configs of its source, and an existing one keeps its own. Those that the user gave go before both, and
+ * retention is turned off.
+ * @param image the metadata of the log directory; undefined for a new one
+ */
+export function planConfigs(
+  topic: string,
+  sources: readonly Source[],
+  image: MetadataImage | undefined,
+  { config: given = {}, onNote }: ConfigOptions,
+): PlannedConfigs {
+  const layers = layersOf(topic, sources)
+  const wasCleaned = sources.some(({ from }) => from.cleaned.has(topic))
+  const compaction = compactionOf(topic, { ...layers, wasCleaned })
+  const policy = compaction?.isGuess === true ? undefined : compaction?.policy
+  const existed = image?.topics.has(topic) === true
+  if (!existed && compaction?.isGuess === true && given[POLICY] === undefined) {
+    onNote?.(
+      `${topic} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
+    )
+  }
+  const defaults = defaultsIn(image)
+  const own = existed
+    ? Object.fromEntries(image.topicConfigs.get(topic) ?? [])
+    : copiedConfigs(layers, policy ?? (hasPolicy(defaults, 'compact') ? 'delete' : undefined))
+  const before = { ...defaults, ...own }
+  // Only the topic's own value is sure to hold, because a default may be changed for other topics.
+  const off = retentionOff({ [POLICY]: before[POLICY] ?? 'delete', ...own, ...given }, given)
+  const config = { ...own, ...given, ...off }
+  parseLogConfig(existed ? given : config)
+  return {
+    config,
+    retention: formerRetention(off, own),
+    hadUnknownConfig: !existed && layers === undefined,
+    needsKeys: hasPolicy(before, 'compact') && given[POLICY] === undefined && policy === undefined,
+    removing: existed ? findRemovingChange(topic, { ...given, ...off }, before) : undefined,
+  }
+}
+
+function copiedConfigs(
+  layers: ConfigLayers | undefined,
+  policy: string | undefined,
+): ConfigProperties {
+  const all = Object.entries(configsOfCopy(new TopicConfigs(layers ?? {})))
+  // The copy has the local segments only, and no remote storage.
+  const local = Object.fromEntries(all.filter(([name]) => !TIERING.test(name)))
+  return policy === undefined ? local : { ...local, [POLICY]: policy }
+}
+
+function defaultsIn(image: MetadataImage | undefined): ConfigProperties {
+  const layers = { brokerConfigs: image?.nodeConfigs, clusterConfigs: image?.clusterConfigs }
+  const defaults = new TopicConfigs(layers).from('broker', 'cluster')
+  return Object.fromEntries(defaults.map(({ name, value }) => [name, value]))
+}
+
+/**
+ * The configs that a topic had; undefined if no metadata knows it. A deleted topic is found by its
+ * id, because a later one may have its name. An adoption asks the image and not the node, because
+ * it also takes the readable part of a damaged metadata log.
+ */
+function layersOf(topic: string, sources: readonly Source[]): ConfigLayers | undefined {
+  for (const {
+    topicId = '',
+    from: { image, removedConfigs },
+  } of sources) {
+    const removed =
+      image?.topicsById.has(topicId) === true ? undefined : removedConfigs?.get(topicId)
+    if (image === undefined || (removed === undefined && !image.topics.has(topic))) continue
+    return {
+      configs: removed ?? image.topicConfigs.get(topic) ?? new Map(),
+      brokerConfigs: image.nodeConfigs,
+      clusterConfigs: image.clusterConfigs,
+    }
+  }
+  return undefined
+}

@@ -1,0 +1,43 @@
+import type { Steps } from '../../base/concurrency/steps.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { renewalRecords } from '../../internal-topics/groups/renewal.ts'
+import { GroupReplay } from '../../internal-topics/groups/replay.ts'
+import { BatchBuilder } from '../../records/batch-builder.ts'
+import type { Log } from '../../storage/index.ts'
+import { latestEpochIn } from '../metadata/registration.ts'
+
+/** A batch ends once it has this size, or half of what its log takes. */
+const BATCH_BYTES = 16_384
+
+/**
+ * Lets the offsets in an adopted partition of `__consumer_offsets` count as committed now. A broker would remove those of an old
+ * backup at its first check.
+ * @param level of metadata.version
+ */
+export function* renewOffsets(log: Log, now: bigint, level: number): Steps<void> {
+  const replay = new GroupReplay()
+  // The user has accepted any damage by now, and a coordinator checks no checksums either.
+  const isRead = ifReadable(() => {
+    for (const batch of log.uncheckedBatches()) replay.add(log.partition, batch)
+    return true
+  })
+  if (isRead === undefined) return
+  yield
+  const leaderEpoch = Math.max(latestEpochIn(log), 0)
+  const { maxMessageBytes, segmentBytes } = log.config
+  const batchBytes = Math.min(BATCH_BYTES, maxMessageBytes / 2, segmentBytes / 2)
+  let builder = new BatchBuilder({ baseSequence: 0 })
+  const append = (): void => {
+    const bytes = builder.build()
+    builder = new BatchBuilder({ baseSequence: 0 })
+    if (bytes === undefined) return
+    log.appendAsLeader(bytes, { leaderEpoch, origin: 'coordinator' })
+    log.updateHighWatermark(log.logEndOffset)
+  }
+  for (const record of renewalRecords(replay, now, level)) {
+    builder.append(now, record)
+    if (builder.uncompressedSize >= batchBytes) append()
+  }
+  append()
+  log.flush()
+}
