@@ -100,24 +100,18 @@ test('import into a directory of partitions asks for the topic', async () => {
 })
 
 test.each([
-  [
-    'a directory that the metadata log does not know',
-    ['new-0'],
-    'does not list new-0, so a broker would rename that',
-  ],
-  [
-    'a topic that it does not know',
-    ['', '--topic', 'new', '--partitions', '2'],
-    'does not list new-',
-  ],
-  ['a partition that it knows', ['keyed-0'], undefined],
-])('what a broker would not serve is noted: %s', async (_, [name = '', ...flags], note) => {
+  ['a directory that the metadata log does not know', ['new-0'], 'new-0'],
+  ['a topic that it does not know', ['', '--topic', 'new', '--partitions', '2'], 'new-0'],
+  ['a further partition', ['', '--topic', 'keyed', '--partitions', '5'], 'keyed-4'],
+])('what a broker would not serve is refused: %s', async (_, [name = '', ...flags], unlisted) => {
   const root = join(temporaryFolder(), 'data')
   cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
+  const before = readdirSync(root)
   const run = await runCommand(Append, [join(root, name), ...flags], { stdin: 'a\n' })
-  expect(run.exitStatus).toBe(0)
-  if (note === undefined) expect(run.stderr).toBe('')
-  else expect(run.stderr).toContain(note)
+  expect([run.exitStatus, readdirSync(root)]).toEqual([2, before])
+  expect(run.stderr).toMatch(new RegExp(`does not list ${unlisted}.*kafkats\\sadopt`, 's'))
+  const known = await runCommand(Append, [join(root, 'keyed-0')], { stdin: 'a\n' })
+  expect([known.exitStatus, known.stderr]).toEqual([0, ''])
 })
 
 test('an export of a whole log directory becomes a directory that can be served', async () => {

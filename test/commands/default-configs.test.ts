@@ -16,6 +16,7 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { KraftMetadataStore } from '../../src/server/metadata/kraft-metadata-store.ts'
 import { type ConfigProperties, diskFileSystem, PartitionWriter } from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { newStateDirectory, newTarget } from '../support/restore.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -156,22 +157,28 @@ test('append takes a higher limit and the timestamp type from the cluster', asyn
   expect(last).toMatchObject({ offset: 3, timestampType: 'LogAppendTime' })
 })
 
-test('append notes the defaults that would refuse a record, and accepts it', async () => {
-  const dir = partitionWith({
-    cluster: { 'message.max.bytes': '100', 'log.cleanup.policy': 'compact' },
-  })
-  const { stderr } = await runCommand(Append, [dir, lineOf(200)])
-  expect(stderr).toMatch(/max.message.bytes=100.*cleanup.policy=compact/s)
+test.each([
+  [{ 'message.max.bytes': '100' }, 'max.message.bytes=1000'],
+  [{ 'log.cleanup.policy': 'compact' }, 'cleanup.policy=delete'],
+])('append refuses a record as a leader with the default %j does', async (cluster, wider) => {
+  const dir = partitionWith({ cluster })
+  expect((await runCommand(Append, [dir, lineOf(200)])).exitStatus).toBe(1)
+  expect(await countIn(dir)).toBe(3)
+  await succeeds(Append, dir, lineOf(200), '--config', wider)
   expect(await countIn(dir)).toBe(4)
 })
 
-test("info and adopt take only the topic's own configs", async () => {
+test('adopt and restore copy the defaults that a topic would miss, which info leaves out', async () => {
   const dir = partitionWith({ cluster: LAG, broker: { 'log.cleanup.policy': 'compact' } })
   expect(await succeeds(Info, dir, '--json')).not.toContain('lag.ms')
   const into = join(temporaryFolder(), 'new')
-  const { stderr } = await runCommand(Adopt, [dir, '--into', into])
-  expect(oneLine(stderr)).toContain("not the cluster's default min.compaction.lag.ms=3600000")
+  await succeeds(Adopt, dir, '--into', into)
+  const copied = { 'min.compaction.lag.ms': '3600000', 'retention.ms': '-1' }
   expect(new NodeLayout([into], { fs: diskFileSystem }).configsOf('events')).toEqual(
-    mapOf({ 'retention.ms': '-1', 'retention.bytes': '-1' }),
+    mapOf({ ...copied, 'retention.bytes': '-1' }),
   )
+  newStateDirectory()
+  const target = await newTarget()
+  await target.restore(dir)
+  expect(await target.configs('events')).toEqual(copied)
 })

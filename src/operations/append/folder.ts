@@ -123,7 +123,7 @@ export class FolderAppender {
     )
     const { log } = writer
     if (isFirst)
-      for (const text of [...defaultNotes(settings), ...unenforcedNotes(settings.configs)])
+      for (const text of [...defaultNotes(settings.configs), ...unenforcedNotes(settings.configs)])
         options.onNote(text)
     for (const { message, file } of log.loadFindings) {
       options.onNote(`${basename(file)}: ${message}`)

@@ -19,6 +19,7 @@ import {
 } from '../../storage/index.ts'
 import { lostStartNote } from '../../sources/locate/log-start.ts'
 import { type AppendLosses, appendLosses } from './losses.ts'
+import { refuseUnknownPartition } from './unknown-partitions.ts'
 
 export interface LeaderOptions extends PartitionWriterOptions, Pick<LogPlace, 'isCleaned'> {
   /** These go before the configs in the metadata log of the log directory. */
@@ -97,6 +98,7 @@ function planOf(
   const isProgram = options.writer === 'program'
   refuseNewStranger(fs, dir, undefined, nodes)
   const place = { fs, dir, node: nodeAround(fs, dir, nodes), isCleaned: options.isCleaned }
+  refuseUnknownPartition(place, isProgram)
   const settings = topicSettings(fs, nodes)(dir, config)
   const { opening, notes } = appendLosses(place, { keepsProof: isProgram && !acceptLoss })
   return {
@@ -108,7 +110,7 @@ function planOf(
       // The log is opened in memory first, and its batches are to be checked only once.
       verifiedLogs: options.verifiedLogs ?? new VerifiedLogs(),
       topicId: options.topicId ?? topicIdOfNew(place),
-      config: parseLogConfig(settings.applied),
+      config: parseLogConfig(leaderConfigs(settings)),
       isTiered: hasRemoteOffsets(place, config),
       alwaysRebuilds: true,
       cutsTornFirstBatch: true,
@@ -119,8 +121,22 @@ function planOf(
   }
 }
 
-/** A broker would rename a new directory without its topic's id as a stray partition. */
+/** The configs by which a leader refuses a batch, or recompresses it. */
+const OF_APPENDS =
+  /^(cleanup\.policy|compression\.type|max\.message\.bytes|segment\.bytes|message\.timestamp\..*)$/
+
+/** An append removes nothing, so it also obeys those defaults of the broker and the cluster that a repair withholds. */
+function leaderConfigs({ applied, withheld }: TopicSettings): ConfigProperties {
+  const limits = withheld.filter(({ name }) => OF_APPENDS.test(name))
+  return { ...applied, ...Object.fromEntries(limits.map(({ name, value }) => [name, value])) }
+}
+
+/**
+ * A broker would rename a new directory without its topic's id as a stray partition. One that the metadata does not list gets no
+ * id, so that a single node takes it in.
+ */
 function topicIdOfNew({ fs, dir, node }: LogPlace): string | undefined {
-  const topic = fs.exists(dir) ? undefined : parsePartitionFolder(basename(dir))?.topic
-  return topic === undefined ? undefined : node?.topic(topic)?.topicId
+  const folder = fs.exists(dir) ? undefined : parsePartitionFolder(basename(dir))
+  const topic = folder && node?.topic(folder.topic)
+  return folder && topic?.partitions.has(folder.partition) === true ? topic.topicId : undefined
 }

@@ -3,23 +3,18 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { isAsideNameOf, STRAY_FOLDER_SUFFIX } from '../../storage/index.ts'
 import type { Leader } from '../append/leader.ts'
-import { unknownPartitionsNote } from '../append/unknown-partitions.ts'
 
-/** What a broker would do, or has done, to a program's partition in a log directory. */
+/** What a broker has done to a program's partition in a log directory. */
 export function placeNotes({ place: { fs, dir, node }, writer }: Leader): string[] {
   if (node === undefined) return []
   const root = dirname(dir)
   const strays = (writer.log.logEndOffset === 0n ? fs.list(root) : [])
     .filter((name) => isAsideNameOf(name, basename(dir), STRAY_FOLDER_SUFFIX))
     .map((name) => join(root, name))
-  return [strayNote(dir, strays), unknownPartitionsNote([dir], node)].filter(
-    (text) => text !== undefined,
-  )
-}
-
-function strayNote(dir: string, strays: readonly string[]): string | undefined {
   const [first] = strays
-  if (first === undefined) return undefined
+  if (first === undefined) return []
   const [logs, one] = strays.length === 1 ? ['an earlier log', 'it'] : ['earlier logs', 'the first']
-  return `${dir} begins empty, because a broker has set ${logs} of that name aside as ${namesText(strays)}; to bring ${one} back, stop the program, move ${basename(dir)} out of the log directory, and run "kafkats adopt ${shellQuoted(first)} --into ${shellQuoted(dirname(dir))}"`
+  return [
+    `${dir} begins empty, because a broker has set ${logs} of that name aside as ${namesText(strays)}; to bring ${one} back, stop the program, move ${basename(dir)} out of the log directory, and run "kafkats adopt ${shellQuoted(first)} --into ${shellQuoted(root)}"`,
+  ]
 }

@@ -25,11 +25,10 @@ import {
   type Compaction,
   compactionOf,
 } from '../../internal-topics/placement/compaction.ts'
+import { MAX_PARTITION } from '../../internal-topics/placement/taken-in.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const PRODUCER_ID_BLOCK = 1000n
-/** A partition number beyond it is taken for the name of a directory that is not a partition. */
-const MAX_PARTITION = 99_999
 
 /** A topic as its directories describe it. */
 export interface FolderTopic {

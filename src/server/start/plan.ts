@@ -49,7 +49,9 @@ import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
-import { ensureNoneExpires, wasRunByKafka } from './retention.ts'
+import { wasRunByKafka } from '../../internal-topics/placement/taken-in.ts'
+import { takeInLogs } from './program-logs.ts'
+import { ensureNoneExpires } from './retention.ts'
 
 /** What a start takes away from one log. */
 export interface LogLoss extends LostRecords {
@@ -307,6 +309,7 @@ function planTopics(
     const replicas = new ReplicaManager(logs, () => metadata.image)
     const store = ReopeningMetadataStore.of(metadata)
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
+    takeInLogs(store, logs, config)
     const strays = manager.reconcile()
     createInitialTopics({ topics: manager, metadata: store, config, readOnly: false }, topics)
     return { losses, strays }

@@ -1,15 +1,9 @@
 /** Finds the partitions that the first retention check would empty, as it does with an old copy of a disk. */
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
-import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { type BrokerLogs, diskFileSystem, type Log, type LogManager } from '../../storage/index.ts'
-
-/** Whether the last broker on a directory was Kafka. A single node of kafkats registers without listeners. */
-export function wasRunByKafka(state: MetadataState | undefined, nodeId: number): boolean {
-  return (state?.brokers.get(nodeId)?.endPoints.length ?? 0) > 0
-}
 
 /**
  * Refuses a start whose first retention check would empty a partition. It opens the logs that wait.

@@ -42,6 +42,7 @@ import { KEEPING_CONFIG, mirroredGroups, mirroredTopics, mirrorNote } from './ke
 import { FolderChangedError, openPlanned } from './open.ts'
 import { notedEnds, planStart, shortenedLogs } from './plan.ts'
 import { priorLosses, settleLosses } from './prior-losses.ts'
+import { takeInLogs, takenInNotes } from './program-logs.ts'
 import { retentionNotes } from './retention.ts'
 import { openRest, runInBackground } from '../scheduling/background.ts'
 import { registryOptionsOf } from '../registry/options.ts'
@@ -253,6 +254,7 @@ async function startOnce(
       return groups.topicsDeleted([name])
     }
     const added = hasUnknownTopics ? addedPartitionNotes(store.image.topics, logs) : []
+    const takenIn = planned === undefined ? [] : takeInLogs(store, planned.logs, config)
     const strays = readOnly ? [] : services.topics.reconcile()
     const hadTopics = store.image.topics.size > 0
     const removed = [...(metadataLog?.state.removedTopics.values() ?? [])]
@@ -307,6 +309,7 @@ async function startOnce(
       ...(prior?.notes ?? []),
       ...formatting,
       ...added,
+      ...takenInNotes(takenIn),
       ...metadataNotes(fs, options.dir, readable.found, authorizer !== undefined),
       ...damagedMetadataNotes(readable),
       ...(readOnly ? [...sideFileNotes(fs, logs), ...unservedNotes(node, logs)] : []),

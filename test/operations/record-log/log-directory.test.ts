@@ -1,4 +1,4 @@
-import { appendFileSync, cpSync, existsSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { appendFileSync, cpSync, existsSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
@@ -8,6 +8,7 @@ import { recover } from '../../../src/operations/index.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { diskFileSystem, readRootState } from '../../../src/storage/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
+import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { SEED } from '../../support/part.ts'
 import { runBin } from '../../support/run-bin.ts'
@@ -165,25 +166,39 @@ describe('a broker that formats a directory', () => {
 })
 
 it.each(['refunds-0', 'orders-1', `${'long'.repeat(60)}-0`])(
-  'a partition that the metadata lacks gets notes before and after it becomes a stray: %#',
+  'a broker takes in a log that the program has added, with retention off: %#',
   async (name) => {
     const root = await served()
-    const dir = join(root, name)
-    const unknown: unknown = expect.stringContaining(`the metadata log does not list ${name}`)
-    const before = await opened(dir)
-    expect(before.notes).toEqual([unknown])
-    await before.log.append({ value: 'kept' })
+    const before = await opened(join(root, name))
+    await before.log.append({ value: 'kept', timestamp: 1_500_000_000_000 })
     await before.log.close()
-    await serve(root)
-    const stray = join(root, readdirSync(root).find((each) => each.endsWith('-stray')) ?? '')
-    const after = await opened(dir)
-    expect(after.notes).toEqual([expect.stringContaining(`aside as ${stray};`), unknown])
-    expect((await opened(join(root, 'orders-0'))).notes).toEqual([])
+    const broker = await startBroker({ dir: root })
+    const { log } = broker.logs.logs.get(name) ?? expect.unreachable()
+    expect([log.config.retentionMs, broker.losses]).toEqual([-1n, []])
+    await broker.close()
+    expect(await serve(root)).toEqual([])
+    const after = await opened(join(root, name))
+    expect([await valuesOf(after.log.read()), before.notes, after.notes]).toEqual([
+      ['kept'],
+      [],
+      [],
+    ])
+    await after.log.close()
+    expect(errorsOf(root)).toEqual([])
   },
 )
 
+it('a program adds no log to a directory of Kafka, which would rename it', async () => {
+  const dir = join(copyFixture('broker-4.1.0'), 'refunds-0')
+  await expect(opened(dir)).rejects.toThrow('would rename it as a stray')
+  expect(existsSync(dir)).toBe(false)
+})
+
 it('the command in the note on a stray brings its records back', async () => {
-  const root = await write(await served(), ['refunds-0'])
+  const [root, other] = [await served(), await write(temporaryFolder(), ['refunds-0'])]
+  await serve(other)
+  cpSync(join(other, 'refunds-0'), join(root, 'refunds-0'), { recursive: true })
+  await expect(opened(join(root, 'refunds-0'))).rejects.toThrow('would rename it as a stray')
   await serve(root)
   const { log, dir, notes } = await opened(join(root, 'refunds-0'))
   await log.close()

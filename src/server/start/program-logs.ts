@@ -1,0 +1,54 @@
+import { randomUuid } from '../../base/bytes/uuid.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import type { MetadataStore } from '../../internal-topics/metadata/image.ts'
+import { retentionOff } from '../../internal-topics/placement/destination-configs.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { isTakenIn } from '../../internal-topics/placement/taken-in.ts'
+import type { LogManager } from '../../storage/index.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import { registrationOf } from '../metadata/registration.ts'
+import { topicProperties } from '../topics/topic-manager.ts'
+
+/**
+ * Makes topics of the logs without a topic id that the metadata lacks, which a program has added with `openLog`. They would become
+ * strays otherwise. Retention is off for them, and the reconciliation that follows gives them their ids.
+ * @returns the names of the partitions
+ */
+export function takeInLogs(store: MetadataStore, logs: LogManager, config: BrokerConfig): string[] {
+  const { image } = store
+  const found = logs.partitions.filter(
+    (each) =>
+      image.topics.get(each.topic)?.partitions[each.partition] === undefined &&
+      isTakenIn(each, each.topicId) &&
+      logs.logs.has(`${each.topic}-${each.partition}`),
+  )
+  if (found.length === 0) return []
+  const topics = Array.from(
+    groupBy(found, ({ topic }) => topic),
+    ([topic, own]) => {
+      const existing = image.topics.get(topic)
+      // A broker's default policy must not compact a log whose program has not asked for that.
+      const isCompacted = config.topicDefaults['cleanup.policy']?.includes('compact') === true
+      const before =
+        existing === undefined
+          ? { ...(isCompacted && { 'cleanup.policy': 'delete' }) }
+          : Object.fromEntries(image.topicConfigs.get(topic) ?? [])
+      return {
+        topic,
+        topicId: existing?.topicId ?? randomUuid(),
+        configs: { ...before, ...retentionOff(before, {}) },
+        partitions: own.map(({ partition }) => partition),
+        minPartitionCount: 0,
+      }
+    },
+  )
+  store.apply(registrationOf(topics, logs, image))
+  for (const { topic } of topics)
+    logs.updateConfig(topic, topicProperties(config, store.image.topicConfigs.get(topic), topic))
+  return found.map(({ topic, partition }) => `${topic}-${partition}`)
+}
+
+export function takenInNotes(names: readonly string[]): string[] {
+  if (names.length === 0) return []
+  return [`the metadata log lacked ${namesText(names)}, which it now has, with retention off`]
+}
