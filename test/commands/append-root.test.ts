@@ -1,6 +1,7 @@
 import { cpSync, existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import Adopt from '../../src/commands/adopt.ts'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
@@ -128,4 +129,17 @@ test('an export of a whole log directory becomes a directory that can be served'
   expect(readdirSync(copy)).not.toContain('__cluster_metadata-0')
   const broker = await served({ dir: copy })
   expect(broker.address.port).toBeGreaterThan(0)
+})
+
+test('a directory that has only been formatted takes a topic by the command of the hint', async () => {
+  const [root, elsewhere] = [temporaryFolder(), temporaryFolder()]
+  for (const name of ['meta.properties', 'bootstrap.checkpoint'])
+    cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name))
+  const flags = ['--topic', 'new', '--partitions', '2', '--value', 'a']
+  const { exitStatus, stderr } = await runCommand(Append, [root, ...flags])
+  expect([exitStatus, readdirSync(root).length]).toEqual([2, 2])
+  expect(stderr).toContain('kafkats adopt DIR --into')
+  await runCommand(Append, [elsewhere, ...flags])
+  expect((await runCommand(Adopt, [elsewhere, '--into', root])).exitStatus).toBe(0)
+  expect((await runCommand(Append, [root, ...flags])).exitStatus).toBe(0)
 })

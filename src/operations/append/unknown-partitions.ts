@@ -1,10 +1,10 @@
-import { basename, dirname } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { BOOTSTRAP_NAME, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { isTakenIn, wasRunByKafka } from '../../internal-topics/placement/taken-in.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
-import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
+import { parsePartitionFolder, topicIdIn, type TopicPartition } from '../../storage/index.ts'
 
 /**
  * Refuses a partition that the metadata log of its log directory does not list, because a broker would rename it as a stray. A
@@ -12,29 +12,36 @@ import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
  *
  * Throws InvalidArgumentError.
  */
-export function refuseUnknownPartition({ fs, dir, node }: LogPlace, isProgram: boolean): void {
-  const found = node?.metadata.found
+export function refuseUnknownPartition(place: LogPlace, isProgram: boolean): void {
+  const { fs, dir, node } = place
   const folder = parsePartitionFolder(basename(dir))
-  if (found === undefined || found.newerRecords.hasUnknownType) return
   if (folder === undefined || folder.suffix !== undefined || folder.topic === METADATA_TOPIC) return
-  const known = found.image.topics.get(folder.topic)
-  if (known?.partitions[folder.partition] !== undefined) return
+  if (!isUnlisted(place, folder)) return
   const exists = fs.exists(dir)
-  const isOfKafkats = !wasRunByKafka(found.state, found.image.nodeId)
-  if (
-    isOfKafkats &&
-    (isProgram || exists) &&
-    isTakenIn(folder, exists ? topicIdIn(fs, dir) : undefined)
-  )
-    return
+  const found = node?.metadata.found
+  const isOfKafkats = found !== undefined && !wasRunByKafka(found.state, found.image.nodeId)
+  const topicId = exists ? topicIdIn(fs, dir) : undefined
+  if (isOfKafkats && (isProgram || exists) && isTakenIn(folder, topicId)) return
   const adopt = `"kafkats adopt DIR --into ${shellQuoted(dirname(dir))}"`
+  const lacking = node?.topic(folder.topic) === undefined ? 'topic' : 'partition'
   throw new InvalidArgumentError(
     `the metadata log does not list ${basename(dir)}, so a broker would rename it as a stray`,
     {
       file: dir,
       hint: exists
         ? `move it into a directory DIR outside the log directory, and add it with ${adopt}`
-        : `write to a directory DIR outside the log directory and add that with ${adopt}, or create the ${known === undefined ? 'topic' : 'partition'} on the running broker first`,
+        : `write to a directory DIR outside the log directory and add that with ${adopt}, or create the ${lacking} on the running broker first`,
     },
   )
+}
+
+/** False if the metadata cannot tell. A directory that has only been formatted has no topics yet. */
+function isUnlisted({ fs, dir, node }: LogPlace, { topic, partition }: TopicPartition): boolean {
+  if (node === undefined) return false
+  const root = dirname(dir)
+  if (node.metadataDir === undefined)
+    return fs.exists(join(root, BOOTSTRAP_NAME)) && node.foldersIn(root).length === 0
+  const { found } = node.metadata
+  if (found === undefined || found.newerRecords.hasUnknownType) return false
+  return found.image.topics.get(topic)?.partitions[partition] === undefined
 }
