@@ -22,6 +22,7 @@ import { InvalidArgumentError } from '../base/errors.ts'
 import { batchFeed } from '../operations/append/batch-feed.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { refuseOwnInput } from '../operations/append/own-input.ts'
+import type { RecordFeed } from '../operations/append/sink.ts'
 import { ThroughputLimit } from '../operations/append/throughput.ts'
 import { Inputs } from '../sources/locate/inputs.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
@@ -53,7 +54,7 @@ leave a transaction open.
 
 With --topic, DIR is a log directory, and the records are spread over the topic's partitions as by Kafka's \
 producer. With --bootstrap-server and --topic, they are sent to a running cluster with acks=all, and all \
-arguments are files.`
+arguments are files. Old records and --config are then treated as by "kafkats import".`
   static override examples = [
     {
       description: 'Append one record.',
@@ -141,12 +142,8 @@ arguments are files.`
     const hasLargeRows = allowsLargeRows(folderOptions.config)
     const bySchema = await schemaEncodingOf(flags, target, onNote)
     const isTyped = inputs.some((path) => this.announceTerminalInput(path))
-    const { files, groups } = await openAppendInput(paths, flags, this.otherTools, {
-      encodings,
-      hasLargeRows,
-      schemas: bySchema?.schemas,
-      onNote,
-    })
+    const reading = { encodings, hasLargeRows, schemas: bySchema?.schemas, onNote }
+    const { files, groups } = await openAppendInput(paths, flags, this.otherTools, reading)
     const { throughput = -1 } = flags
     const limit =
       throughput > 0 ? new ThroughputLimit(throughput, this.interruption.signal) : undefined
@@ -168,9 +165,37 @@ arguments are files.`
         onNote,
       })
       if (target.kind === 'cluster') {
-        const { appendToTopic } = await import('../operations/cluster/append.ts')
+        const { appendToTopic, copyToCluster } = await import('../operations/cluster/append.ts')
         const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
-        return appendToTopic(target.cluster, topicOptions, this.interruptible(lines))
+        const feed = this.interruptible(lines)
+        // Only JSON has timestamps of its own.
+        if (flags.input !== 'ndjson' && flags.config === undefined)
+          return appendToTopic(target.cluster, topicOptions, feed)
+        const now = (): bigint => nowOf(flags.now)
+        const quiet = { onNote: (): void => undefined, onProgress: (): void => undefined }
+        const readAgain: RecordFeed = async (sink) => {
+          const again = await openAppendInput(paths, flags, this.otherTools, {
+            ...reading,
+            ...quiet,
+          })
+          const records = await recordFeed(again.groups, {
+            now,
+            signal: this.interruption.signal,
+            ...quiet,
+          })
+          await records(sink).finally(() => again.files?.close())
+        }
+        const isOfFiles = files?.sizeInBytes !== undefined && !inputs.includes('-')
+        const preview =
+          isOfFiles && flags.input === 'ndjson' ? () => Promise.resolve(readAgain) : undefined
+        const destination = {
+          configs: folderOptions.config,
+          mayCompress: false,
+          preview,
+          now,
+          onNote,
+        }
+        return copyToCluster(target.cluster, { ...topicOptions, ...destination }, feed)
       }
       if (target.kind === 'root' || flags.input !== 'batches' || files === undefined) {
         return this.appendTo(target, flags, partitioner, folderOptions, lines)

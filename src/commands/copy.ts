@@ -10,6 +10,7 @@ import { parseConfig } from '../cli/flags/parse.ts'
 import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
+import { findCompaction } from '../operations/cluster/source-compaction.ts'
 import { recordsOf } from '../operations/copy/feed.ts'
 import { copyPartition, type CopiedPartition } from '../operations/copy/partition.ts'
 import { MissingPathError } from '../sources/locate/resolve-path.ts'
@@ -17,7 +18,7 @@ import { sizeOfSources } from '../sources/read/record-source.ts'
 import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
 import { replicaFlags } from '../cli/flags/topic.ts'
-import { copiedSources, copyEach, copyToTopic, isCompacted } from '../operations/copy/each.ts'
+import { copiedSources, copyEach, copyToTopic } from '../operations/copy/each.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 
 export default class Copy extends AppendCommand<AppendResult | readonly CopiedPartition[]> {
@@ -34,7 +35,7 @@ With --topic, the committed records are instead produced to that topic, in the l
 cluster of --bootstrap-server. They are partitioned by key, as by Kafka's producer, and get new offsets. Use this \
 to change a topic's number of partitions; DESTINATION must then be another directory. \
 If SOURCE holds several topics, only the one with that name is copied. In a \
-cluster, --config sets configs of the topic, unless they could remove records that it has. "kafkats restore" keeps partitions, configs \
+cluster, a new topic gets its source's compaction, and old records and --config are treated as by "kafkats import". "kafkats restore" keeps partitions, configs \
 and group offsets.`
   static override examples = [
     {
@@ -157,8 +158,10 @@ and group offsets.`
           ...topicOptionsOf(writing, cluster, partitioner),
           configs: parseConfig(flags.config ?? []),
           mayCompress: flags.compression === undefined,
-          isSourceCompacted: sources.some(isCompacted),
-          nowMs: nowOf(flags.now),
+          sourceCompaction: findCompaction(sources),
+          preview: () =>
+            Promise.resolve(recordsOf(sources, { ...reading, onNote: () => undefined })),
+          now: () => nowOf(flags.now),
           onNote: (text: string): void => this.note(text),
         }
         return copyToCluster(cluster, options, this.interruptible(feed))

@@ -52,7 +52,9 @@ A new or empty DIR that is not named topic-partition becomes a log directory wit
 names its topic and partition. Otherwise it becomes one log.
 
 With --bootstrap-server and --topic, the records are sent to a running cluster, and DIR is left out. --config \
-then sets configs of the topic, unless they could remove records that it has. If a batch is rejected, earlier batches are kept and reported, and the exit status is 1.`
+then sets configs of the topic, and is refused if it could remove records that the topic has. If retention would soon \
+delete the records, it is turned off for a topic that the command creates, and any other topic is refused unless \
+--config gives its retention.ms. If a batch is rejected, earlier batches are kept and reported, and the exit status is 1.`
   static override examples = [
     {
       description: 'Show the records that would be appended.',
@@ -144,7 +146,19 @@ then sets configs of the topic, unless they could remove records that it has. If
         ...topicOptionsOf(flags, target.cluster, partitioner),
         configs: folderOptions.config,
         mayCompress: metadata.flags['compression']?.setFromDefault === true,
-        nowMs: nowOf(flags.now),
+        preview:
+          input.sizeInBytes === undefined || paths.length === 0
+            ? undefined
+            : async () => {
+                const quiet = { onNote: (): void => undefined, onProgress: (): void => undefined }
+                const again = await openImport(paths, {
+                  ...importOptionsOf(flags, target),
+                  schemas: bySchema?.schemas,
+                  ...quiet,
+                })
+                return recordFeed(again.groups, { now: () => nowOf(flags.now), ...quiet })
+              },
+        now: () => nowOf(flags.now),
         onNote,
       }
       return copyToCluster(target.cluster, topicOptions, this.interruptible(feed))

@@ -1,4 +1,4 @@
-import { basename, dirname, join, resolve } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import {
   appendToFolder,
@@ -9,7 +9,6 @@ import { isDryRun } from '../../operations/append/dry-run.ts'
 import type { PartitionerFactory } from '../../operations/append/partitioner.ts'
 import { appendToRoot } from '../../operations/append/root.ts'
 import type { AppendedTotals, AppendOutcome, RecordFeed } from '../../operations/append/sink.ts'
-import { unknownPartitionsNote } from '../../operations/append/unknown-partitions.ts'
 import { isStdin } from '../../formats/input/input.ts'
 import { appendText } from '../../render/append-text.ts'
 import { BaseCommand, EXIT, exitStatusFor } from './base-command.ts'
@@ -46,18 +45,11 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     this.interruption.hold()
     const prefix = isDryRun(options) ? 'without --dry-run: ' : ''
     const all = { ...options, onNote: (text: string) => this.note(prefix + text) }
-    if (target.kind === 'folder') {
-      const outcome = await this.appendToLog(target.dir, all, feed)
-      return this.#noteUnknown(outcome, outcome.totals.records > 0 ? [target.dir] : [])
-    }
+    if (target.kind === 'folder') return this.appendToLog(target.dir, all, feed)
     const { root, topic } = target
     const { partitions } = flags
     const destination = topic === undefined ? 'as-exported' : { topic, partitions, partitioner }
-    const outcome = await appendToRoot(root, destination, all, feed)
-    return this.#noteUnknown(
-      outcome,
-      outcome.totals.map(({ partition }) => join(root, partition)),
-    )
+    return appendToRoot(root, destination, all, feed)
   }
 
   /** Appends to one partition directory, and says so if Kafka would not take the name of a new one. */
@@ -88,12 +80,6 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
   protected noteRedpanda(root: string): void {
     const note = redpandaNote(root)
     if (note !== undefined) this.note(note)
-  }
-
-  #noteUnknown<O>(outcome: O, dirs: readonly string[]): O {
-    const note = unknownPartitionsNote(dirs.map((dir) => resolve(dir)))
-    if (note !== undefined) this.note(note)
-    return outcome
   }
 
   /** Prints the totals, then the error. */

@@ -1,3 +1,4 @@
+import type { FormerRetention } from '../../internal-topics/placement/destination-configs.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import type { AppendTotals } from '../../storage/index.ts'
 
@@ -38,6 +39,8 @@ export interface PartitionTotals {
   readonly batches: number
   /** Of the batches as they were sent. */
   readonly bytes: number
+  /** Present if the command has turned retention off for the topic: the configs that it had. Null stands for the brokers' default. */
+  readonly retention?: FormerRetention
 }
 
 /** What was appended to a directory, or to each partition of a topic that got something. */

@@ -3,7 +3,6 @@ import { dirname, join } from 'node:path'
 import { pendingSignals } from '../../base/concurrency/yield-every.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { compactionOf } from '../../internal-topics/placement/compaction.ts'
 import {
   diskFileSystem,
   type FileSystem,
@@ -137,14 +136,6 @@ function copyFolders(sources: readonly PartitionName[], destination: string): st
       file: destination,
       hint: areDistinct ? 'name a directory for them' : 'copy each to a directory of its own',
     },
-  )
-}
-
-/** Whether its node, or else the topic's name, says that a source is compacted. */
-export function isCompacted({ topic, folder }: RecordSource): boolean {
-  const node = folder?.node
-  return (
-    (node ? node.compactionOf(topic) : compactionOf(topic, { wasCleaned: false })) !== undefined
   )
 }
 

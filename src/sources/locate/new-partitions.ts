@@ -153,7 +153,7 @@ function refuseDestination(fs: FileSystem, dir: string, option: string | undefin
     `${dir} would be in the log directory ${root}, on which a broker may be running`,
     {
       file: dir,
-      hint: 'name a directory elsewhere, and move the partition there when the broker is stopped',
+      hint: 'name a directory elsewhere, and add the partition with "kafkats adopt" when the broker is stopped',
     },
   )
 }

@@ -3,12 +3,12 @@ import { groupBy } from '../../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import { compactionOf } from '../../../internal-topics/placement/compaction.ts'
+import { configsOfCopy } from '../../../internal-topics/placement/destination-configs.ts'
 import {
   type MirrorState,
   readMirrorState,
 } from '../../../internal-topics/placement/mirror-state.ts'
 import { namesText, REMOTE_HINT, remoteNotes } from '../../../internal-topics/placement/notes.ts'
-import { uncopiedDefaultNotes } from '../../../internal-topics/placement/topic-configs.ts'
 import { type ConfigProperties, isValidTopicName, topicIdIn } from '../../../storage/index.ts'
 import type { NodePaths } from '../../../sources/locate/nodes.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
@@ -113,6 +113,7 @@ export function sourceTopics(
         `${name} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
       )
     }
+    const copied = configs && around && configsOfCopy(around.node.effectiveConfigsOf(name))
     return {
       name,
       partitions,
@@ -125,7 +126,7 @@ export function sourceTopics(
       },
       configs: {
         ...Object.fromEntries(
-          [...(configs ?? [])].filter(([key]) => !THROTTLED_REPLICAS.test(key)),
+          Object.entries(copied ?? {}).filter(([key]) => !THROTTLED_REPLICAS.test(key)),
         ),
         ...(compaction !== undefined &&
           compaction.isGuess !== true && { 'cleanup.policy': compaction.policy }),
@@ -136,8 +137,6 @@ export function sourceTopics(
   })
   checkNames(topics, selection)
   source.reportLacks('restored')
-  const former = topics.flatMap(({ name }) => around?.node.effectiveConfigsOf(name) ?? [])
-  for (const text of uncopiedDefaultNotes(former)) source.note(text)
   const outcome = `are left out, and cannot be added afterwards. ${REMOTE_HINT}`
   for (const text of remoteNotes(
     topics.flatMap(({ partitions }) => partitions),
