@@ -1,6 +1,7 @@
 import { cpSync, existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import Adopt from '../../src/commands/adopt.ts'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
@@ -100,24 +101,18 @@ test('import into a directory of partitions asks for the topic', async () => {
 })
 
 test.each([
-  [
-    'a directory that the metadata log does not know',
-    ['new-0'],
-    'does not list new-0, so a broker would rename that',
-  ],
-  [
-    'a topic that it does not know',
-    ['', '--topic', 'new', '--partitions', '2'],
-    'does not list new-',
-  ],
-  ['a partition that it knows', ['keyed-0'], undefined],
-])('what a broker would not serve is noted: %s', async (_, [name = '', ...flags], note) => {
+  ['a directory that the metadata log does not know', ['new-0'], 'new-0'],
+  ['a topic that it does not know', ['', '--topic', 'new', '--partitions', '2'], 'new-0'],
+  ['a further partition', ['', '--topic', 'keyed', '--partitions', '5'], 'keyed-4'],
+])('what a broker would not serve is refused: %s', async (_, [name = '', ...flags], unlisted) => {
   const root = join(temporaryFolder(), 'data')
   cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
+  const before = readdirSync(root)
   const run = await runCommand(Append, [join(root, name), ...flags], { stdin: 'a\n' })
-  expect(run.exitStatus).toBe(0)
-  if (note === undefined) expect(run.stderr).toBe('')
-  else expect(run.stderr).toContain(note)
+  expect([run.exitStatus, readdirSync(root)]).toEqual([2, before])
+  expect(run.stderr).toMatch(new RegExp(`does not list ${unlisted}.*kafkats\\sadopt`, 's'))
+  const known = await runCommand(Append, [join(root, 'keyed-0')], { stdin: 'a\n' })
+  expect([known.exitStatus, known.stderr]).toEqual([0, ''])
 })
 
 test('an export of a whole log directory becomes a directory that can be served', async () => {
@@ -135,4 +130,17 @@ test('an export of a whole log directory becomes a directory that can be served'
   expect(readdirSync(copy)).not.toContain('__cluster_metadata-0')
   const broker = await served({ dir: copy })
   expect(broker.address.port).toBeGreaterThan(0)
+})
+
+test('a directory that has only been formatted takes a topic by the command of the hint', async () => {
+  const [root, elsewhere] = [temporaryFolder(), temporaryFolder()]
+  for (const name of ['meta.properties', 'bootstrap.checkpoint'])
+    cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name))
+  const flags = ['--topic', 'new', '--partitions', '2', '--value', 'a']
+  const { exitStatus, stderr } = await runCommand(Append, [root, ...flags])
+  expect([exitStatus, readdirSync(root).length]).toEqual([2, 2])
+  expect(stderr).toContain('kafkats adopt DIR --into')
+  await runCommand(Append, [elsewhere, ...flags])
+  expect((await runCommand(Adopt, [elsewhere, '--into', root])).exitStatus).toBe(0)
+  expect((await runCommand(Append, [root, ...flags])).exitStatus).toBe(0)
 })

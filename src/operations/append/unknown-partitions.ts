@@ -1,26 +1,47 @@
-import { basename } from 'node:path'
-import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { diskFileSystem, parsePartitionFolder } from '../../storage/index.ts'
-import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import { basename, dirname, join } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { BOOTSTRAP_NAME, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { isTakenIn, wasRunByKafka } from '../../internal-topics/placement/taken-in.ts'
+import type { LogPlace } from '../../sources/locate/former-log.ts'
+import { parsePartitionFolder, topicIdIn, type TopicPartition } from '../../storage/index.ts'
 
 /**
- * A note on partition directories of one log directory that its metadata log does not know, because a broker does not serve them;
- * undefined if there are none, or if the root has no metadata log.
+ * Refuses a partition that the metadata log of its log directory does not list, because a broker would rename it as a stray. A
+ * single node of kafkats takes in the logs of a program, so a program may add one there, and a command may append to it.
+ *
+ * Throws InvalidArgumentError.
  */
-export function unknownPartitionsNote(
-  dirs: readonly string[],
-  node: NodeLayout | undefined = dirs[0] === undefined
-    ? undefined
-    : nodeAround(diskFileSystem, dirs[0]),
-): string | undefined {
-  const topics = node?.metadata.found?.image.topics
-  if (topics === undefined) return undefined
-  const unknown = dirs.filter((dir) => {
-    const { topic = METADATA_TOPIC, partition = 0 } = parsePartitionFolder(basename(dir)) ?? {}
-    return topic !== METADATA_TOPIC && topics.get(topic)?.partitions[partition] === undefined
-  })
-  if (unknown.length === 0) return undefined
-  const names = unknown.map((dir) => basename(dir)).join(', ')
-  return `the metadata log does not list ${names}, so a broker would rename that as a stray: append outside the log directory, and then add the partition with "kafkats adopt"`
+export function refuseUnknownPartition(place: LogPlace, isProgram: boolean): void {
+  const { fs, dir, node } = place
+  const folder = parsePartitionFolder(basename(dir))
+  if (folder === undefined || folder.suffix !== undefined || folder.topic === METADATA_TOPIC) return
+  if (!isUnlisted(place, folder)) return
+  const exists = fs.exists(dir)
+  const found = node?.metadata.found
+  const isOfKafkats = found !== undefined && !wasRunByKafka(found.state, found.image.nodeId)
+  const topicId = exists ? topicIdIn(fs, dir) : undefined
+  if (isOfKafkats && (isProgram || exists) && isTakenIn(folder, topicId)) return
+  const adopt = `"kafkats adopt DIR --into ${shellQuoted(dirname(dir))}"`
+  const lacking = node?.topic(folder.topic) === undefined ? 'topic' : 'partition'
+  throw new InvalidArgumentError(
+    `the metadata log does not list ${basename(dir)}, so a broker would rename it as a stray`,
+    {
+      file: dir,
+      hint: exists
+        ? `move it into a directory DIR outside the log directory, and add it with ${adopt}`
+        : `write to a directory DIR outside the log directory and add that with ${adopt}, or create the ${lacking} on the running broker first`,
+    },
+  )
+}
+
+/** False if the metadata cannot tell. A directory that has only been formatted has no topics yet. */
+function isUnlisted({ fs, dir, node }: LogPlace, { topic, partition }: TopicPartition): boolean {
+  if (node === undefined) return false
+  const root = dirname(dir)
+  if (node.metadataDir === undefined)
+    return fs.exists(join(root, BOOTSTRAP_NAME)) && node.foldersIn(root).length === 0
+  const { found } = node.metadata
+  if (found === undefined || found.newerRecords.hasUnknownType) return false
+  return found.image.topics.get(topic)?.partitions[partition] === undefined
 }
