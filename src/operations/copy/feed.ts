@@ -1,42 +1,53 @@
-import type { RecordFeed } from '../append/sink.ts'
-import { TableFiller } from '../../formats/input/table-filler.ts'
-import { consume, type ConsumeOptions } from '../../sources/read/consume.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { RecordFeed } from '../append/sink.ts'
+import { LogReader, type LogReaderOptions } from './log-reader.ts'
+import { TimeMerge } from './time-merge.ts'
 
-/** How often what is ready is appended, in batches that were read. */
-const APPEND_EVERY = 16
+/** The queues of all logs share so many bytes. Each also has room for a batch. */
+const QUEUED_BYTES = 32 * 1024 * 1024
+/** A larger queue would leave the processor's cache. */
+const MAX_QUEUE_BYTES = 256 * 1024
+/** Only so many logs have files open while their records wait. */
+const MAX_OPEN_LOGS = 16
+/** What is ready is appended whenever so many bytes were read. */
+const APPEND_EVERY_BYTES = 256 * 1024
 
-/** The committed records of partitions, for an append that gives them new offsets. */
+/**
+ * The committed records of partitions, for an append that gives them new offsets. They are merged
+ * by time, because a key has records in several partitions if its topic has grown. The records of
+ * one log keep their order, and of equal times the earlier source goes first.
+ */
 export function recordsOf(
   sources: readonly RecordSource[],
-  options: Omit<ConsumeOptions, 'take' | 'follow'> & {
+  options: Omit<LogReaderOptions, 'queueBytes' | 'staysOpen' | 'onRead'> & {
     readonly onProgress?: ((doneBytes: number) => void) | undefined
   },
 ): RecordFeed {
+  const logs = [...groupBy(sources, (source) => source.joined?.reader ?? source).values()]
+  const queueBytes = Math.min(MAX_QUEUE_BYTES, Math.ceil(QUEUED_BYTES / logs.length))
   return async (sink) => {
-    const filler = new TableFiller()
     let doneBytes = 0
-    let batches = 0
+    let appendedAt = 0
+    const onRead = (bytes: number): void => void (doneBytes += bytes)
+    const readers = logs.map(
+      (parts, index) =>
+        new LogReader(parts, { ...options, queueBytes, staysOpen: index < MAX_OPEN_LOGS, onRead }),
+    )
     try {
-      for (const source of sources) {
-        const selection = { isolation: 'read_committed', corrects: options.skipDamaged } as const
-        const pass = await source.open(selection)
-        try {
-          await consume(pass, source, {
-            ...options,
-            take: async ({ batch, records }) => {
-              for (const rows of filler.rowsOf(records(), source.name)) sink.add(rows)
-              options.onProgress?.((doneBytes += batch.sizeInBytes))
-              if (++batches % APPEND_EVERY === 0) await sink.appendReady()
-              return true
-            },
-          })
-          options.signal?.throwIfAborted()
-        } finally {
-          pass.close()
+      for (const reader of readers) await reader.refill()
+      const merge = new TimeMerge(readers)
+      for (let spent = merge.addTo(sink); spent !== undefined; spent = merge.addTo(sink)) {
+        if (doneBytes >= appendedAt + APPEND_EVERY_BYTES) {
+          appendedAt = doneBytes
+          options.onProgress?.(doneBytes)
+          await sink.appendReady()
         }
+        await spent.refill()
+        merge.reorder()
       }
     } finally {
+      for (const reader of readers) reader.close()
       if (sink.hasPending) await sink.flush()
     }
   }

@@ -1,0 +1,141 @@
+import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
+import { Views } from '../../base/bytes/views.ts'
+import { type InputTable, KEY, VALUE } from '../../records/input-table.ts'
+import type { RecordTable } from '../../records/record-table.ts'
+import { encodeNullable, type LogRecord, sizeOfNullable } from '../../records/record.ts'
+import { decodeVarint } from '../../base/bytes/varint.ts'
+import type { RecordWindow } from '../../sources/read/record-window.ts'
+
+/** The int32 fields of a record. A null has the length -1. */
+const KEY_START = 0
+const KEY_LENGTH = 1
+const VALUE_START = 2
+const VALUE_LENGTH = 3
+const HEADER_COUNT = 4
+const HEADERS_START = 5
+const HEADERS_LENGTH = 6
+const FIELD_COUNT = 7
+const ROW_BYTES = FIELD_COUNT * Int32Array.BYTES_PER_ELEMENT + Float64Array.BYTES_PER_ELEMENT
+
+/** Copies of the next records of a partition, so that its files can be closed while they wait for their turn. */
+export class RecordQueue {
+  #source = new Views()
+  #length = 0
+  #fields = new Int32Array(0)
+  #times = new Float64Array(0)
+  /** The timestamps that a number cannot hold, by row. */
+  readonly #largeTimes = new Map<number, bigint>()
+  #count = 0
+  #head = 0
+
+  get isEmpty(): boolean {
+    return this.#head === this.#count
+  }
+
+  /** Of all records since {@link clear}. */
+  get sizeInBytes(): number {
+    return this.#length + this.#count * ROW_BYTES
+  }
+
+  /** The timestamp of the first record, perhaps rounded. */
+  get time(): number {
+    return this.#times[this.#head] ?? 0
+  }
+
+  /** Rows that {@link moveTo} has added to a table are invalid afterwards. */
+  clear(): void {
+    this.#length = this.#count = this.#head = 0
+    if (this.#largeTimes.size > 0) this.#largeTimes.clear()
+  }
+
+  /** Adds the selected records of a window with one copy of its bytes. */
+  addWindow(window: RecordWindow): void {
+    const { table } = window
+    const shift = this.#put(table.bytes.subarray(table.start, table.end)) - table.start
+    this.#reserveRows(window.rowsInTable)
+    const fields = this.#fields
+    for (let row = window.nextRow(); row >= 0; row = window.nextRow()) {
+      const at = this.#count * FIELD_COUNT
+      fields[at + KEY_START] = table.keyStart(row) + shift
+      fields[at + KEY_LENGTH] = table.keyLength(row)
+      fields[at + VALUE_START] = table.valueStart(row) + shift
+      fields[at + VALUE_LENGTH] = table.valueLength(row)
+      fields[at + HEADER_COUNT] = 0
+      if (table.hasHeaders(row)) this.#locateHeaders(table, row, shift)
+      this.#times[this.#count++] = table.timestamp(row)
+    }
+  }
+
+  #locateHeaders(table: RecordTable, row: number, shift: number): void {
+    const end = table.headersEnd(row)
+    const { value = 0, next = end } = decodeVarint(table.bytes, table.headersStart(row), end) ?? {}
+    const at = this.#count * FIELD_COUNT
+    this.#fields[at + HEADER_COUNT] = value
+    this.#fields[at + HEADERS_START] = next + shift
+    this.#fields[at + HEADERS_LENGTH] = end - next
+  }
+
+  add({ key, value, headers, timestamp }: LogRecord): void {
+    this.#reserveRows(1)
+    const fields = this.#fields
+    const at = this.#count * FIELD_COUNT
+    fields[at + KEY_START] = key === null ? 0 : this.#put(key)
+    fields[at + KEY_LENGTH] = key?.length ?? -1
+    fields[at + VALUE_START] = value === null ? 0 : this.#put(value)
+    fields[at + VALUE_LENGTH] = value?.length ?? -1
+    fields[at + HEADER_COUNT] = headers.length
+    const start = (fields[at + HEADERS_START] = this.#length)
+    for (const part of headers.flatMap((header) => [header.key, header.value])) {
+      const position = this.#reserve(sizeOfNullable(part))
+      encodeNullable(this.#source.bytes, position, part)
+    }
+    fields[at + HEADERS_LENGTH] = this.#length - start
+    const time = Number(timestamp)
+    if (!Number.isSafeInteger(time)) this.#largeTimes.set(this.#count, timestamp)
+    this.#times[this.#count++] = time
+  }
+
+  /** Makes the first record the next row of a table, without copying its bytes. */
+  moveTo(table: InputTable, partition: string): void {
+    const { count: row } = table
+    const source = this.#source
+    const fields = this.#fields
+    const { time } = this
+    const head = this.#head++
+    const at = head * FIELD_COUNT
+    table.setRange(row, KEY, source, fields[at + KEY_START] ?? 0, fields[at + KEY_LENGTH] ?? 0)
+    const valueStart = fields[at + VALUE_START] ?? 0
+    table.setRange(row, VALUE, source, valueStart, fields[at + VALUE_LENGTH] ?? 0)
+    const headerCount = fields[at + HEADER_COUNT] ?? 0
+    if (headerCount > 0) {
+      const start = fields[at + HEADERS_START] ?? 0
+      table.setEncodedHeaders(row, headerCount, source, start, fields[at + HEADERS_LENGTH] ?? 0)
+    }
+    table.endRow(Number.isSafeInteger(time) ? BigInt(time) : this.#largeTimes.get(head), partition)
+  }
+
+  /** Returns where the copy begins. */
+  #put(bytes: Uint8Array): number {
+    const start = this.#reserve(bytes.length)
+    this.#source.bytes.set(bytes, start)
+    return start
+  }
+
+  #reserve(length: number): number {
+    const start = this.#length
+    this.#length += length
+    if (this.#length > this.#source.length)
+      this.#source = new Views(grownBuffer(this.#source.bytes, start, this.#length))
+    return start
+  }
+
+  #reserveRows(count: number): void {
+    if (this.#count + count <= this.#times.length) return
+    const rows = Math.max(this.#count + count, 2 * this.#count)
+    const [fields, times] = [new Int32Array(rows * FIELD_COUNT), new Float64Array(rows)]
+    fields.set(this.#fields)
+    times.set(this.#times)
+    this.#fields = fields
+    this.#times = times
+  }
+}

@@ -1,0 +1,77 @@
+import { InputTable } from '../../records/input-table.ts'
+import type { RecordSink } from '../append/sink.ts'
+import type { LogReader } from './log-reader.ts'
+
+/**
+ * Takes the earliest record of several queues again and again. It is a tree of losers, in which
+ * each record costs one comparison for each level.
+ */
+export class TimeMerge {
+  readonly #readers: readonly LogReader[]
+  readonly #table = new InputTable()
+  /** The time of the first record of each reader; Infinity if it has none. */
+  readonly #times: Float64Array
+  /** The reader that has lost at each node. Reader i is the leaf `#readers.length + i`. */
+  readonly #losers: Int32Array
+  #winner: number
+
+  /** @param readers their queues are filled */
+  constructor(readers: readonly LogReader[]) {
+    const { length } = readers
+    this.#readers = readers
+    this.#times = Float64Array.from(readers, timeOf)
+    this.#losers = new Int32Array(length)
+    const winnerAt = (node: number): number => {
+      if (node >= length) return node - length
+      const [a, b] = [winnerAt(2 * node), winnerAt(2 * node + 1)]
+      this.#losers[node] = this.#isBefore(a, b) ? b : a
+      return this.#isBefore(a, b) ? a : b
+    }
+    this.#winner = winnerAt(1)
+  }
+
+  /**
+   * Adds records until a queue is empty, and returns its reader. Refill that one, and call {@link reorder}.
+   * @returns undefined after the last record
+   */
+  addTo(sink: RecordSink): LogReader | undefined {
+    const table = this.#table
+    for (;;) {
+      const reader = this.#readers[this.#winner]
+      if (reader === undefined || reader.queue.isEmpty) return undefined
+      const { queue } = reader
+      queue.moveTo(table, reader.name)
+      if (queue.isEmpty || table.isFull) {
+        sink.add({ table, start: 0, end: table.count })
+        table.clear()
+      }
+      if (queue.isEmpty) return reader
+      this.reorder()
+    }
+  }
+
+  /** Finds the next winner after the last one has got another first record. */
+  reorder(): void {
+    const losers = this.#losers
+    let winner = this.#winner
+    const time = timeOf(this.#readers[winner])
+    if (time === this.#times[winner]) return
+    this.#times[winner] = time
+    for (let node = (losers.length + winner) >> 1; node > 0; node >>= 1) {
+      const other = losers[node] ?? 0
+      if (!this.#isBefore(other, winner)) continue
+      losers[node] = winner
+      winner = other
+    }
+    this.#winner = winner
+  }
+
+  #isBefore(a: number, b: number): boolean {
+    const difference = (this.#times[a] ?? 0) - (this.#times[b] ?? 0)
+    return difference < 0 || (difference === 0 && a < b)
+  }
+}
+
+function timeOf(reader: LogReader | undefined): number {
+  return reader === undefined || reader.queue.isEmpty ? Infinity : reader.queue.time
+}
