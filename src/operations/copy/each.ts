@@ -17,6 +17,7 @@ import { isPartitionName, refuseTopicInLog } from '../../sources/locate/destinat
 import { Inputs } from '../../sources/locate/inputs.ts'
 import { NewPartitions } from '../../sources/locate/new-partitions.ts'
 import type { Source } from '../../sources/locate/source.ts'
+import { isListedIn, unfinishedCopiesIn } from '../../sources/locate/unfinished-copy.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
 import { type RecordSource, sourcesOf, wholeSourcesOf } from '../../sources/read/record-source.ts'
 import { refuseOwnInput } from '../append/own-input.ts'
@@ -91,10 +92,10 @@ export async function copyToTopic(
   const inputs = new Inputs([...from.paths, ...from.sources.flatMap(pathsOf)])
   refuseOwnInput(to, inputs, 'name another destination, or another topic with --topic')
   refuseTopicInLog(root, topic)
-  const isNew =
-    !isFolder(fs, root) ||
-    (!isDataRoot(fs, root) &&
-      !fs.list(root).some((name) => parsePartitionFolder(name)?.topic === topic))
+  const copies = unfinishedCopiesIn(fs, root)
+  const isOfTopic = (name: string): boolean =>
+    parsePartitionFolder(name)?.topic === topic && !copies.some((copy) => isListedIn(copy, name))
+  const isNew = !isFolder(fs, root) || (!isDataRoot(fs, root) && !fs.list(root).some(isOfTopic))
   if (!isNew || partitions === 0 || !isValidTopicName(topic)) return append(root, fs)
   const dirs = Array.from({ length: partitions }, (_, n) =>
     join(root, partitionFolderName(topic, n)),

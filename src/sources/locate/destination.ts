@@ -20,6 +20,7 @@ import { refuseLinkOutOfRoot } from './links.ts'
 import { isRepairBackup } from './repair-backup.ts'
 import { follow } from './resolve-path.ts'
 import { refuseVolume } from './below.ts'
+import { refuseUnfinished } from './unfinished-copy.ts'
 
 /**
  * The absolute path of a partition directory to append to, which may not exist yet. Links are followed as by `resolvePath`.
@@ -39,6 +40,7 @@ export function destinationOf(
   const refusal = isPartitionName(dir) ? undefined : refusalOf(fs, path, dir)
   if (refusal !== undefined)
     throw new InvalidArgumentError(`${path || '""'} ${refusal.reason}`, { hint: refusal.hint })
+  refuseUnfinished(fs, path, dir)
   if (found !== undefined && !holdsSegments(fs, dir)) refuseVolume(fs, dir, path)
   if (found !== undefined && !options.followLinks) refuseLinkOutOfRoot(fs, { dir, shown: path })
   return dir
