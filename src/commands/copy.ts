@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
+import { AppendCommand, type AppendResult, isNoSignal } from '../cli/base/append-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
 import type { CommandLine } from '../cli/flags/roles.ts'
 import { folderOptionsOf, topicOptionsOf, writeFlags } from '../cli/flags/append.ts'
@@ -11,6 +11,7 @@ import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { recordsOf } from '../operations/copy/feed.ts'
+import { copyPartitioner } from '../operations/copy/partitioner.ts'
 import { copyPartition, type CopiedPartition } from '../operations/copy/partition.ts'
 import { MissingPathError } from '../sources/locate/resolve-path.ts'
 import { sizeOfSources } from '../sources/read/record-source.ts'
@@ -31,8 +32,9 @@ directory, or a directory that receives all the partitions. Records below the lo
 fails or is interrupted is removed.
 
 With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
-cluster of --bootstrap-server. They are partitioned by key, as by Kafka's producer, and get new offsets. Use this \
-to change a topic's number of partitions; DESTINATION must then be another directory. \
+cluster of --bootstrap-server. The partitions are merged by time, and the records get new offsets. They are \
+partitioned by key, as by Kafka's producer, but keep their partitions in a topic that has records already, and has their topic's \
+name and number of partitions. Use this to change a topic's number of partitions; DESTINATION must then be another directory. \
 If SOURCE holds several topics, only the one with that name is copied. In a \
 cluster, --config sets configs of the topic, unless they could remove records that it has. "kafkats restore" keeps partitions, configs \
 and group offsets.`
@@ -131,7 +133,10 @@ and group offsets.`
     const progress = { text: 'Copying', totalBytes: sizeOfSources(sources) }
     const { topic, partition } = flags
     if (topic !== undefined) {
-      const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
+      const partitioner =
+        flags.partitioner === undefined
+          ? copyPartitioner(sources)
+          : await partitionerOf(flags.partitioner)
       const writing = { ...flags, compression: flags.compression ?? ('none' as const) }
       const outcome = await withProgress(progress, async (onProgress) => {
         const feed = recordsOf(sources, { ...reading, onProgress })
@@ -147,7 +152,7 @@ and group offsets.`
                 { kind: 'root', root, topic },
                 flags,
                 partitioner,
-                { ...options, fs },
+                { ...options, fs, takesBack: isNoSignal },
                 feed,
               ),
           )
@@ -158,6 +163,8 @@ and group offsets.`
           configs: parseConfig(flags.config ?? []),
           mayCompress: flags.compression === undefined,
           isSourceCompacted: sources.some(isCompacted),
+          preview: () =>
+            Promise.resolve(recordsOf(sources, { ...reading, onNote: () => undefined })),
           nowMs: nowOf(flags.now),
           onNote: (text: string): void => this.note(text),
         }

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
+import { AppendCommand, type AppendResult, isNoSignal } from '../cli/base/append-command.ts'
 import type { ErrorJson } from '../sources/error-json.ts'
 import {
   appendTargetOf,
@@ -15,11 +15,14 @@ import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
 import { withProgress } from '../cli/progress.ts'
 import { printText } from '../cli/terminal.ts'
 import { countRecords, dryRunDisk } from '../operations/append/dry-run.ts'
-import { recordFeed } from '../operations/append/feed.ts'
+import { ExportedRows } from '../operations/append/exported-rows.ts'
+import { type FeedOptions, recordFeed } from '../operations/append/feed.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
-import { openImport } from '../formats/input/import.ts'
+import type { FeedPreview } from '../operations/append/sink.ts'
+import { type ImportOptions, openImport } from '../formats/input/import.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
 import { type PreviewRecord, withPreview } from '../formats/input/preview.ts'
+import { isStdin } from '../formats/input/input.ts'
 import { destinationOf } from '../sources/locate/destination.ts'
 import { plural } from '../render/format.ts'
 import { type ImportDryRun, previewText } from '../render/import-text.ts'
@@ -35,8 +38,8 @@ created if it is missing. A file from "kafkats export" keeps its timestamps, key
 gets new offsets. The output of "kcat -J", "rpk topic consume" and kafka-console-consumer is read too.
 
 For other tables, --key-column and --value-column name the keys and values. Without a column of values, each row \
-becomes a JSON value. The charset, delimiter, title rows and gzip are detected, and a note reports every guess and \
-every column that is left out. --dry-run shows what was decided, and the first records.
+becomes a JSON value. Text is UTF-8 unless it has a byte order mark or --charset names another charset. The delimiter, \
+title rows and gzip are detected, and a note names every column that is left out. --dry-run shows what was decided, and the first records.
 
 --value-subject or --value-schema encodes values as Avro, Protobuf or JSON Schema, and converts each cell by the type \
 of its field. --dry-run checks that all records comply.
@@ -44,15 +47,19 @@ of its field. --dry-run checks that all records comply.
 Several files are read in turn. A directory stands for the files below it, and a name such as region=eu, as Spark \
 and Hive write it, adds a column.
 
-If DIR is a log directory, each record returns to the partition that it was exported from, or with --topic goes to \
-that topic by its key. To import an export of several partitions into one, choose one with --from-partition or take \
+If DIR is a log directory, each record returns to the partition that it was exported from. With --topic it does so \
+if the topic has the same name and number of partitions, and otherwise its key decides. If that could part a key from its old \
+values, the import is refused, and --partitioner exported or murmur2 decides. To import an export of several partitions into one, choose one with --from-partition or take \
 all with --merge. Of an export of several topics, --topic takes only the one with that name.
 
 A new or empty DIR that is not named topic-partition becomes a log directory with --topic, or if the first record \
 names its topic and partition. Otherwise it becomes one log.
 
 With --bootstrap-server and --topic, the records are sent to a running cluster, and DIR is left out. --config \
-then sets configs of the topic, unless they could remove records that it has. If a batch is rejected, earlier batches are kept and reported, and the exit status is 1.`
+then sets configs of the topic, unless they could remove records that it has.
+
+If a record of a file is invalid or is rejected, nothing is appended, and the exit status is 1. Of a pipe, the earlier \
+batches are kept and reported.`
   static override examples = [
     {
       description: 'Show the records that would be appended.',
@@ -99,17 +106,26 @@ then sets configs of the topic, unless they could remove records that it has. If
     this.codecPool = openCodecPool(flags.threads)
     const target = appendTargetOf(argv.map(String), flags, { acceptsRoot: true })
     const folderOptions = folderOptionsOf('import', flags)
-    const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
+    const rows = new ExportedRows()
+    const partitioner =
+      flags.partitioner === undefined ? rows.partitioner : await partitionerOf(flags.partitioner)
     const onNote = (text: string): void => this.note(text)
     const { paths } = target
     const bySchema = await schemaEncodingOf(flags, target, onNote)
     const isTyped = this.announceTerminalInput(paths[0])
-    const input = await openImport(paths, {
+    const reading = {
       ...importOptionsOf(flags, target),
       schemas: bySchema?.schemas,
       hasLargeRows: allowsLargeRows(folderOptions.config),
-      onNote,
-    })
+    }
+    const input = await openImport(paths, { ...reading, onNote })
+    const feeding = {
+      encoding: bySchema,
+      signal: this.interruption.signal,
+      now: () => nowOf(flags.now),
+    }
+    const isFile = input.sizeInBytes !== undefined
+    const preview = isFile && !isStdin(paths[0]) ? previewOf(paths, reading, feeding) : undefined
     const { format, files } = input.decisions
     if (files === 1)
       this.noteUnused([format === 'parquet' ? 'charset' : 'time-of-day'], `on ${format}`)
@@ -118,13 +134,12 @@ then sets configs of the topic, unless they could remove records that it has. If
     const groups = flags['dry-run'] ? withPreview(input.groups, firstRecords) : input.groups
     const options = { text: 'Importing', totalBytes: input.sizeInBytes, isHidden: isTyped }
     const outcome = await withProgress(options, async (onProgress) => {
-      const feed = await recordFeed(groups, {
-        encoding: bySchema,
-        signal: this.interruption.signal,
-        now: () => nowOf(flags.now),
+      const records = await recordFeed(groups, {
+        ...feeding,
         onProgress: () => onProgress(input.doneBytes()),
         onNote,
       })
+      const feed = rows.holding(records, preview)
       if (target.kind !== 'cluster') {
         const disk = flags['dry-run'] ? dryRunDisk() : undefined
         const log = input.isWithoutTopic ? newLogOf(target) : undefined
@@ -133,7 +148,8 @@ then sets configs of the topic, unless they could remove records that it has. If
           log === undefined
             ? target
             : ({ kind: 'folder', dir: destinationOf(log, { followLinks }) } as const)
-        return this.appendTo(to, flags, partitioner, { ...folderOptions, ...disk }, feed)
+        const writing = disk ?? { takesBack: isFile ? isNoSignal : undefined }
+        return this.appendTo(to, flags, partitioner, { ...folderOptions, ...writing }, feed)
       }
       if (flags['dry-run']) {
         this.note('a dry run checks only the input; it does not ask the cluster')
@@ -144,6 +160,7 @@ then sets configs of the topic, unless they could remove records that it has. If
         ...topicOptionsOf(flags, target.cluster, partitioner),
         configs: folderOptions.config,
         mayCompress: metadata.flags['compression']?.setFromDefault === true,
+        preview: preview && rows.counting(preview),
         nowMs: nowOf(flags.now),
         onNote,
       }
@@ -165,4 +182,20 @@ then sets configs of the topic, unless they could remove records that it has. If
     this.print(`${plural(result.records, 'record')} would be appended\n`)
     return result
   }
+}
+
+function previewOf(
+  paths: readonly string[],
+  reading: Omit<ImportOptions, 'onNote'>,
+  feeding: Omit<FeedOptions, 'onNote' | 'onProgress'>,
+): FeedPreview {
+  const nothing = (): undefined => undefined
+  return () =>
+    Promise.resolve(async (sink) => {
+      const input = await openImport(paths, { ...reading, onNote: nothing })
+      const options = { ...feeding, onNote: nothing, onProgress: nothing }
+      await recordFeed(input.groups, options)
+        .then((feed) => feed(sink))
+        .finally(input.close)
+    })
 }

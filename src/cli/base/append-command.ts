@@ -24,7 +24,12 @@ import { freelyNamed, partitionNameFor } from '../../sources/locate/destination.
 export type AppendResult =
   AppendedTotals | { readonly error: ErrorJson; readonly result: AppendedTotals }
 
-/** A command that appends records. What was accepted before a refusal stays, so it reports both. */
+/** After any failure but a signal, an append of files or logs leaves nothing, so that the same command can run again. */
+export function isNoSignal(failure: unknown): boolean {
+  return !(failure instanceof InterruptedError)
+}
+
+/** A command that appends records. If records stay after a refusal, it reports both. */
 export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
   /** Says so if the command is about to wait for input from a terminal, and returns whether it is. */
   protected announceTerminalInput(file: string | undefined): boolean {

@@ -10,7 +10,7 @@ import {
   type OpenMode,
   OverlayFileSystem,
 } from '../../storage/index.ts'
-import type { RecordFeed } from './sink.ts'
+import { type RecordFeed, walkFeed } from './sink.ts'
 
 /**
  * The disk for an append that changes nothing. The append itself runs on it, so it refuses what the real one would. Changes stay
@@ -31,13 +31,7 @@ export function isDryRun({ fs }: { readonly fs?: FileSystem | undefined }): bool
 /** Reads all records of a feed and keeps none of them. */
 export async function countRecords(feed: RecordFeed): Promise<number> {
   let count = 0
-  const nothing = (): undefined => undefined
-  await feed({
-    hasPending: false,
-    add: ({ start, end }) => void (count += end - start),
-    appendReady: nothing,
-    flush: nothing,
-  })
+  await walkFeed(feed, ({ start, end }) => void (count += end - start))
   return count
 }
 

@@ -2,8 +2,11 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { crc32 } from '../../base/bytes/checksum.ts'
 import type { Views } from '../../base/bytes/views.ts'
-import { InvalidArgumentError } from '../../base/errors.ts'
+import { memoized } from '../../base/collections/memoized.ts'
+import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { partitionForKey } from '../../records/murmur2.ts'
+import { type InputPlace, placeText } from '../../records/input-place.ts'
+import { parsePartitionFolder } from '../../storage/index.ts'
 import { type Headers, type InputTable, KEY } from '../../records/input-table.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { nameLike } from '../../base/text/name-like.ts'
@@ -15,10 +18,17 @@ import { nameLike } from '../../base/text/name-like.ts'
  *   uniform-sticky  whatever the key is: one partition until its batch is full, then another (KIP-794)
  *   round-robin     whatever the key is: one after the other
  *   crc32           by key as librdkafka; without a key, or with an empty one, uniform-sticky
+ *   exported        whatever the key is: the number of the partition that the record comes from
  *
  * Kafka: clients/producer/internals/BuiltInPartitioner.java; librdkafka: rdkafka_msg.c
  */
-export const PARTITIONERS = ['murmur2', 'uniform-sticky', 'round-robin', 'crc32'] as const
+export const PARTITIONERS = [
+  'murmur2',
+  'uniform-sticky',
+  'round-robin',
+  'crc32',
+  'exported',
+] as const
 
 export type PartitionerName = (typeof PARTITIONERS)[number]
 
@@ -38,6 +48,8 @@ export type HasRoom = (partition: number, row: number) => boolean
 export interface Partitioner {
   /** The partition of the next record, from 0. */
   partitionFor(table: InputTable, row: number, hasRoom: HasRoom): number
+  /** It may throw for a record, and keeps no state that a trial with all records would disturb. */
+  readonly mayRefuse?: boolean
 }
 
 export interface PartitionerOptions {
@@ -45,6 +57,8 @@ export interface PartitionerOptions {
   readonly partitions: number
   /** One partition gets this much before another one does. */
   readonly batchBytes: number
+  /** Whether the topic is known to have no records yet. */
+  readonly isEmpty?: (() => boolean) | undefined
   readonly random?: (() => number) | undefined
 }
 
@@ -103,7 +117,7 @@ async function loadFunction(path: string): Promise<(record: RecordToPartition) =
   })
 }
 
-function builtIn(name: PartitionerName, options: PartitionerOptions): Partitioner {
+export function builtIn(name: PartitionerName, options: PartitionerOptions): Partitioner {
   const { partitions } = options
   const sticky = new StickyPartitioner(options)
   const keyed = (
@@ -130,7 +144,32 @@ function builtIn(name: PartitionerName, options: PartitionerOptions): Partitione
       let next = 0
       return { partitionFor: () => next++ % partitions }
     }
+    case 'exported':
+      return exportedPartitioner(options)
   }
+}
+
+function exportedPartitioner({ topic, partitions }: PartitionerOptions): Partitioner {
+  const numberOf = memoized((name: string) => parsePartitionFolder(name)?.partition ?? Infinity)
+  return {
+    mayRefuse: true,
+    partitionFor: (table, row) => {
+      const from = table.partitionOf(row)
+      const partition = numberOf(from ?? '')
+      if (partition < partitions) return partition
+      const fact = Number.isFinite(partition)
+        ? `comes from ${from}, but ${topic} has only ${partitions === 1 ? '1 partition' : `${partitions} partitions`}`
+        : 'names no partition of a topic'
+      throw misplacedRecord(table.placeOf(row), fact, '--partitioner murmur2 places it by its key')
+    },
+  }
+}
+
+/** The refusal of a record whose partition cannot be chosen. */
+export function misplacedRecord(place: InputPlace, fact: string, hint: string): InvalidInputError {
+  const where = placeText(place)
+  const message = where === '' ? `a record ${fact}` : `${where}: the record ${fact}`
+  return new InvalidInputError(message, { file: place.file, hint })
 }
 
 /** The partition that librdkafka's "consistent" partitioners give a key. */

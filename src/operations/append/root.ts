@@ -14,6 +14,8 @@ import {
   VerifiedLogs,
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
+import { logBytesOf, partitionPath } from '../../sources/locate/resolve-path.ts'
+import { refuseUnfinished } from '../../sources/locate/unfinished-copy.ts'
 import { FolderAppender, type FolderAppendOptions, leaderOptionsOf } from './folder.ts'
 import { ensureOpensAsLeader } from './leader.ts'
 import type { PartitionerFactory } from './partitioner.ts'
@@ -56,7 +58,7 @@ export async function appendToRoot(
   const partitions = isExported ? 0 : partitionCount(root, destination)
   const folderOf = isExported
     ? exportedName(root, options.onNote)
-    : chosenName(destination, partitions, options)
+    : chosenName(root, destination, partitions, options)
   const session = isDataRoot(diskFileSystem, root)
     ? RootSession.prepare(options.fs ?? diskFileSystem, root, options)
     : undefined
@@ -118,11 +120,17 @@ function unnamedPartition(root: string): InvalidArgumentError {
 }
 
 function chosenName(
+  root: string,
   { topic, partitioner }: Exclude<RootDestination, 'as-exported'>,
   partitions: number,
   { batchBytes = DEFAULT_BATCH_BYTES }: FolderAppendOptions,
 ): FolderOf {
-  const chooser = partitioner({ topic, partitions, batchBytes })
+  const chooser = partitioner({
+    topic,
+    partitions,
+    batchBytes,
+    isEmpty: () => isEmpty(root, topic),
+  })
   const names: string[] = []
   const nameOf = (partition: number): string =>
     (names[partition] ??= partitionFolderName(topic, partition))
@@ -134,6 +142,19 @@ function chosenName(
         (each) => opened.get(nameOf(each))?.appender.hasRoomFor(table, row) === true,
       ),
     )
+}
+
+/** Of partitions on other disks and brokers, nothing is known. */
+function isEmpty(root: string, topic: string): boolean {
+  const fs = diskFileSystem
+  const node = new NodeLayout([root], { fs })
+  const names = (fs.exists(root) ? partitionFoldersIn(fs, root) : []).filter(
+    (name) => isLivePartitionFolder(name) && parsePartitionFolder(name)?.topic === topic,
+  )
+  return (
+    names.length >= (node.topic(topic)?.partitions.size ?? 0) &&
+    names.every((name) => logBytesOf(partitionPath(fs, join(root, name), name, node)) === 0)
+  )
 }
 
 function partitionCount(
@@ -190,6 +211,7 @@ class RootSink implements RecordSink {
     const isDue = (name: string): boolean => {
       const dir = join(this.#root, name)
       refuseOtherCase(dir)
+      refuseUnfinished(diskFileSystem, dir)
       try {
         if (partitions > 1) ensureOpensAsLeader(dir, opening, this.#nodes)
       } catch (error) {
@@ -203,6 +225,7 @@ class RootSink implements RecordSink {
 
   #open(name: string): FolderAppender {
     refuseOtherCase(join(this.#root, name))
+    refuseUnfinished(diskFileSystem, join(this.#root, name))
     const isFirst = this.#folders.size === 0
     const folder = FolderAppender.open(
       join(this.#root, name),
@@ -242,8 +265,11 @@ class RootSink implements RecordSink {
   end(failure?: unknown): AppendOutcome<readonly PartitionTotals[]> {
     let problem = failure
     const totals: PartitionTotals[] = []
+    const opened = [...this.#folders]
+    const sorted = opened.toSorted(([a], [b]) => byPartition(a, b))
     const close = (): void => {
-      for (const [partition, folder] of [...this.#folders].sort(byPartition)) {
+      // After a failure, the partition that was opened first removes the directories that it has created above all of them.
+      for (const [partition, folder] of failure === undefined ? sorted : opened.toReversed()) {
         const outcome = folder.end(failure)
         problem ??= outcome.failure
         const { firstOffset, lastOffset, records, batches, bytes } = outcome.totals
@@ -257,11 +283,12 @@ class RootSink implements RecordSink {
     } catch (error) {
       problem ??= error
     }
+    totals.sort((a, b) => byPartition(a.partition, b.partition))
     return problem === undefined ? { totals } : { totals, failure: problem }
   }
 }
 
-function byPartition([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number {
+function byPartition(a: string, b: string): number {
   const placeOf = (name: string): { topic: string; partition: number } =>
     parsePartitionFolder(name) ?? { topic: name, partition: 0 }
   return byTopicAndNumber(placeOf(a), placeOf(b))

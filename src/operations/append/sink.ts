@@ -18,10 +18,19 @@ export interface RecordSink {
   flush(): void | Promise<void>
 }
 
-/** A source of records: adds all of them to the sink. What it throws ends the append; the records before it stay. */
+/** A source of records: adds all of them to the sink. What it throws ends the append. */
 export type RecordFeed = (sink: RecordSink) => Promise<void>
 
-/** The result of an append, and what ended it early. What was accepted before a failure stays in the log. */
+/** Opens a second, independent reading of a feed's input, which prints no note twice. A pipe has none. */
+export type FeedPreview = () => Promise<RecordFeed>
+
+/** Shows all rows of a feed to a function, and appends none. */
+export function walkFeed(feed: RecordFeed, add: (rows: InputRows) => void): Promise<void> {
+  const nothing = (): undefined => undefined
+  return feed({ hasPending: false, add, appendReady: nothing, flush: nothing })
+}
+
+/** The result of an append, and what ended it early. After a failure, the totals are those of the records that stay. */
 export interface AppendOutcome<T> {
   readonly totals: T
   readonly failure?: unknown

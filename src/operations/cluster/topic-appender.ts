@@ -198,7 +198,7 @@ export class TopicAppender implements RecordSink {
 }
 
 /** Every client reads gzip, and zstd finds repetitions that are further apart. */
-function fitted(bytes: Buffer, maxBytes: number): Buffer {
+export function fitted(bytes: Buffer, maxBytes: number): Buffer {
   if (bytes.length <= maxBytes) return bytes
   const batch = batchAt(bytes)
   assert(batch instanceof RecordBatch)

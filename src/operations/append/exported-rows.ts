@@ -1,0 +1,168 @@
+import { memoized } from '../../base/collections/memoized.ts'
+import { TableFiller } from '../../formats/input/table-filler.ts'
+import type { InputRecord, InputRows, InputTable } from '../../records/input-table.ts'
+import { parsePartitionFolder, type TopicPartition } from '../../storage/index.ts'
+import {
+  defaultPartitioner,
+  misplacedRecord,
+  type Partitioner,
+  type PartitionerFactory,
+} from './partitioner.ts'
+import { type FeedPreview, type RecordFeed, type RecordSink, walkFeed } from './sink.ts'
+
+/** So much of a pipe is held back to see how many partitions its rows come from. */
+const MAX_HELD_BYTES = 16 * 1024 * 1024
+/** An estimate of the memory that a held record takes beside its bytes. */
+const RECORD_OBJECT_BYTES = 256
+
+/** What chooses the partition of a row: the one that it names, its key, or both if they agree. */
+type Rule = 'row' | 'key' | 'both'
+
+interface Target {
+  readonly topic: string
+  readonly partitions: number
+  readonly isEmpty: boolean
+  readonly byKey: Partitioner
+}
+
+/**
+ * Chooses the partitions of an import that names no partitioner. The producers of a topic may hash keys in another way than
+ * Kafka's own, so a new value must go where the old one is. The rules compare the topic with the highest partition of the rows.
+ *
+ *   the topic has   their topic's name         another name
+ *   as many         row                        both; key if it is empty
+ *   fewer           key                        key
+ *   more            both; key if it is empty   key
+ */
+export class ExportedRows {
+  /** One above the highest partition of each topic of the rows. */
+  readonly #counts = new Map<string, number>()
+  /** Whether the counts are those of the whole input, of a long pipe's beginning, or are still being taken. */
+  #counted: 'all' | 'some' | undefined
+  #target: Target | undefined
+  readonly #parse = memoized(parsePartitionFolder)
+  #lastName: string | undefined
+  #lastOrigin: TopicPartition | undefined
+
+  readonly partitioner: PartitionerFactory = (options) => {
+    const { topic, partitions } = options
+    const byKey = defaultPartitioner(options)
+    const isEmpty = options.isEmpty?.() === true
+    const target = (this.#target = { topic, partitions, isEmpty, byKey })
+    return {
+      mayRefuse: [...this.#counts.keys()].some((each) => this.#ruleOf(each, target) === 'both'),
+      partitionFor: (table, row, hasRoom) => {
+        const from = this.#originOf(table, row)
+        const rule = from === undefined ? 'key' : this.#ruleOf(from.topic, target)
+        if (from !== undefined && rule === 'row') return from.partition
+        const partition = byKey.partitionFor(table, row, hasRoom)
+        if (rule !== 'both' || partition === from?.partition || !table.hasKey(row)) return partition
+        throw misplacedRecord(
+          table.placeOf(row),
+          `comes from ${table.partitionOf(row)}, but its key leads to ${topic}-${partition}`,
+          '--partitioner exported returns the records to their partitions, and --partitioner murmur2 places them by their keys',
+        )
+      },
+    }
+  }
+
+  /** Before the rows are counted, only those pass on whose partition all rules agree. */
+  #ruleOf(from: string, { topic, partitions, isEmpty }: Target): Rule {
+    const count = this.#counts.get(from) ?? 0
+    if (this.#counted === undefined || count > partitions) return 'key'
+    const isAlike = count === partitions && this.#counted === 'all'
+    if (from === topic && isAlike) return 'row'
+    return (from === topic || isAlike) && !isEmpty ? 'both' : 'key'
+  }
+
+  /** The same reading of the input, which also counts the partitions of its rows. */
+  counting(preview: FeedPreview): FeedPreview {
+    return async () => {
+      const feed = await preview()
+      return async (sink) => {
+        await walkFeed(feed, (rows) => {
+          this.#count(rows)
+          sink.add(rows)
+        })
+        this.#counted = 'all'
+      }
+    }
+  }
+
+  /**
+   * The same feed, which holds rows back from the first one whose partition depends on the count until that is known. So an input
+   * whose keys agree with its partitions is read only once.
+   * @param preview undefined for a pipe
+   */
+  holding(feed: RecordFeed, preview: FeedPreview | undefined): RecordFeed {
+    return (sink) => {
+      const target = this.#target
+      return feed(
+        target === undefined || target.partitions === 1
+          ? sink
+          : this.#holding(sink, target, preview),
+      )
+    }
+  }
+
+  #holding(sink: RecordSink, target: Target, preview: FeedPreview | undefined): RecordSink {
+    const held: InputRecord[] = []
+    let heldBytes = 0
+    const release = async (isEnd: boolean): Promise<void> => {
+      const isDue = isEnd || preview !== undefined || heldBytes >= MAX_HELD_BYTES
+      if (held.length === 0 || !isDue) return
+      const records = held.splice(0)
+      if (preview !== undefined) await walkFeed(await preview(), (rows) => this.#count(rows))
+      this.#counted = isEnd || preview !== undefined ? 'all' : 'some'
+      for (const rows of new TableFiller().rowsOf(records)) sink.add(rows)
+    }
+    return {
+      get hasPending() {
+        return held.length > 0 || sink.hasPending
+      },
+      add: (rows) => {
+        if (this.#counted !== undefined) return sink.add(rows)
+        const { table, start, end } = rows
+        if (preview === undefined) this.#count(rows)
+        let row = start
+        while (held.length === 0 && row < end && !this.#isInDoubt(table, row, target)) row++
+        if (row > start) sink.add({ table, start, end: row })
+        for (; row < end; row++) {
+          const timestamp = table.timestampOf(row) ?? table.defaultTimestamp
+          held.push({ ...table.recordAt(row), timestamp, place: table.placeOf(row) })
+          heldBytes += table.fieldsSize(row) + RECORD_OBJECT_BYTES
+        }
+      },
+      appendReady: () => release(false).then(() => sink.appendReady()),
+      flush: () => release(true).then(() => sink.flush()),
+    }
+  }
+
+  #isInDoubt(table: InputTable, row: number, { topic, isEmpty, byKey }: Target): boolean {
+    const from = this.#originOf(table, row)
+    if (from === undefined || (from.topic !== topic && isEmpty)) return false
+    if (!table.hasKey(row)) return from.topic === topic
+    return byKey.partitionFor(table, row, hasRoom) !== from.partition
+  }
+
+  #count({ table, start, end }: InputRows): void {
+    let last: TopicPartition | undefined
+    for (let row = start; row < end; row++) {
+      const from = this.#originOf(table, row)
+      if (from === undefined || from === last) continue
+      last = from
+      this.#counts.set(from.topic, Math.max(this.#counts.get(from.topic) ?? 0, from.partition + 1))
+    }
+  }
+
+  #originOf(table: InputTable, row: number): TopicPartition | undefined {
+    const name = table.partitionOf(row)
+    if (name !== this.#lastName) this.#lastOrigin = this.#parse((this.#lastName = name) ?? '')
+    return this.#lastOrigin
+  }
+}
+
+/** A key decides without asking for room. */
+function hasRoom(): boolean {
+  return true
+}
