@@ -1,13 +1,14 @@
 import { memoized } from '../../base/collections/memoized.ts'
 import { TableFiller } from '../../formats/input/table-filler.ts'
-import type { InputRecord, InputRows, InputTable } from '../../records/input-table.ts'
-import { parsePartitionFolder, type TopicPartition } from '../../storage/index.ts'
 import {
-  defaultPartitioner,
-  misplacedRecord,
-  type Partitioner,
-  type PartitionerFactory,
-} from './partitioner.ts'
+  type InputRecord,
+  type InputRows,
+  type InputTable,
+  KEY,
+} from '../../records/input-table.ts'
+import { partitionForKey } from '../../records/murmur2.ts'
+import { parsePartitionFolder, type TopicPartition } from '../../storage/index.ts'
+import { defaultPartitioner, misplacedRecord, type PartitionerFactory } from './partitioner.ts'
 import { type FeedPreview, type RecordFeed, type RecordSink, walkFeed } from './sink.ts'
 
 /** So much of a pipe is held back to see how many partitions its rows come from. */
@@ -15,24 +16,31 @@ const MAX_HELD_BYTES = 16 * 1024 * 1024
 /** An estimate of the memory that a held record takes beside its bytes. */
 const RECORD_OBJECT_BYTES = 256
 
-/** What chooses the partition of a row: the one that it names, its key, or both if they agree. */
-type Rule = 'row' | 'key' | 'both'
+/**
+ * What chooses the partition of a row:
+ *
+ *   row     the partition that it names
+ *   key     its key
+ *   both    its key, which must lead to that partition
+ *   rehash  its key, which must lead to that partition here or in the row's own topic. A key with rows in several partitions
+ *           does not, and its old value might end up last.
+ */
+type Rule = 'row' | 'key' | 'both' | 'rehash'
 
 interface Target {
   readonly topic: string
   readonly partitions: number
   readonly isEmpty: boolean
-  readonly byKey: Partitioner
 }
 
 /**
  * Chooses the partitions of an import that names no partitioner. The producers of a topic may hash keys in another way than
  * Kafka's own, so a new value must go where the old one is. The rules compare the topic with the highest partition of the rows.
  *
- *   the topic has   their topic's name         another name
- *   as many         row                        both; key if it is empty
- *   fewer           key                        key
- *   more            both; key if it is empty   key
+ *   the topic has   their topic's name            another name
+ *   as many         row                           both; key if it is empty
+ *   fewer           key                           key
+ *   more            both; rehash if it is empty   key
  */
 export class ExportedRows {
   /** One above the highest partition of each topic of the rows. */
@@ -48,15 +56,20 @@ export class ExportedRows {
     const { topic, partitions } = options
     const byKey = defaultPartitioner(options)
     const isEmpty = options.isEmpty?.() === true
-    const target = (this.#target = { topic, partitions, isEmpty, byKey })
+    const target = (this.#target = { topic, partitions, isEmpty })
     return {
-      mayRefuse: [...this.#counts.keys()].some((each) => this.#ruleOf(each, target) === 'both'),
+      mayRefuse: [...this.#counts.keys()].some((each) =>
+        ['both', 'rehash'].includes(this.#ruleOf(each, target)),
+      ),
       partitionFor: (table, row, hasRoom) => {
         const from = this.#originOf(table, row)
         const rule = from === undefined ? 'key' : this.#ruleOf(from.topic, target)
         if (from !== undefined && rule === 'row') return from.partition
         const partition = byKey.partitionFor(table, row, hasRoom)
-        if (rule !== 'both' || partition === from?.partition || !table.hasKey(row)) return partition
+        if (from === undefined || rule === 'key' || !table.hasKey(row)) return partition
+        if (partition === from.partition) return partition
+        const count = this.#counts.get(from.topic)
+        if (rule === 'rehash' && hashed(table, row, count) === from.partition) return partition
         throw misplacedRecord(
           table.placeOf(row),
           `comes from ${table.partitionOf(row)}, but its key leads to ${topic}-${partition}`,
@@ -71,8 +84,9 @@ export class ExportedRows {
     const count = this.#counts.get(from) ?? 0
     if (this.#counted === undefined || count > partitions) return 'key'
     const isAlike = count === partitions && this.#counted === 'all'
-    if (from === topic && isAlike) return 'row'
-    return (from === topic || isAlike) && !isEmpty ? 'both' : 'key'
+    if (from !== topic) return isAlike && !isEmpty ? 'both' : 'key'
+    if (isAlike) return 'row'
+    return isEmpty && this.#counted === 'all' ? 'rehash' : 'both'
   }
 
   /** The same reading of the input, which also counts the partitions of its rows. */
@@ -138,11 +152,11 @@ export class ExportedRows {
     }
   }
 
-  #isInDoubt(table: InputTable, row: number, { topic, isEmpty, byKey }: Target): boolean {
+  #isInDoubt(table: InputTable, row: number, { topic, partitions, isEmpty }: Target): boolean {
     const from = this.#originOf(table, row)
     if (from === undefined || (from.topic !== topic && isEmpty)) return false
     if (!table.hasKey(row)) return from.topic === topic
-    return byKey.partitionFor(table, row, hasRoom) !== from.partition
+    return hashed(table, row, partitions) !== from.partition
   }
 
   #count({ table, start, end }: InputRows): void {
@@ -162,7 +176,13 @@ export class ExportedRows {
   }
 }
 
-/** A key decides without asking for room. */
-function hasRoom(): boolean {
-  return true
+/** Where Kafka's producer puts a row that has a key. */
+function hashed(table: InputTable, row: number, partitions = 1): number {
+  const start = table.startOf(row, KEY)
+  return partitionForKey(
+    table.sourceOf(row, KEY).bytes,
+    partitions,
+    start,
+    start + table.lengthOf(row, KEY),
+  )
 }

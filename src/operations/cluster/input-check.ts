@@ -2,6 +2,7 @@ import { HIGH_WATERMARK, listOffsets, LOG_START } from '../../client/list-offset
 import type { Cluster } from '../../client/cluster.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { RecordTooLargeError } from '../../base/errors.ts'
 import { NO_TIMESTAMP } from '../../records/batch.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import { type InputPlace, namingInput } from '../../records/input-place.ts'
@@ -9,6 +10,7 @@ import type { InputRecord, InputRows, InputTable } from '../../records/input-tab
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
   type ConfigProperties,
+  ensureFitsSegment,
   type LogConfig,
   parseLogConfig,
   planLeaderAppend,
@@ -28,6 +30,8 @@ const LIMITS = [
 ]
 /** The header of a batch and the numbers before the key of its only record take at most so many bytes. */
 const BATCH_OVERHEAD_BYTES = RECORD_BATCH_OVERHEAD + 8
+const SIZE_HINT =
+  'the limit counts the bytes after compression: raise it with --config max.message.bytes=…, or try --compression zstd'
 
 interface KeptRecord extends InputRecord {
   readonly timestamp: bigint
@@ -140,15 +144,13 @@ class TopicLimits {
       'message.timestamp.after.max.ms': difference,
       ...Object.fromEntries(Object.entries(configs).filter(([name]) => LIMITS.includes(name))),
     })
-    const maxMessageBytes = Math.min(
-      config.maxMessageBytes,
-      Number(configs['segment.bytes'] ?? Infinity),
-    )
+    const segmentBytes = Number(configs['segment.bytes'] ?? Infinity)
+    const maxBytes = Math.min(config.maxMessageBytes, segmentBytes)
     const isPlain =
       options.compressionType === 'none' && ['producer', 'none'].includes(config.compressionType)
     // A codec makes random bytes a little longer.
-    this.safeBytes = isPlain ? maxMessageBytes : maxMessageBytes - (maxMessageBytes >> 4) - 64
-    this.#config = { ...config, maxMessageBytes }
+    this.safeBytes = isPlain ? maxBytes : maxBytes - (maxBytes >> 4) - 64
+    this.#config = { ...config, segmentBytes }
     this.#check = check
     this.#options = options
   }
@@ -158,17 +160,22 @@ class TopicLimits {
     const builder = new BatchBuilder({ compressionType, allowsBefore1970: true })
     builder.append(record.timestamp, record)
     try {
-      planLeaderAppend(fitted(builder.build() ?? Buffer.alloc(0), compressAboveBytes), {
-        config: this.#config,
-        origin: 'client',
-        leaderEpoch: 0,
-        logEndOffset: 0n,
-        now: this.#check.nowMs,
-        maxDecompressedBytes: undefined,
-        topicPartition: this.#check.topic,
-      })
+      const plan = planLeaderAppend(
+        fitted(builder.build() ?? Buffer.alloc(0), compressAboveBytes),
+        {
+          config: this.#config,
+          origin: 'client',
+          leaderEpoch: 0,
+          logEndOffset: 0n,
+          now: this.#check.nowMs,
+          maxDecompressedBytes: undefined,
+          topicPartition: this.#check.topic,
+        },
+      )
+      if (plan !== undefined) ensureFitsSegment({ config: this.#config }, plan)
     } catch (error) {
-      throw namingInput(error, record.place, 1)
+      const named = namingInput(error, record.place, 1)
+      throw named instanceof RecordTooLargeError ? Object.assign(named, { hint: SIZE_HINT }) : named
     }
   }
 }

@@ -9,7 +9,7 @@ const QUEUED_BYTES = 32 * 1024 * 1024
 /** A larger queue would leave the processor's cache. */
 const MAX_QUEUE_BYTES = 256 * 1024
 /** Only so many logs have files open while their records wait. */
-const MAX_OPEN_LOGS = 16
+const MAX_OPEN_LOGS = 8
 /** What is ready is appended whenever so many bytes were read. */
 const APPEND_EVERY_BYTES = 256 * 1024
 

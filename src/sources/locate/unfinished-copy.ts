@@ -109,6 +109,6 @@ function refuseAny(shown: string, [copy]: readonly UnfinishedCopy[]): void {
   if (copy === undefined) return
   throw new NotAPartitionError(`the copy in ${shown} is unfinished`, {
     file: shown,
-    hint: `wait for the command that writes it, or run that command again; without ${copy.path} it is taken as it is`,
+    hint: `wait for the command that writes it, or run that command again; to take the copy as it is, remove ${copy.path}`,
   })
 }

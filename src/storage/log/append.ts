@@ -240,7 +240,7 @@ class GatheredAppends {
 }
 
 /** Throws RecordListTooLargeError for an append that no segment can hold. */
-export function ensureFitsSegment(state: LogState, { bytes }: AppendPlan): void {
+export function ensureFitsSegment(state: Pick<LogState, 'config'>, { bytes }: AppendPlan): void {
   const { segmentBytes } = state.config
   if (bytes.length > segmentBytes) {
     throw new RecordListTooLargeError(
