@@ -194,6 +194,8 @@ describe('with _schemas', () => {
     const file = log.file('a.csv', `a\n${cell}\nX\n`)
     const run = await runCommand(Import, [log.dir, file, '--value-subject', 'orders-value'])
     expect(run.stderr).toContain('line 3: the field "a"')
+    const valid = log.file('b.csv', `a\n${cell}\n`)
+    await runCommand(Import, [log.dir, valid, '--value-subject', 'orders-value'])
     const read = await runCommand(Read, [log.dir, '--value-decoder', decoder, '--template', '%s'])
     expect(read.output).toBe(`{"a":${json}}`)
   })
