@@ -129,7 +129,7 @@ describe('a table', () => {
     const log = new SchemaLog('avro', avroRecord({ id: 'int' }))
     const run = await log.import(log.file('a.csv', 'id\n1\n'), log.file('b.csv', 'id\n2\nx\n'))
     expect(run.stderr).toContain('b.csv, line 3: the field "id"')
-    expect(await log.values()).toEqual(['{"id":1}', '{"id":2}'])
+    expect(existsSync(log.dir)).toBe(false)
   })
 })
 
