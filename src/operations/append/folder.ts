@@ -18,6 +18,7 @@ import { defaultNotes } from './default-notes.ts'
 import { isDryRun } from './dry-run.ts'
 import { type LeaderOptions, openAsLeader } from './leader.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
+import { takeBack } from './take-back.ts'
 import { unenforcedNotes } from './unenforced-configs.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 
@@ -55,6 +56,8 @@ export interface FolderAppendOptions {
   readonly compressionType: CompressionType
   readonly producer?: AppendProducer | undefined
   readonly fsync: 'never' | 'batch' | 'end'
+  /** Whether the records that were appended before a failure are removed again. By default they stay. */
+  readonly takesBack?: ((failure: unknown) => boolean) | undefined
   /** Called with what opening the log repaired, and the path that keeps the bytes that it cut. */
   readonly onNote: (text: string) => void
 }
@@ -154,8 +157,10 @@ export class FolderAppender {
     } catch (error) {
       problem = error
     }
-    const { totals } = this.appender
+    let { totals } = this.appender
     try {
+      if (problem !== undefined && this.#options.takesBack?.(problem) === true)
+        totals = takeBack(this.log, totals)
       if (problem !== undefined && totals.firstOffset === null) writer.discard()
       else writer.close({ flush: fsync !== 'never', isOnlyReplica: this.#isOnlyReplica })
     } catch (error) {

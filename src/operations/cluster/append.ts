@@ -1,11 +1,18 @@
 import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
-import { unlessRefused } from '../../client/refusal.ts'
+import { isOfCluster, unlessRefused } from '../../client/refusal.ts'
 import { describeTopicConfigs } from '../../client/topic-admin.ts'
 import { BrokerRefusedError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
-import type { AppendOutcome, PartitionTotals, RecordFeed } from '../append/sink.ts'
+import {
+  type AppendOutcome,
+  type FeedPreview,
+  type PartitionTotals,
+  type RecordFeed,
+  walkFeed,
+} from '../append/sink.ts'
 import { configureTopic } from './configure-topic.ts'
 import { CopyNotes } from './copy-notes.ts'
+import { checkInput, InputSurvey } from './input-check.ts'
 import { TopicAppender, type TopicAppenderOptions } from './topic-appender.ts'
 
 type TopicTarget = ClusterOptions & { readonly topic: string }
@@ -17,6 +24,7 @@ export interface ClusterCopyOptions extends TopicAppenderOptions {
   /** The user chose no codec, so a record that is too large for the topic may be compressed. */
   readonly mayCompress: boolean
   readonly isSourceCompacted?: boolean
+  readonly preview?: FeedPreview | undefined
   readonly nowMs: bigint
   readonly onNote: (text: string) => void
 }
@@ -37,17 +45,29 @@ export function copyToCluster(
   feed: RecordFeed,
 ): Promise<Outcome> {
   const { topic } = target
-  const { isSourceCompacted = false, nowMs, onNote } = options
+  const { isSourceCompacted = false, preview, nowMs, onNote } = options
   return withCluster(target, async (cluster) => {
+    const survey = new InputSurvey()
+    try {
+      if (preview !== undefined) await walkFeed(await preview(), survey.add)
+    } catch (failure) {
+      return { totals: [], failure }
+    }
     await configureTopic(cluster, { topic, partition: options.partition }, options.configs, onNote)
     await cluster.leadersOf(topic, { create: true })
     const configs = (await unlessRefused(describeTopicConfigs(cluster, topic)))?.effective
     const notes = new CopyNotes({ topic, configs, isSourceCompacted, nowMs })
     const maxBytes = options.mayCompress ? configs?.['max.message.bytes'] : undefined
-    const watched: TopicAppenderOptions = {
+    let watched: TopicAppenderOptions = {
       ...options,
       compressAboveBytes: Number(maxBytes ?? Infinity),
       onRecord: (timestamp, from, to) => notes.add(timestamp, from, to),
+    }
+    try {
+      watched = await checkInput(cluster, { topic, configs, nowMs, preview, survey }, watched)
+    } catch (failure) {
+      if (isOfCluster(failure)) throw failure
+      return { totals: [], failure }
     }
     const outcome = await append(cluster, topic, watched, feed)
     for (const text of notes.notes(outcome.totals)) onNote(text)

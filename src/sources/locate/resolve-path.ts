@@ -29,6 +29,7 @@ import {
 } from '../../internal-topics/placement/node-layout.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
+import { refuseUnfinished, refuseUnfinishedAmong } from './unfinished-copy.ts'
 import { logNamesIn, unlisted } from '../scan/partition-listing.ts'
 
 /** Nothing exists at the path in `file`. */
@@ -129,10 +130,12 @@ export function resolvePath(
   const found = follow(fs, path)
   if (found.isFile) {
     refuseRedpanda(path, [basename(found.absolute)])
+    refuseUnfinished(fs, dirname(found.shown), dirname(found.absolute))
     return filePath(fs, found, nodes)
   }
   const { absolute, shown } = found
   const names = fs.list(absolute)
+  refuseUnfinished(fs, shown, absolute)
   const partition = (): PartitionPath =>
     partitionPath(fs, absolute, shown, nodes(dirname(absolute)), { names, namedPaths })
   if (names.some((name) => isSegmentFile(fs, absolute, name))) return partition()
@@ -140,6 +143,7 @@ export function resolvePath(
   const hasFiles = names.some((name) => parseFileName(name) !== undefined)
   if (!isDataRoot(fs, absolute)) {
     if (looksLikePartition && hasFiles) return partition()
+    refuseUnfinishedAmong(fs, { dir: absolute, shown }, names)
     if (!names.some((name) => holdsFiles(fs, absolute, name))) {
       const isInRoot = looksLikePartition && dataRootOf(fs, absolute) !== undefined
       if (hasFiles || isInRoot) return partition()
