@@ -192,6 +192,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
           configs: folderOptions.config,
           mayCompress: false,
           preview,
+          keepsEarlier: true,
           now,
           onNote,
         }

@@ -1,16 +1,31 @@
 import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
-import { BrokerRefusedError } from '../../base/errors.ts'
-import type { AppendOutcome, PartitionTotals, RecordFeed } from '../append/sink.ts'
+import { isOfCluster } from '../../client/refusal.ts'
+import { BrokerRefusedError, InvalidInputError } from '../../base/errors.ts'
+import type { ConfigProperties } from '../../storage/index.ts'
+import {
+  type AppendOutcome,
+  type FeedPreview,
+  type PartitionTotals,
+  type RecordFeed,
+  walkFeed,
+} from '../append/sink.ts'
 import { type DestinationOptions, DestinationTopic } from './destination-topic.ts'
+import { checkInput } from './input-check.ts'
+import { InputSurvey } from './input-survey.ts'
 import { MovedRecords } from './moved-records.ts'
 import { TopicAppender, type TopicAppenderOptions } from './topic-appender.ts'
 
 type TopicTarget = ClusterOptions & { readonly topic: string }
 type Outcome = AppendOutcome<readonly PartitionTotals[]>
 
-export interface ClusterCopyOptions extends TopicAppenderOptions, DestinationOptions {
+export interface ClusterCopyOptions
+  extends TopicAppenderOptions, Omit<DestinationOptions, 'survey' | 'check'> {
   /** The user chose no codec, so a record that is too large for the topic may be compressed. */
   readonly mayCompress: boolean
+  /** Undefined for a pipe. */
+  readonly preview: FeedPreview | undefined
+  /** The records before a bad one are sent, as by a producer, so the preview only shows how old they are. */
+  readonly keepsEarlier?: boolean
 }
 
 /** Connects to a cluster and appends records to a topic. Throws BrokerUnreachableError, BrokerRefusedError. */
@@ -32,14 +47,38 @@ export function copyToCluster(
   feed: RecordFeed,
 ): Promise<Outcome> {
   const { topic } = target
+  const { preview, keepsEarlier = false } = options
   return withCluster(target, async (cluster) => {
-    const destination = await DestinationTopic.prepare(cluster, topic, options)
+    const input = preview && { preview, survey: new InputSurvey() }
+    try {
+      if (input !== undefined) await walkFeed(await input.preview(), input.survey.add)
+    } catch (failure) {
+      if (!(keepsEarlier && failure instanceof InvalidInputError)) return { totals: [], failure }
+    }
     const moved = new MovedRecords()
-    const maxBytes = options.mayCompress ? destination.configs['max.message.bytes'] : undefined
-    const watched: TopicAppenderOptions = {
+    let watched: TopicAppenderOptions = {
       ...options,
-      compressAboveBytes: Number(maxBytes ?? Infinity),
-      onRecord: (_, from, to) => moved.add(from, to),
+      onRecord: (from, to) => moved.add(from, to),
+    }
+    let rejection: unknown
+    const check = async (configs: ConfigProperties | undefined): Promise<void> => {
+      const maxBytes = options.mayCompress ? configs?.['max.message.bytes'] : undefined
+      const given = { ...watched, compressAboveBytes: Number(maxBytes ?? Infinity) }
+      watched = await checkInput(
+        cluster,
+        { topic, configs, nowMs: options.now(), input: keepsEarlier ? undefined : input },
+        given,
+      ).catch((error: unknown) => {
+        if (!isOfCluster(error)) rejection = error
+        throw error
+      })
+    }
+    let destination: DestinationTopic
+    try {
+      destination = await DestinationTopic.prepare(cluster, topic, { ...options, survey: input?.survey, check })
+    } catch (failure) {
+      if (failure === rejection) return { totals: [], failure }
+      throw failure
     }
     const outcome = await append(cluster, topic, watched, (sink) => feed(destination.guard(sink)))
     const { totals } = outcome

@@ -1,4 +1,4 @@
-import { BrokerRefusedError, InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
+import { BrokerRefusedError, InvalidArgumentError } from '../../base/errors.ts'
 import { type Cluster, isRetriable } from '../../client/cluster.ts'
 import { unlessRefused } from '../../client/refusal.ts'
 import {
@@ -19,8 +19,9 @@ import {
 import type { CompressionType } from '../../records/compression.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
-import type { RecordFeed, RecordSink } from '../append/sink.ts'
+import type { RecordSink } from '../append/sink.ts'
 import { changeNotes, createIfMissing, planChanges, setConfigs } from './configure-topic.ts'
+import { extentOf, type InputSurvey } from './input-survey.ts'
 import { PausingSink } from './pausing-sink.ts'
 import { type Excess, RetentionLimits } from './retention-limits.ts'
 import type { SourceCompaction } from './source-compaction.ts'
@@ -32,8 +33,10 @@ export interface DestinationOptions {
   /** Those of `--config`. */
   readonly configs: ConfigProperties
   readonly sourceCompaction?: SourceCompaction | undefined
-  /** A second, independent reading of the input; undefined for a pipe. */
-  readonly preview?: (() => Promise<RecordFeed>) | undefined
+  /** Of the whole input; undefined for a pipe. */
+  readonly survey: InputSurvey | undefined
+  /** Throws if the topic would reject a record with these configs, which are undefined if the user may not see them. */
+  readonly check: (configs: ConfigProperties | undefined) => Promise<void>
   readonly now: () => bigint
   readonly onNote: (text: string) => void
 }
@@ -69,7 +72,7 @@ export class DestinationTopic {
 
   /**
    * Creates or configures the topic. An existing one is changed only after all checks.
-   * @throws InvalidArgumentError if it would not keep its own records or those of the preview, and BrokerRefusedError
+   * @throws InvalidArgumentError if it would not keep its own records or those of the survey, and BrokerRefusedError
    */
   static async prepare(
     cluster: Cluster,
@@ -90,7 +93,7 @@ export class DestinationTopic {
     return this.#described?.effective ?? {}
   }
 
-  /** The sink through which the records go. It throws InvalidArgumentError for an old record that no preview has shown. */
+  /** The sink through which the records go. It throws InvalidArgumentError for an old record that no survey has shown. */
   guard(sink: RecordSink): RecordSink {
     let check = this.#arrivalCheck()
     return new PausingSink(sink, {
@@ -109,7 +112,8 @@ export class DestinationTopic {
     const changes = retentionOff(this.configs, this.#chosenLimits(this.configs))
     this.#objection = await this.#objectionTo(changes)
     this.#mayTurnOff = this.#objection === undefined && Object.keys(changes).length > 0
-    if (!this.#mayTurnOff) await this.#checkPreview(this.configs)
+    await this.#options.check(this.#described?.effective)
+    if (!this.#mayTurnOff) this.#checkSurvey(this.configs)
     else if (wantsCompaction && !isCompacted) await this.#turnOff()
     if (wantsCompaction) this.#noteLostCompaction()
   }
@@ -119,19 +123,18 @@ export class DestinationTopic {
     const changes = { ...configs, ...this.#options.configs }
     if (isGuess || (await this.#objectionTo(changes)) !== undefined) return false
     // A topic that was made compacted later may have records without a key, which it would not take now.
-    const keyless = await this.#findInPreview(({ table, start, end }) => {
-      for (let row = start; row < end; row++) if (!table.hasKey(row)) return row
-      return undefined
-    })
-    if (keyless === undefined) await this.#set(changes)
-    return keyless === undefined
+    if (this.#options.survey?.hasKeyless === true) return false
+    await this.#set(changes)
+    return true
   }
 
   async #prepareExisting(): Promise<void> {
     const { configs: given, sourceCompaction, onNote } = this.#options
     const before = this.#described
     const changes = await planChanges(this.#cluster, this.#name, given, this.configs, onNote)
-    await this.#checkPreview({ ...this.configs, ...changes })
+    const after = { ...this.configs, ...changes }
+    await this.#options.check(before && after)
+    this.#checkSurvey(after)
     await this.#set(changes)
     for (const text of changeNotes(this.#name, changes, { before, after: this.#described }))
       onNote(text)
@@ -147,14 +150,14 @@ export class DestinationTopic {
       )
   }
 
-  async #checkPreview(configs: ConfigProperties): Promise<void> {
+  #checkSurvey(configs: ConfigProperties): void {
     // The size of compressed batches is not known beforehand.
     const isPlain =
       this.#options.compressionType === 'none' &&
       ['producer', 'uncompressed'].includes(configs['compression.type'] ?? 'producer')
     const limits = this.#enforcedLimits(configs, isPlain ? this.#partitionCount : Infinity)
-    if (this.#described === undefined || limits.isUnlimited) return
-    const excess = await this.#findInPreview((rows) => limits.findExcess(rows))
+    const { survey } = this.#options
+    const excess = this.#described && survey && limits.findExcess(survey)
     if (excess !== undefined) throw this.#refusal('no record was sent', excess)
   }
 
@@ -169,11 +172,12 @@ export class DestinationTopic {
         ? new RetentionLimits(configs, this.#partitionCount, now)
         : undefined
     return (rows) => {
-      const excess = enforced.findExcess(rows)
+      const extent = extentOf(rows)
+      const excess = enforced.findExcess(extent)
       if (excess !== undefined && this.#mayTurnOff) return true
       if (excess !== undefined && this.#described !== undefined)
         throw this.#refusal('the remaining records were not sent', excess)
-      const accepted = noted?.findExcess(rows)
+      const accepted = noted?.findExcess(extent)
       if (accepted === undefined) return false
       noted = undefined
       onNote(`retention may soon delete records, because ${this.#excessText(accepted)}`)
@@ -220,25 +224,6 @@ export class DestinationTopic {
       if (error instanceof BrokerRefusedError && !isRetriable(error)) return error.message
       throw error
     }
-  }
-
-  /** Reads the preview up to the first rows in which something is found. */
-  async #findInPreview<T>(find: (rows: InputRows) => T | undefined): Promise<T | undefined> {
-    const feed = await this.#options.preview?.()
-    const end = new Error('the preview is not needed any more')
-    let found: T | undefined
-    const add = (rows: InputRows): void => {
-      found = find(rows)
-      if (found !== undefined) throw end
-    }
-    const nothing = (): undefined => undefined
-    try {
-      await feed?.({ hasPending: false, add, appendReady: nothing, flush: nothing })
-    } catch (error) {
-      // The append ends at an invalid row too, and reports it.
-      if (error !== end && !(error instanceof InvalidInputError)) throw error
-    }
-    return found
   }
 
   #excessText({ name, value, reason }: Excess): string {

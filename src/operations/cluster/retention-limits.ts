@@ -1,7 +1,7 @@
 import { hasPolicy } from '../../internal-topics/placement/destination-configs.ts'
-import type { InputRows } from '../../records/input-table.ts'
 import { timestampText } from '../../sources/scan/segment-age.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
+import type { Extent } from './input-survey.ts'
 
 const DAY_MS = 86_400_000n
 
@@ -38,36 +38,22 @@ export class RetentionLimits {
     this.#now = now
   }
 
-  get isUnlimited(): boolean {
-    return this.#retentionMs < 0n && this.#bytesLeft === Infinity
+  /** Takes each record once. */
+  findExcess({ oldestTime, bytes }: Extent): Excess | undefined {
+    return this.#findOld(oldestTime) ?? this.#findTooMany(bytes)
   }
 
-  /** Takes each row once. */
-  findExcess(rows: InputRows): Excess | undefined {
-    return this.#findOld(rows) ?? this.#findTooMany(rows)
-  }
-
-  /**
-   * A record is old if it has expired, or will within a day and a tenth of its time. One without a timestamp of its own gets the
-   * present or the time that the user has named, and is never old.
-   */
-  #findOld({ table, start, end }: InputRows): Excess | undefined {
+  /** A record is old if it has expired, or will within a day and a tenth of its time. */
+  #findOld(timestamp: bigint): Excess | undefined {
     const retentionMs = this.#retentionMs
-    if (retentionMs < 0n || table.isUniform) return undefined
     const marginMs = retentionMs / 10n < DAY_MS ? retentionMs / 10n : DAY_MS
-    const oldest = this.#now() - retentionMs + marginMs
-    for (let row = start; row < end; row++) {
-      const timestamp = table.timestampOf(row)
-      if (timestamp === undefined || timestamp >= oldest || timestamp < 0n) continue
-      const reason = `a record is from ${timestampText(timestamp)}`
-      return { name: 'retention.ms', value: String(retentionMs), reason }
-    }
-    return undefined
+    if (retentionMs < 0n || timestamp >= this.#now() - retentionMs + marginMs) return undefined
+    const reason = `a record is from ${timestampText(timestamp)}`
+    return { name: 'retention.ms', value: String(retentionMs), reason }
   }
 
-  #findTooMany({ table, start, end }: InputRows): Excess | undefined {
-    if (this.#bytesLeft === Infinity) return undefined
-    for (let row = start; row < end; row++) this.#bytesLeft -= table.fieldsSize(row)
+  #findTooMany(bytes: number): Excess | undefined {
+    this.#bytesLeft -= bytes
     if (this.#bytesLeft >= 0) return undefined
     const value = String(this.#retentionBytes)
     return { name: 'retention.bytes', value, reason: 'the records take more bytes' }

@@ -32,7 +32,7 @@ export interface TopicAppenderOptions {
   /** A record whose batch is larger is compressed, if that makes it fit. */
   readonly compressAboveBytes?: number | undefined
   /** Called for each record, with the partition that the partitioner chose. */
-  readonly onRecord?: (timestamp: bigint, from: string | undefined, to: number | undefined) => void
+  readonly onRecord?: (from: string | undefined, to: number | undefined) => void
 }
 
 /** The input is not read while more than this waits to be acknowledged. */
@@ -131,7 +131,7 @@ export class TopicAppender implements RecordSink {
       for (let row = start; row < end; row++) {
         const to =
           partition === undefined ? this.#partitioner.partitionFor(table, row, hasRoom) : undefined
-        onRecord?.(table.timestampOf(row) ?? table.defaultTimestamp, table.partitionOf(row), to)
+        onRecord?.(table.partitionOf(row), to)
         const lane = this.#lane(to ?? 0)
         if (lane.rows.push(row) === 1) chosen.push(lane)
       }
@@ -198,7 +198,7 @@ export class TopicAppender implements RecordSink {
 }
 
 /** Every client reads gzip, and zstd finds repetitions that are further apart. */
-function fitted(bytes: Buffer, maxBytes: number): Buffer {
+export function fitted(bytes: Buffer, maxBytes: number): Buffer {
   if (bytes.length <= maxBytes) return bytes
   const batch = batchAt(bytes)
   assert(batch instanceof RecordBatch)

@@ -1,0 +1,75 @@
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { NO_TIMESTAMP } from '../../records/batch.ts'
+import type { InputPlace } from '../../records/input-place.ts'
+import type { InputRecord, InputRows, InputTable } from '../../records/input-table.ts'
+
+/** What retention asks about some records. */
+export interface Extent {
+  /** Only a record's own timestamp counts, and not the present or the time that the user has named. */
+  readonly oldestTime: bigint
+  /** Of the keys, values and headers. */
+  readonly bytes: number
+}
+
+export function extentOf({ table, start, end }: InputRows): Extent {
+  let [oldestTime, bytes] = [MAX_INT64, 0]
+  for (let row = start; row < end; row++) {
+    const time = table.timestampOf(row)
+    if (time !== undefined && time < oldestTime && time >= 0n) oldestTime = time
+    bytes += table.fieldsSize(row)
+  }
+  return { oldestTime, bytes }
+}
+
+export interface KeptRecord extends InputRecord {
+  readonly timestamp: bigint
+  readonly place: InputPlace
+}
+
+/** Keeps those records of an input that a topic would refuse first, whatever its configs are. */
+export class InputSurvey implements Extent {
+  oldestTime = MAX_INT64
+  bytes = 0
+  /** Of the key, value and headers of the largest record. */
+  largestBytes = -1
+  #largest: KeptRecord | undefined
+  #keyless: KeptRecord | undefined
+  #oldest: KeptRecord | undefined
+  #newest: KeptRecord | undefined
+
+  readonly add = (rows: InputRows): void => {
+    const { table, start, end } = rows
+    const { oldestTime, bytes: rowsBytes } = extentOf(rows)
+    if (oldestTime < this.oldestTime) this.oldestTime = oldestTime
+    this.bytes += rowsBytes
+    let [largest, oldest, newest] = [-1, -1, -1]
+    let [least, most] = [
+      this.#oldest?.timestamp ?? MAX_INT64,
+      this.#newest?.timestamp ?? NO_TIMESTAMP,
+    ]
+    for (let row = start; row < end; row++) {
+      if (!table.hasKey(row)) this.#keyless ??= keep(table, row)
+      const bytes = table.fieldsSize(row)
+      if (bytes > this.largestBytes) [this.largestBytes, largest] = [bytes, row]
+      const timestamp = table.timestampOf(row) ?? table.defaultTimestamp
+      if (timestamp < least && timestamp !== NO_TIMESTAMP) [least, oldest] = [timestamp, row]
+      if (timestamp > most) [most, newest] = [timestamp, row]
+    }
+    if (largest >= 0) this.#largest = keep(table, largest)
+    if (oldest >= 0) this.#oldest = keep(table, oldest)
+    if (newest >= 0) this.#newest = keep(table, newest)
+  }
+
+  get hasKeyless(): boolean {
+    return this.#keyless !== undefined
+  }
+
+  get records(): readonly KeptRecord[] {
+    return [this.#keyless, this.#oldest, this.#newest, this.#largest].flatMap((it) => it ?? [])
+  }
+}
+
+export function keep(table: InputTable, row: number): KeptRecord {
+  const timestamp = table.timestampOf(row) ?? table.defaultTimestamp
+  return { ...table.recordAt(row), timestamp, place: table.placeOf(row) }
+}
