@@ -11,8 +11,8 @@ import { parseS3Url, refuseStore } from '../../sources/mount/store-paths.ts'
  *   output      a file that the command writes                        is refused
  *   pattern     a regular expression that selects what is removed     is refused
  *   secret      what keeps others from testing guesses of contents    is refused
- *   source      logs that are only read                               gets a note
- *   input       other files that are only read                        gets a note
+ *   source      logs that are only read                               is refused
+ *   input       other files that are only read                        is refused
  *   text        data, a name or a setting                             is left to the command
  */
 export type Role = 'directory' | 'output' | 'pattern' | 'secret' | 'source' | 'input' | 'text'
@@ -65,6 +65,8 @@ const REFUSALS = {
     'name the directory, or write "." if you mean the current one',
   ],
   output: ['does not name a file', 'name the file to write'],
+  source: ['does not name a log', 'name the log, or write "." if you mean the current directory'],
+  input: ['does not name a file', 'name the file to read'],
   pattern: ['would match every text', '".*" does that on purpose'],
   secret: [
     'would let anybody test guesses of the contents',
@@ -81,7 +83,7 @@ export function findRole(command: string, name: string): Role | undefined {
 }
 
 /**
- * Throws InvalidArgumentError for a value that its role does not allow, and returns the notes for the others.
+ * Throws InvalidArgumentError for a value that its role does not allow.
  * @param command.sourceCount how many of the arguments, from the first on, are sources
  */
 export function checkRoles(
@@ -91,7 +93,7 @@ export function checkRoles(
     readonly args: Interfaces.ArgInput | undefined
     readonly sourceCount: number
   },
-): string[] {
+): void {
   const { id, sourceCount } = command
   const argNames = Object.keys(command.args ?? {}).map((name) => name.toUpperCase())
   // With a cluster, append and import have no directory.
@@ -106,26 +108,12 @@ export function checkRoles(
       .filter((value) => typeof value === 'string')
       .map((value) => ({ name: `--${flag}`, value, role: findRole(id, `--${flag}`) })),
   )
-  const notes = [...ofArgs, ...ofFlags].flatMap((each) => {
-    const { value, role } = each
-    if (value === '') return emptyNote(each, line) ?? []
+  for (const { name, value, role } of [...ofArgs, ...ofFlags]) {
+    if (role === undefined || role === 'text') continue
+    if (value === '') throw emptyError(name, role)
     const isFile = role === 'input' || role === 'output'
     if (role === 'directory' || (isFile && parseS3Url(value) !== undefined)) refuseStore(value)
-    return []
-  })
-  return [...new Set(notes)]
-}
-
-/** Throws InvalidArgumentError for an empty value that is refused. */
-function emptyNote({ name, role }: NamedValue, { flags }: CommandLine): string | undefined {
-  if (role === undefined || role === 'text') return undefined
-  if (role === 'input') return `${name} is empty (${UNSET})`
-  const note = `${name} is empty (${UNSET}), so any result is that of the current directory`
-  // Salvage leaves its logs as they are.
-  if (role === 'source' || (name === 'DIR' && (flags['salvage'] ?? '') !== '')) return note
-  if (role === 'directory' && flags['dry-run'] === true)
-    return `${note}; without --dry-run it is refused`
-  throw emptyError(name, role)
+  }
 }
 
 /** The refusal of an empty value. @param subject such as `--key-regex` */
