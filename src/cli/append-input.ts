@@ -4,17 +4,14 @@ import { decodeText } from '../formats/input/encoding.ts'
 import { lineRecords, textRecords, unitOf } from '../formats/input/formats.ts'
 import { type Input, isStdin } from '../formats/input/input.ts'
 import { InputFiles } from '../formats/input/input-files.ts'
+import { otherReaderNote, refuseOtherThanLines } from '../formats/input/not-lines.ts'
 import type { InputSchemas } from '../formats/input/columns.ts'
 import { namingErrors, type RecordGroups, withFirst } from '../formats/input/record.ts'
 import { type FieldNotation, resolvingFields } from '../formats/input/written-fields.ts'
 import type { Encodings } from '../sources/read/record-json.ts'
 import type { AppendFlags } from './flags/append.ts'
-import { notingEmptyLines } from './kcat-notes.ts'
+import { withoutEmptyLines } from './kcat-notes.ts'
 import type { OtherTools } from './other-tools.ts'
-import { countIntactBatches, findFirstBatchSize } from '../sources/scan/first-batches.ts'
-
-/** A chunk of this size may end inside the first batch, whose header then has to do. */
-const MIN_CUT_BATCH_BYTES = 4096
 
 interface ReadingOptions {
   readonly encodings: Encodings
@@ -52,41 +49,60 @@ export async function openAppendInput(
     throw new InvalidArgumentError('--null-marker cannot be used on JSON in hex or base64', {
       hint: "write JSON's null there",
     })
-  const isWhole = flags.input === 'whole'
+  const isKcatFile = isFileForKcat(paths, flags, tools)
+  const isWhole = flags.input === 'whole' || isKcatFile
   const areSeveral = paths.length > 1
-  const files = await InputFiles.open(paths, { isWhole })
+  const { 'key-separator': separator, delimiter, charset } = flags
+  const checkStart =
+    flags.input === undefined && !isWhole
+      ? (input: Input) => refuseOtherThanLines(input, { separator, delimiter, charset })
+      : undefined
+  const files = await InputFiles.open(paths, { isWhole, checkStart })
   if (isWhole) {
     let isDue = flags['empty-as-null'] === true
-    const onEmpty = (name: string): void => {
-      if (isDue)
+    const takesEmpty = (name: string): boolean => {
+      if (isKcatFile) options.onNote(`${name} is empty, and is left out as by kcat`)
+      else if (isDue)
         options.onNote(
           `${name} is empty, and -Z makes a tombstone of each empty input; without -Z it becomes an empty value`,
         )
       isDue = false
+      return !isKcatFile
     }
     try {
       // The first value is read before the log is locked.
-      const { groups } = await withFirst(wholeRecords(files, reading, areSeveral, onEmpty))
+      const { groups } = await withFirst(wholeRecords(files, reading, areSeveral, takesEmpty))
       return { files, groups }
     } catch (error) {
       files.close()
       throw error
     }
   }
-  if (!paths.every(isStdin) && tools.has('-P -b') && !tools.has('-l input delimiter'))
-    tools.noteOnce(
-      'each line of the file becomes a record; --input whole makes it one record, as kcat does without -l, and takes --key in place of -K',
-    )
   async function* groups(): RecordGroups {
     for (const input of files) {
       const file = areSeveral ? input.name : undefined
       const onNote = (text: string): void =>
         options.onNote(file === undefined ? text : `${file}: ${text}`)
+      if (input.sizeInBytes === undefined) await checkStart?.(input)
+      const note = checkStart && delimiter === undefined ? await otherReaderNote(input) : undefined
+      if (note !== undefined) onNote(note)
       const records = recordsOf(input, flags, tools, { ...reading, file, onNote })
       yield* namingErrors(records, { file, unit: unitOf(flags.delimiter) })
     }
   }
   return { files, groups: groups() }
+}
+
+/** Whether each file is one record, as in `kcat -P` without `-l`. Throws InvalidArgumentError for a flag that is about lines then. */
+function isFileForKcat(paths: readonly string[], flags: AppendFlags, tools: OtherTools): boolean {
+  if (!tools.has('-P') || tools.has('-l input') || paths.every(isStdin)) return false
+  const given = (['key-separator', 'delimiter', 'charset'] as const).find(
+    (name) => flags[name] !== undefined,
+  )
+  if (given === undefined) return true
+  throw new InvalidArgumentError(`with -P a file is one record, so --${given} has no effect`, {
+    hint: '-l makes a record of each line, as in kcat',
+  })
 }
 
 function recordsOf(
@@ -103,32 +119,9 @@ function recordsOf(
   }
   const lines = lineRecords(input, {
     ...reading,
-    isText: flags.input === 'text',
+    form: flags.input === 'text' ? 'text' : flags.input === 'lines' ? 'bytes' : 'clean',
     separator: flags['key-separator'],
     delimiter: flags.delimiter,
   })
-  return resolvingFields(
-    notingEmptyLines(notingSegment(input, lines, options.onNote), tools),
-    options,
-  )
-}
-
-/** A pipe is judged by its first chunk, because a line must not wait for more. */
-async function* notingSegment(
-  input: Input,
-  lines: RecordGroups,
-  onNote: (text: string) => void,
-): RecordGroups {
-  const start = await input.start()
-  const size = findFirstBatchSize(start)
-  if (size !== undefined) {
-    const head = input.sizeInBytes === undefined ? start : await input.start(size)
-    const isCut = head.length < size && head.length >= MIN_CUT_BATCH_BYTES
-    if (isCut || countIntactBatches(head) > 0) {
-      onNote(
-        `${input.name} begins like a segment, but is split into lines that become values; --input batches appends its records, and "kafkats copy" copies them`,
-      )
-    }
-  }
-  yield* lines
+  return resolvingFields(withoutEmptyLines(lines, tools, flags.input === 'lines'), options)
 }

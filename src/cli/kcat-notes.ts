@@ -1,13 +1,14 @@
 import type { PartitionerFactory } from '../operations/append/partitioner.ts'
+import { isBlankLine } from '../formats/input/lines.ts'
 import { isEmptyLine, type RecordGroups, takenRows } from '../formats/input/record.ts'
 import type { ReadEvent } from '../sources/read/record-pass.ts'
 import type { OtherTools } from './other-tools.ts'
 
 /** The differences from kcat that show only in the records. Each is noted at the first record that it concerns. */
 
-/** The same partitioner, which notes that kcat hashes keys in another way. */
+/** The same partitioner, which notes that kcat hashes keys in another way, unless `-P` has chosen that way. */
 export function notingKeys(create: PartitionerFactory, tools: OtherTools): PartitionerFactory {
-  if (!tools.isKcat || tools.has('partitioner partition')) return create
+  if (!tools.isKcat || tools.has('-P partitioner partition')) return create
   return (options) => {
     const partitioner = create(options)
     let isDue = options.partitions > 1
@@ -25,20 +26,28 @@ export function notingKeys(create: PartitionerFactory, tools: OtherTools): Parti
   }
 }
 
-/** The records of lines. With `-D` an empty line is left out as by kcat, and also with `-Z`, where it would delete the key of `--key`. */
-export async function* notingEmptyLines(groups: RecordGroups, tools: OtherTools): RecordGroups {
-  const skips = tools.has('empty-as-null delimiter')
+/**
+ * The records of lines. Empty ones are left out with `-P` and `-D` as by kcat, and with `-Z`, where they would delete the key of
+ * `--key`. With `-K`, so are lines of blanks.
+ *
+ * @param isExact the user has asked for every byte, so `-K` alone leaves nothing out
+ */
+export async function* withoutEmptyLines(
+  groups: RecordGroups,
+  tools: OtherTools,
+  isExact: boolean,
+): RecordGroups {
+  const hasKeys = tools.has('key-separator') && !isExact
+  if (!hasKeys && !tools.has('-P empty-as-null delimiter')) return yield* groups
   const note = tools.has('delimiter')
     ? 'with -D empty records are left out, as in kcat; --input ndjson can hold empty values'
-    : skips
-      ? `with -Z empty lines are left out; a tombstone is a line "KEY:" with -K :, or --key KEY --value ''`
-      : 'an empty line becomes a record; -Z leaves it out as kcat does, but also makes empty keys and values null'
+    : `with -Z empty lines are left out; a tombstone is a line "KEY:" with -K :, or --key KEY --value ''`
   const takes = (isEmpty: boolean): boolean => {
-    if (isEmpty) tools.noteOnce(note)
-    return !isEmpty || !skips
+    if (isEmpty && !hasKeys && !tools.has('-P')) tools.noteOnce(note)
+    return !isEmpty
   }
-  if (!skips && !tools.has('-P -l')) return yield* groups
-  for await (const group of groups) yield takenRows(group, isEmptyLine, takes)
+  for await (const group of groups)
+    yield takenRows(group, hasKeys ? isBlankLine : isEmptyLine, takes)
 }
 
 /** What notes for each batch that kcat reads transactions in another way; undefined if there is nothing to note. */

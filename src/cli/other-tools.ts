@@ -1,10 +1,11 @@
+import { InvalidArgumentError } from '../base/errors.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 
 /** Flags that only a command line of kcat has. `-t` and `-p` are too natural a guess to tell. */
 const OF_KCAT = '-b -C -P -e -l -q -u -J -f -o -c -z -H -F'
 
-/** `NAME:VALUE`. The value may have an `=` as padding or in a URL, whereas `ns:name=value` is ours. */
-const COLON_HEADER = /^([^=:]+):(?:[^=]*={0,2}|[^=]*[ /?].*)$/s
+/** `NAME:VALUE`. The value may have an `=` as the padding of base64 or in a URL, whereas `ns:name=value` is ours. */
+const COLON_HEADER = /^([^=:]+):(?:[^=]*|(?:[^=]{4})*[^=]{2}[^]=|[^=]*[ /?].*)$/s
 
 /** Commands, and the note for a command line of theirs whose result differs from the other tool's. */
 type Difference = readonly [
@@ -53,8 +54,8 @@ const DIFFERENCES: readonly Difference[] = [
 ]
 
 /**
- * Tells the user where a command line of kcat or of Kafka's tools has another result here. Scripts rely on our results, so those
- * stay, and a note names the flag that gives the other tool's.
+ * Tells the user where a command line of kcat or of Kafka's tools has another result here. A note names the flag that gives
+ * the other tool's.
  */
 export class OtherTools {
   readonly #aliases = new Set<string>()
@@ -80,19 +81,23 @@ export class OtherTools {
     return this.has(OF_KCAT)
   }
 
-  /** Notes the differences that the flags alone show. `kcat-notes.ts` has those that depend on the records. */
-  noteCommandLine(id: string, flags: Readonly<Record<string, unknown>>): void {
+  /**
+   * Notes the differences that the flags alone show. `kcat-notes.ts` has those that depend on the records.
+   * Throws InvalidArgumentError for a header in rpk's form that would be written.
+   */
+  checkCommandLine(id: string, flags: Readonly<Record<string, unknown>>): void {
     for (const [commands, applies, text] of DIFFERENCES) {
       if (commands.split(' ').includes(id) && applies((names) => this.has(names), flags))
         this.noteOnce(text)
     }
     for (const header of [flags['header']].flat()) {
       const [, name] = (typeof header === 'string' && COLON_HEADER.exec(header)) || []
+      if (name === undefined) continue
       // The value may be a token, which does not belong in a script's log.
-      if (name !== undefined)
-        this.noteOnce(
-          `a header's name ends at "=" here, and not at ":" as in rpk and kafkactl; for the header ${name}, write --header ${shellQuoted(`${name}=VALUE`)}`,
-        )
+      const message = `a header's name ends at "=" here, and not at ":" as in rpk and kafkactl`
+      const hint = `for the header ${name}, write --header ${shellQuoted(`${name}=VALUE`)}`
+      if (id === 'append' || id === 'bench:write') throw new InvalidArgumentError(message, { hint })
+      this.noteOnce(`${message}; ${hint}`)
     }
   }
 

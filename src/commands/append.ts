@@ -37,10 +37,14 @@ export default class Append extends AppendCommand {
 leader. DIR is created if it is missing. In a log directory it must be named topic-partition. Elsewhere it can have \
 any name, if it is new, is empty or holds segments.
 
-Each line is a value, or with -K a key and a value. Lines are taken as bytes. --input text instead converts them to \
-UTF-8 and removes a byte order mark and carriage returns. --input ndjson accepts the output of "read --format \
+Each line is a value, or with -K a key and a value. A byte order mark and the CR of CR LF are removed, UTF-16 with \
+a mark becomes UTF-8, and all other bytes stay. -K leaves out blank lines, and -Z empty ones. An export, a segment and \
+indented JSON are refused without --input. --input lines keeps every byte, and --input text refuses what is not text. \
+--input ndjson accepts the output of "read --format \
 ndjson". --input batches accepts encoded batches, as in a .log file. --input whole makes one value of each file. \
--Z also leaves out empty lines, as kcat does. Several files are appended in order, after a check that all can be read.
+Several files are appended in order, after a check that all can be read.
+
+With kcat's -P, a file is one record unless you give -l, empty lines are left out, and the partitioner is crc32.
 
 --value-subject or --value-schema encodes values as Avro, Protobuf or JSON Schema, in Confluent's wire format. The input \
 is what "read --value-decoder" prints, and the first record that does not comply ends the command.
@@ -127,7 +131,7 @@ arguments are files.`
     if (target.kind !== 'cluster')
       refuseOwnInput(target, new Inputs(inputs), 'append a copy of that file')
     const partitioner = notingKeys(
-      await partitionerOf(flags.partitioner ?? 'murmur2'),
+      await partitionerOf(flags.partitioner ?? (this.otherTools.has('-P') ? 'crc32' : 'murmur2')),
       this.otherTools,
     )
     const headers = headersOf(flags)

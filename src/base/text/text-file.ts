@@ -1,8 +1,5 @@
 import { closeSync, openSync, readSync } from 'node:fs'
-import { gunzipSync } from 'node:zlib'
 import { InvalidArgumentError } from '../errors.ts'
-import { throwIfMachineFailure } from '../machine-failure.ts'
-import { messageOf } from '../platform/system-errors.ts'
 import { CharsetError, Utf8Converter } from './charset.ts'
 
 /** The most that a file may have which is read as a whole: a schema, settings, users or a password. */
@@ -16,34 +13,29 @@ export function isGzip(bytes: Uint8Array): boolean {
 }
 
 /**
- * The text of a small file as people save it: in UTF-8 or UTF-16 with or without a byte order mark, or in Windows-1252, and perhaps
- * compressed with gzip. Every line of the result ends with `\n`, whatever it ended with in the file.
+ * The text of a small file in UTF-8, or in UTF-16 with a byte order mark. Every line of the result ends with `\n`, whatever it ended
+ * with in the file.
  *
- * Throws InvalidArgumentError for a file of over 16 MiB or in several charsets, and what the system throws for one that cannot be read.
- *
- * @param onNote called if the charset had to be guessed
+ * Throws InvalidArgumentError for a file of over 16 MiB or in another charset, and what the system throws for one that cannot be read.
  */
-export function readTextFile(path: string, onNote?: (text: string) => void): string {
-  return decodeText(readSmallFile(path), path, onNote)
+export function readTextFile(path: string): string {
+  return decodeText(readSmallFile(path), path)
 }
 
 /** {@link readTextFile} for a file that has been read already, because a pipe can be read only once. */
-export function decodeText(content: Buffer, path: string, onNote?: (text: string) => void): string {
-  const bytes = unzipped(content, path)
-  const converter = new Utf8Converter({
-    onWindows1252: () => onNote?.(`${path} is not UTF-8, so it is read as Windows-1252`),
-  })
+export function decodeText(bytes: Buffer, path: string): string {
   let text = ''
   try {
-    for (const part of converter.push(bytes)) text += part.toString()
-    for (const part of converter.end()) text += part.toString()
+    for (const part of new Utf8Converter(bytes).push(bytes, true)) text += part.toString()
   } catch (error) {
     if (!(error instanceof CharsetError)) throw error
-    throw new InvalidArgumentError(`${path}, line ${text.split('\n').length}: ${error.message}`, {
+    const lineNumber = text.split('\n').length
+    const refusal = new InvalidArgumentError(`${path}, line ${lineNumber}: ${error.message}`, {
       file: path,
       cause: error,
-      hint: 'save the whole file as UTF-8',
+      hint: 'save the file as UTF-8',
     })
+    throw Object.assign(refusal, { lineNumber })
   }
   return text.replace(/\r\n?/g, '\n')
 }
@@ -69,15 +61,4 @@ export function readSmallFile(path: string): Buffer {
   throw new InvalidArgumentError(`${path} has more than 16 MiB, the limit for such a file`, {
     file: path,
   })
-}
-
-function unzipped(bytes: Buffer, path: string): Buffer {
-  if (!isGzip(bytes)) return bytes
-  try {
-    return gunzipSync(bytes, { maxOutputLength: MAX_SMALL_FILE_BYTES })
-  } catch (cause) {
-    throwIfMachineFailure(cause)
-    const message = `${path} is compressed with gzip and cannot be decompressed: ${messageOf(cause)}`
-    throw new InvalidArgumentError(message, { file: path, cause })
-  }
 }

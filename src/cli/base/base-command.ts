@@ -214,11 +214,11 @@ export abstract class BaseCommand<T = void> extends Command {
     const typed = parsed.raw.filter(({ type }) => type === 'arg').map(({ input }) => input)
     parsed.argv.splice(0, typed.length, ...typed)
     const sourceCount = this.sourceCount?.(parsed) ?? 0
-    for (const text of checkRoles(parsed, { id, args, sourceCount })) this.note(text)
+    checkRoles(parsed, { id, args, sourceCount })
     this.#args = parsed.argv.map(String)
     this.#typed = new TypedFlags(parsed)
     for (const text of this.#typed.modeNotes(id)) this.note(text)
-    this.otherTools.noteCommandLine(id, parsed.flags)
+    this.otherTools.checkCommandLine(id, parsed.flags)
     return parsed
   }
 

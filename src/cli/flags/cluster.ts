@@ -269,7 +269,7 @@ export function credentialsOf(flags: LoginFlags): Credentials {
         : {
             mechanism: flags['sasl-mechanism'] ?? 'SCRAM-SHA-512',
             user,
-            password: readTextFile(file, printNote).replace(/\n$/, ''),
+            password: readTextFile(file).replace(/\n$/, ''),
           },
   }
 }

@@ -5,7 +5,7 @@ import { CsvReader } from './csv/reader.ts'
 import { formatOfName, type ImportFormat } from './format-names.ts'
 import type { Input } from './input.ts'
 import { JsonReader } from './json/reader.ts'
-import { LineReader, parseDelimiter, parseSeparator } from './lines.ts'
+import { type LineForm, LineReader, parseSeparator } from './lines.ts'
 import { isEmptyLine, type RecordGroups, takenRows } from './record.ts'
 import type { TableOptions } from './table.ts'
 import { TableFiller } from './table-filler.ts'
@@ -13,13 +13,15 @@ import {
   asUtf8,
   CARRIAGE_RETURN,
   LINE_END,
+  LINE_FEED,
   recordsIn,
   type TextReader,
+  withoutMark,
   withoutReturns,
 } from './text-reader.ts'
 
 export interface TextOptions extends TableOptions {
-  /** From `parseCharset`; it is found out by default. */
+  /** From `parseCharset`; UTF-8 by default. A byte order mark takes precedence. */
   readonly charset: string | undefined
   /** In the output of kafka-console-consumer, no header and no key has a tab. */
   readonly hasTabsInValues?: boolean | undefined
@@ -38,9 +40,6 @@ const OTHER_FILES = [
   ['BZh91AY', 'compressed with bzip2', 'unpack it with "bzip2 -d"'],
   ['Obj\x01', 'a file of Avro', 'convert it to Parquet or JSON'],
 ] as const
-
-/** `--input ndjson` refuses a line without one of these fields. */
-const RECORD_FIELD = /"(?:key|value)"\s*:/
 
 /** How `kcat -J` begins. */
 const KCAT = /^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"(?:tstype|broker)"/
@@ -74,9 +73,12 @@ export async function formatOf(
     )
   }
   if (hasCsvOptions || (format !== undefined && !isTable)) return format ?? 'csv'
-  // In any charset the labels are ASCII, apart from a byte order mark and the NULs of UTF-16.
-  const ascii = start.filter((byte) => byte > 0 && byte < 0x80)
-  return isConsoleOutput(Buffer.from(ascii)) ? 'console' : (format ?? 'ndjson')
+  return isConsoleOutput(asciiOf(start)) ? 'console' : (format ?? 'ndjson')
+}
+
+/** The characters of ASCII in a text of any charset, without a byte order mark and the NULs of UTF-16. */
+export function asciiOf(start: Buffer): Buffer {
+  return Buffer.from(start.filter((byte) => byte > 0 && byte < 0x80))
 }
 
 /** The records of an input in a format of text. */
@@ -89,7 +91,8 @@ export async function* textRecords(
   // These two tools print the bytes of a record as they are, even if they are not text.
   const isBytes =
     format === 'console' ? isConsoleOutput(start) : KCAT.test(start.toString('latin1'))
-  const chunks = isBytes && options.charset === undefined ? input.chunks() : asUtf8(input, options)
+  const chunks =
+    isBytes && options.charset === undefined ? input.chunks() : asUtf8(input, options.charset)
   const filler = new TableFiller(options.onNote, { file: input.name, unit: 'line' })
   yield* recordsIn(chunks, readerOf(format, { ...options, onNote: filler.onNote }), filler)
 }
@@ -103,40 +106,38 @@ function readerOf(format: Exclude<ImportFormat, 'parquet'>, options: TextOptions
 /**
  * A record for each line of an input. Its key and value are as they were written, in any encoding.
  *
- * @param options.isText the lines are text and not bytes; a charset says so too
+ * @param options.form a charset makes it `text`
  * @param options.separator as it is typed, like the delimiter
  */
 export async function* lineRecords(
   input: Input,
   options: Omit<TextOptions, 'columns'> & {
-    readonly isText: boolean
+    readonly form: LineForm
     readonly separator: string | undefined
     readonly delimiter?: string | undefined
   },
 ): RecordGroups {
-  const format = formatOfName(input.name)
   // Lines that a schema takes for objects are text, and an empty one cannot be a record.
   const hasObjects = options.schemas?.findField !== undefined
-  if (format !== undefined && options.delimiter === undefined) {
-    const isExport = format === 'ndjson' && RECORD_FIELD.test(String(await input.start()))
-    const reader = isExport ? '--input ndjson' : '"kafkats import"'
-    const whole = format === 'json' ? ', and --input whole makes one value of the file' : ''
-    options.onNote(
-      `each line of ${input.name} becomes a value; ${reader} reads the records in it${whole}`,
-    )
-  }
-  const isText = options.isText || hasObjects || options.charset !== undefined
+  const form = hasObjects || options.charset !== undefined ? 'text' : options.form
   const separator = options.separator === undefined ? undefined : parseSeparator(options.separator)
   const delimiter = otherDelimiter(options.delimiter)
   const filler = new TableFiller(options.onNote, {
     file: input.name,
     unit: unitOf(options.delimiter),
   })
-  const reader = new LineReader({ ...options, isText, delimiter, separator, onNote: filler.onNote })
-  // Short records between NULs would be taken for UTF-16.
-  const charset = options.charset ?? (delimiter?.includes(0) ? 'utf-8' : undefined)
-  let chunks = isText ? asUtf8(input, { ...options, charset }) : input.chunks()
-  if (isText && delimiter?.includes(CARRIAGE_RETURN) === false) chunks = withoutReturns(chunks)
+  const reader = new LineReader({ ...options, form, delimiter, separator, onNote: filler.onNote })
+  // A NUL in the first line would be refused as a sign of UTF-16.
+  const hasNuls = delimiter?.includes(0) === true || separator?.includes(0) === true
+  const charset = options.charset ?? (hasNuls ? 'utf-8' : undefined)
+  let chunks =
+    form === 'text'
+      ? asUtf8(input, charset)
+      : form === 'bytes'
+        ? input.chunks()
+        : withoutMark(input)
+  const hasLines = form === 'text' || (form === 'clean' && delimiter?.includes(LINE_FEED) === true)
+  if (hasLines && delimiter?.includes(CARRIAGE_RETURN) === false) chunks = withoutReturns(chunks)
   const groups = recordsIn(chunks, reader, filler)
   if (!hasObjects) return yield* groups
   for await (const group of groups) yield takenRows(group, isEmptyLine, (isEmpty) => !isEmpty)
@@ -149,6 +150,6 @@ export function unitOf(delimiter: string | undefined): 'line' | 'record' {
 
 /** Undefined for a line feed. */
 function otherDelimiter(typed: string | undefined): Buffer | undefined {
-  const delimiter = typed === undefined ? LINE_END : parseDelimiter(typed)
+  const delimiter = typed === undefined ? LINE_END : parseSeparator(typed)
   return delimiter.equals(LINE_END) ? undefined : delimiter
 }

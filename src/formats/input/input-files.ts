@@ -2,6 +2,11 @@ import { accessSync, constants, statSync } from 'node:fs'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { Input, isStdin, type InputOptions } from './input.ts'
 
+export interface InputFilesOptions extends InputOptions {
+  /** Throws for a file whose beginning shows that it cannot be used. A pipe is not given to it. */
+  readonly checkStart?: ((input: Input) => Promise<void>) | undefined
+}
+
 /** Files that are read one after the other, of which one is open at a time. Close it. */
 export class InputFiles implements Iterable<Input> {
   /** Of all files, undefined if one is a pipe. */
@@ -23,12 +28,22 @@ export class InputFiles implements Iterable<Input> {
    * Throws if one of the files cannot be read, so that the caller has not written the others by then.
    * @param paths `-`, or none, for stdin
    */
-  static async open(paths: readonly string[], options: InputOptions = {}): Promise<InputFiles> {
+  static async open(
+    paths: readonly string[],
+    options: InputFilesOptions = {},
+  ): Promise<InputFiles> {
     if (paths.filter(isStdin).length > 1)
       throw new InvalidArgumentError('stdin can be read only once, but - is given several times')
     let totalBytes = 0
     if (paths.length > 1) for (const path of paths) totalBytes += await checkedSize(path, options)
-    return new InputFiles(paths, options, totalBytes)
+    const files = new InputFiles(paths, options, totalBytes)
+    try {
+      if (files.#input.sizeInBytes !== undefined) await options.checkStart?.(files.#input)
+      return files
+    } catch (error) {
+      files.close()
+      throw error
+    }
   }
 
   get doneBytes(): number {
@@ -50,7 +65,7 @@ export class InputFiles implements Iterable<Input> {
 }
 
 /** NaN for a pipe, which is not opened, because closing it would end its writer. */
-async function checkedSize(path: string, options: InputOptions): Promise<number> {
+async function checkedSize(path: string, options: InputFilesOptions): Promise<number> {
   if (isStdin(path)) return NaN
   const stat = statSync(path)
   if (stat.isFIFO() || stat.isCharacterDevice()) {
@@ -58,6 +73,6 @@ async function checkedSize(path: string, options: InputOptions): Promise<number>
     return NaN
   }
   const input = Input.open(path, options)
-  await input.check().finally(() => input.close())
+  await input.check(options.checkStart).finally(() => input.close())
   return input.sizeInBytes ?? NaN
 }

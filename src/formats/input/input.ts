@@ -86,8 +86,9 @@ export class Input {
   }
 
   /** Throws what reading would throw, as far as the beginning shows it. Gzip is read to its end, which uses the input up. */
-  async check(): Promise<void> {
+  async check(checkStart?: (input: Input) => Promise<void>): Promise<void> {
     const start = await this.#stored.start(GZIP_START_BYTES)
+    await checkStart?.(this)
     if (this.#isWhole) this.#refuseLargeValue(this.sizeInBytes)
     else if (isGzip(start)) await finished(Readable.from(this.#chunks).resume())
   }

@@ -21,8 +21,8 @@ const SEPARATOR_BYTES = 64
 const USED_BYTES = 0
 const HAS_KEYS = 1
 const ROWS = 2
-/** What the loop does about a carriage return at the end of a line. */
-const RETURNS = ['stop', 'keep', 'drop'] as const
+const KEEP_RETURN = 1
+const DROP_RETURN = 2
 
 /** Undefined where WebAssembly cannot run, for a delimiter of several bytes, and for a very long separator. */
 export function findLineLoop(
@@ -52,7 +52,7 @@ export class LineLoop {
   }
 
   /** Adds some of the complete lines from `start` on, or none if the first is too long. Returns where the next line begins. */
-  split(window: Views, start: number, returns: (typeof RETURNS)[number], to: InputTable): number {
+  split(window: Views, start: number, dropsReturns: boolean, to: InputTable): number {
     const length = Math.min(window.length - start, INPUT_BYTES)
     this.#bytes.set(this.#separator)
     this.#bytes.set(window.of(start, start + length), SEPARATOR_BYTES)
@@ -62,7 +62,7 @@ export class LineLoop {
       length,
       most,
       this.#separator.length,
-      RETURNS.indexOf(returns),
+      dropsReturns ? DROP_RETURN : KEEP_RETURN,
       this.#delimiter,
     )
     const size = this.#numbers[USED_BYTES] ?? 0

@@ -1,7 +1,8 @@
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 import { Views } from '../../base/bytes/views.ts'
 import type { InputTable } from '../../records/input-table.ts'
-import { CharsetError, Utf8Converter } from '../../base/text/charset.ts'
+import { CharsetError, UTF8_MARK, Utf8Converter } from '../../base/text/charset.ts'
 import type { Input } from './input.ts'
 import { inMebibytes, MAX_ROW_BYTES } from './limits.ts'
 import { inInput, InvalidLineError, type RecordGroup, type RecordGroups } from './record.ts'
@@ -40,17 +41,30 @@ export interface TextReader {
 /** The chunks of an input as UTF-8. Throws CharsetError, which {@link recordsIn} completes with its line. */
 export async function* asUtf8(
   input: Input,
-  options: { readonly charset?: string | undefined; readonly onNote: (text: string) => void },
+  charset: string | undefined,
 ): AsyncGenerator<Buffer, void, void> {
-  const note = `${input.name} is not UTF-8, so it is read as Windows-1252; --charset names another charset`
-  const converter = new Utf8Converter({
-    charset: options.charset,
-    onWindows1252: () => options.onNote(note),
-    onDoubt: () =>
-      options.onNote(`${input.name} is read as UTF-8, but may be Windows-1252; --charset decides`),
-  })
+  const converter = new Utf8Converter(await startWithMark(input), charset)
   for await (const chunk of input.chunks()) yield* converter.push(chunk)
   yield* converter.end()
+}
+
+/** The chunks of an input that need not be text. Only a byte order mark changes them: it is left out, and UTF-16 becomes UTF-8. */
+export async function* withoutMark(input: Input): AsyncGenerator<Buffer, void, void> {
+  const start = await startWithMark(input)
+  const charset = getBOMEncoding(start)
+  // Binary data may begin like UTF-16, whose line ends and ASCII have NULs.
+  if (charset?.startsWith('utf-16') && start.includes(0)) return yield* asUtf8(input, undefined)
+  let skipped = charset === 'utf-8' ? UTF8_MARK.length : 0
+  for await (const chunk of input.chunks()) {
+    yield chunk.subarray(skipped)
+    skipped = Math.max(0, skipped - chunk.length)
+  }
+}
+
+/** A short first line of a pipe must not wait for the second, so only what may be a byte order mark waits for more bytes. */
+async function startWithMark(input: Input): Promise<Buffer> {
+  const start = await input.start()
+  return (start[0] ?? 0) < UTF8_MARK.readUInt8() ? start : input.start(UTF8_MARK.length + 1)
 }
 
 /** The same text with LF in place of each CR LF. */
@@ -111,7 +125,8 @@ export async function* recordsIn(
   } catch (error) {
     if (!(error instanceof CharsetError)) throw error
     yield* read(false)
-    const hint = '--charset names the charset of the whole input, such as --charset windows-1252'
+    const hint =
+      'save the input as UTF-8, or name its charset, such as --charset windows-1252 or --charset utf-16le'
     const line = reader.line + (leftHasLines ? lineFeedsIn(left) : 0)
     throw new InvalidLineError(line, error.message, error, hint)
   }

@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto'
 import { InvalidInputError } from '../../base/errors.ts'
-import { CharsetError, Utf8Converter } from '../../base/text/charset.ts'
+import { CharsetError } from '../../base/text/charset.ts'
 import { Input } from '../../formats/input/input.ts'
 import { inMebibytes } from '../../formats/input/limits.ts'
+import { asUtf8 } from '../../formats/input/text-reader.ts'
 
 /** The values stay in memory, so that reading them is not measured. */
 const MAX_BYTES = 64 * 1024 * 1024
@@ -26,7 +27,7 @@ export interface Payload {
 export async function readPayload(path: string, onNote: (text: string) => void): Promise<Payload> {
   const input = Input.open(path)
   const { name } = input
-  const text = await startOfText(input, onNote).finally(() => input.close())
+  const text = await startOfText(input).finally(() => input.close())
   if (text.includes(0)) throw unusable(`${name} is not text, because it has NUL bytes`)
   const values: Buffer[] = []
   const hash = createHash('sha256')
@@ -59,21 +60,15 @@ export async function readPayload(path: string, onNote: (text: string) => void):
 }
 
 /** The input as UTF-8, until it ends or has exceeded {@link MAX_BYTES}. */
-async function startOfText(input: Input, onNote: (text: string) => void): Promise<Buffer> {
-  const converter = new Utf8Converter({
-    onWindows1252: () => onNote(`${input.name} is not UTF-8, so it is read as Windows-1252`),
-  })
+async function startOfText(input: Input): Promise<Buffer> {
   const parts: Buffer[] = []
   let bytes = 0
   try {
-    for await (const chunk of input.chunks()) {
-      for (const part of converter.push(chunk)) {
-        parts.push(Buffer.from(part))
-        bytes += part.length
-      }
-      if (bytes > MAX_BYTES) return Buffer.concat(parts)
+    for await (const part of asUtf8(input, 'utf-8')) {
+      parts.push(Buffer.from(part))
+      if ((bytes += part.length) > MAX_BYTES) break
     }
-    return Buffer.concat([...parts, ...converter.end()])
+    return Buffer.concat(parts)
   } catch (error) {
     throw error instanceof CharsetError ? unusable(`${input.name}: ${error.message}`) : error
   }

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
+import { UTF8_MARK } from '../../../base/text/charset.ts'
 import type { Field, InputTable } from '../../../records/input-table.ts'
 import { inMebibytes, MAX_LARGE_ROW_BYTES, MAX_NAMES_BYTES } from '../limits.ts'
 import { atLine } from '../record.ts'
@@ -22,8 +23,6 @@ const LOOK_AHEAD_BYTES = 64 * 1024 * 1024
 /** Every object of an export has these fields within its first bytes. */
 const EXPORT_START = /"offset":\d+,"timestamp":-?\d+,"timestampType":/
 const EXPORT_START_BYTES = 512
-/** A byte order mark in UTF-8. Files that were joined have one where each of them began. */
-const MARK = Buffer.from('\ufeff')
 
 /** Reads JSON objects, however they are laid out: one on each line, indented, or in a list. Each object is a row. */
 export class JsonReader implements TextReader, Row {
@@ -102,8 +101,9 @@ export class JsonReader implements TextReader, Row {
       if (byte === OPEN_LIST && (place === 'start' || place === ']')) this.#place = '['
       else if (byte === COMMA && needsComma) this.#place = ','
       else if (byte === CLOSE_LIST && (place === '[' || needsComma)) this.#place = ']'
-      else if (MARK.equals(bytes.subarray(this.position, this.position + MARK.length)))
-        this.position += MARK.length - 1
+      // Files that were joined have a byte order mark where each of them began.
+      else if (UTF8_MARK.equals(bytes.subarray(this.position, this.position + UTF8_MARK.length)))
+        this.position += UTF8_MARK.length - 1
       else
         throw Object.assign(
           unexpectedAt(bytes, this.position),

@@ -1,0 +1,84 @@
+import { InvalidInputError } from '../../base/errors.ts'
+import { countIntactBatches, findFirstBatchSize } from '../../sources/scan/first-batches.ts'
+import { isConsoleOutput } from './console-consumer.ts'
+import { formatOfName } from './format-names.ts'
+import { asciiOf } from './formats.ts'
+import type { Input } from './input.ts'
+
+/** A chunk of this size may end inside the first batch, whose header then has to do. */
+const MIN_CUT_BATCH_BYTES = 4096
+/** So much of an input is searched for the end of its first line. */
+const START_BYTES = 16 * 1024
+
+const JSON_EXPORT =
+  /^\{(?:"topic":"[^"]*",)?(?:"partition":[^,]*,)?"offset":\d+,"timestamp":-?\d+,"timestampType":/
+const OTHER_EXPORT =
+  /^(?:PAR1\p{Cc}|\[\s*\{(?:"topic":"[^"]*","partition":\w+,)?"offset":\d+,"timestamp":-?\d+,"timestampType":|(?:topic.)?(?:partition.)?offset.timestamp.timestampType.key.value)/u
+/** The first line opens a list or an object, and does not close it. */
+const INDENTED_JSON = /^\s*(?:\[|(?:\[ *)?\{(?: *".*[[{,])?)[ \t]*\r?\n\s*[-\d"{[]/
+/** UTF-32, or UTF-16 without a byte order mark, in bytes that are read as ISO 8859-1. */
+const WIDE_TEXT = /^(?:\0\0\xfe\xff|\0?(?:[\t -~]\0){3}|(?:\0\0\0)?(?:[\t -~]\0\0\0){3})/
+/** `--input ndjson` refuses a line without one of these fields. */
+const RECORD_FIELD = /"(?:key|value)"\s*:/
+
+/** What the user has said about the lines of an input, as it is typed. */
+export interface LineFlags {
+  readonly separator: string | undefined
+  readonly delimiter: string | undefined
+  readonly charset: string | undefined
+}
+
+/**
+ * Throws InvalidInputError for an input whose lines are evidently not its records. A pipe is judged by its first chunk, because a
+ * line must not wait for more.
+ */
+export async function refuseOtherThanLines(input: Input, flags: LineFlags): Promise<void> {
+  const refuse = (kind: string, hint: string): never => {
+    throw new InvalidInputError(`${input.name} ${kind}, so its lines are not records`, {
+      file: input.name,
+      hint: `${hint}; --input lines makes a value of each line`,
+    })
+  }
+  if (await isSegment(input))
+    refuse('begins like a segment', '--input batches appends its records, as "kafkats copy" does')
+  const start = (await input.start()).subarray(0, START_BYTES)
+  const text = asciiOf(start).toString()
+  if (JSON_EXPORT.test(text)) refuse('is an export', '--input ndjson reads its records')
+  if (OTHER_EXPORT.test(text))
+    refuse('is an export or a file of Parquet', '"kafkats import" reads its records')
+  if (flags.delimiter !== undefined) return
+  if (INDENTED_JSON.test(text)) {
+    refuse(
+      'is JSON that spans several lines',
+      '--input whole makes one value of it, and "kafkats import" a record of each object',
+    )
+  }
+  const mayHaveNuls = flags.charset !== undefined || /\\(?:0|x00)/.test(flags.separator ?? '')
+  if (!mayHaveNuls && WIDE_TEXT.test(start.toString('latin1'))) {
+    refuse(
+      'has NULs between its letters, as UTF-16 and UTF-32 have',
+      'save it as UTF-8, or name its charset, such as --charset utf-16le',
+    )
+  }
+}
+
+async function isSegment(input: Input): Promise<boolean> {
+  const start = await input.start()
+  const size = findFirstBatchSize(start)
+  if (size === undefined) return false
+  const head = input.sizeInBytes === undefined ? start : await input.start(size)
+  return (head.length < size && head.length >= MIN_CUT_BATCH_BYTES) || countIntactBatches(head) > 0
+}
+
+/** The note for an input whose lines may be meant as values, but which another command or flag reads too. */
+export async function otherReaderNote(input: Input): Promise<string | undefined> {
+  const start = (await input.start()).subarray(0, START_BYTES)
+  if (isConsoleOutput(start))
+    return 'this looks like the output of kafka-console-consumer, whose records "kafkats import" reads'
+  const format = formatOfName(input.name)
+  if (format === undefined) return undefined
+  const hasRecords = format === 'ndjson' && RECORD_FIELD.test(String(start))
+  const reader = hasRecords ? '--input ndjson' : '"kafkats import"'
+  const whole = format === 'json' ? ', and --input whole makes one value of the file' : ''
+  return `each line of ${input.name} becomes a value; ${reader} reads the records in it${whole}`
+}
