@@ -24,13 +24,14 @@ export const importFlags = {
     helpValue: 'NAME',
   }),
   'value-column': Flags.string({
-    summary: 'Take values from this column [default: value, else the row as JSON].',
+    summary:
+      'Take values from this column, and leave out other data [default: value, else the row as JSON].',
     helpGroup: 'FORMAT',
     helpValue: 'NAME',
   }),
   'timestamp-column': Flags.string({
     summary:
-      'Take timestamps from this column [default: timestamp, if there is also a column of values].',
+      "Take timestamps from this column, or with '' from none [default: timestamp, unless the whole row is the value].",
     helpGroup: 'FORMAT',
     helpValue: 'NAME',
   }),
@@ -70,7 +71,8 @@ export const importFlags = {
     options: QUOTINGS,
   })(),
   'skip-lines': Flags.integer({
-    summary: 'Skip N lines before the table [default: title rows are detected].',
+    summary:
+      'Skip N lines before the table, and take the next for its first [default: title rows are detected].',
     helpGroup: 'TABLE',
     helpValue: 'N',
     min: 0,

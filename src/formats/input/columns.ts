@@ -5,6 +5,7 @@ import { listed, quoted } from './record.ts'
 /** The fields of a record that a column can fill. */
 const FIELDS = [
   ...(['key', 'value', 'timestamp', 'headers', 'keyEncoding', 'valueEncoding'] as const),
+  'headerEncoding',
   ...(['topic', 'partition', 'isControl', 'undecodedKey', 'undecodedValue'] as const),
 ] as const
 
@@ -25,6 +26,7 @@ const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp
 export interface ColumnChoice {
   readonly key?: string | undefined
   readonly value?: string | undefined
+  /** An empty name takes no column. */
   readonly timestamp?: string | undefined
   /** Every row becomes a JSON value, even if the table has a column `value`. */
   readonly isWholeRow?: boolean | undefined
@@ -52,6 +54,8 @@ export interface Layout extends Readonly<Record<Field, number>> {
   readonly valueSchemaId: number
   /** `read` or `export` has written the table. */
   readonly isPrinted: boolean
+  /** That, or another tool has printed its rows from a log. */
+  readonly isFromLog: boolean
   /** The value is the whole row as JSON. */
   readonly isWholeRow: boolean
   /** A key or value may be any JSON. In an export it is text, null or `{"base64":"…"}`, and anything else is a mistake. */
@@ -64,10 +68,12 @@ export interface Layout extends Readonly<Record<Field, number>> {
   readonly offset: number
   /** Fields in which `{"base64":"…"}` is JSON like any other, because their column is not named `key` or `value`. */
   readonly plainJson: readonly Field[]
-  /** Fields whose column is named in other letters, in a table of the user's own. It may mean something else. */
-  readonly guessed: readonly Field[]
+  /** The column of headers is named in other letters, in a table of the user's own. It may mean something else. */
+  readonly areHeadersGuessed: boolean
   /** The columns whose contents reach no record. */
   readonly dropped: readonly string[]
+  /** Those columns are the user's data, and nothing says that they may be left out. */
+  readonly dropsData: boolean
 }
 
 const WHOLE_ROW = {
@@ -77,17 +83,20 @@ const WHOLE_ROW = {
   keySchemaId: -1,
   valueSchemaId: -1,
   isPrinted: false,
+  isFromLog: false,
   isWholeRow: true,
   takesJson: true,
   hasKeysAlone: false,
   offset: -1,
-  guessed: [],
+  areHeadersGuessed: false,
   dropped: [],
+  dropsData: false,
 }
 
 /**
  * Decides what the columns of a table are. A table with a column of values, or with nothing but keys and their record fields, has a
- * record in each row. Of any other table the whole row becomes the value, and its other columns are data like the rest.
+ * record in each row. Of any other table the whole row becomes the value, and its other columns are data like the rest. So does the
+ * row of a table that has data beside a column `value`, but no column `key`.
  *
  * Throws InvalidArgumentError for a chosen column that is missing, and for a field that is probably misspelt: a missing value is a
  * null, which deletes the key from a compacted topic.
@@ -114,7 +123,7 @@ export function layoutOf(
   const columns = fieldsOf((field) => find((isKcat ? KCAT_NAMES[field] : undefined) ?? field))
   for (const field of CHOSEN_FIELDS) {
     const name = choice?.[field]
-    if (name === undefined) continue
+    if (name === undefined || (field === 'timestamp' && name === '')) continue
     const column = find(name)
     if (column === -1) {
       throw new InvalidArgumentError(`there is no column ${quoted(name)}`, {
@@ -127,6 +136,8 @@ export function layoutOf(
     columns[field] = column
   }
   const used = new Set(Object.values(columns))
+  const takesTimes = choice?.timestamp !== ''
+  if (!takesTimes) columns.timestamp = -1
   const has = (...all: string[]): boolean => all.every((name) => lowerNames.includes(name))
   const isPrinted = has('timestamptype')
   const unused = namesOf((column) => !used.has(column)).filter(
@@ -167,7 +178,7 @@ export function layoutOf(
       undecodedKey,
       ...(choice.timestamp !== undefined && { timestamp }),
     }
-    return { ...WHOLE_ROW, ...kept, plainJson, hasOtherColumns }
+    return { ...WHOLE_ROW, ...kept, plainJson, hasOtherColumns, isFromLog }
   }
   if (!isChosen) refuseIncomplete(columns, foreign, choice !== undefined)
   const isExport = has('offset')
@@ -181,7 +192,9 @@ export function layoutOf(
   const dropped = [...new Set([...foreign, ...[...unused, ...lostTopic].filter(isLost)])].filter(
     (name) => name !== names[keyType] && name !== names[valueType],
   )
-  const unnamed: Field[] = choice?.timestamp === undefined ? ['timestamp', 'headers'] : ['headers']
+  const keepsAll = choice !== undefined && choice.value === undefined && !lacksValues && !isFromLog
+  if (keepsAll && dropped.length > 0 && find('key') === -1)
+    return layoutOf(names, { ...choice, isWholeRow: true }, schemas)
   return {
     ...columns,
     keyType,
@@ -189,14 +202,16 @@ export function layoutOf(
     keySchemaId: idOf('key'),
     valueSchemaId: idOf('value'),
     isPrinted,
+    isFromLog,
     isWholeRow: false,
     takesJson: isChosen || isKcat,
     hasKeysAlone: lacksValues && !isFromLog,
     offset: lacksValues && hasOffsets ? find('offset') : -1,
     hasOtherColumns,
     plainJson,
-    guessed: unnamed.filter((field) => isChosen && !isKcat && !names.includes(field)),
+    areHeadersGuessed: isChosen && !isKcat && !names.includes('headers'),
     dropped,
+    dropsData: keepsAll && dropped.some((name) => !lostTopic.includes(name)),
   }
 }
 

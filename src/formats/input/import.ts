@@ -111,13 +111,15 @@ function withFormatHint(error: unknown): unknown {
   })
 }
 
-/** A part of a table that happens to have only keys must not become tombstones. */
+/** A part of a table that happens to have only keys must not become tombstones, nor one without times get the present. */
 async function refuseUnlikeFiles(
   files: readonly ImportFile[],
   options: ImportOptions,
 ): Promise<void> {
   let ofRows: string | undefined
   let ofRecords: string | undefined
+  let withTimes: string | undefined
+  let withoutTimes: string | undefined
   for (const file of files) {
     const records = new FileRecords([file], options)
     const groups = records.groups()
@@ -125,15 +127,22 @@ async function refuseUnlikeFiles(
     if (first === undefined) continue
     if (records.decisions.isWholeRow === true) ofRows ??= file.path
     else ofRecords ??= file.path
+    if (first.table.timestampOf(first.start) === undefined) withoutTimes ??= file.path
+    else withTimes ??= file.path
     if (ofRows === undefined || ofRecords === undefined) continue
     throw new InvalidInputError(
-      `${ofRecords} holds records, but ${ofRows} is a table without a column of values`,
+      `${ofRecords} holds records, but ${ofRows} is a table whose rows become values`,
       {
         file: file.path,
         hint: 'import them one by one, or give --whole-row, which makes a JSON value of each row',
       },
     )
   }
+  if (withTimes === undefined || withoutTimes === undefined) return
+  throw new InvalidInputError(`${withTimes} has timestamps, but ${withoutTimes} has none`, {
+    file: withoutTimes,
+    hint: `import them one by one; --timestamp-column '' gives all records the time of the import`,
+  })
 }
 
 /**

@@ -20,7 +20,7 @@ import {
 import { type PathColumn, withPathColumns } from './path-columns.ts'
 import { listed, NO_HEADERS, quoted } from './record.ts'
 import type { Row } from './row.ts'
-import { timestampOf } from './timestamp.ts'
+import { TimeColumn } from './time-column.ts'
 
 /** How rows become records, in every format. */
 export interface TableOptions extends OriginOptions {
@@ -30,6 +30,8 @@ export interface TableOptions extends OriginOptions {
   readonly encodings: Encodings
   /** It keeps the order of day and month for the whole input. */
   readonly dates?: YearLastDates | undefined
+  /** For an input of several tables, of which all or none have times. */
+  readonly times?: TimeColumn | undefined
   /** They are added to each row, unless it has a column of that name. */
   readonly pathColumns?: readonly PathColumn[] | undefined
   /** Rows of text may be as large as those of an export. */
@@ -54,7 +56,7 @@ export class Table {
   readonly #withPathColumns: ((row: Row) => Row) | undefined
   readonly #origin: TableOrigin | undefined
   #isAnnounced = false
-  #hasEmptyTimestamp = false
+  readonly #times: TimeColumn
   readonly #options: TableOptions
   readonly #headerEncoding: Encoding
   /** The last text of each column that seldom changes, so that it does not become a new string for each row. */
@@ -63,7 +65,7 @@ export class Table {
 
   /**
    * @param names undefined for an empty column
-   * @param headerEncoding of the values of headers
+   * @param headerEncoding of the values of headers, unless the table has a column that says it
    */
   constructor(
     names: readonly (string | undefined)[],
@@ -75,6 +77,7 @@ export class Table {
     this.#withPathColumns = added.length === 0 ? undefined : withPathColumns(names.length, added)
     this.#layout = layoutOf(this.#names, options.columns, options.schemas)
     this.dates = options.dates ?? new YearLastDates()
+    this.#times = options.times ?? new TimeColumn(options)
     this.#origin = options.schemas && {
       names: this.#names,
       layout: this.#layout,
@@ -94,9 +97,10 @@ export class Table {
     return this.#names.includes(name)
   }
 
-  /** Tells the user what becomes of the columns, once. */
+  /** Tells the user what becomes of the columns, once. Throws if that would lose data. */
   announce(dropped = this.#layout.dropped): void {
     if (this.#isAnnounced) return
+    if (this.#layout.dropsData) throw droppedData(this.#layout.dropped)
     this.#isAnnounced = true
     const { isWholeRow, hasKeysAlone, key, value, timestamp, headers } = this.#layout
     const [keyColumn, valueColumn, timestampColumn, headersColumn] = [
@@ -123,8 +127,7 @@ export class Table {
 
   #noteDropped(names: readonly string[]): void {
     if (names.length === 0) return
-    const what =
-      names.length === 1 ? `the column ${listed(names)} is` : `the columns ${listed(names)} are`
+    const what = `${columnsText(names)} ${names.length === 1 ? 'is' : 'are'}`
     const flag =
       this.#options.columns === undefined ? '"kafkats import --whole-row"' : '--whole-row'
     this.#options.onNote(`${what} left out; ${flag} keeps all columns, as a JSON value`)
@@ -136,7 +139,7 @@ export class Table {
     const layout = this.#layout
     if (layout.isControl !== -1) this.#refuseControl(row)
     if (layout.offset !== -1) this.#refuseOtherOffset(row)
-    const timestamp = layout.timestamp === -1 ? undefined : this.#timestampOf(row, layout.timestamp)
+    const timestamp = this.#times.read(row, line, layout, this.#names, this.dates)
     this.#place(row, layout.key, layout.keyEncoding, 'key', to)
     if (!layout.isWholeRow) this.#place(row, layout.value, layout.valueEncoding, 'value', to)
     else if (row.placeJson === undefined) to.setBytes(to.count, VALUE, row.json())
@@ -219,55 +222,34 @@ export class Table {
     throw new InvalidArgumentError(`${quoted(word)} is not an encoding: give utf8, base64 or hex`)
   }
 
-  #timestampOf(row: Row, column: number): bigint | undefined {
-    try {
-      const timestamp = timestampOf(row, column, this.dates)
-      if (timestamp === undefined && !this.#hasEmptyTimestamp) this.#noteEmptyTimestamp(column)
-      return timestamp
-    } catch (error) {
-      this.#leaveOutGuessed('timestamp', error)
-      return undefined
-    }
-  }
-
-  #noteEmptyTimestamp(column: number): void {
-    this.#hasEmptyTimestamp = true
-    // `append` takes only records, and its flag --timestamp is for those that have none.
-    if (this.#options.columns === undefined) return
-    const name = quoted(this.#names[column] ?? '')
-    this.#options.onNote(`rows in which the column ${name} is empty get the time of the import`)
-  }
-
   #placeHeaders(row: Row, column: number, to: InputTable): void {
-    const areUnchanged = this.#headerEncoding === 'utf8' && this.#options.schemas === undefined
+    const encoding = this.#headerEncodingOf(row)
+    const areUnchanged = encoding === 'utf8' && this.#options.schemas === undefined
     if (areUnchanged && row.placeHeaders?.(column, to) === true) return
-    to.setHeaders(to.count, this.#headersOf(row, column))
+    to.setHeaders(to.count, this.#headersOf(row, column, encoding))
   }
 
-  #headersOf(row: Row, column: number): Headers {
+  #headerEncodingOf(row: Row): Encoding {
+    const word = this.#wordOf(row, this.#layout.headerEncoding) ?? this.#headerEncoding
+    if (word === 'utf8' || word === 'base64' || word === 'hex') return word
+    throw new InvalidArgumentError(`headerEncoding ${quoted(word)} is not utf8, base64 or hex`)
+  }
+
+  #headersOf(row: Row, column: number, encoding: Encoding): Headers {
     if (row.kindOf(column) === 'null') return NO_HEADERS
     try {
-      return withoutSchemaIds(
-        parseHeaders(row.bytesOf(column), this.#headerEncoding),
-        this.#options.schemas,
-      )
+      return withoutSchemaIds(parseHeaders(row.bytesOf(column), encoding), this.#options.schemas)
     } catch (error) {
-      this.#leaveOutGuessed('headers', error)
+      if (!(error instanceof InvalidArgumentError) || !this.#layout.areHeadersGuessed) throw error
+      // The column is not what its name suggested.
+      const hint = error.hint === undefined ? '' : `; ${error.hint}`
+      this.#options.onNote(
+        `${error.message}, so the column ${quoted(this.#names[column] ?? '')} is left out from that row on${hint}`,
+      )
+      this.#options.onDecided?.({ headersColumn: undefined })
+      this.#layout = { ...this.#layout, headers: -1 }
       return NO_HEADERS
     }
-  }
-
-  /** Stops using a column that turns out not to be what its name suggested. For any other column it throws the error. */
-  #leaveOutGuessed(field: 'timestamp' | 'headers', error: unknown): void {
-    if (!(error instanceof InvalidArgumentError) || !this.#layout.guessed.includes(field))
-      throw error
-    const name = quoted(this.#names[this.#layout[field]] ?? '')
-    const hint = error.hint === undefined ? '' : `; ${error.hint}`
-    this.#options.onNote(
-      `${error.message}, so the column ${name} is left out from that row on${hint}`,
-    )
-    this.#options.onDecided?.({ [`${field}Column`]: undefined })
-    this.#layout = { ...this.#layout, [field]: -1 }
   }
 
   #refuseOtherOffset(row: Row): void {
@@ -310,6 +292,16 @@ export class Table {
     this.#words[column] = { bytes: Buffer.from(text), text }
     return text
   }
+}
+
+function columnsText(names: readonly string[]): string {
+  return `the ${names.length === 1 ? 'column' : 'columns'} ${listed(names)}`
+}
+
+function droppedData(names: readonly string[]): InvalidArgumentError {
+  return new InvalidArgumentError(`a record has no place for ${columnsText(names)}`, {
+    hint: '--whole-row makes a JSON value of each row, and --value-column value takes that column alone',
+  })
 }
 
 /** A null can still get the text of `--key`. */

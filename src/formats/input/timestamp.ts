@@ -9,7 +9,7 @@ const ZERO = 0x30
 /** A number of up to so many digits is exact as a double. */
 const EXACT_DIGITS = 15
 /** No time is longer. */
-const MAX_TIME_BYTES = 100
+export const MAX_TIME_BYTES = 100
 
 /** The milliseconds since 1970 that a cell holds, as a number or as a date; undefined if it is empty. Throws InvalidArgumentError. */
 export function timestampOf(row: Row, column: number, dates: YearLastDates): bigint | undefined {
@@ -59,5 +59,7 @@ function hintFor(text: string): string {
   if (/^\d\d?[./-]\d\d?[./-]\d\d\b/.test(text)) return `a year needs four digits; give ${forms}`
   if (/^\d[.,]\d+E\+\d+$/i.test(text))
     return 'a spreadsheet has rounded the number; format the column as text before you save it'
+  if (/^4\d{4}[.,]\d+$/.test(text))
+    return 'it looks like the day number of a spreadsheet; format the column as dates before you save it'
   return /^\d{10}\.\d+$/.test(text) ? `it looks like seconds; give ${forms}` : `give ${forms}`
 }

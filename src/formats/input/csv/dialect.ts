@@ -82,9 +82,7 @@ export function dialectOf(
   const { start, declared } = afterPreamble(bytes, options.skipLines ?? 0, endsAtReturn)
   if (start.position === bytes.length && !isLast) return undefined
   const given = options.delimiter ?? declared
-  const chosen = [options.columns?.key, options.columns?.value].flatMap(
-    (name) => name?.toLowerCase() ?? [],
-  )
+  const chosen = chosenNamesOf(options.columns)
   const sample = bytes.subarray(0, start.position + MAX_NAMES_BYTES)
   const hasTitles = options.skipLines === undefined && options.hasHeader !== false
   const candidates = (given === undefined ? [...new Set([usual, ...DELIMITERS])] : [given]).map(
@@ -120,6 +118,11 @@ export function dialectOf(
   if (best === undefined || given !== undefined || !hasBlanksAfterDelimiters(best)) return best
   options.onNote('the blanks after the delimiters are left out; --delimiter keeps them')
   return { ...best, syntax: { ...best.syntax, skipsBlanks: true } }
+}
+
+/** The columns of keys and values that the user has named, in lower case. */
+export function chosenNamesOf(columns: ColumnChoice | undefined): string[] {
+  return [columns?.key, columns?.value].flatMap((name) => name?.toLowerCase() ?? [])
 }
 
 function afterPreamble(

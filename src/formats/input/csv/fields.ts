@@ -106,6 +106,17 @@ export class CsvFields {
     return extent
   }
 
+  /** The first byte of a field without quotes; undefined for a null and for a quoted one. */
+  firstPlainByte(field: number): number | undefined {
+    if (this.#get(field, FORM) !== 0 || this.isNull(field)) return undefined
+    return this.#views.bytes[this.#get(field, START)]
+  }
+
+  /** How many bytes a field has as it is written. */
+  lengthOf(field: number): number {
+    return this.#get(field, END) - this.#get(field, START)
+  }
+
   bytesOf(field: number): Uint8Array {
     if (this.#hasEscapes(field)) return this.#buffer.since(this.#unescape(field))
     return this.#views.of(this.#get(field, START), this.#get(field, END))

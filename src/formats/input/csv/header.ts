@@ -13,6 +13,12 @@ const USUAL_NAME =
 /** A comment, a label with its text, or words with a year. */
 const TITLE = /^#|: |\s(?:19|20)\d\d\b/
 const RECORD_FIELD = /^(?:key|value|timestamp|headers|topic|partition|offset)$/i
+/** What databases and programs write for a missing number. */
+const MISSING = /^(?:n\/?a|null|nil|none|nan|\\N|#N\/A|-+|\?)$/i
+const NUMBER = /^[-+(]?\p{Sc}? ?-?[.,]?\d[\d.,'\s]*(?:e[-+]?\d+)?\s?[\p{Sc}%)]?$/iu
+/** Dates and times of day. */
+const DATE =
+  /^(?:\d{1,4}(?:[-/:]\d\d?\b|[-/]\d\d?T|[- ][a-z]{3,9}[- ]\d\d)|\d\d?\. ?\d\d?\. ?\d{4}|\d{8}T|[a-z]{3,9} \d\d?, \d{4})/i
 const YEAR = /^(?:19|20)\d\d\b(?![-./])/
 
 /**
@@ -69,6 +75,53 @@ function namesData(header: SampleRow, below: readonly SampleRow[]): boolean {
     const cells = below.map((row) => row.cells[column] ?? '').filter((cell) => cell !== '')
     return name !== '' && !isValue(name) && cells.filter(isValue).length * 2 > cells.length
   })
+}
+
+/**
+ * A cell of the header that is data like the cells below it; undefined if there is none, or if the other cells are evidently names.
+ *
+ * @param chosen names of columns that the user gave, in lower case
+ */
+export function findDataInHeader(
+  header: SampleRow,
+  below: readonly SampleRow[],
+  chosen: readonly string[],
+): string | undefined {
+  const names = header.cells.map((cell) => cell.trim())
+  const isKnown = (name: string): boolean =>
+    RECORD_FIELD.test(name) || USUAL_NAME.test(name) || chosen.includes(name.toLowerCase())
+  if (names.some(isKnown)) return undefined
+  const isYear = (cell: string): boolean => /^(?:19|20)\d\d$/.test(cell)
+  // Years are common names. A single one is a name above smaller or larger numbers, and several are above all but years.
+  const isLikeYear =
+    names.filter(isYear).length > 1 ? isYear : (cell: string): boolean => /^\d{4}$/.test(cell)
+  const verdicts = names.map((name, column) => {
+    const cells = below
+      .map((row) => row.cells[column]?.trim() ?? '')
+      .filter((cell) => cell !== '' && !MISSING.test(cell))
+    const areMost = (test: (cell: string) => boolean): boolean =>
+      cells.filter(test).length * 2 > cells.length
+    const kind = kindOf(name)
+    if (name === '' || MISSING.test(name)) return undefined
+    if (isYear(name)) return areMost(isLikeYear) ? 'data' : undefined
+    if (kind !== 'word')
+      return below.length === 0 || areMost((cell) => kindOf(cell) === kind) ? 'data' : undefined
+    if (cells.filter((cell) => cell === name).length * 4 > below.length) return 'data'
+    return areMost((cell) => kindOf(cell) !== 'word') ? 'name' : undefined
+  })
+  const count = (verdict: string): number => verdicts.filter((each) => each === verdict).length
+  const areNames = verdicts[0] === 'name' || count('name') >= count('data')
+  return areNames ? undefined : names[verdicts.indexOf('data')]
+}
+
+function kindOf(cell: string): 'number' | 'date' | 'other' | 'word' {
+  if (DATE.test(cell)) return 'date'
+  return isNumber(cell) ? 'number' : isData(cell) ? 'other' : 'word'
+}
+
+/** Whether a cell is a number as a spreadsheet shows one, with separators, a currency or a percent sign. */
+export function isNumber(cell: string): boolean {
+  return NUMBER.test(cell)
 }
 
 function wantedOf(chosen: readonly string[]): readonly string[] {
@@ -158,7 +211,7 @@ function filledIn({ cells }: SampleRow): number {
 }
 
 /** Whether a row has a cell that is hardly the name of a column. */
-export function looksLikeData(row: SampleRow | undefined): boolean {
+function looksLikeData(row: SampleRow | undefined): boolean {
   return row?.cells.some(isData) === true
 }
 

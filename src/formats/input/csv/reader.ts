@@ -7,16 +7,23 @@ import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
 import type { TextReader } from '../text-reader.ts'
+import { TimeColumn } from '../time-column.ts'
 import { isPlainCell, withValueColumn } from '../value-column.ts'
 import { asBuffer, type Views } from '../../../base/bytes/views.ts'
-import { type CsvDialect, type CsvOptions, delimiterNameOf, dialectOf } from './dialect.ts'
+import {
+  chosenNamesOf,
+  type CsvDialect,
+  type CsvOptions,
+  delimiterNameOf,
+  dialectOf,
+} from './dialect.ts'
 import { CsvFields, INCOMPLETE } from './fields.ts'
-import { hasData, hasWanted, looksLikeData } from './header.ts'
+import { findDataInHeader, hasData, hasWanted } from './header.ts'
 import { type CsvLoop, DECLINED, findCsvLoop } from './loop.ts'
+import { findTotalLabel, repeatsHeader, withoutLineEnd } from './other-rows.ts'
+import type { SampleRow } from './sample.ts'
 
 const BLANK = 0x20
-/** A spreadsheet counts the days from 2009 to 2036 with these numbers. */
-const SERIAL_DATE = /^4\d{4}$/
 
 /** Reads a table of text: CSV or TSV. */
 export class CsvReader implements TextReader {
@@ -78,7 +85,7 @@ interface Columns {
   readonly count: number
   /** Columns before the last one that have neither a name nor data in the first rows. */
   readonly empty: readonly number[]
-  /** The header as it is written, unless the table has none. */
+  /** The header as it is written, without its line end, unless the table has none. */
   readonly header: Buffer | undefined
 }
 
@@ -121,7 +128,7 @@ class CsvRows implements Row {
     return next
   }
 
-  /** Adds the record of the row between `start` and `end`, unless it is the header or blank. */
+  /** Adds the record of the row between `start` and `end`, unless it is the header, repeats it, or is blank. */
   add(line: number, bytes: Buffer, start: number, end: number, to: InputTable): void {
     const { fields } = this
     const { extent } = fields
@@ -137,6 +144,9 @@ class CsvRows implements Row {
       if (this.#columns.header !== undefined) return
     }
     const { table, count, empty, header } = this.#columns
+    // In a single column, the name may as well be a value.
+    if (header !== undefined && count > 1 && repeatsHeader(header, bytes, start, end))
+      return this.#noteRepeat(line)
     if (extent > count || fields.count < count) {
       if (extent === 1 && fields.bytesOf(0).every((byte) => byte <= BLANK)) return
       throw this.#wrongCount(extent > count ? extent : fields.count, count)
@@ -147,16 +157,30 @@ class CsvRows implements Row {
         hint: 'give it a name in the header',
       })
     }
-    if (header?.length === end - start && header[0] === bytes[start] && count > 1)
-      this.#noteRepeat(line, header, bytes.subarray(start, end))
+    const total = table.layout.isWholeRow ? findTotalLabel(fields) : undefined
+    if (total !== undefined) {
+      throw new InvalidArgumentError(
+        `it has ${quoted(total)} and only numbers, so it looks like a row of totals`,
+        { hint: `delete that row, or write ${quoted(total)} with the quotes if it is data` },
+      )
+    }
     table.add(this, line, to)
   }
 
-  #noteRepeat(line: number, header: Buffer, row: Buffer): void {
-    if (this.#isRepeatNoted || !header.equals(row)) return
+  #noteRepeat(line: number): void {
+    if (this.#isRepeatNoted) return
     this.#isRepeatNoted = true
-    this.#options.onNote(
-      `line ${line} repeats the names of the columns, and becomes a record like any other row`,
+    this.#options.onNote(`line ${line} repeats the names of the columns; such lines are left out`)
+  }
+
+  #refuseDataAsHeader(line: number, header: SampleRow, below: readonly SampleRow[]): void {
+    const cell = findDataInHeader(header, below, chosenNamesOf(this.#options.columns))
+    if (cell === undefined) return
+    throw new InvalidArgumentError(
+      `it should name the columns, but ${quoted(cell)} looks like data`,
+      {
+        hint: `--no-header or --columns NAME,… reads it as a row, and --skip-lines ${line - 1} takes it for the names`,
+      },
     )
   }
 
@@ -173,22 +197,17 @@ class CsvRows implements Row {
 
   #columnsOf(line: number, row: Buffer): Columns {
     const { hasHeader = true, names: given, onNote } = this.#options
-    const [first, ...below] = this.#dialect.rows
+    const [first, ...rest] = this.#dialect.rows
+    const isRepeat = ({ cells }: SampleRow): boolean =>
+      cells.length > 1 && cells.every((cell, at) => cell.trim() === first?.cells[at]?.trim())
+    const below = hasHeader ? rest.filter((row) => !isRepeat(row)) : rest
+    if (hasHeader && first !== undefined && this.#options.skipLines === undefined)
+      this.#refuseDataAsHeader(line, first, below)
     const { count } = this.fields
     const written = hasHeader
       ? this.#names()
       : (given ?? Array.from({ length: count }, (_, column) => String(column + 1)))
     const names = distinctNames(written, onNote)
-    const recurs = (name: string, column: number): boolean =>
-      name !== '' && below.filter(({ cells }) => cells[column] === name).length * 4 > below.length
-    if (
-      hasHeader &&
-      (looksLikeData(first) || (!names.includes('value') && first?.cells.some(recurs) === true))
-    ) {
-      onNote(
-        `line ${line} is taken for the names of the columns, although it looks like data; --no-header or --columns reads it as a row`,
-      )
-    }
     const text = {
       delimiter: String.fromCharCode(this.#dialect.syntax.delimiter),
       sample: below.map(({ cells }) => cells),
@@ -196,7 +215,8 @@ class CsvRows implements Row {
     const options = withValueColumn(this.#options, names, (column) =>
       isPlainCell(text.sample.find((cells) => cells[column])?.[column] ?? ''),
     )
-    const table = new Table(names, { ...options, text })
+    const times = new TimeColumn(options)
+    const table = new Table(names, { ...options, text, times })
     table.announce()
     const other = below.find((row) => hasWanted(row, []))
     if (hasHeader && table.layout.isWholeRow && other !== undefined)
@@ -207,12 +227,9 @@ class CsvRows implements Row {
       delimiter: delimiterNameOf(this.#dialect.syntax),
       headerLine: hasHeader ? line : undefined,
     })
-    const times = below.map(({ cells }) => cells[table.layout.timestamp]?.trim() ?? '')
-    for (const time of times) table.dates.learn(time)
-    if (times.length > 0 && times.every((time) => SERIAL_DATE.test(time)))
-      onNote(
-        'the timestamps look like the day numbers of a spreadsheet, but are read as milliseconds; format the column as dates before you save it',
-      )
+    const cells = text.sample.map((row) => row[table.layout.timestamp]?.trim() ?? '')
+    for (const cell of cells) table.dates.learn(cell)
+    times.preview(cells)
     const used = names.findLastIndex((name) => name !== undefined) + 1
     const empty = [...names.keys()].filter((column) => column < used && names[column] === undefined)
     return {
@@ -220,7 +237,7 @@ class CsvRows implements Row {
       members: jsonMembersOf(names),
       count: used,
       empty,
-      header: hasHeader ? Buffer.from(row) : undefined,
+      header: hasHeader ? Buffer.from(withoutLineEnd(row)) : undefined,
     }
   }
 

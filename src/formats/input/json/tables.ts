@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { ColumnChoice, Layout } from '../columns.ts'
 import { Table, type TableOptions } from '../table.ts'
+import { TimeColumn } from '../time-column.ts'
 import { withValueColumn } from '../value-column.ts'
 
 /** The tables of so many sets of names are kept, if their names are short. */
@@ -18,12 +19,12 @@ export class JsonTables {
   readonly #tables = new Map<string, Table>()
   readonly #noted = new Set<string>()
   #last: Table | undefined
-  /** The objects become whole values, although the user has not asked for that. */
+  /** The objects become whole values for want of a field `value`, although the user has not asked for that. */
   #isGuessed = false
   #takesKeysAlone = false
 
   constructor(options: TableOptions) {
-    this.#options = options
+    this.#options = { ...options, times: new TimeColumn(options) }
   }
 
   /** Lets the first object show what its field `value` holds. */
@@ -64,10 +65,11 @@ export class JsonTables {
     }
     if (isWholeRow && isFirst) table = this.#takeWholeRows(names)
     else if (isWholeRow && this.#last?.layout.isWholeRow === false) {
+      const hasValue = table.hasColumn('value')
       throw new InvalidArgumentError(
-        'it has no "value" field, but the objects before it were read as records',
+        `it has ${hasValue ? 'other fields beside "value"' : 'no "value" field'}, but the objects before it were read as records`,
         {
-          hint: '--whole-row makes a JSON value of every object; to append a null value, write "value":null',
+          hint: `--whole-row makes a JSON value of every object; ${hasValue ? '--value-column value takes that field alone' : 'to append a null value, write "value":null'}`,
         },
       )
     }
@@ -90,7 +92,8 @@ export class JsonTables {
   }
 
   #takeWholeRows(names: string): Table {
-    this.#isGuessed = this.#options.columns?.isWholeRow !== true
+    this.#isGuessed =
+      this.#options.columns?.isWholeRow !== true && !this.#tableOf(names).hasColumn('value')
     this.#choose({ isWholeRow: true })
     return this.#tableOf(names)
   }

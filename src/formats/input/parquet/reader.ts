@@ -138,10 +138,10 @@ class ParquetRows implements Row {
         (elements[column]?.type ?? 'BYTE_ARRAY') !== 'BYTE_ARRAY' &&
         elements[column]?.logical_type?.type !== 'NULL'
       this.#table = new Table(names, { ...withValueColumn(options, names, isPlain), isTyped: true })
+      this.#table.announce()
     } catch (error) {
       throw atLine(error, 1)
     }
-    this.#table.announce()
   }
 
   beginGroup(group: RowGroup, read: ReadBytes): void {

@@ -1,0 +1,117 @@
+import { asBuffer } from '../../base/bytes/views.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import type { ColumnChoice, Layout } from './columns.ts'
+import type { YearLastDates } from './dates.ts'
+import type { ImportDecisions } from './decisions.ts'
+import { InvalidLineError, quoted } from './record.ts'
+import type { Row } from './row.ts'
+import { MAX_TIME_BYTES, timestampOf } from './timestamp.ts'
+
+/** Seconds since 1970 and dates without separators are below this number. */
+const MAX_OTHER_UNIT = 10n ** 10n
+const SECONDS = /^\d{9,10}$/
+const COMPACT_DATE = /^((?:19|20)\d\d)(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])$/
+/** A spreadsheet counts the days from 2009 to 2036 with these numbers. */
+const DAY_NUMBER = /^4\d{4}$/
+/** A text with this may be a time in a form that is not read, so it is never passed over. */
+const LIKE_TIME = /\d{4}|\d[-./:]\d/
+const NO_TIMES_HINT = `--timestamp-column '' gives all records the time of the import`
+
+interface TimeOptions {
+  /** Undefined for `append`, whose flag `--timestamp` is for the records that have no time. */
+  readonly columns: ColumnChoice | undefined
+  readonly onNote: (text: string) => void
+  readonly onDecided?: ((decisions: ImportDecisions) => void) | undefined
+}
+
+/**
+ * Reads the times of one file. Either all of its rows have a time or none has, and no number is in another unit than milliseconds.
+ * Rows that were printed from a log have what the log had, so neither rule holds for them.
+ */
+export class TimeColumn {
+  readonly #options: TimeOptions
+  #sample: readonly string[] = []
+  #firstWithTime: number | undefined
+  #firstWithout: number | undefined
+
+  constructor(options: TimeOptions) {
+    this.#options = options
+  }
+
+  /** Takes the cells of the column in the first rows, where a reader has them ahead. */
+  preview(cells: readonly string[]): void {
+    this.#sample = cells
+  }
+
+  /** Milliseconds since 1970; undefined for a row without a time. Throws InvalidArgumentError. */
+  read(
+    row: Row,
+    line: number,
+    { timestamp: column, isFromLog }: Layout,
+    names: readonly (string | undefined)[],
+    dates: YearLastDates,
+  ): bigint | undefined {
+    if (isFromLog) return column === -1 ? undefined : timestampOf(row, column, dates)
+    const time = column === -1 ? undefined : this.#timeOf(row, column, dates)
+    if (time !== undefined && time < MAX_OTHER_UNIT) this.#refuseOtherUnit(row, column, time)
+    if (time !== undefined) this.#firstWithTime ??= line
+    if (this.#options.columns === undefined) return time
+    if (time === undefined && this.#firstWithout === undefined) {
+      this.#firstWithout = line
+      if (column !== -1 && this.#firstWithTime === undefined) this.#noteNoTime(names[column])
+    }
+    if (this.#firstWithout === undefined || this.#firstWithTime === undefined) return time
+    throw new InvalidLineError(
+      this.#firstWithout,
+      'it has no timestamp, although other rows have one',
+      undefined,
+      `give each row a time; ${NO_TIMES_HINT}`,
+    )
+  }
+
+  /** A column that only its name has suggested may hold words instead of times. */
+  #timeOf(row: Row, column: number, dates: YearLastDates): bigint | undefined {
+    try {
+      return timestampOf(row, column, dates)
+    } catch (error) {
+      const { columns } = this.#options
+      const isSuggested = columns !== undefined && columns.timestamp === undefined
+      if (!(error instanceof InvalidArgumentError) || !isSuggested) throw error
+      if (this.#firstWithTime === undefined && !LIKE_TIME.test(textOf(row, column)))
+        return undefined
+      const hint = `${error.hint}; ${NO_TIMES_HINT}`
+      throw new InvalidArgumentError(error.message, { cause: error, hint })
+    }
+  }
+
+  #noteNoTime(name = ''): void {
+    this.#options.onDecided?.({ timestampColumn: undefined })
+    this.#options.onNote(
+      `the column ${quoted(name)} is left out, because it begins without a time; the records get the time of the import`,
+    )
+  }
+
+  #refuseOtherUnit(row: Row, column: number, time: bigint): void {
+    const digits = String(time)
+    const isOfDays =
+      this.#firstWithTime === undefined &&
+      [digits, ...this.#sample].every((cell) => cell === '' || DAY_NUMBER.test(cell))
+    const [unit, remedy] = SECONDS.test(digits)
+      ? ['seconds since 1970', `multiply the times by 1000, as in ${digits}000`]
+      : COMPACT_DATE.test(digits)
+        ? ['a date', `write it as ${digits.replace(COMPACT_DATE, '$1-$2-$3')}`]
+        : isOfDays
+          ? ['the day number of a spreadsheet', 'format the column as dates before you save it']
+          : []
+    // A date in January 1970 is as small, and means what it says.
+    if (unit === undefined || Number.isNaN(Number(textOf(row, column)))) return
+    throw new InvalidArgumentError(
+      `timestamp ${digits} looks like ${unit}, but numbers are milliseconds`,
+      { hint: this.#options.columns === undefined ? remedy : `${remedy}; ${NO_TIMES_HINT}` },
+    )
+  }
+}
+
+function textOf(row: Row, column: number): string {
+  return asBuffer(row.bytesOf(column)).toString('utf8', 0, MAX_TIME_BYTES)
+}
