@@ -2,7 +2,6 @@
 #include "loops.h"
 
 enum { INPUT_BYTES = 1 << 16, MAX_ROWS = 2048, SEPARATOR_BYTES = 64 };
-typedef enum { STOP_AT_RETURN, KEEP_RETURN, DROP_RETURN } Returns;
 
 // A field of src/records/input-table.ts. The length of a null is -1.
 typedef struct { int32_t start, length; } Field;
@@ -34,13 +33,12 @@ INLINE int32_t find_separator(int32_t at, int32_t end, int32_t size) {
 }
 
 // `input` has `length` bytes of the window from `origin` on. Returns how many complete lines are now in `rows`, which is at most `most`.
-EXPORT("linesSplit") int32_t lines_split(int32_t origin, int32_t length, int32_t most, int32_t separator_bytes, Returns returns, uint8_t delimiter) {
+EXPORT("linesSplit") int32_t lines_split(int32_t origin, int32_t length, int32_t most, int32_t separator_bytes, bool drops_returns, uint8_t delimiter) {
   int32_t count = 0, start = 0;
   lines.has_keys = false;
   for (int32_t line_end; count < most && (line_end = find_byte(start, length, delimiter)) < length; start = line_end + 1, count++) {
     bool has_return = line_end > start && lines.input[line_end - 1] == '\r';
-    if (has_return && returns == STOP_AT_RETURN) break;
-    int32_t end = line_end - (has_return && returns == DROP_RETURN);
+    int32_t end = line_end - (has_return && drops_returns);
     int32_t key_end = find_separator(start, end, separator_bytes), value_start = key_end < 0 ? start : key_end + separator_bytes;
     lines.has_keys |= key_end >= 0;
     lines.rows[count].key = (Field){origin + start, key_end < 0 ? -1 : key_end - start};

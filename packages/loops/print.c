@@ -92,6 +92,10 @@ INLINE uint8_t *write_in_form(uint8_t *to, int32_t start, int32_t length, Form f
   return write_json_field(to, input_at(start), length, form == STORED ? encoding : UTF8);
 }
 
+static uint8_t *write_encoding(uint8_t *to, Encoding encoding) {
+  return encoding == BASE64 ? WRITE(to, "\"base64\"") : encoding == HEX ? WRITE(to, "\"hex\"") : WRITE(to, "\"utf8\"");
+}
+
 // The text before the token has the opening brace.
 INLINE uint8_t *write_json(uint8_t *to, const Row *row, const Numbers *numbers, const Part *part) {
   const Context *context = &memory.contexts[row->context - memory.rows[0].context];
@@ -112,6 +116,11 @@ INLINE uint8_t *write_json(uint8_t *to, const Row *row, const Numbers *numbers, 
     to = context->attributes & IS_TRANSACTIONAL ? WRITE(to, ",\"isTransactional\":true") : WRITE(to, ",\"isTransactional\":false");
   }
   to = copy(to, mark->members, mark->members_bytes);
+  if (part->key_encoding != UTF8 || part->value_encoding != UTF8) {
+    to = write_encoding(WRITE(to, ",\"keyEncoding\":"), mark->key_form == STORED ? part->key_encoding : UTF8);
+    to = write_encoding(WRITE(to, ",\"valueEncoding\":"), mark->value_form == STORED ? part->value_encoding : UTF8);
+    to = write_encoding(WRITE(to, ",\"headerEncoding\":"), part->value_encoding);
+  }
   return WRITE(to, "}");
 }
 

@@ -9,7 +9,7 @@ interface Calls {
     length: number,
     most: number,
     separatorBytes: number,
-    returns: number,
+    dropsReturns: boolean,
     delimiter: number,
   ) => number
 }
@@ -21,8 +21,6 @@ const SEPARATOR_BYTES = 64
 const USED_BYTES = 0
 const HAS_KEYS = 1
 const ROWS = 2
-const KEEP_RETURN = 1
-const DROP_RETURN = 2
 
 /** Undefined where WebAssembly cannot run, for a delimiter of several bytes, and for a very long separator. */
 export function findLineLoop(
@@ -62,7 +60,7 @@ export class LineLoop {
       length,
       most,
       this.#separator.length,
-      dropsReturns ? DROP_RETURN : KEEP_RETURN,
+      dropsReturns,
       this.#delimiter,
     )
     const size = this.#numbers[USED_BYTES] ?? 0
