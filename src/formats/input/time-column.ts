@@ -85,6 +85,8 @@ export class TimeColumn {
   }
 
   #noteNoTime(name = ''): void {
+    // An error follows, which the note would contradict.
+    if (this.#sample.some((cell) => LIKE_TIME.test(cell))) return
     this.#options.onDecided?.({ timestampColumn: undefined })
     this.#options.onNote(
       `the column ${quoted(name)} is left out, because it begins without a time; the records get the time of the import`,

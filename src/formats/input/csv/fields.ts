@@ -106,10 +106,17 @@ export class CsvFields {
     return extent
   }
 
-  /** The first byte of a field without quotes; undefined for a null and for a quoted one. */
-  firstPlainByte(field: number): number | undefined {
-    if (this.#get(field, FORM) !== 0 || this.isNull(field)) return undefined
-    return this.#views.bytes[this.#get(field, START)]
+  /** The first three bytes of a field as one number, with letters in lower case; 0 for a shorter field and for a quoted one. */
+  initialsOf(field: number): number {
+    const start = this.#get(field, START)
+    if (this.#get(field, FORM) !== 0 || this.#get(field, END) < start + 3) return 0
+    const { bytes } = this.#views
+    return (
+      ((bytes[start] ?? 0) << 16) |
+      ((bytes[start + 1] ?? 0) << 8) |
+      (bytes[start + 2] ?? 0) |
+      0x202020
+    )
   }
 
   /** How many bytes a field has as it is written. */

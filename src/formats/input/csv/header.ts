@@ -114,6 +114,18 @@ export function findDataInHeader(
   return areNames ? undefined : names[verdicts.indexOf('data')]
 }
 
+/** Whether the first of these rows gives units: it has nothing but words above columns of numbers. */
+export function beginsWithUnits([first, ...below]: readonly SampleRow[]): boolean {
+  const isUnit = (unit: string, column: number): boolean => {
+    const cells = below.map((row) => row.cells[column]?.trim() ?? '').filter((cell) => cell !== '')
+    return (
+      kindOf(unit) === 'word' && !MISSING.test(unit) && cells.length > 1 && cells.every(isNumber)
+    )
+  }
+  const cells = first?.cells.map((cell) => cell.trim()) ?? []
+  return cells.length > 1 && cells.every((cell, column) => cell === '' || isUnit(cell, column))
+}
+
 function kindOf(cell: string): 'number' | 'date' | 'other' | 'word' {
   if (DATE.test(cell)) return 'date'
   return isNumber(cell) ? 'number' : isData(cell) ? 'other' : 'word'

@@ -6,9 +6,13 @@ import { isNumber } from './header.ts'
 
 /** Rows below the header that are no data. Every row is tested, so each test begins with what is cheap. */
 
-const TOTAL = /^(?:(?:sub|grand )?totals?|sum):? *$/i
-const TOTAL_LETTERS = [...Buffer.from('TtSsGg')]
-const MAX_TOTAL_BYTES = 16
+const TOTAL = /^(?:(?:sub|grand )?totals?|sum):?$/i
+/** The first letters and the lengths of those words, with and without a colon, so that hardly any row becomes strings. */
+const TOTAL_LENGTHS: ReadonlyMap<number, readonly number[]> = new Map(
+  Object.entries({ tot: [5, 6, 7], sum: [3, 4], sub: [8, 9, 10], gra: [11, 12, 13] }).map(
+    ([letters, lengths]) => [Buffer.from(letters).readUIntBE(0, 3), lengths],
+  ),
+)
 /** A byte order mark, and CR CR LF. */
 const MAX_AROUND_BYTES = 6
 
@@ -16,18 +20,12 @@ const MAX_AROUND_BYTES = 6
 export function findTotalLabel(fields: CsvFields): string | undefined {
   let column = 0
   while (column < fields.count - 1 && fields.isNull(column)) column++
-  if (!TOTAL_LETTERS.includes(fields.firstPlainByte(column) ?? 0)) return undefined
-  if (fields.lengthOf(column) > MAX_TOTAL_BYTES || !mayBeTotal(fields.bytesOf(column)))
+  if (TOTAL_LENGTHS.get(fields.initialsOf(column))?.includes(fields.lengthOf(column)) !== true)
     return undefined
   const [label = '', ...others] = Array.from({ length: fields.count }, (_, each) =>
     asBuffer(fields.bytesOf(each)).toString().trim(),
   ).filter((cell) => cell !== '')
   return TOTAL.test(label) && others.length > 0 && others.every(isNumber) ? label : undefined
-}
-
-/** Only the first letters are compared, so that hardly any row becomes strings. */
-function mayBeTotal([, second = 0, third = 0]: Uint8Array): boolean {
-  return ['ot', 'um', 'ub', 'ra'].includes(String.fromCharCode(second | 0x20, third | 0x20))
 }
 
 export function withoutLineEnd(row: Buffer): Buffer {

@@ -2,7 +2,7 @@ import { InvalidArgumentError } from '../../../base/errors.ts'
 import { type Field, type InputTable, VALUE } from '../../../records/input-table.ts'
 import { MAX_LARGE_ROW_BYTES } from '../limits.ts'
 import { distinctNames } from '../names.ts'
-import { atLine, quoted } from '../record.ts'
+import { atLine, InvalidLineError, quoted } from '../record.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
@@ -18,7 +18,7 @@ import {
   dialectOf,
 } from './dialect.ts'
 import { CsvFields, INCOMPLETE } from './fields.ts'
-import { findDataInHeader, hasData, hasWanted } from './header.ts'
+import { beginsWithUnits, findDataInHeader, hasData, hasWanted } from './header.ts'
 import { type CsvLoop, DECLINED, findCsvLoop } from './loop.ts'
 import { findTotalLabel, repeatsHeader, withoutLineEnd } from './other-rows.ts'
 import type { SampleRow } from './sample.ts'
@@ -173,8 +173,13 @@ class CsvRows implements Row {
     this.#options.onNote(`line ${line} repeats the names of the columns; such lines are left out`)
   }
 
-  #refuseDataAsHeader(line: number, header: SampleRow, below: readonly SampleRow[]): void {
+  /** Throws if the header is a row of data, or goes on in the next row. */
+  #checkHeader(line: number, header: SampleRow, below: readonly SampleRow[]): void {
     const cell = findDataInHeader(header, below, chosenNamesOf(this.#options.columns))
+    if (cell === undefined && below[0] !== undefined && beginsWithUnits(below)) {
+      const hint = `delete that row; --skip-lines ${line - 1} takes it for data`
+      throw new InvalidLineError(below[0].line, 'it looks like a row of units', undefined, hint)
+    }
     if (cell === undefined) return
     throw new InvalidArgumentError(
       `it should name the columns, but ${quoted(cell)} looks like data`,
@@ -202,7 +207,7 @@ class CsvRows implements Row {
       cells.length > 1 && cells.every((cell, at) => cell.trim() === first?.cells[at]?.trim())
     const below = hasHeader ? rest.filter((row) => !isRepeat(row)) : rest
     if (hasHeader && first !== undefined && this.#options.skipLines === undefined)
-      this.#refuseDataAsHeader(line, first, below)
+      this.#checkHeader(line, first, below)
     const { count } = this.fields
     const written = hasHeader
       ? this.#names()
