@@ -49,24 +49,17 @@ describe('-D', () => {
     ['-D \\0', 'a\0b\0', ['a', 'b'], /^$/],
     ['-D \\0 --input text', 'a\0b\0', ['a', 'b'], /^$/],
     ['-D \\\\0', 'a\\0b', ['a', 'b'], /^$/],
-    ['-D \\x1e -K \\0', 'k\\0a\x1eb', ['a', 'b'], /^$/],
+    ['-D \\x1e -K \\0', 'k\0a\x1eb', ['a', 'b'], /^$/],
     ['-D ;', ';a;;b', ['a', 'b'], /empty records are left out/],
     ['-D ;', 'a;\n', ['a', '\n'], /line feed at the end/],
-    ['-D \\n\\n', 'a\r\n\r\nb', ['a\r\n\r\nb'], /no delimiter .* --input text/],
-    ['-D \\n\\n', 'a\n\nb\r\n\r\nc', ['a', 'b\r\n\r\nc'], /^Note: record 2 has the .* text [^:]*$/],
-    ['-D \\n\\n', 'a\n\r\nb\n\nc\n\r\nd', ['a\n\r\nb', 'c\n\r\nd'], /^Note: record 1 has [^:]*$/],
-    [
-      '-D \\n\\n',
-      'a\n\r\nb',
-      ['a\n\r\nb'],
-      /^Note: the input has no delimiter .* --input text [^:]*$/,
-    ],
-    ['-D \\n\\n', 'a\r\nb\r\n\nc', ['a\r\nb\r', 'c'], /^$/],
-    ['-D .\\n', 'a\r\nb.\nc.\r\nd', ['a\r\nb', 'c.\r\nd'], /record 2 has the delimiter/],
+    ['-D ;', 'a\r\nb;c', ['a\r\nb', 'c'], /^$/],
+    ['-D \\n\\n', 'a\r\nb\r\n\r\nc\n\r\nd', ['a\nb', 'c', 'd'], /^$/],
+    ['-D \\n\\n --input lines', 'a\r\n\r\nb', ['a\r\n\r\nb'], /no delimiter/],
+    ['-D \\r\\n', 'a\r\nb\nc\r\n', ['a', 'b\nc'], /^$/],
     ['-D \\n\\n --input text', 'a\n\nb\r\n\r\nc\n\r\nd', ['a', 'b', 'c', 'd'], /^$/],
     ['-D \\n\\n --input text', '\ufeffa\r\n\r\nb', ['a', 'b'], /^$/],
-    ['--input lines', 'a\rb\r', ['a\rb\r'], /-D '\\r' ends a record at each $/],
-    ['--input text', 'a\rb', ['a\rb'], /-D '\\r'/],
+    ['--input lines', 'a\rb\r', ['a\rb\r'], /^$/],
+    ['--input text', 'a\rb', [], /-D '\\r'/],
     ['-D \\r', 'a\rb\r', ['a', 'b'], /^$/],
     ['-D ; --encoding hex', '61;zz', ['a'], /record 2: the value is not hex/],
     ['-D ; --config max.message.bytes=70', 'a;large', ['a'], /stdin, record 2: .* too large/],
@@ -89,7 +82,8 @@ describe('-D', () => {
             bytes.subarray(cut + 1),
           ]
           const groups = lineRecords(new Input('input', Readable.from(chunks)), {
-            ...{ isText, delimiter, charset: undefined, separator: undefined },
+            form: isText ? 'text' : 'clean',
+            ...{ delimiter, charset: undefined, separator: undefined },
             encodings: { key: 'utf8', value: 'utf8' },
             onNote: () => undefined,
           })
@@ -100,15 +94,6 @@ describe('-D', () => {
       }
     }
   })
-})
-
-it('names the record in which carriage returns hide a delimiter, also in a long input', async () => {
-  const { said } = await append([
-    '-D',
-    '\\n\\n',
-    fileOf(`${'a\r\nb\n\n'.repeat(5000)}c\r\n\r\nd\n\ne`),
-  ])
-  expect(said).toContain('record 5001 has the delimiter')
 })
 
 it('notes once that -Z makes a tombstone of an empty file', async () => {
@@ -128,16 +113,22 @@ it.each([
   ['Accept: text/plain', 'Accept=VALUE'],
   ['sig:YQ==', 'sig=VALUE'],
   ['url:http://shop/?id=1', 'url=VALUE'],
-  ['flag', undefined],
-  ['url=http://shop/1', undefined],
-  ['ns:name=a b', undefined],
-])('keeps the header %s, and names %s', async (header, meant) => {
-  const { dir, said } = await append(['--value=a', '-H', header])
-  const found = await runCommand(Read, [dir, '--header', header, '--count'])
-  expect(found.stdout).toBe('1\n')
-  for (const text of [said, found.stderr])
-    expect(text).toEqual(meant === undefined ? '' : expect.stringContaining(meant))
+])('refuses to write the header %s, and names %s', async (header, meant) => {
+  const { dir, said, exitStatus } = await append(['--value=a', '-H', header])
+  expect([exitStatus, existsSync(dir)]).toEqual([2, false])
+  expect(said).toContain(meant)
+  const other = await append(['--value=a'])
+  expect((await runCommand(Read, [other.dir, '--header', header])).stderr).toContain(meant)
 })
+
+it.each(['flag', 'url=http://shop/1', 'ns:name=a b', 'ns:name='])(
+  'keeps the header %s',
+  async (header) => {
+    const { dir, said } = await append(['--value=a', '-H', header])
+    const found = await runCommand(Read, [dir, '--header', header, '--count'])
+    expect([found.stdout, said, found.stderr]).toEqual(['1\n', '', ''])
+  },
+)
 
 describe('several files', () => {
   const batchOf = (value: string): Buffer => {
@@ -172,8 +163,9 @@ describe('several files', () => {
   })
 
   it('are named in notes and errors', async () => {
-    const { said } = await append([fileOf('61'), fileOf('62\nzz\r\n', 'second'), '--encoding=hex'])
-    expect(said).toMatch(/second: line 2 ends with a carriage .*second, line 2: the value is not/)
+    const files = [fileOf('61:61'), fileOf('62', 'second'), fileOf('63:63\nzz', 'third')]
+    const { said } = await append([...files, '--encoding=hex', '-K:'])
+    expect(said).toMatch(/second: no line has the key .*third, line 2: the value is not/)
   })
 
   it('must not include the active segment', async () => {

@@ -75,13 +75,13 @@ function batch(value: string, options: ConstructorParameters<typeof BatchBuilder
 }
 
 describe('lines', () => {
-  test('become values; the last needs no newline, an empty one counts, and \\r stays', async () => {
+  test('become values; the last needs no newline, and an empty one counts', async () => {
     const dir = newDir()
     const run = await append(dir, [], 'one\n\nthree\r\nfour')
     expect(run.exitStatus).toBe(0)
-    expect(run.stderr).toMatch(/^Note: line 3 ends with a carriage return .*\n$/)
-    expect(run.stdout).toBe('4 records in 1 batch (102 B) at offsets 0 to 3, the log ends at 4\n')
-    expect(await values(dir)).toEqual(['one', '', 'three\r', 'four'])
+    expect(run.stderr).toBe('')
+    expect(run.stdout).toBe('4 records in 1 batch (101 B) at offsets 0 to 3, the log ends at 4\n')
+    expect(await values(dir)).toEqual(['one', '', 'three', 'four'])
     expect(await records(dir)).toMatchObject([
       { timestamp: 1000, key: null, headers: [] },
       {},

@@ -237,16 +237,10 @@ describe('lines', () => {
     [NOW, 'bob', '2', []],
   ]
 
-  test('stay bytes, with a note on what an editor has added', async () => {
-    const { records, stderr } = await written(Append, ['-K', ':'], WINDOWS)
-    expect(records[0]).toEqual([NOW, '\ufeffada', 'ä\r', []])
-    expect(stderr).toMatch(/byte order mark.*--input text[^]*carriage return.*--input text/)
-    expect((await written(Append, [], Buffer.from(WINDOWS, 'utf16le'))).stderr).toContain('UTF-16')
-  })
-
   test.each([
     [['--input', 'text'], Buffer.from(WINDOWS)],
     [['--input', 'text'], gzipSync(Buffer.from(WINDOWS, 'utf16le'))],
+    [['--charset', 'utf-16le'], Buffer.from(WINDOWS.slice(1), 'utf16le')],
     [['--charset', 'macintosh'], Buffer.from('ada:\x8a\nbob:2', 'latin1')],
   ])('are text with %j', async (argv, stdin) => {
     expect(await written(Append, ['-K', ':', ...argv], stdin)).toEqual({

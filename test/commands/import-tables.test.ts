@@ -57,10 +57,10 @@ test('an error after empty lines and fields of several lines names its line', as
 test.each([
   ['import', Import, []],
   ['append', Append, ['--input', 'ndjson']],
-] as const)('%s notes times that seem to be in seconds, once', async (_, command, flags) => {
+] as const)('%s refuses times in seconds', async (_, command, flags) => {
   const stdin = '{"value":"a","timestamp":1767607200}\n{"value":"b","timestamp":1767607201}\n'
   const dir = join(temporaryFolder(), 'times-0')
   const { stderr, exitStatus } = await runCommand(command, [dir, ...flags], { stdin })
-  expect(exitStatus).toBe(0)
-  expect(stderr.match(/looks like seconds, not milliseconds/g)).toHaveLength(1)
+  expect(exitStatus).toBe(1)
+  expect(stderr).toContain('line 1: timestamp 1767607200 looks like seconds')
 })

@@ -35,17 +35,19 @@ function expectNote(stderr: string, text: string | undefined): void {
 }
 
 test.each([
-  ['-P -p 0', 'a\nb\n', '0 =a,0 =b,', '--input whole'],
-  ['-P -p 0 --input whole', 'a\nb\n', '0 =a\nb\n,', undefined],
-  ['-P -p 0 -l', 'a\nb\n', '0 =a,0 =b,', undefined],
-  ['-P -p 0 -l', 'a\n\n\n', '0 =a,0 =,0 =,', 'an empty line becomes a record'],
-  ['-P -p 0 -l -Z -k k', 'a\n\n', '0 k=a,', 'empty lines are left out'],
-  ['-Pl -K: --partitions 6', 'alice:1\nalice:2', '3 alice=1,3 alice=2,', '--partitioner crc32'],
-  ['-Pl -K: --partitions 6 --partitioner crc32', 'alice:1', '5 alice=1,', undefined],
+  ['-P -p 0', 'a\n\nb\n', '0 =a\n\nb\n,', undefined],
+  ['-P -p 0 -Z -k k', '', '', 'is left out as by kcat'],
+  ['-P -p 0 --input text', 'a\nb\n', '0 =a,0 =b,', undefined],
+  ['-P -p 0 -l', 'a\n\n\nb\n', '0 =a,0 =b,', undefined],
+  ['-P -p 0 -l -Z -k k', 'a\n\n', '0 k=a,', undefined],
+  ['-p 0 -Z -k k', 'a\n\n', '0 k=a,', 'empty lines are left out'],
+  ['-Pl -K: --partitions 6', 'alice:1\nalice:2', '5 alice=1,5 alice=2,', undefined],
+  ['-Pl -K: --partitions 6 --partitioner murmur2', 'alice:1', '3 alice=1,', undefined],
+  ['-l -K: --partitions 6', 'alice:1\nalice:2', '3 alice=1,3 alice=2,', '--partitioner crc32'],
   ['-Pl -K: --partitions 1', 'alice:1', '0 alice=1,', undefined],
   ['-K: --partitions 6', 'alice:1', '3 alice=1,', undefined],
 ])(
-  'append %s notes where kcat would write %j in another way',
+  'append %s writes %j as kcat does, or notes that it does not',
   async (flags, input, records, note) => {
     const [root, file] = [temporaryFolder(), join(temporaryFolder(), 'input')]
     writeFileSync(file, input)
@@ -56,6 +58,15 @@ test.each([
     expect((await runCommand(Read, [root, '--template', '%p %k=%s,'])).stdout).toBe(records)
   },
 )
+
+test('append -P reads lines from stdin, and needs -l to split a file at -K', async () => {
+  const [dir, file] = [join(temporaryFolder(), 'users-0'), join(temporaryFolder(), 'input')]
+  writeFileSync(file, 'a:1\n')
+  const refused = await runCommand(Append, [dir, file, '-P', '-K:'])
+  expect([refused.exitStatus, refused.stderr]).toEqual([2, expect.stringContaining('-l makes')])
+  await runCommand(Append, [dir, '-P'], { stdin: 'a\n\nb\n' })
+  expect((await runCommand(Read, [dir, '--template', '%s,'])).stdout).toBe('a,b,')
+})
 
 test.each([
   ['-t payments -Ceq -f %o', Read, '--isolation read_committed'],

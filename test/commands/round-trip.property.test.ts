@@ -66,7 +66,10 @@ async function exported(
 ): Promise<{ readonly file: string; readonly notes: string }> {
   const base = temporaryFolder()
   const [dir, file] = [join(base, 'from-0'), join(base, name)]
-  const stdin = lines.map((line) => JSON.stringify(line)).join('\n')
+  // Only the rows of an export may have times that look like seconds.
+  const stdin = lines
+    .map((line) => JSON.stringify({ ...line, timestampType: 'CreateTime' }))
+    .join('\n')
   await runCommand(Append, [dir, '--input', 'ndjson', '--encoding', 'hex'], { stdin })
   const { exitStatus, stderr } = await runCommand(Export, [dir, '--output', file, ...flags])
   expect(exitStatus, stderr).toBe(0)

@@ -16,37 +16,32 @@ const SAVED = [
   ['UTF-8 with a mark', Buffer.from(`\ufeff${TEXT}`)],
   ['UTF-16LE', utf16(`\ufeff${TEXT}`)],
   ['UTF-16BE', utf16(`\ufeff${TEXT}`).swap16()],
-  ['UTF-16LE without a mark', utf16(TEXT)],
-  ['UTF-16BE without a mark', utf16(TEXT).swap16()],
-  ['Windows-1252', WINDOWS_1252],
 ] as const
 
 const path = join(temporaryFolder(), 'users')
-function read(bytes: Buffer | string): { text: string; notes: string[] } {
+function read(bytes: Buffer | string): string {
   writeFileSync(path, bytes)
-  const notes: string[] = []
-  return { text: readTextFile(path, (note) => notes.push(note)), notes }
+  return readTextFile(path)
 }
 
 describe('readTextFile', () => {
-  test.each(SAVED)('reads %s, also in gzip, and notes only a guess', (name, bytes) => {
-    const guess = `${path} is not UTF-8, so it is read as Windows-1252`
-    const expected = { text: TEXT, notes: name === 'Windows-1252' ? [guess] : [] }
-    expect(read(bytes)).toEqual(expected)
-    expect(read(gzipSync(bytes))).toEqual(expected)
+  test.each(SAVED)('reads %s', (_, bytes) => {
+    expect(read(bytes)).toBe(TEXT)
   })
 
   test.each(['\r\n', '\r'])('ends lines with a line feed that ended with %j', (end) => {
-    expect(read(TEXT.replaceAll('\n', end)).text).toBe(TEXT)
+    expect(read(TEXT.replaceAll('\n', end))).toBe(TEXT)
   })
 
-  test('refuses a file in two charsets with the line where they change', () => {
-    expect(() => read(Buffer.concat([Buffer.from(TEXT), WINDOWS_1252]))).toThrow(
-      'line 3: it is not UTF-8',
-    )
-    expect(() => read(Buffer.concat([WINDOWS_1252, Buffer.from(TEXT)]))).toThrow(
-      'line 3: it is UTF-8, but an earlier line is not',
-    )
+  test.each([
+    ['Windows-1252', Buffer.concat([Buffer.from(TEXT), WINDOWS_1252]), 'line 3: it is not UTF-8'],
+    ['UTF-16 without a mark', utf16('alice:x\n'), 'line 1: it has a NUL'],
+    ['UTF-32', Buffer.from('fffe000061000000', 'hex'), 'line 1: it has a NUL'],
+    ['half a character', Buffer.from('a\n€').subarray(0, -1), 'line 2: it is not UTF-8'],
+    ['gzip', gzipSync(TEXT), 'line 1'],
+  ])('refuses %s', (_, bytes, message) => {
+    expect(() => read(bytes)).toThrow(message)
+    expect(() => read(bytes)).toThrow(expect.objectContaining({ hint: 'save the file as UTF-8' }))
   })
 
   test('refuses a file above the limit', () => {
@@ -56,7 +51,7 @@ describe('readTextFile', () => {
 
 describe('Utf8Converter', () => {
   const converted = (bytes: Buffer, charset?: string): string => {
-    const converter = new Utf8Converter({ charset, onWindows1252: () => undefined })
+    const converter = new Utf8Converter(bytes, charset)
     const parts = [...bytes].flatMap((byte) => [...converter.push(Buffer.of(byte))])
     return Buffer.concat([...parts, ...converter.end()]).toString()
   }
@@ -65,10 +60,18 @@ describe('Utf8Converter', () => {
     expect(converted(bytes)).toBe(TEXT)
   })
 
-  test('takes the charset that it is given, unless a mark says another', () => {
-    expect(converted(Buffer.from([0xa3, 0xf3, 0x64, 0x9f]), parseCharset('CP1250'))).toBe('Łódź')
-    expect(converted(utf16('\ufeffŁódź'), parseCharset('CP1250'))).toBe('Łódź')
-    expect(() => parseCharset('klingon')).toThrow('"klingon" is not a known charset')
+  test.each([
+    ['CP1250', Buffer.from('a3f3649f', 'hex'), 'Łódź'],
+    ['CP1250', utf16('\ufeffŁódź'), 'Łódź'],
+    ['latin1', WINDOWS_1252, TEXT],
+    ['UTF16BE', utf16(TEXT).swap16(), TEXT],
+    ['Shift-JIS', Buffer.from('938c8b9e', 'hex'), '東京'],
+  ])('takes the charset %s, unless a mark says another', async (name, bytes, text) => {
+    expect(converted(bytes, await parseCharset(name))).toBe(text)
+  })
+
+  test.each(['klingon', 'iso-2022-kr'])('knows no charset %s', async (name) => {
+    await expect(parseCharset(name)).rejects.toThrow(`"${name}" is not a known charset`)
   })
 })
 

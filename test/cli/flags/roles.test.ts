@@ -68,12 +68,6 @@ const VALUES: Readonly<Record<string, string>> = {
   'sasl-password-file': '../in.ndjson',
 }
 
-const CHANGING = 'append compact erase import mirror recover reindex restore retain serve truncate'
-
-function isRead(id: string, name: string): boolean {
-  return !/^(--|DESTINATION)/.test(name) && !CHANGING.split(' ').includes(id)
-}
-
 const top = temporaryFolder()
 const original = temporaryFolder()
 const current = join(top, 'current')
@@ -178,8 +172,6 @@ test.each([...COMMANDS])('each empty value of %s does what its role says', async
       shown,
     ).toEqual([])
     if (role === 'text') expect(stderr, shown).not.toContain('may not be set')
-    else if (role === 'source' || role === 'input' || (role === 'directory' && isRead(id, name)))
-      expect(stderr, shown).toContain(`Note: ${name} is empty`)
     else {
       expect(stderr, shown).toContain(`Error: ${name} is empty`)
       expect({ exitStatus, changed }, shown).toEqual({ exitStatus: 2, changed: [] })
@@ -215,7 +207,7 @@ test.each([
 
 test.each([
   "read '' --template %k",
-  "offsets '' --json",
+  "offsets ''",
   "copy '' ../new",
   `copy '' ${TOPIC}`,
   "adopt '' --into ../new",
@@ -226,13 +218,10 @@ test.each([
   `recover ${LOG} --from ''`,
   `restore '' ${CLUSTER} --rename orders=other --dry-run`,
   "serve '' --read-only -- NODE --eval=0",
-])('%s only reads the current directory, and says so', async (line) => {
-  const named = await runLine(line.replace("''", '.'))
-  const empty = await runLine(line)
-  expect(named.stderr).not.toContain('is empty')
-  expect(empty.stderr).toContain('so any result is that of the current directory')
-  expect(empty.exitStatus, empty.stderr).toBe(named.exitStatus)
-  expect(empty.changed).toEqual(named.changed)
+])('%s does not read the current directory', async (line) => {
+  const { stderr, exitStatus, changed } = await runLine(line)
+  expect(stderr).toMatch(/^Error: \S+ is empty/)
+  expect({ exitStatus, changed }).toEqual({ exitStatus: 2, changed: [] })
 })
 
 test('empty data stays as it is', async () => {
@@ -243,6 +232,7 @@ test('empty data stays as it is', async () => {
 })
 
 test('the remedies work', async () => {
+  expect((await runLine('read . --count')).exitStatus).toBe(0)
   for (const line of [`erase ${LOG} --key-regex .*`, 'erase . --topic orders --where n~".*"'])
     expect((await runLine(line)).stdout).toContain('2 records')
 })

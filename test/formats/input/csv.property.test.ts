@@ -5,10 +5,10 @@ import { readText } from '../../support/input.ts'
 
 const NAMES = ['timestamp', 'key', 'value']
 
-/** Characters that Windows-1252 has, with every delimiter, quotes and line ends among them. No run of their bytes is UTF-8 as well. */
+/** Characters that Windows-1252 has, with every delimiter, quotes and line ends among them. */
 const text = fc.string({ unit: fc.constantFrom(...'abZ09 üö€,;|\t"\\\n'), maxLength: 12 })
 const cell = fc.option(text, { freq: 8 })
-const table = fc.array(fc.tuple(fc.integer({ min: 0, max: 2 ** 31 - 1 }), cell, cell), {
+const table = fc.array(fc.tuple(fc.integer({ min: 10 ** 10, max: 2 ** 41 }), cell, cell), {
   minLength: 1,
   maxLength: 12,
 })
@@ -63,11 +63,10 @@ test('a table gives the same records however it was saved', async () => {
       const all =
         lines.join(lineEnd.repeat(how.hasBlankLines ? 2 : 1)) + (how.hasLastLineEnd ? lineEnd : '')
       const bytes = CHARSETS[how.charset]?.(all) ?? Buffer.alloc(0)
-      const { records } = await readText(
-        how.isZipped ? gzipSync(bytes) : bytes,
-        'csv',
-        how.chunkBytes > 100 ? {} : { chunkBytes: how.chunkBytes },
-      )
+      const { records } = await readText(how.isZipped ? gzipSync(bytes) : bytes, 'csv', {
+        charset: how.charset === 'Windows-1252' ? 'windows-1252' : undefined,
+        ...(how.chunkBytes <= 100 && { chunkBytes: how.chunkBytes }),
+      })
       const bytesOf = (value: string | null): Buffer | null =>
         value === null ? null : Buffer.from(value)
       expect(records).toEqual(

@@ -84,13 +84,6 @@ describe('the header', () => {
     })
   })
 
-  test.each(['7,Ada\n8,Bob\n', 'ada,{"n":1}\nbob,{"n":2}\n', 'Ada,paid\nBob,paid\n'])(
-    'is doubted in %j',
-    async (text) => {
-      expect((await read(text)).notes).toContain('--no-header')
-    },
-  )
-
   test('may be missing', async () => {
     const numbered = { csv: { hasHeader: false }, columns: { key: '1', value: '2' } }
     expect(await read('7,Ada\n', numbered)).toEqual({ rows: ['7=Ada'], notes: '' })
@@ -117,7 +110,7 @@ describe('columns', () => {
 
   test('that reach no record are noted, unless the whole row is kept', async () => {
     const text = 'ID,value,currency\n7,12.50,EUR\n'
-    const { rows, notes } = await read(text, { columns: { key: 'id' } })
+    const { rows, notes } = await read(text, { columns: { key: 'id', value: 'value' } })
     expect(rows).toEqual(['7=12.50'])
     expect(notes).toContain('the column "currency" is left out; --whole-row')
     expect(await read(text, { columns: { key: 'id', isWholeRow: true } })).toEqual({

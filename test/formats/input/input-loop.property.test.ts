@@ -66,7 +66,7 @@ test('the loop splits lines as TypeScript does', { timeout: 0 }, async () => {
         const delimiter = end === '\n' ? undefined : Buffer.from(end)
         const separator = given === undefined ? undefined : Buffer.from(given)
         const reader: NewReader = (onNote) =>
-          new LineReader({ delimiter, separator, isText, onNote })
+          new LineReader({ delimiter, separator, form: isText ? 'clean' : 'bytes', onNote })
         const text = pieces.join('')
         expect(outcome(reader, [half + half + text])).toEqual(outcome(reader, [half, half, text]))
       },
@@ -81,7 +81,7 @@ test('lines pass the limits of the loop and of the table', () => {
     ...[65_532, 65_533, 65_534, 1, 300_000, 2].map((size) => 'v'.repeat(size)),
   ]
   const reader: NewReader = (onNote) =>
-    new LineReader({ separator: Buffer.from(':'), isText: false, onNote })
+    new LineReader({ separator: Buffer.from(':'), form: 'bytes', onNote })
   expect(outcome(reader, [values.map((value) => `k:${value}`).join('\n')]).rows).toEqual(
     values.map((value) => ['k', value, [], undefined]),
   )

@@ -52,7 +52,7 @@ test.each([
   ['Report,Staff\n\nkey,value\na,x\n', 'x'],
   ['Report,Staff\nAuthor,Ada\nkey,value\na,x\n', 'x'],
   ['report,staff\nauthor,ada\nkey,value\na,1\n', '1'],
-  ['Report,Staff,Bonn\nkey,value,note\na,1,new\n', '1'],
+  ['Report,Staff,Bonn\nkey,value,topic\na,1,new\n', '1'],
 ])('the title of %j is skipped', async (text, first) => {
   expect((await valuesOf(text, 'csv'))[0]).toBe(first)
 })
@@ -61,15 +61,6 @@ test('a later row that may be the header gets a note', async () => {
   const text = 'report,staff\nauthor,ada\nkey,value\na,x\n'
   expect((await readText(text, 'csv')).notes.join()).toContain('--skip-lines 2')
   expect(await valuesOf(text, 'csv', { csv: { skipLines: 2 } })).toEqual(['x'])
-})
-
-test.each([
-  ['csv', 'id,at\na,5\nb,\nc,NaT\n'],
-  ['ndjson', '{"id":"a","at":5}\n{"id":"b","at":null}\n{"id":"c","at":""}\n'],
-] as const)('empty timestamps in %s get one note', async (format, text) => {
-  const { records, notes } = await readText(text, format, { columns: { timestamp: 'at' } })
-  expect(records.map(({ timestamp }) => timestamp)).toEqual([5n, undefined, undefined])
-  expect(notes).toEqual(['rows in which the column "at" is empty get the time of the import'])
 })
 
 describe('a tombstone', () => {
@@ -111,7 +102,12 @@ describe('a tombstone', () => {
 
   test.each([
     ['csv', 'key,partition,offset\na,0,5\n', [null], 1],
-    ['ndjson', '{"key":"a"}\n{"key":"b","value":"x","by":"me"}\n{"key":"c"}', [null, 'x', null], 2],
+    [
+      'ndjson',
+      '{"key":"a"}\n{"key":"b","value":"x","topic":"t"}\n{"key":"c"}',
+      [null, 'x', null],
+      2,
+    ],
     ['csv', 'key,timestamp\na,5\n', [null], 1],
     ['ndjson', '{"key":"a"}\n{"key":"b","value":"x"}\n{"key":"c"}', [null, 'x', null], 1],
     ['ndjson', '{"topic":"t","key":"a","timestamp":5,"partition":0,"offset":0}', [null], 0],
@@ -184,26 +180,4 @@ describe('dates with the year last', () => {
       'not a date with the day first',
     )
   })
-})
-
-describe('Windows-1252 that happens to be valid UTF-8', () => {
-  const table = (lines: readonly string[]): Buffer =>
-    Buffer.from(`value\n${lines.join('\n').replace('…', '\x85')}`, 'latin1')
-
-  test.each([[['Grüße', 'Spaß…']], [['Spaß…', 'Grüße']], [['CAFÉ®', 'thé']]])(
-    'is no mixture: %j',
-    async (lines) => {
-      expect(await valuesOf(table(lines), 'csv')).toEqual(lines)
-    },
-  )
-
-  test('gets a note if nothing else shows the charset', async () => {
-    expect((await readText(table(['Spaß…']), 'csv')).notes.join()).toContain('may be Windows-1252')
-  })
-})
-
-test('the day numbers of a spreadsheet get a note', async () => {
-  expect((await readText('value,timestamp\nx,46053\n', 'csv')).notes.join()).toContain(
-    'day numbers',
-  )
 })

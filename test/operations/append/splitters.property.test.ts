@@ -74,7 +74,7 @@ describe('a splitter returns the same whatever the chunks', () => {
       fc.asyncProperty(fc.array(line, { maxLength: 20 }), cuts, async (lines, cuts) => {
         const input = Buffer.concat(lines.map((line) => Buffer.concat([line, Buffer.from('\n')])))
         const groups = lineRecords(new Input('input', Readable.from(chunksOf(input, cuts))), {
-          ...{ isText: false, charset: undefined, separator: undefined },
+          ...{ form: 'bytes' as const, charset: undefined, separator: undefined },
           encodings: { key: 'utf8', value: 'utf8' },
           onNote: () => undefined,
         })
