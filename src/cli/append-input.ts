@@ -83,7 +83,8 @@ export async function openAppendInput(
       const file = areSeveral ? input.name : undefined
       const onNote = (text: string): void =>
         options.onNote(file === undefined ? text : `${file}: ${text}`)
-      if (input.sizeInBytes === undefined) await checkStart?.(input)
+      // A pipe could not be checked earlier.
+      await checkStart?.(input)
       const note = checkStart && delimiter === undefined ? await otherReaderNote(input) : undefined
       if (note !== undefined) onNote(note)
       const records = recordsOf(input, flags, tools, { ...reading, file, onNote })
