@@ -179,7 +179,9 @@ describe('the library', () => {
     expect(files.length).toBeLessThan(limit)
     expect(files.flat()).toContain('src/base/errors.ts')
     const foreign = /^src\/(cli|commands|render)\/|node_modules\/(?!crc-32|lossless-json)/
-    expect(files.flat().filter((path) => foreign.test(path))).toEqual([])
+    // The toolkit and the broker decode files of settings. The engine reads none.
+    const isForSettings = (path: string): boolean => entry !== 'index' && path.includes('@exodus/')
+    expect(files.flat().filter((path) => foreign.test(path) && !isForSettings(path))).toEqual([])
   })
 
   test('has each class once, and the names of the sources', () => {

@@ -7,13 +7,6 @@ const NEWLINE = 0x0a
 /** The byte order mark in UTF-8. */
 export const UTF8_MARK: Buffer = Buffer.from('\ufeff')
 
-/** What to say of a file that Kafka reads too, if it begins with a byte order mark. Kafka takes the mark for text. */
-export function byteOrderMarkProblem(bytes: Uint8Array): string | undefined {
-  const charset = getBOMEncoding(bytes)
-  if (charset === null) return undefined
-  return `the file begins with the byte order mark (BOM) of ${charset.toUpperCase()}, which Kafka reads as text; save it as UTF-8 without a BOM`
-}
-
 /** The standard name of a charset, such as `windows-1250` for `CP1250`. Throws InvalidArgumentError for an unknown one. */
 export async function parseCharset(name: string): Promise<string> {
   // This gives TextDecoder the charsets of East Asia, whose tables would slow down the start of every command.

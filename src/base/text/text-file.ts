@@ -7,11 +7,6 @@ export const MAX_SMALL_FILE_BYTES = 16 * 1024 * 1024
 
 const CHUNK_BYTES = 65_536
 
-/** Whether these first bytes of a file are those of gzip. */
-export function isGzip(bytes: Uint8Array): boolean {
-  return bytes[0] === 0x1f && bytes[1] === 0x8b && bytes[2] === 0x08
-}
-
 /**
  * The text of a small file in UTF-8, or in UTF-16 with a byte order mark. Every line of the result ends with `\n`, whatever it ended
  * with in the file.

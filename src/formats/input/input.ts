@@ -7,7 +7,7 @@ import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { acquireIoBuffer, releaseIoBuffer } from '../../storage/index.ts'
-import { isGzip } from '../../base/text/text-file.ts'
+import { isGzip } from '../../base/bytes/signatures.ts'
 import { inMebibytes, MAX_LINE_BYTES } from './limits.ts'
 
 const CHUNK_BYTES = 256 * 1024

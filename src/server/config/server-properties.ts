@@ -1,7 +1,7 @@
 import type { SecureVersion } from 'node:tls'
 import { CorruptCheckpointError, InvalidConfigError } from '../../base/errors.ts'
 import { type ConfigProperties, parseProperties } from '../../storage/index.ts'
-import { byteOrderMarkProblem } from '../../base/text/charset.ts'
+import { byteOrderMarkProblem } from '../../base/bytes/signatures.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { SaslOptions } from '../security/authentication.ts'
 import { isServed, overridden } from './broker-config.ts'

@@ -1,5 +1,5 @@
 import { CorruptCheckpointError } from '../../base/errors.ts'
-import { byteOrderMarkProblem } from '../../base/text/charset.ts'
+import { byteOrderMarkProblem } from '../../base/bytes/signatures.ts'
 import { escapeProperty, parseProperties } from '../config/properties.ts'
 import { parseInt32, quoted } from './text-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'

@@ -1,5 +1,5 @@
 import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
-import { byteOrderMarkProblem } from '../../base/text/charset.ts'
+import { byteOrderMarkProblem } from '../../base/bytes/signatures.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
