@@ -138,13 +138,17 @@ describe('--payload-file', () => {
     ['empty lines', `\n${TEXT}\n\n`],
     ['no last line end', TEXT.slice(0, -1)],
     ['UTF-16', Buffer.from(`\uFEFF${TEXT}`, 'utf16le')],
-    ['Windows-1252', Buffer.from(TEXT, 'latin1')],
     ['gzip', gzipSync(TEXT)],
   ])('has the same values with %s', async (_, content) => {
     const [clean, saved] = await Promise.all(
       [TEXT, content].map((each) => readPayload(fileOf(each), () => undefined)),
     )
     expect(saved).toEqual(clean)
+  })
+
+  it('must be UTF-8', async () => {
+    const file = fileOf(Buffer.from(TEXT, 'latin1'))
+    await expect(readPayload(file, () => undefined)).rejects.toThrow('it is not UTF-8')
   })
 
   it.each([

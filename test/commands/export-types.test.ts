@@ -259,7 +259,9 @@ describe('the partition of a record', () => {
 
   test('is left alone in a table that has only a topic', async () => {
     const dir = join(temporaryFolder(), 'news-0')
-    const run = await runCommand(Import, [dir], { stdin: '{"topic":"sport","value":"x"}\n' })
+    const run = await runCommand(Import, [dir], {
+      stdin: '{"topic":"sport","key":"k","value":"x"}\n',
+    })
     expect(run).toMatchObject({ stderr: leftOut('topic'), exitStatus: 0 })
   })
 })

@@ -37,6 +37,9 @@ function expectedLines(batches: readonly ExpectedBatch[], from: bigint): object[
           isTransactional: batch.v2?.isTransactional,
         }),
         ...(batch.v2?.isControl === true && { isControl: true }),
+        keyEncoding: 'base64',
+        valueEncoding: 'base64',
+        headerEncoding: 'base64',
       })),
   )
 }

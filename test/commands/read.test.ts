@@ -219,7 +219,7 @@ describe('formats', () => {
       ...['--format', 'ndjson', '-n', '1', '--encoding', 'hex', '--key-encoding', 'base64'],
     ])
     expect(stdout).toBe(
-      '{"offset":0,"timestamp":1000,"timestampType":"CreateTime","key":"YQ==","value":"31","headers":[],"partitionLeaderEpoch":0}\n',
+      '{"offset":0,"timestamp":1000,"timestampType":"CreateTime","key":"YQ==","value":"31","headers":[],"partitionLeaderEpoch":0,"keyEncoding":"base64","valueEncoding":"hex","headerEncoding":"hex"}\n',
     )
   })
 

@@ -50,7 +50,7 @@ export async function refuseOtherThanLines(input: Input, flags: LineFlags): Prom
   if (INDENTED_JSON.test(text)) {
     refuse(
       'is JSON that spans several lines',
-      '--input whole makes one value of it, and "kafkats import" a record of each object',
+      '--input whole makes one value of it, and "kafkats import" reads the objects in it',
     )
   }
   const mayHaveNuls = flags.charset !== undefined || /\\(?:0|x00)/.test(flags.separator ?? '')
