@@ -77,10 +77,10 @@ export const writeFlags = {
 }
 
 export const charsetFlag = Flags.string({
-  summary: 'Read text in this charset [default: UTF-8 or UTF-16, else Windows-1252].',
+  summary: 'Read text in this charset [default: UTF-8, or UTF-16 after a byte order mark].',
   helpGroup: 'FORMAT',
   helpValue: 'NAME',
-  parse: (text) => Promise.resolve(parseCharset(text)),
+  parse: parseCharset,
 })
 
 /** The records of `append`. */
@@ -104,10 +104,10 @@ export const appendFlags = {
     helpGroup: 'FORMAT',
   }),
   input: Flags.option({
-    summary: 'Read the input in this format.',
+    summary:
+      'Read the input in this format [default: lines, without a byte order mark and the CR of CR LF].',
     helpGroup: 'FORMAT',
     options: ['lines', 'text', 'ndjson', 'batches', 'whole'] as const,
-    default: 'lines' as const,
   })(),
   charset: charsetFlag,
   ...encodingFlags,
@@ -232,7 +232,7 @@ interface WriteFlags {
 
 export interface AppendFlags extends WriteFlags {
   readonly charset?: string | undefined
-  readonly input: 'lines' | 'text' | 'ndjson' | 'batches' | 'whole'
+  readonly input?: 'lines' | 'text' | 'ndjson' | 'batches' | 'whole' | undefined
   readonly key?: string | undefined
   readonly value?: readonly string[] | undefined
   readonly 'empty-as-null'?: boolean | undefined
@@ -318,16 +318,15 @@ const OF_RECORDS = [
 export function checkAppendFlags(
   flags: AppendFlags & Partial<Record<(typeof OF_RECORDS)[number], unknown>>,
 ): void {
-  const only = (name: keyof AppendFlags, input: AppendFlags['input']): void => {
-    throw new InvalidArgumentError(`--${name} goes with --input ${input} only`)
+  const { input = 'lines' } = flags
+  const only = (name: keyof AppendFlags, needed: string): void => {
+    throw new InvalidArgumentError(`--${name} goes with --input ${needed} only`)
   }
   for (const name of ['key-separator', 'delimiter'] as const) {
     if (flags[name] === '') throw new InvalidArgumentError(`--${name} is empty`)
-    if (flags[name] !== undefined && flags.input !== 'lines' && flags.input !== 'text')
-      only(name, 'lines')
+    if (flags[name] !== undefined && input !== 'lines' && input !== 'text') only(name, 'lines')
   }
-  if (flags.charset !== undefined && ['batches', 'whole'].includes(flags.input))
-    only('charset', 'text')
+  if (flags.charset !== undefined && ['batches', 'whole'].includes(input)) only('charset', 'text')
   if (flags.input !== 'batches') {
     if (flags.as !== undefined) only('as', 'batches')
     return

@@ -28,7 +28,7 @@ export function schemasIn(
 ): SchemaSource {
   const read = async (file: string): Promise<Schema> => {
     const bytes = readSmallFile(resolve(file))
-    if (!isDescriptorSet(bytes)) return readSchema(file, bytes, onNote)
+    if (!isDescriptorSet(bytes)) return readSchema(file, bytes)
     const { schemaOfDescriptorSet } = await import('./descriptor-set.ts')
     return schemaOfDescriptorSet(bytes, message, onNote).catch((cause: unknown) => {
       throwIfMachineFailure(cause)
@@ -62,20 +62,15 @@ const ID_NAME = /^(?:\d+|[\da-f-]{36})(?:\.(?!(?:[ct]sv|ndjson|jsonl|parquet)$)[
 const IMPORT = /(?:^|;)\s*import\s+(?:public\s+|weak\s+)?["']([^"']+)["']/gm
 
 /** @param importedBy files that wait for this one, which it does not read again */
-function readSchema(
-  path: string,
-  bytes: Buffer,
-  onNote: ((text: string) => void) | undefined,
-  importedBy: readonly string[] = [],
-): Schema {
+function readSchema(path: string, bytes: Buffer, importedBy: readonly string[] = []): Schema {
   const file = resolve(path)
-  const text = decodeText(bytes, file, onNote)
+  const text = decodeText(bytes, file)
   const waiting = [...importedBy, file]
   const references = importsOf(file, text)
     .filter(({ found }) => !waiting.includes(found))
     .map(({ name, found }) => ({
       name,
-      schema: readSchema(found, readSmallFile(found), onNote, waiting),
+      schema: readSchema(found, readSmallFile(found), waiting),
     }))
   return { text, references }
 }

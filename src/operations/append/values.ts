@@ -17,19 +17,19 @@ export async function* valueRecords(values: readonly (Uint8Array | null)[]): Rec
 /**
  * A record without a key for each input.
  * @param namesFiles the error of a schema names the file
- * @param onEmpty is given the name of each input whose value is empty
+ * @param takesEmpty whether the input of this name, whose value is empty, becomes a record
  */
 export async function* wholeRecords(
   inputs: Iterable<Input>,
   { encodings, nullMarker }: FieldNotation,
   namesFiles: boolean,
-  onEmpty: (name: string) => void,
+  takesEmpty: (name: string) => boolean,
 ): RecordGroups {
   const filler = new TableFiller()
   for (const input of inputs) {
     const text = await input.whole()
     const value = nullMarker?.equals(text) ? null : decodeBytes(text, encodings.value, input.name)
-    if (value?.length === 0) onEmpty(input.name)
+    if (value?.length === 0 && !takesEmpty(input.name)) continue
     const place = { file: input.name, line: 1 }
     yield filler.rowsOf([{ key: null, value, place, origin: namesFiles ? place : undefined }])
   }

@@ -66,7 +66,7 @@ export function offsetsCsv(
  */
 export function readOffsetsFile(path: string): OffsetsFile {
   const notes: string[] = []
-  const text = readTextFile(path, (note) => notes.push(note))
+  const text = readTextFile(path)
   const rows = new Map<string, OffsetRow>()
   let columns: readonly string[] | undefined
   for (const { line, cells, written } of filledRows(Buffer.from(text), path)) {

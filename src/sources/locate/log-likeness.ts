@@ -2,7 +2,7 @@
 import { basename } from 'node:path'
 import { constants, gunzipSync, inflateRawSync } from 'node:zlib'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
-import { isGzip } from '../../base/text/text-file.ts'
+import { isGzip } from '../../base/bytes/signatures.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../../storage/index.ts'
 import { isArchive } from '../objects/archive-magic.ts'

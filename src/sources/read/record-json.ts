@@ -20,6 +20,7 @@ import type { ByteRange, RecordView } from './record-view.ts'
  *    "producerId":9,"producerEpoch":0,"sequence":3,"isTransactional":true,   if the batch has a producer id
  *    "isControl":true,"controlType":"COMMIT"}                               for control records
  *
+ * If an encoding is not `utf8`, `keyEncoding`, `valueEncoding` and `headerEncoding` follow, which say how the row is written.
  * Lines from several partitions begin with `"topic":"orders","partition":0`. Bytes are text by their encoding; those that are not UTF-8 are `{"base64":"…"}` under `utf8`. Records of internal topics
  * can be decoded, see {@link decodedJson}.
  */
@@ -108,6 +109,13 @@ export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: En
     }
   }
   if (record?.typesJson !== undefined) out.text(record.typesJson)
+  if (encodings.key !== 'utf8' || encodings.value !== 'utf8') {
+    const isKeyDecoded = decoded !== undefined || record?.keyJson !== undefined
+    const isValueDecoded = decoded !== undefined || record?.valueJson !== undefined
+    out.ascii(
+      `,"keyEncoding":"${isKeyDecoded ? 'utf8' : encodings.key}","valueEncoding":"${isValueDecoded ? 'utf8' : encodings.value}","headerEncoding":"${encodings.value}"`,
+    )
+  }
   out.ascii('}')
 }
 
