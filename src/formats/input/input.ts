@@ -7,7 +7,7 @@ import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { acquireIoBuffer, releaseIoBuffer } from '../../storage/index.ts'
-import { isGzip } from '../../base/text/text-file.ts'
+import { isGzip } from '../../base/bytes/signatures.ts'
 import { inMebibytes, MAX_LINE_BYTES } from './limits.ts'
 
 const CHUNK_BYTES = 256 * 1024
@@ -86,8 +86,9 @@ export class Input {
   }
 
   /** Throws what reading would throw, as far as the beginning shows it. Gzip is read to its end, which uses the input up. */
-  async check(): Promise<void> {
+  async check(checkStart?: (input: Input) => Promise<void>): Promise<void> {
     const start = await this.#stored.start(GZIP_START_BYTES)
+    await checkStart?.(this)
     if (this.#isWhole) this.#refuseLargeValue(this.sizeInBytes)
     else if (isGzip(start)) await finished(Readable.from(this.#chunks).resume())
   }

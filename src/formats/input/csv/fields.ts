@@ -106,6 +106,24 @@ export class CsvFields {
     return extent
   }
 
+  /** The first three bytes of a field as one number, with letters in lower case; 0 for a shorter field and for a quoted one. */
+  initialsOf(field: number): number {
+    const start = this.#get(field, START)
+    if (this.#get(field, FORM) !== 0 || this.#get(field, END) < start + 3) return 0
+    const { bytes } = this.#views
+    return (
+      ((bytes[start] ?? 0) << 16) |
+      ((bytes[start + 1] ?? 0) << 8) |
+      (bytes[start + 2] ?? 0) |
+      0x202020
+    )
+  }
+
+  /** How many bytes a field has as it is written. */
+  lengthOf(field: number): number {
+    return this.#get(field, END) - this.#get(field, START)
+  }
+
   bytesOf(field: number): Uint8Array {
     if (this.#hasEscapes(field)) return this.#buffer.since(this.#unescape(field))
     return this.#views.of(this.#get(field, START), this.#get(field, END))
