@@ -7,7 +7,7 @@
 #define STORE(type, to, value) __builtin_memcpy(to, &(type){value}, sizeof(type))
 
 // A value may begin only before the end of its column's room. SLACK_BYTES of column-loop.ts follow, for a length and a vector.
-enum { MEMORY_BYTES = 4 << 20, EXACT_DIGITS = 15, INT64_DIGITS = 19 };
+enum { MEMORY_BYTES = 4 << 20, EXACT_DIGITS = 15, DOUBLE_DIGITS = 17, INT64_DIGITS = 19 };
 enum { WAS_ABSENT = 1, WAS_NULL = 2 };
 typedef enum { RECORD, LIST, STRING, INTEGER, LONG, DOUBLE, BOOLEAN, JSON, EMPTY_OBJECT, ONLY_NULL, DECIMAL, TIMESTAMP } Kind;
 static const uint64_t MAX_SAFE_INTEGER = (1ull << 53) - 1;
@@ -75,6 +75,16 @@ static const uint8_t *add_written(Field *leaf, const uint8_t *start) {
   return at;
 }
 
+// Whether a double may be unable to hold a number, for its digits or its exponent. src/formats/decode/long-numbers.ts decides.
+static bool may_be_long(const uint8_t *at) {
+  while (*at == '0' || *at == '.') at++;
+  for (int count = 0; is_digit(*at) || *at == '.'; at++)
+    if (*at != '.' && ++count > DOUBLE_DIGITS && *at != '0') return true;
+  if ((*at | 0x20) != 'e') return false;
+  at += is_digit(at[1]) ? 1 : 2;
+  return is_digit(at[1]) && is_digit(at[2]);
+}
+
 INLINE const uint8_t *add_number(Field *leaf, const uint8_t *start) {
   bool is_negative = *start == '-';
   const uint8_t *first = start + is_negative, *at = first;
@@ -94,7 +104,7 @@ INLINE const uint8_t *add_number(Field *leaf, const uint8_t *start) {
   // The quotient of two exact numbers is rounded only once. Any other number becomes a NaN, which its text follows.
   bool is_exact = at - first <= EXACT_DIGITS && (*at | 0x20) != 'e';
   STORE(double, to, is_exact ? (int64_t)digits / divisor : __builtin_nan(""));
-  return is_exact ? at : add_written(leaf, start);
+  return is_exact ? at : may_be_long(first) ? NULL : add_written(leaf, start);
 }
 
 INLINE const uint8_t *add_int64(Field *leaf, int64_t number, const uint8_t *after) {

@@ -320,3 +320,39 @@ describe('any table', () => {
     })
   })
 })
+
+describe('a number that a double cannot hold', () => {
+  async function importedAgain(values: readonly string[], ...flags: string[]): Promise<string[]> {
+    const dir = await partition(values.map((value) => `k:${value}\n`).join(''))
+    const [file, copy] = [join(temporaryFolder(), 'x.parquet'), join(temporaryFolder(), 'copy-0')]
+    await runCommand(Export, [dir, '--value-as=decoded', ...flags, '--output', file])
+    await runCommand(Import, [copy, file])
+    return (await runCommand(Read, [copy, '--template', '%s '])).stdout.trim().split(' ')
+  }
+
+  const LONG = ['1.123456789012345678', '-123456789.123456789', '1e400', '1e-400']
+
+  test.each(LONG)('%s stays whole, also after the first records', async (number) => {
+    const values = [...Array<string>(SAMPLE_RECORDS + 2).fill('{"n":0.5}'), `{"n":${number}}`]
+    expect((await importedAgain(values)).slice(-2)).toEqual(values.slice(-2))
+  })
+
+  test('stays whole in lists, in JSON columns and without a schema of Connect', async () => {
+    const values = ['{"a":[0.5],"b":"x"}', ...LONG.map((n) => `{"a":[${n}],"b":{"n":${n}}}`)]
+    expect(await importedAgain(values)).toEqual(values)
+    const enveloped = values.map((value) => `{"schema":null,"payload":${value}}`)
+    expect(await importedAgain(enveloped, '--value-decoder=connect')).toEqual(values)
+  })
+
+  test('is none with 17 digits, or with zeros around them', async () => {
+    const numbers = [
+      '0.10000000000000001',
+      '0.00012345678901234567',
+      '1.500000000000000000',
+      '1e300',
+    ]
+    const dir = await partition(numbers.map((n) => `k:{"n":${n}}\n`).join(''))
+    const values = (await rows([dir, '--value-as=decoded'])).map(({ value }) => value)
+    expect(values).toEqual(numbers.map((n) => ({ n: Number(n) })))
+  })
+})

@@ -1,5 +1,6 @@
 import type { FieldType } from '../../sources/read/field-type.ts'
 import { type TimeType, UNIT_NANOS } from '../../sources/read/time-type.ts'
+import { LongNumber } from './long-numbers.ts'
 
 /** The type of a column that decoded values go into; every column takes nulls too. */
 export type ColumnType = ColumnShape & ColumnOrigin
@@ -253,6 +254,6 @@ function typeOfObject(value: object): ColumnType {
     )
     return { kind: 'list', item }
   }
-  if (value instanceof Map) return JSON_TYPE
+  if (value instanceof Map || value instanceof LongNumber) return JSON_TYPE
   return recordType(new Map(Object.entries(value).map(([name, each]) => [name, typeOfValue(each)])))
 }

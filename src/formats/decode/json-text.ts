@@ -1,10 +1,10 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
-import { parseJsonExact } from '../../base/text/exact-json.ts'
 import type { ByteWindow } from '../../base/text/json-loop.ts'
 import { LARGE_BYTES } from '../../base/text/text-pieces.ts'
 import { type ColumnType, TypedValue, typeOfValue } from './column-type.ts'
+import { LongNumber, parseJsonLossless } from './long-numbers.ts'
 
 /**
  * A decoded value as JSON on one line: integers with all their digits, bytes as text or `{"base64":"…"}`, a map as an object, a date
@@ -81,7 +81,7 @@ export function decodeJson(bytes: Buffer): JsonValue | string {
 export function typedValueOf(decoded: unknown): TypedValue {
   if (decoded instanceof TypedValue) return decoded
   const json = decoded instanceof JsonValue ? decoded.bytes : undefined
-  const value = json === undefined ? decoded : parseJsonExact(json.toString())
+  const value = json === undefined ? decoded : parseJsonLossless(json.toString())
   return new TypedValue(value, typeOfValue(value), json)
 }
 
@@ -131,6 +131,7 @@ function objectText(value: object): string {
       ? JSON.stringify(bytes.toString())
       : `{"base64":"${bytes.toString('base64')}"}`
   }
+  if (value instanceof LongNumber) return value.text
   if (value instanceof Date) return JSON.stringify(value)
   if (Array.isArray(value)) return `[${value.map(jsonTextOf).join(',')}]`
   const entries: Iterable<[unknown, unknown]> =

@@ -1,3 +1,4 @@
+import { exactIntegerOf } from '../../base/text/exact-json.ts'
 import {
   afterValue,
   LETTER_F,
@@ -19,9 +20,12 @@ import {
   unifiedType,
 } from './column-type.ts'
 import { ABSENT, JsonMembers, namesAt } from './json-members.ts'
+import { losslessNumberOf } from './long-numbers.ts'
 
 /** What lies deeper stays JSON, because each level takes a part of the stack, here and in the readers of a file. */
 const MAX_DEPTH = 200
+/** A fraction of this size has at most 17 digits beside its point. */
+const SHORT_NUMBER_BYTES = 18
 
 const STRING_TYPE = typeOfValue('')
 const BOOLEAN_TYPE = typeOfValue(true)
@@ -68,8 +72,17 @@ export function typeWithJson(
       return known.kind === 'list' && known.item === item ? known : { kind: 'list', item }
     }
     default:
-      return unifiedType(known, typeOfValue(exactNumberAt(bytes, start, end)))
+      return unifiedType(known, typeOfNumberAt(bytes, start, end))
   }
+}
+
+function typeOfNumberAt(bytes: Buffer, start: number, end: number): ColumnType {
+  const number = numberAt(bytes, start, end)
+  const isOrdinary =
+    end - start <= SHORT_NUMBER_BYTES &&
+    Math.abs(number) <= Number.MAX_SAFE_INTEGER &&
+    (number !== 0 || end - start < '1e-400'.length)
+  return typeOfValue(isOrdinary ? number : losslessNumberOf(bytes.toString('latin1', start, end)))
 }
 
 function typeWithObject(
@@ -115,6 +128,5 @@ function layoutOf(type: RecordType, members?: JsonMembers): Layout {
 export function exactNumberAt(bytes: Buffer, start: number, end: number): number | bigint {
   const number = numberAt(bytes, start, end)
   if (Math.abs(number) <= Number.MAX_SAFE_INTEGER) return number
-  const text = bytes.toString('latin1', start, end)
-  return /^-?\d+$/.test(text) ? BigInt(text) : number
+  return exactIntegerOf(bytes.toString('latin1', start, end))
 }

@@ -2,11 +2,11 @@ import type { SchemaElement } from 'hyparquet'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
-import { parseJsonExact } from '../../base/text/exact-json.ts'
 import { hasEscapes, LETTER_T, numberAt, stringAt } from '../../base/text/json-scan.ts'
 import { type ColumnType, MAX_PRECISION } from '../decode/column-type.ts'
 import { jsonTextOf } from '../decode/json-text.ts'
 import { exactNumberAt } from '../decode/json-type.ts'
+import { parseJsonLossless } from '../decode/long-numbers.ts'
 import { ByteRange } from '../../sources/read/record-view.ts'
 import type { LeafColumn } from './parquet-column.ts'
 
@@ -86,7 +86,7 @@ const JSON_TEXT: LeafType = {
 /** Equal values get equal texts, except for those that are nested too deeply for the stack. */
 export function normalJson(text: string): string {
   try {
-    return jsonTextOf(parseJsonExact(text))
+    return jsonTextOf(parseJsonLossless(text))
   } catch (error) {
     throwIfMachineFailure(error)
     if (error instanceof RangeError) return text

@@ -16,7 +16,7 @@ import { LeafColumn, ParquetFile } from '../../../src/formats/export/parquet-fil
 import { Runs } from '../../../src/formats/export/parquet-runs.ts'
 import { TypedColumn } from '../../../src/formats/export/typed-column.ts'
 import { columnNotes } from '../../../src/formats/export/column-notes.ts'
-import { parseJsonExact } from '../../../src/base/text/exact-json.ts'
+import { parseJsonLossless } from '../../../src/formats/decode/long-numbers.ts'
 import { fuzz } from '../../support/fuzz.ts'
 
 /** The file is empty if a value does not fit. */
@@ -91,7 +91,7 @@ const nested = (value: fc.Arbitrary<string>) =>
 test('JSON gives the file that its parsed values give', () => {
   fc.assert(
     fc.property(fc.array(objectOf(nested(nested(scalar))), { maxLength: 3 }), (texts) => {
-      const values = texts.map(parseJsonExact)
+      const values = texts.map(parseJsonLossless)
       const parsed = fileOf(values, values.map(typeOfValue).reduce(unifiedType, NULL_TYPE))
       expect(Buffer.from(fileOfJson(texts)).equals(Buffer.from(parsed))).toBe(true)
     }),

@@ -1,0 +1,30 @@
+import { exactIntegerOf, parseJsonWith } from '../../base/text/exact-json.ts'
+
+/** So many digits name any double. A number with more was not written from one, so its digits are data. */
+const DOUBLE_DIGITS = 17
+/** Finds at least the long numbers, and the integers beyond 2^53, in JSON without blanks. */
+const MAY_BE_LONG = /\d(?:\d{15}|[\d.]{18}|[eE][+-]?\d{3,}(?:[,\]}]|$))/
+
+/** A number of JSON that a double would change, as it is written. */
+export class LongNumber {
+  readonly text: string
+
+  constructor(text: string) {
+    this.text = text
+  }
+}
+
+/** A number of JSON without loss. `packages/loops/json-columns.c` declines all that become a {@link LongNumber}. */
+export function losslessNumberOf(text: string): number | bigint | LongNumber {
+  const number = exactIntegerOf(text)
+  if (typeof number === 'bigint') return number
+  const digits = text.replace(/^[-0.]+|\.|e.*/gi, '')
+  const isOutOfRange = !Number.isFinite(number) || (number === 0 && digits !== '')
+  return isOutOfRange || /[1-9]/.test(digits.slice(DOUBLE_DIGITS)) ? new LongNumber(text) : number
+}
+
+/** Parses JSON without blanks, and keeps each number as {@link losslessNumberOf} does. Throws SyntaxError. */
+export function parseJsonLossless(text: string): unknown {
+  const value: unknown = JSON.parse(text)
+  return MAY_BE_LONG.test(text) ? parseJsonWith(text, losslessNumberOf) : value
+}
