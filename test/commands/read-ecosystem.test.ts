@@ -342,9 +342,9 @@ describe('AWS Glue', () => {
       'glue-avro',
       await partitionOf('', twice, '--input=ndjson', '--encoding=base64'),
     )
-    const flags = `--value-decoder avro ${schemaFlag('user.avsc')} --max-decompressed-bytes 100 --where age=36 --template %o`
-    const { stdout, stderr } = await runCommand(Read, [dir, ...shellWords(flags)])
-    expect(stdout).toBe('01245')
+    const flags = `--value-decoder avro ${schemaFlag('user.avsc')} --max-decompressed-bytes 100 --where age=36 --skip-damaged --template %o`
+    const { stdout, stderr, exitStatus } = await runCommand(Read, [dir, ...shellWords(flags)])
+    expect([stdout, exitStatus]).toEqual(['01245', 3])
     expect(stderr).toMatch(/offset 3 .* more than 100 bytes/)
   })
 

@@ -23,6 +23,11 @@ export function logical(type: string, logicalType: string, more: object = {}): o
   return { type, logicalType, ...more }
 }
 
+/** @param records each is KEY:VALUE in hex */
+export async function appendHex(dir: string, ...records: string[]): Promise<void> {
+  await runCommand(Append, [dir, '-K', ':', '--encoding=hex'], { stdin: records.join('\n') })
+}
+
 /** A new partition whose values have one schema, with the id 7. */
 export class SchemaLog {
   readonly root = temporaryFolder()

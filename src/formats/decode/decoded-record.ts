@@ -12,6 +12,8 @@ export class DecodedRecord implements ViewedRecord {
   #keyJson: LogRecord['keyJson']
   #valueJson: LogRecord['valueJson']
   typesJson: string | undefined
+  /** Why it is unknown whether the filter selects it. Whoever comes to the record throws this. */
+  failure: Error | undefined
   readonly decoded: { key: unknown; value: unknown } = { key: undefined, value: undefined }
 
   /** Copies the view, which moves on to the next record. */

@@ -117,6 +117,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
       const row = this.row++
       if (filter === undefined) return row
       const object = this.#objectAt(row)
+      if (object?.failure !== undefined) throw object.failure
       const type = object ? object.schemaType : this.#rows?.plans.value[row]?.type
       if (
         object

@@ -1,15 +1,19 @@
+import { InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { DEFAULT_MAX_DECOMPRESSED_BYTES } from '../../records/compression.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { RecordHeader } from '../../records/record.ts'
+import type { RecordFilter } from '../../sources/read/filter.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
+import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import type { TypedValue } from './column-type.ts'
 import type { DecodedRecord } from './decoded-record.ts'
 import type { DecompressionLimit } from './glue.ts'
 import { decodedBytesOf } from './json-text.ts'
 import type { FindPlanUse } from './plan.ts'
 import { NoSchemasError, SchemaRegistryError } from './registry-error.ts'
+import { namesSchema } from './schema-ids.ts'
 
 /** What the function of a decoder module gets beside the bytes. */
 export interface DecoderContext {
@@ -51,21 +55,44 @@ export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 }
 
+/** A part of a record that could not be decoded. */
+interface Failure {
+  readonly part: Part | 'headers'
+  /** The two halves of a message. */
+  readonly what: string
+  readonly why: string
+  /** Its bytes name a schema, so they are not just of another kind than their decoder reads. */
+  readonly hasSchema: boolean
+}
+
+export interface RecordDecoderOptions {
+  readonly maxDecompressedBytes?: number | undefined
+  /** A record gets a `failure` if this filter needs a part that names a schema and cannot be decoded. */
+  readonly filter?: RecordFilter | undefined
+  /** Such a record is only reported by {@link RecordDecoder.takeSkipped}. */
+  readonly skipsFailures?: boolean | undefined
+  /** A key that names a schema and cannot be decoded is an error. */
+  readonly needsKeys?: boolean | undefined
+}
+
 /** Decodes the keys and values of one partition. What cannot be decoded stays as it is. */
 export class RecordDecoder {
   readonly #source: PartitionName
   readonly decoders: Decoders
   readonly #limit: DecompressionLimit
+  readonly #options: RecordDecoderOptions
+  /** Those of the record at hand. */
+  readonly #failures: Failure[] = []
   #problem: string | undefined
   #isReported = false
+  #skipped: InvalidInputError | undefined
+  #isSkippedReported = false
 
-  constructor(
-    source: PartitionName,
-    decoders: Decoders,
-    maxBytes = DEFAULT_MAX_DECOMPRESSED_BYTES,
-  ) {
+  constructor(source: PartitionName, decoders: Decoders, options: RecordDecoderOptions = {}) {
     this.#source = source
     this.decoders = decoders
+    this.#options = options
+    const maxBytes = options.maxDecompressedBytes ?? DEFAULT_MAX_DECOMPRESSED_BYTES
     this.#limit = { maxBytes, usedBytes: 0 }
   }
 
@@ -78,7 +105,10 @@ export class RecordDecoder {
       this.#decode(record, 'key')?.then(() => this.#decode(record, 'value')) ??
       this.#decode(record, 'value')
     // Headers come last, because they can name the schemas of the key and the value.
-    return this.decoders.headers === undefined ? pending : this.#decodeHeaders(record, pending)
+    const all = this.decoders.headers === undefined ? pending : this.#decodeHeaders(record, pending)
+    if (all !== undefined) return all.then(() => this.#judge(record))
+    this.#judge(record)
+    return undefined
   }
 
   /** The note on the first record that could not be decoded. It is given only once. */
@@ -86,6 +116,13 @@ export class RecordDecoder {
     if (this.#isReported) return undefined
     this.#isReported = this.#problem !== undefined
     return this.#problem
+  }
+
+  /** The error for the first record that the filter could not judge, with `skipsFailures`. It is given only once. */
+  takeSkipped(): InvalidInputError | undefined {
+    if (this.#isSkippedReported) return undefined
+    this.#isSkippedReported = this.#skipped !== undefined
+    return this.#skipped
   }
 
   /** The value of a key or value that the loop has read by a typed plan, whose schema is therefore loaded. */
@@ -106,38 +143,95 @@ export class RecordDecoder {
       if (isPromiseLike(decoded)) {
         return Promise.resolve(decoded)
           .then((value) => record.replace(part, bytes, value, context.schemaId))
-          .catch((error: unknown) => this.#failed(record, part, error))
+          .catch((error: unknown) => this.#failed(record, part, error, namesSchema(bytes, context)))
       }
       record.replace(part, bytes, decoded, context.schemaId)
     } catch (error) {
-      this.#failed(record, part, error)
+      this.#failed(record, part, error, namesSchema(bytes, context))
     }
     return undefined
   }
 
   async #decodeHeaders(record: DecodedRecord, before: Pending): Promise<void> {
     await before
-    const context = { topic: this.#source.topic, part: 'value', headers: [] } as const
     const headers = [...record.headers]
     for (const [index, { key, value }] of headers.entries()) {
       const decode = this.decoders.headers?.get(key.toString())
       if (decode === undefined || value === null) continue
+      const context: DecoderContext = { topic: this.#source.topic, part: 'value', headers: [] }
       try {
         const { text } = decodedBytesOf(await decode(value, context, this.#limit), value)
         headers[index] = { key, value: text, isDecoded: true }
       } catch (error) {
-        this.#failed(record, `header ${key.toString()}`, error)
+        this.#failed(record, `header ${key.toString()}`, error, namesSchema(value, context))
       }
     }
     record.view.headers = headers
   }
 
-  #failed({ offset }: DecodedRecord, part: string, error: unknown): void {
+  #failed({ offset }: DecodedRecord, name: string, error: unknown, hasSchema: boolean): void {
     // The record is not at fault, and a search without it would give a wrong result.
-    if (error instanceof SchemaRegistryError) throw error
+    if (error instanceof SchemaRegistryError || error instanceof WrongRecordsError) throw error
     // A key that only looks like Avro, such as a long, must not end a search of values.
-    if (error instanceof NoSchemasError && part === 'value') throw error
+    if (error instanceof NoSchemasError && name === 'value') throw error
     throwIfMachineFailure(error)
-    this.#problem ??= `the ${part} at offset ${offset} of ${this.#source.name} cannot be decoded, and is left as it is, as others may be: ${messageOf(error)}`
+    this.#failures.push({
+      part: name === 'key' || name === 'value' ? name : 'headers',
+      what: `the ${name} at offset ${offset} of ${this.#source.name} cannot be decoded`,
+      why: messageOf(error),
+      hasSchema,
+    })
   }
+
+  /** Decides what becomes of a record with parts that could not be decoded. */
+  #judge(record: DecodedRecord): void {
+    const [first] = this.#failures
+    if (first === undefined) return
+    const failures = this.#failures.splice(0)
+    const { filter, skipsFailures, needsKeys } = this.#options
+    if (needsKeys === true && first.part === 'key' && first.hasSchema) {
+      throw new WrongRecordsError(
+        `${first.what}, so --latest-per-key cannot compare it with the keys of other schemas: ${first.why}`,
+        { hint: 'give the schemas of all keys with --key-schema DIR or --schema-registry URL' },
+      )
+    }
+    const needed = filter && findNeeded(failures, record, filter)
+    if (needed === undefined) {
+      this.#problem ??= `${first.what}, and is left as it is, as others may be: ${first.why}`
+    } else if (skipsFailures === true) {
+      this.#skipped ??= new InvalidInputError(
+        `${needed.what}, so the filter may miss it, and others like it: ${needed.why}`,
+      )
+    } else {
+      record.failure = new InvalidInputError(
+        `${needed.what}, so the filter cannot judge it: ${needed.why}`,
+        {
+          hint: 'check the decoder, and that it has the schema of each id; with --skip-damaged, read and export search the other records',
+        },
+      )
+    }
+  }
+}
+
+/** A part with a schema that the filter looks into, unless the rest of the record leaves it out anyway. */
+function findNeeded(
+  failures: readonly Failure[],
+  record: DecodedRecord,
+  filter: RecordFilter,
+): Failure | undefined {
+  const { keys, keyPattern, valuePattern, conditions, headers } = filter.options
+  const looksInto = {
+    key: (keys ?? keyPattern) !== undefined,
+    value: valuePattern !== undefined || conditions.length > 0,
+    headers: headers.length > 0,
+  }
+  const needed = failures.filter(({ part, hasSchema }) => hasSchema && looksInto[part])
+  if (needed.length === 0) return undefined
+  const lacks = (part: Failure['part']): boolean => needed.some((it) => it.part === part)
+  const rest = filter.without({
+    key: lacks('key'),
+    value: lacks('value'),
+    headers: lacks('headers'),
+  })
+  return rest?.accepts(record, record.schemaType) === false ? undefined : needed[0]
 }

@@ -17,7 +17,7 @@ import { planOfSchema } from './plan-choice.ts'
 import { framedProtobufDecoder } from './protobuf-framing.ts'
 import { NoSchemasError } from './registry-error.ts'
 import type { Schema } from '../../schema-types/schema.ts'
-import { secondIdNoter } from './schema-ids.ts'
+import { secondIdCheck } from './schema-ids.ts'
 import { schemasIn, type SchemaSource } from './schemas.ts'
 import { findSchemasPartition, schemasBeside, schemasInTopic } from './schemas-topic.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
@@ -65,7 +65,7 @@ export async function schemaDecoders(
     refuseStore(path)
     const source = schemasIn(path, onNote, message)
     if (!statSync(path).isDirectory())
-      decoder = await decoderOfFile(path, source, compile, findings)
+      decoder = await decoderOfFile(format, path, source, compile, findings)
     else {
       const partition = findSchemasPartition(path)
       decoder =
@@ -143,6 +143,7 @@ function decoderWith(
 
 /** One schema for all records, which may be written with or without an id. It is compiled now, so that a mistake in it is not blamed on them. */
 async function decoderOfFile(
+  format: 'avro' | 'protobuf',
   file: string,
   source: SchemaSource,
   compile: Compile,
@@ -194,7 +195,7 @@ async function decoderOfFile(
       }
     }
   }
-  const noteSecondId = secondIdNoter(file, findings)
+  const checkId = secondIdCheck(format, file, findings)
   return (bytes, context, limit) => {
     try {
       return decodeByTrial(bytes, context, limit)
@@ -206,7 +207,7 @@ async function decoderOfFile(
         { cause },
       )
     } finally {
-      noteSecondId(context.part, context.schemaId)
+      checkId(context.part, context.schemaId)
     }
   }
 }

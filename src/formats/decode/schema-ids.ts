@@ -1,7 +1,12 @@
+import type { RecordHeader } from '../../records/record.ts'
+import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import type { DecoderFindings } from './findings.ts'
-import { isGuid } from './framing.ts'
+import { isGuid, unframe } from './framing.ts'
+import { hasGlueHeader } from './glue.ts'
 
 type Part = 'key' | 'value'
+
+const MAX_LIKELY_ID = 2 ** 24
 
 /** The member `keySchemaId` or `valueSchemaId` of a record's JSON, after a comma. */
 export function schemaIdJson(part: Part, id: string | undefined): string | undefined {
@@ -9,10 +14,12 @@ export function schemaIdJson(part: Part, id: string | undefined): string | undef
 }
 
 /**
- * Returns a function that takes the id of each key or value that one schema file is used for, and
- * notes the second id. Another version can decode without an error and yet give other values.
+ * Returns a function that takes the id of each key or value that one schema file is used for.
+ * Another version of an Avro schema can decode without an error and yet give other values, so the
+ * function throws WrongRecordsError at a second id. Protobuf numbers its fields, and gets a note.
  */
-export function secondIdNoter(
+export function secondIdCheck(
+  format: 'avro' | 'protobuf',
   file: string,
   findings: DecoderFindings,
 ): (part: Part, id: string | undefined) => void {
@@ -20,14 +27,40 @@ export function secondIdNoter(
   const firsts: { id?: string; guid?: string } = {}
   let isNoted = false
   return (part, id) => {
-    if (isNoted || id === undefined) return
+    if (isNoted || !isSchemaId(id)) return
     const kind = isGuid(id) ? 'guid' : 'id'
     const first = (firsts[kind] ??= findings.first(kind, () => id))
     if (id === first) return
+    const text = `the ${part}s have the schema ids ${first} and ${id}, so some may come out wrong if all are decoded with ${file}`
+    const hint = `give --${part}-schema DIR with a file for each id, or --schema-registry URL instead`
+    if (format === 'avro') throw new WrongRecordsError(text, { hint })
     isNoted = true
-    findings.note(
-      `the ${part}s have the schema ids ${first} and ${id}, but all are decoded with ${file}, so some may come out wrong; give --${part}-schema DIR with a file for each id, or --schema-registry URL instead`,
-      'second id',
-    )
+    findings.note(`${text}; ${hint}`, 'second id')
   }
+}
+
+/** No registry gives the id 0, whereas many other bytes begin with zeros. */
+function isSchemaId(id: string | undefined): id is string {
+  return id !== undefined && id !== '0'
+}
+
+/** Whether a decoder has found a schema's id with the bytes, or they seem to have one that it has not looked for. */
+export function namesSchema(
+  bytes: Buffer,
+  {
+    schemaId,
+    headers,
+    part,
+  }: {
+    readonly schemaId?: string | undefined
+    readonly headers: readonly RecordHeader[]
+    readonly part: Part
+  },
+): boolean {
+  if (isSchemaId(schemaId)) return true
+  const framed = unframe(bytes, headers, part)
+  if (framed.schema === undefined) return hasGlueHeader(bytes)
+  const id = Number(framed.schema)
+  const isInHeader = framed.bytes === bytes
+  return isInHeader || (id > 0 && id < MAX_LIKELY_ID)
 }

@@ -13,6 +13,7 @@ import {
   type Decoders,
   type Pending,
   RecordDecoder,
+  type RecordDecoderOptions,
   untilDone,
 } from './record-decoder.ts'
 
@@ -23,9 +24,14 @@ export type DecoderFactory = (source: Pick<RecordSource, 'folder'>) => Decoder
 
 /**
  * A source whose keys and values are decoded: as text in place of the bytes, and as JSON beside it. Filters see the text. What
- * cannot be decoded stays as it is, and the first of each partition is reported.
+ * cannot be decoded stays as it is, and the first of each partition is reported. If its bytes name a schema and the filter needs
+ * them, the pass throws InvalidInputError at that record.
  */
-export function decodedSource(source: RecordSource, decoders: Decoders): RecordSource {
+export function decodedSource(
+  source: RecordSource,
+  decoders: Decoders,
+  { needsKeys }: Pick<RecordDecoderOptions, 'needsKeys'> = {},
+): RecordSource {
   return derivedSource(source, {
     open: async ({ filter, ...selection }) => {
       const { key, value, headers } = decoders
@@ -36,7 +42,9 @@ export function decodedSource(source: RecordSource, decoders: Decoders): RecordS
         headers: headers !== undefined,
       })
       const pass = await source.open({ ...selection, filter: first })
-      const decoder = new RecordDecoder(source, decoders, selection.maxDecompressedBytes)
+      const { maxDecompressedBytes, corrects: skipsFailures } = selection
+      const options = { maxDecompressedBytes, filter, skipsFailures, needsKeys }
+      const decoder = new RecordDecoder(source, decoders, options)
       return new DecodedPass(pass, decoder, filter)
     },
   })
@@ -65,7 +73,7 @@ class DecodedPass implements SourcePass {
   next(): ReadEvent | undefined | Promise<ReadEvent | undefined> {
     const waiting = this.#waiting
     this.#waiting = undefined
-    if (waiting !== undefined) return waiting
+    if (waiting !== undefined) return this.#afterReports(waiting)
     const window = this.#hasRest ? this.#window : undefined
     if (window !== undefined) return this.#after(window.fill(), { kind: 'window', window })
     const event = this.#pass.next()
@@ -126,6 +134,7 @@ class DecodedPass implements SourcePass {
   }
 
   #keep(record: DecodedRecord, records: DecodedRecord[]): void {
+    if (record.failure !== undefined) throw record.failure
     if (this.#filter?.accepts(record, record.schemaType) !== false) records.push(record)
   }
 
@@ -133,10 +142,19 @@ class DecodedPass implements SourcePass {
   #after(pending: Pending, event: ReadEvent): ReadEvent | Promise<ReadEvent> {
     if (pending !== undefined) return pending.then(() => this.#after(undefined, event))
     this.#hasRest &&= this.#window?.hasRest === true
-    const text = this.#decoder.takeNote()
-    if (text === undefined) return event
-    this.#waiting = event
-    return { kind: 'note', text }
+    return this.#afterReports(event)
+  }
+
+  #afterReports(event: ReadEvent): ReadEvent {
+    const error = this.#decoder.takeSkipped()
+    const text = error === undefined ? this.#decoder.takeNote() : undefined
+    const report: ReadEvent | undefined = error
+      ? { kind: 'lost', error }
+      : text
+        ? { kind: 'note', text }
+        : undefined
+    if (report !== undefined) this.#waiting = event
+    return report ?? event
   }
 
   refresh(): void {
