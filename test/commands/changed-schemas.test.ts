@@ -9,12 +9,7 @@ import Read from '../../src/commands/read.ts'
 import { readRecords } from '../../src/operations/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
-import { avroRecord, type SchemaFormat, SchemaLog } from '../support/schema-log.ts'
-
-/** @param records each is KEY:VALUE in hex */
-async function appendHex(dir: string, ...records: string[]): Promise<void> {
-  await runCommand(Append, [dir, '-K', ':', '--encoding=hex'], { stdin: records.join('\n') })
-}
+import { appendHex, avroRecord, type SchemaFormat, SchemaLog } from '../support/schema-log.ts'
 
 test('--latest-per-key notes two schemas of keys once, also in different partitions', async () => {
   const root = temporaryFolder()
@@ -22,6 +17,56 @@ test('--latest-per-key notes two schemas of keys once, also in different partiti
     await appendHex(join(root, name), `000000000${id}02:61`)
   const { stderr } = await runCommand(Read, [root, '--latest-per-key'])
   expect(stderr.match(/the keys of \w+/g)).toEqual(['the keys of a'])
+})
+
+describe('--latest-per-key with keys of two schemas', () => {
+  /** The schema 8 has the fields of 7 in another order. */
+  function keyedLog() {
+    const log = new SchemaLog('avro', avroRecord({ a: 'int', b: 'int' }))
+    log.file('8.avsc', JSON.stringify(avroRecord({ b: 'int', a: 'long' })))
+    const flags = ['--key-decoder=avro', '--key-schema', log.root, '--latest-per-key']
+    return {
+      ...log,
+      table: (...argv: string[]) => runCommand(Read, [...flags, ...argv, '-f', '%s']),
+    }
+  }
+
+  test('compares the decoded keys', async () => {
+    const { dir, table } = keyedLog()
+    await appendHex(dir, '00000000070204:61', '00000000070206:62', '00000000070402:63')
+    await appendHex(dir, '00000000080402:64', '00000000080802:65')
+    const stdin = '{"key":"00000000080602","value":null}'
+    await runCommand(Append, [dir, '--input=ndjson', '--encoding=hex'], { stdin })
+    expect(await table(dir)).toMatchObject({ stdout: 'cde', stderr: '', exitStatus: 0 })
+    expect((await table(dir, '--until-offset=4')).stdout).toBe('bcd')
+  })
+
+  test('finds a key that its new schema has moved to another partition', async () => {
+    const { dir, root, table } = keyedLog()
+    const other = join(root, 'orders-1')
+    await appendHex(dir, '00000000070204:61')
+    await appendHex(other, '00000000080204:62')
+    expect(await table(dir, other)).toMatchObject({ stdout: 'ab', stderr: '', exitStatus: 0 })
+    await appendHex(other, '00000000080402:63')
+    const { stderr, exitStatus } = await table(dir, other)
+    expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('the partitions 0 and 1')])
+  })
+
+  test('fails if it lacks one of them', async () => {
+    const { dir, table } = keyedLog()
+    await appendHex(dir, '00000000070204:61', '00000000090204:62')
+    const { stdout, stderr, exitStatus } = await table(dir)
+    expect(stderr).toContain('no schema with the id 9')
+    expect([stdout, exitStatus]).toEqual(['', 1])
+  })
+
+  test("compares a key in Connect's envelope with one without", async () => {
+    const dir = join(temporaryFolder(), 't-0')
+    const stdin = '1|a\n{"schema":{"type":"int32"},"payload":1}|b\n'
+    await runCommand(Append, [dir, '-K|'], { stdin })
+    const flags = ['--key-decoder=debezium', '--latest-per-key', '-f', '%s']
+    expect((await runCommand(Read, [dir, ...flags])).output).toBe('b')
+  })
 })
 
 const PAID = avroRecord({ id: 'int' }, 'Paid')
@@ -62,13 +107,15 @@ describe.each<[SchemaFormat, unknown, string]>([
 
   // The decoder json-schema reads no schema file.
   if (format === 'json-schema') return
-  test('get a note if one file decodes all', async () => {
+  test('are refused in Avro, and noted in Protobuf, if one file decodes all', async () => {
     const { dir, decoding } = await events()
-    for (const { stderr } of [
+    for (const { stderr, exitStatus } of [
       await runCommand(Read, [dir, ...decoding]),
       await runCommand(Erase, [dir, ...decoding, '--where=id = 1', '--dry-run']),
-    ])
-      expect(stderr.match(/the schema ids 7 and 8.*--value-schema DIR/g)).toHaveLength(1)
+    ]) {
+      expect(stderr.match(/the schema ids 7 and 8.*?--value-schema DIR/gs)).toHaveLength(1)
+      expect(exitStatus).toBe(format === 'avro' ? 1 : 0)
+    }
   })
 })
 
@@ -95,11 +142,15 @@ test('a GUID in a header is a string', async () => {
   expect((await log.append(lines, '--input=ndjson')).stderr).toBe('')
 })
 
-test('an export without ids is resumed with a decoder', async () => {
+test('an export without ids is resumed with its decoder, and with no other', async () => {
   const log = new SchemaLog('avro', PAID)
   await log.appendValues('{"id":1}')
   const file = join(log.root, 'out.ndjson')
+  const resume = async (...flags: string[]) =>
+    (await runCommand(Export, [log.dir, ...flags, '-o', file, '--resume'])).exitStatus
+  const decoded = (await runCommand(Export, [log.dir, ...log.decoding])).stdout
+  writeFileSync(file, decoded.replace(',"valueSchemaId":7', ''))
+  expect([await resume(...log.decoding), await resume()]).toEqual([0, 2])
   writeFileSync(file, (await runCommand(Export, [log.dir])).stdout)
-  const run = await runCommand(Export, [log.dir, ...log.decoding, '-o', file, '--resume'])
-  expect(run.exitStatus).toBe(0)
+  expect([await resume(...log.decoding), await resume()]).toEqual([2, 0])
 })

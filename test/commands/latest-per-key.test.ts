@@ -1,7 +1,8 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
+import Copy from '../../src/commands/copy.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { exportRecords, readRecords } from '../../src/operations/index.ts'
@@ -75,21 +76,21 @@ test('a directory and a cluster give the same table', async () => {
   }
 })
 
-test('each partition has its own keys, and one note tells of those that a topic has in several', async () => {
-  const dirs = [await partition(), await partition('t-1'), await partition('t-2')]
-  const stderr: unknown = expect.stringMatching(
-    /^Note: some keys of t occur in several partitions.*\n$/,
-  )
-  expect(await runCommand(Read, [...dirs, '--latest-per-key', '--count'])).toMatchObject({
-    stdout: '9\n',
-    stderr,
-    exitStatus: 0,
-  })
-  expect(await runCommand(Read, [...dirs, ...TABLE, '--merge=offset', '--last=4'])).toMatchObject({
-    stdout: 'a5 b6 b6 b6 ',
-    stderr,
-    exitStatus: 0,
-  })
+test('a key in several partitions of a topic is refused', async () => {
+  const root = temporaryFolder()
+  for (const name of ['t-0', 't-1']) await fill(join(root, name))
+  for (const flags of [['--count'], ['--merge=offset'], ['--key=c']]) {
+    const { stderr, exitStatus } = await runCommand(Read, [root, '--latest-per-key', ...flags])
+    expect(stderr).toMatch(/^Error: a key of t occurs in both.*\nHint: --partition N .*\n$/)
+    expect(exitStatus).toBe(1)
+  }
+  const folder = temporaryFolder()
+  const output = join(folder, 'table.csv')
+  await expect(exportRecords(root, { output, latestPerKey: true })).rejects.toThrow('partitions')
+  expect(readdirSync(folder)).toEqual([])
+  expect(await succeeds(Read, root, '--topic=t', '--partition=1', ...TABLE)).toBe('d3 a5 b6 ')
+  await succeeds(Copy, root, folder, '--topic=t', '--partitions=1')
+  expect(await succeeds(Read, folder, '--latest-per-key', '--count')).toBe('3\n')
   const topics = [await partition(), await partition('u-1')]
   expect(await succeeds(Read, ...topics, '--latest-per-key', '--count')).toBe('6\n')
 })

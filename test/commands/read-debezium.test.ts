@@ -332,8 +332,59 @@ describe('the decoder debezium', () => {
     expect(await succeeds(Read, dir, DEBEZIUM, '--latest-per-key', '--count')).toBe(`${rows}\n`)
   })
 
-  test('tells of a value that an update has left out', async () => {
-    const dir = await logOf(['1|{"note":"__debezium_unavailable_value"}'], '-K|')
-    expect(await succeeds(Read, dir, DEBEZIUM, '--latest-per-key')).toContain('did not change')
+  const UNAVAILABLE = '__debezium_unavailable_value'
+  const table = (...argv: string[]) =>
+    runCommand(Read, [...argv, DEBEZIUM, '--latest-per-key', '-f', '%o'])
+
+  test.each([
+    [`{"note":"${UNAVAILABLE}"}`, 1],
+    [`{"before":null,"after":{"tags":["${UNAVAILABLE}"]},"op":"u"}`, 1],
+    [`{"bytes":"${btoa(UNAVAILABLE)}"}`, 1],
+    [`{"before":{"note":"${UNAVAILABLE}"},"after":{"note":"new"},"op":"u"}`, 0],
+    [`{"before":{"note":"${UNAVAILABLE}"},"after":null,"op":"d"}`, 0],
+    [`{"note":"we saw ${UNAVAILABLE} there"}`, 0],
+  ])('gives the row %s the status %d', async (value, status) => {
+    expect((await table(await logOf([`1|${value}`], '-K|'))).exitStatus).toBe(status)
+  })
+
+  test('gives a row that lacks a value only with --skip-damaged', async () => {
+    const dir = await logOf(['1|{"note":"a"}', `2|{"note":"${UNAVAILABLE}"}`], '-K|')
+    expect((await table(dir)).stderr).toMatch(/^Error: the row at offset 1 .* did not change/)
+    expect(await table(dir, '--skip-damaged')).toMatchObject({ stdout: '01', exitStatus: 3 })
+    expect(await table(dir, '--key=1')).toMatchObject({ stdout: '0', exitStatus: 0 })
+    expect(await succeeds(Read, dir, CONNECT, '--latest-per-key')).toContain('did not change')
+  })
+
+  /** @param events each is a key or null for a TRUNCATE, and a time */
+  async function changes(dir: string, ...events: [string | null, number][]): Promise<string> {
+    const lines = events.map(([key, timestamp]) => {
+      const value = JSON.stringify(key === null ? { op: 't' } : { after: {}, op: 'c' })
+      return JSON.stringify({ key, value, timestamp: Number(MS) + timestamp })
+    })
+    await runCommand(Append, [dir, '--input=ndjson'], { stdin: lines.join('\n') })
+    return dir
+  }
+
+  test('refuses rows from before a TRUNCATE', async () => {
+    const dir = await changes(join(temporaryFolder(), 't-0'), ['1', 1], [null, 2], ['2', 3])
+    const { stdout, stderr, exitStatus } = await table(dir)
+    expect(stderr).toMatch(/^Error: the table was truncated at offset 1 .*\n.* --offset 2 /)
+    expect([stdout, exitStatus]).toEqual(['', 1])
+    const ofKey = [dir, '--value-decoder=debezium', '--latest-per-key', '--key=1']
+    expect((await runCommand(Read, ofKey)).exitStatus).toBe(1)
+    expect(await table(dir, '--offset=2')).toMatchObject({ stdout: '2', exitStatus: 0 })
+    expect(await table(dir, '--until-offset=1')).toMatchObject({ stdout: '0', exitStatus: 0 })
+    await changes(dir, ['1', 4])
+    expect(await table(dir)).toMatchObject({ stdout: '23', exitStatus: 0 })
+  })
+
+  test.each([0, 1])('finds a TRUNCATE in partition %d of two', async (partition) => {
+    const root = temporaryFolder()
+    await changes(join(root, `t-${partition}`), [null, 2])
+    await changes(join(root, `t-${1 - partition}`), ['1', 1], ['2', 2])
+    const { stderr, exitStatus } = await table(root)
+    expect(exitStatus).toBe(1)
+    const flag = /--timestamp \d+/.exec(stderr)?.[0].split(' ') ?? []
+    expect(await table(root, ...flag)).toMatchObject({ stdout: '1', exitStatus: 0 })
   })
 })

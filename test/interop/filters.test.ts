@@ -137,10 +137,10 @@ function conditionOf(ignoreCase: boolean): fc.Arbitrary<Condition> {
   })).condition
 }
 
-/** Writes twenty partitions, and returns the statement that creates a table of the same records. */
+/** Writes twenty partitions, each of its own topic because they share keys, and returns the statement that creates a table of the same records. */
 function writeLogs(root: string): string {
   const rows = fc.sample(batches, 20).flatMap((all, partition) => {
-    const log = Log.open(join(root, `t-${partition}`), { now: () => 2000n })
+    const log = Log.open(join(root, `t${100 + partition}-${partition}`), { now: () => 2000n })
     for (const { compressionType, records } of all) {
       const builder = new BatchBuilder({ compressionType })
       const bytes = (it: string | null): Buffer | null => (it === null ? null : Buffer.from(it))

@@ -1,12 +1,16 @@
 import { findFile } from '../../base/platform/file-identity.ts'
 import type { Decoding, DecodingMessage } from '../../sources/read/decoding.ts'
+import { readsSchemas } from '../../sources/read/key-schemas.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
 import { decoderOf, findDecoderModule } from './decoder.ts'
 import { decoderHint } from './decoder-hint.ts'
 import { DecoderFindings } from './findings.ts'
+import { keyIdentityOf } from './key-identity.ts'
 import { MIRROR_MAKER_DECODERS } from './mirror-maker.ts'
 import { decodedSource, type DecoderFactory } from './source.ts'
 import type { Decoders } from './record-decoder.ts'
 import { findTableSources } from './table-source.ts'
+import { truncationCheck } from './truncations.ts'
 
 /** How keys and values are decoded. The names are those of the flags of `kafkats read`. */
 export interface DecodingOptions {
@@ -140,6 +144,9 @@ async function decodingWith(
   const { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry } =
     options
   const plain = { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry }
+  const withDecoded = (part: 'key' | 'value') => (source: RecordSource) =>
+    decodedSource(source, { [part]: decodersOf?.(source)[part] }, { needsKeys: true })
+  const hasKeySchemas = readsSchemas(keyDecoder) || decoderModules({ keyDecoder }).length > 0
   return {
     message:
       decoderModules(options).length > 0
@@ -149,6 +156,13 @@ async function decodingWith(
     decoded: (sources) =>
       decodersOf ? sources.map((source) => decodedSource(source, decodersOf(source))) : sources,
     withoutDeleted: findTableSources(valueDecoder, findings.note),
+    newTableCheck:
+      String(valueDecoder).toLowerCase() === 'debezium'
+        ? () => truncationCheck(withDecoded('value'))
+        : undefined,
+    decodedKeys: hasKeySchemas
+      ? { decoded: withDecoded('key'), identityOf: keyIdentityOf }
+      : undefined,
     hintFor: (record, filter) => decoderHint(record, filter, options),
   }
 }

@@ -2,21 +2,33 @@ import { JsonField } from '../../base/text/json-fields.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
 import { openSelected } from '../../sources/read/last-matches.ts'
-import type { ReadEvent } from '../../sources/read/record-pass.ts'
+import type { ReadEvent, SelectedBatch } from '../../sources/read/record-pass.ts'
 import {
   derivedSource,
   type RecordSource,
   type SourcesWrapper,
 } from '../../sources/read/record-source.ts'
+import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import type { NoteOnce } from './findings.ts'
 
 const UNAVAILABLE = '__debezium_unavailable_value'
+/** As a whole string, as one in the JSON text of a column, and as the base64 of bytes whose schema is unknown. */
+const PLACEHOLDERS = [`"${UNAVAILABLE}"`, `"${UNAVAILABLE}\\"`, `"${btoa(UNAVAILABLE)}"`]
+const PLACEHOLDER_TEXT = `${UNAVAILABLE} in place of a large value that an update did not change`
+const PLACEHOLDER_HINT =
+  'only an earlier record of its key can have the value; --skip-damaged gives such rows as they are, and REPLICA IDENTITY FULL on the table prevents them'
+const UNAVAILABLE_BYTES = Buffer.from(UNAVAILABLE)
+const BASE64_BYTES = Buffer.from(btoa(UNAVAILABLE))
 
-type RowTest = (record: LogRecord, wantsDeleted: boolean) => boolean
+interface RowTests {
+  readonly isSelected: (record: LogRecord, wantsDeleted: boolean) => boolean
+  readonly isIncomplete: (record: LogRecord) => boolean
+}
 
 /**
- * Leaves deleted rows out of the decoded latest records, for the deletions that are no tombstones.
- * `connect` keeps them with a note. Undefined for the other decoders.
+ * Leaves deleted rows out of the decoded latest records, for the deletions that are no tombstones,
+ * and throws WrongRecordsError at a row that lacks a value. `connect` gives records and no table,
+ * so it keeps both with a note. Undefined for the other decoders.
  */
 export function findTableSources(
   valueDecoder: string | undefined,
@@ -25,21 +37,36 @@ export function findTableSources(
   const decoder = String(valueDecoder).toLowerCase()
   if (decoder !== 'debezium' && decoder !== 'connect') return undefined
   const isDeletion = deletionTest()
-  const isSelected: RowTest = ({ value }, wantsDeleted) => {
-    if (value === null) return wantsDeleted
-    if (isDeletion(value)) {
+  const hasPlaceholder = placeholderTest()
+  const tests: RowTests = {
+    isSelected: ({ value }, wantsDeleted) => {
+      if (value === null) return wantsDeleted
+      if (!isDeletion(value)) return !wantsDeleted
       if (decoder === 'debezium') return wantsDeleted
       noteOnce(
         'some keys end with a null payload or a delete event, which is no tombstone; with --value-decoder debezium, --latest-per-key takes those for deletions',
       )
-    } else if (!wantsDeleted && value.includes(UNAVAILABLE)) {
-      noteOnce(
-        `some rows have ${UNAVAILABLE} in place of a large value that an update did not change; only an earlier record of the key can have that value`,
-      )
-    }
-    return !wantsDeleted
+      return !wantsDeleted
+    },
+    isIncomplete: ({ value }) => {
+      if (value === null || !hasPlaceholder(value)) return false
+      if (decoder === 'connect') noteOnce(`some records have ${PLACEHOLDER_TEXT}`)
+      return decoder === 'debezium'
+    },
   }
-  return (sources) => sources.map((source) => tableSource(source, isSelected))
+  return (sources) => sources.map((source) => tableSource(source, tests))
+}
+
+/** Only the row counts, and not the state before it. */
+function placeholderTest(): (json: Buffer) => boolean {
+  const root = new JsonField()
+  const [before, after] = [root.fieldAt(['before']), root.fieldAt(['after'])]
+  return (json) => {
+    if (!json.includes(UNAVAILABLE_BYTES) && !json.includes(BASE64_BYTES)) return false
+    const isEnvelope = root.read(json, 0, json.length) && before.kind !== 'missing'
+    const row = isEnvelope && after.kind === 'nested' ? after.text() : json
+    return PLACEHOLDERS.some((each) => row.includes(each))
+  }
 }
 
 /** A deletion is a null payload, an envelope with the operation `d`, or a row that is marked as deleted. */
@@ -60,7 +87,7 @@ function deletionTest(): (json: Buffer) => boolean {
       (mark.kind !== 'missing' && mark.text() === 'true'))
 }
 
-function tableSource(source: RecordSource, isSelected: RowTest): RecordSource {
+function tableSource(source: RecordSource, { isSelected, isIncomplete }: RowTests): RecordSource {
   const table: RecordSource = derivedSource(source, {
     open: async (selection) => {
       const { filter, last } = selection
@@ -69,18 +96,34 @@ function tableSource(source: RecordSource, isSelected: RowTest): RecordSource {
         return openSelected(table, { ...selection, filter: filter ?? new RecordFilter(NO_FILTER) })
       const wantsDeleted = filter?.options.tombstones === true
       const pass = await source.open({ ...selection, filter: filter?.withAnyValue() })
-      const rowsOf = (event: ReadEvent | undefined): ReadEvent | undefined => {
-        if (event?.kind !== 'batch') return event
-        const records = (): LogRecord[] =>
-          [...event.records()].filter((it) => isSelected(it, wantsDeleted))
-        return { ...event, count: undefined, records }
+      let hasIncomplete = false
+      let report: ReadEvent | undefined
+      const onIncomplete = ({ offset }: LogRecord): void => {
+        const text = `the row at offset ${offset} of ${source.name} has ${PLACEHOLDER_TEXT}`
+        if (selection.corrects !== true)
+          throw new WrongRecordsError(text, { hint: PLACEHOLDER_HINT })
+        if (!hasIncomplete)
+          report = { kind: 'lost', error: new WrongRecordsError(`${text}, as others may`) }
+        hasIncomplete = true
       }
+      function* rowsIn({ records }: SelectedBatch): Generator<LogRecord, void, void> {
+        for (const record of records()) {
+          if (!isSelected(record, wantsDeleted)) continue
+          if (!wantsDeleted && isIncomplete(record)) onIncomplete(record)
+          yield record
+        }
+      }
+      const rowsOf = (event: ReadEvent | undefined): ReadEvent | undefined =>
+        event?.kind === 'batch'
+          ? { ...event, count: undefined, records: () => rowsIn(event) }
+          : event
       return {
         get isDone() {
-          return pass.isDone
+          return report === undefined && pass.isDone
         },
         next: () => {
-          const event = pass.next()
+          const event = report ?? pass.next()
+          report = undefined
           return event instanceof Promise ? event.then(rowsOf) : rowsOf(event)
         },
         // A window would have the deleted rows too.

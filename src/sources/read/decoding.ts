@@ -1,5 +1,7 @@
 import type { HintFor } from './hinted-source.ts'
-import type { SourcesWrapper } from './record-source.ts'
+import type { OffsetList } from './offset-list.ts'
+import type { RecordSource, SourceSelection, SourcesWrapper } from './record-source.ts'
+import type { RecordView } from './record-view.ts'
 
 /** What a search needs of the decoders in `formats/decode`. */
 export interface Decoding {
@@ -7,11 +9,37 @@ export interface Decoding {
   readonly decoded: SourcesWrapper
   /** Leaves out the latest records whose decoded values say that their keys are deleted. */
   readonly withoutDeleted?: SourcesWrapper | undefined
+  /** Returns a check for the partitions of one topic, if a record without a key can remove rows. */
+  readonly newTableCheck?: (() => TableCheck) | undefined
+  /** Present if the decoder of keys may read their schemas. */
+  readonly decodedKeys?: DecodedKeys | undefined
   readonly hintFor: HintFor
   readonly keyDecoder?: string | undefined
   /** The same decoders for another thread. Undefined with a user's decoder, which may keep state. */
   readonly message?: DecodingMessage | undefined
 }
+
+/** How keys are compared whatever their schemas are. */
+export interface DecodedKeys {
+  /** Decodes only the keys. Its passes throw for a key that names a schema and cannot be decoded. */
+  readonly decoded: (source: RecordSource) => RecordSource
+  readonly identityOf: (view: RecordView) => Buffer
+}
+
+/** What the first pass of `--latest-per-key` has found in a stored partition. */
+export interface PartitionTable {
+  readonly source: RecordSource
+  /** That of the first pass. */
+  readonly selection: SourceSelection
+  readonly signal: AbortSignal | undefined
+  /** Of the latest records. */
+  readonly offsets: OffsetList
+  /** Of the records without a key. */
+  readonly keyless: OffsetList
+}
+
+/** Takes each partition before its rows are read. Throws WrongRecordsError. */
+export type TableCheck = (table: PartitionTable) => Promise<void>
 
 /** Plain data. */
 export interface DecodingMessage {

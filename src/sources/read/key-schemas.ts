@@ -5,11 +5,17 @@ import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 const PREFIX_BYTES: readonly (number | undefined)[] = [5, 17, undefined, 18]
 const OPEN_OBJECT = 0x7b
 const ENVELOPE = /^\{\s*"schema"\s*:[^]*?"payload"\s*:/
+const SCHEMA_FIRST = Buffer.from('{"schema"')
 const READS_SCHEMAS = /(?:^|:)(?:avro|protobuf|json-schema|connect|debezium)$/i
 const READS_OTHERS = /(?:^|:)(?:int|long|double|uuid|checkpoints|offset-syncs|heartbeats)$/i
 /** Keys with more different beginnings are binary data that only looks like ids. */
 const MAX_SCHEMAS = 16
 const LONG_BYTES = 8
+
+/** Whether a decoder of that name leaves the schema out of what it gives. */
+export function readsSchemas(decoder = ''): boolean {
+  return READS_SCHEMAS.test(decoder)
+}
 
 /**
  * Notices that the keys of one topic have several schemas. A stored key begins with its schema or
@@ -23,12 +29,14 @@ export class KeySchemas {
   readonly #isKnown: boolean
   readonly #prefixes: Buffer[] = []
   #isDone: boolean
+  /** A decoder of schemas has met a key that does not begin with one. */
+  #hasBareKeys = false
   #areAllLongs = true
   #areAllVarints = true
 
   constructor(topic: string, keyDecoder = '') {
     this.#topic = topic
-    this.#isKnown = READS_SCHEMAS.test(keyDecoder)
+    this.#isKnown = readsSchemas(keyDecoder)
     this.#isDone = isKafkasOwn(topic) || READS_OTHERS.test(keyDecoder)
   }
 
@@ -43,7 +51,8 @@ export class KeySchemas {
 
   get #changeCount(): number {
     if (this.#isDone) return -1
-    return this.#prefixes.length + Number(!this.#areAllLongs) + Number(!this.#areAllVarints)
+    const kinds = this.#prefixes.length + Number(this.#hasBareKeys)
+    return kinds + Number(!this.#areAllLongs) + Number(!this.#areAllVarints)
   }
 
   #see(bytes: Buffer, start: number, length: number): void {
@@ -51,32 +60,43 @@ export class KeySchemas {
     else this.#areAllVarints &&= (bytes.readInt32BE(start + 4) & 0x808080) === 0x808000
     for (const prefix of this.#prefixes)
       if (prefix.length <= length && isAt(bytes, start, prefix)) return
+    // Searching each plain key for an envelope would take longer than the rest of the pass.
+    if (this.#hasBareKeys && bytes[start] === OPEN_OBJECT && !isAt(bytes, start, SCHEMA_FIRST))
+      return
     const prefix = this.#findPrefix(bytes.subarray(start, start + length))
     if (prefix !== undefined && this.#prefixes.length < MAX_SCHEMAS)
       this.#prefixes.unshift(Buffer.from(prefix))
-    // With Connect's JSON, a key without an envelope shows that the converter writes none.
-    else if (!this.#isKnown || bytes[start] === OPEN_OBJECT) {
+    else if (this.#isKnown) {
+      this.#hasBareKeys = true
+      this.#isDone = this.areSeveral
+    } else {
       this.#isDone = true
       if (!this.#isCertain) this.#prefixes.length = 0
     }
   }
 
-  /** The note, if the keys so far have several schemas. It is given only once. */
-  takeNote(): string | undefined {
+  /** Whether the keys so far have several schemas, or some have one and others none. */
+  get areSeveral(): boolean {
+    if (this.#isKnown) return this.#prefixes.length + Number(this.#hasBareKeys) > 1
     // A large `long` begins like an id, and an id with an Avro number of three bytes is as long.
-    const areNumbers = !this.#isKnown && this.#areAllLongs && !this.#areAllVarints
+    const areNumbers = this.#areAllLongs && !this.#areAllVarints
     // An `int` before a window looks like an id that is a multiple of 256.
-    const areWindowed = !this.#isKnown && this.#prefixes.every((it) => it[0] === 0 && it[4] === 0)
-    if (this.#prefixes.length < 2 || areNumbers || areWindowed) return undefined
+    const areWindowed = this.#prefixes.every((it) => it[0] === 0 && it[4] === 0)
+    return this.#prefixes.length > 1 && !areNumbers && !areWindowed
+  }
+
+  /** The note for keys of several schemas that no decoder reads. It is given only once. */
+  takeNote(): string | undefined {
+    if (!this.areSeveral) return undefined
     const have = this.#isCertain ? 'have' : 'seem to have'
     const ids = this.#prefixes.splice(0).flatMap((it) => (it[0] === 0 ? it.readInt32BE(1) : []))
     const which = ids.length < 2 ? '' : ` (the ids ${ids.sort((a, b) => a - b).join(', ')})`
     this.#isDone = true
-    return `the keys of ${this.#topic} ${have} several schemas${which}; --latest-per-key compares the stored bytes, as compaction does, so it keeps a record whose key was updated or deleted under another schema`
+    return `the keys of ${this.#topic} ${have} several schemas${which}; without a --key-decoder that reads them, --latest-per-key compares the stored bytes, as compaction does, and keeps a record whose key was updated or deleted under another schema`
   }
 
   get #isCertain(): boolean {
-    return this.#isKnown || this.#prefixes[0]?.[0] === OPEN_OBJECT
+    return this.#prefixes[0]?.[0] === OPEN_OBJECT
   }
 
   #findPrefix(key: Buffer): Buffer | undefined {

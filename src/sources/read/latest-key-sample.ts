@@ -1,3 +1,6 @@
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { WrongRecordsError } from './wrong-records-error.ts'
+
 /** A sample has at least this many keys of a partition that has them, and fewer than twice as many. */
 const PARTITION_KEYS = 1024
 const TOPIC_KEYS = 32 * PARTITION_KEYS
@@ -29,31 +32,32 @@ export class LowestKeys<T extends Ranked = Ranked> {
   }
 }
 
-/** Notices that a key occurs in several partitions of one topic. */
+/** Notices that a key occurs in several partitions of one topic, whose offsets do not tell which record is the latest. */
 export class SharedKeys {
   readonly #topic: string
-  /** Undefined once the note is given. */
-  #seen: LowestKeys<Ranked & { readonly partition: number }> | undefined = new LowestKeys(
-    TOPIC_KEYS,
-  )
+  readonly #seen = new LowestKeys<Ranked & { readonly partition: number }>(TOPIC_KEYS)
 
   constructor(topic: string) {
     this.#topic = topic
   }
 
-  /** Returns the note if this is the first sample that shares a key with another partition. */
-  add(partition: number, sample: KeySample): string | undefined {
+  /** Throws WrongRecordsError if the sample shares a key with that of another partition. */
+  add(partition: number, sample: KeySample): void {
     const seen = this.#seen
-    if (seen === undefined) return undefined
     for (const [key, { rank }] of sample) {
       if (rank >= seen.limit) continue
       const other = seen.keys.get(key)
       if (other === undefined) seen.add(key, { rank, partition })
-      else if (other.partition !== partition) {
-        this.#seen = undefined
-        return `some keys of ${this.#topic} occur in several partitions, as they do after partitions were added; --latest-per-key takes each partition by itself, so it keeps a record whose key was updated or deleted in another one`
-      }
+      else if (other.partition !== partition) throw this.#error(other.partition, partition)
     }
-    return undefined
+  }
+
+  #error(first: number, second: number): WrongRecordsError {
+    return new WrongRecordsError(
+      `a key of ${this.#topic} occurs in both the partitions ${first} and ${second}, as keys do after partitions were added, so --latest-per-key would give outdated or deleted records`,
+      {
+        hint: `--partition N gives the table of one partition; "kafkats copy SOURCE NEW_DIR --topic ${shellQuoted(this.#topic)} --partitions 1" merges them by time`,
+      },
+    )
   }
 }

@@ -2,16 +2,17 @@ import { consume, type ConsumeOptions } from './consume.ts'
 import { KeySchemas } from './key-schemas.ts'
 import type { KeySample } from './latest-key-sample.ts'
 import { LatestOffsets } from './latest-offsets.ts'
-import type { OffsetList } from './offset-list.ts'
+import { type OffsetList, offsetListOf } from './offset-list.ts'
 import type { OutputJob } from './pieces/cut.ts'
 import type { SourcePass } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
-import type { NextView } from './record-view.ts'
+import type { NextView, RecordView } from './record-view.ts'
 import { viewsOf } from './selected-records.ts'
 
 export interface LatestJob extends OutputJob {
   readonly kind: 'latest'
   readonly keepsTombstones: boolean
+  readonly listsKeyless: boolean
   readonly keyDecoder: string | undefined
 }
 
@@ -19,6 +20,8 @@ export interface LatestJob extends OutputJob {
 export interface LatestKeys {
   readonly offsets: OffsetList
   readonly keylessCount: number
+  /** Their offsets, if the job asks for them. */
+  readonly keyless: OffsetList
   /** See {@link KeySchemas.telling}. */
   readonly tellingKeys: readonly Uint8Array[]
   readonly sample: KeySample
@@ -28,24 +31,35 @@ export interface LatestKeys {
 export async function readLatestKeys(
   pass: SourcePass,
   source: RecordSource,
-  { keepsTombstones, keyDecoder }: LatestJob,
+  { keepsTombstones, listsKeyless, keyDecoder }: LatestJob,
   {
     isWanted,
+    identityOf,
     ...options
-  }: Omit<ConsumeOptions, 'take'> & { readonly isWanted: (latest: LatestOffsets) => boolean },
+  }: Omit<ConsumeOptions, 'take'> & {
+    readonly isWanted: (latest: LatestOffsets) => boolean
+    /** Gives what is compared in place of a record's key. */
+    readonly identityOf?: ((view: RecordView) => Buffer) | undefined
+  },
 ): Promise<LatestKeys | undefined> {
   const latest = new LatestOffsets()
   const keySchemas = new KeySchemas(source.topic, keyDecoder)
   let keylessCount = 0
+  const keyless: (number | bigint)[] = []
   let made: LatestKeys | undefined
   const take = (next: NextView): boolean => {
     for (let view = next(); view !== undefined; view = next()) {
       const { key, value, offset } = view
-      if (key.length < 0) keylessCount++
-      else {
-        const isKept = value.length >= 0 || keepsTombstones
+      const kept = value.length >= 0 || keepsTombstones ? offset : -1
+      if (key.length < 0) {
+        keylessCount++
+        if (listsKeyless) keyless.push(offset)
+      } else if (identityOf === undefined) {
         keySchemas.see(key.source, key.start, key.length)
-        latest.put(key.source, key.start, key.end, isKept ? offset : -1)
+        latest.put(key.source, key.start, key.end, kept)
+      } else {
+        const identity = identityOf(view)
+        latest.put(identity, 0, identity.length, kept)
       }
     }
     return isWanted(latest)
@@ -64,6 +78,7 @@ export async function readLatestKeys(
   return {
     offsets: latest.finish(),
     keylessCount,
+    keyless: offsetListOf(BigInt64Array.from(keyless, BigInt).sort()),
     tellingKeys: keySchemas.telling,
     sample: latest.sample,
   }

@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict'
-import { yieldToEventLoop } from '../operation.ts'
 import type { RecordFilter } from './filter.ts'
-import { KeySchemas } from './key-schemas.ts'
-import { SharedKeys } from './latest-key-sample.ts'
+import { type Choice, type LatestOptions, TopicChooser } from './latest-choice.ts'
 import type { ReadEvent, SourcePass } from './record-pass.ts'
 import { derivedSource, type RecordSource, type SourceSelection } from './record-source.ts'
 import { ChosenOffsets } from './chosen-offsets.ts'
@@ -17,26 +15,6 @@ import { isDamage } from './damage.ts'
 import type { JoinedPart, JoinedReader } from './joined-reader.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 
-export interface LatestOptions {
-  /** Its range decides which record of a key is the latest, even if the source is later opened with a smaller one. */
-  readonly selection: SourceSelection
-  readonly skipDamaged: boolean
-  readonly onNote: (text: string, isDamage: boolean) => void
-  readonly signal?: AbortSignal | undefined
-}
-
-/** What the first passes over the partitions of one topic learn about its keys. */
-interface TopicKeys {
-  readonly keySchemas: KeySchemas
-  readonly sharedKeys: SharedKeys
-}
-
-/** The result of the first pass. It is kept until the end, because a reader may make several passes. */
-interface Choice {
-  readonly offsets: OffsetList
-  readonly hasNotedDamage: boolean
-}
-
 /**
  * Each partition as a table: of each key, only the record with the highest offset. A deleted key is left out, unless the filter asks
  * for tombstones. A first pass finds the offsets, and all later passes read the same ones.
@@ -48,16 +26,14 @@ interface Choice {
 export function latestSources(
   sources: readonly RecordSource[],
   options: LatestOptions,
-  keyDecoder?: string,
   inPieces?: (sources: readonly RecordSource[], job: OutputJob) => readonly RecordSource[],
 ): RecordSource[] {
   const keepsTombstones = options.selection.filter?.options.tombstones === true
-  const job: LatestJob = { kind: 'latest', keepsTombstones, keyDecoder }
-  const forFirstPass = inPieces?.(sources, job)
-  const keysOf = memoized((topic: string): TopicKeys => ({
-    keySchemas: new KeySchemas(topic, keyDecoder),
-    sharedKeys: new SharedKeys(topic),
-  }))
+  const { keyDecoder, newTableCheck } = options.decoding
+  const listsKeyless = newTableCheck !== undefined
+  const job: LatestJob = { kind: 'latest', keepsTombstones, listsKeyless, keyDecoder }
+  const inWorkers = inPieces?.(sources, job)
+  const chooserOf = memoized((topic: string) => new TopicChooser(topic, job, options))
   const byLog = groupBy(sources, ({ joined }) => joined?.reader)
   const choices = new Map<JoinedReader | RecordSource, Promise<Choice>>()
   return sources.map((source, index) => {
@@ -70,10 +46,9 @@ export function latestSources(
       const known = choices.get(log)
       // The first file reports the damage, and the others then have no records.
       if (known !== undefined) return joined ? known.catch(withoutRecords) : known
-      const all = joined
-        ? wholeLog(joined.reader, byLog.get(joined.reader) ?? [], options)
-        : (forFirstPass?.[index] ?? source)
-      const choice = choose(all, filter, { ...options, job }, keysOf(source.topic), isWanted)
+      const all = joined ? wholeLog(joined.reader, byLog.get(joined.reader) ?? [], options) : source
+      const forFirstPass = joined ? all : (inWorkers?.[index] ?? source)
+      const choice = chooserOf(source.topic).choose({ source: all, forFirstPass, filter, isWanted })
       choices.set(log, choice)
       return choice
     }
@@ -110,39 +85,6 @@ function offsetsOfFile(offsets: OffsetList, { reader, file }: JoinedPart): Offse
 function withoutRecords(error: unknown): Choice {
   if (!isDamage(error)) throw error
   return { offsets: offsetListOf(), hasNotedDamage: true }
-}
-
-async function choose(
-  source: RecordSource,
-  filter: RecordFilter | undefined,
-  { selection, skipDamaged, onNote, signal, job }: LatestOptions & { readonly job: LatestJob },
-  { keySchemas, sharedKeys }: TopicKeys,
-  isWanted: () => boolean,
-): Promise<Choice> {
-  const { readLatestKeys } = await import('./latest-keys.ts')
-  let hasNotedDamage = false
-  const pass = await source.open({ ...selection, last: undefined, filter: filter?.ofKeys() })
-  const keys = await readLatestKeys(pass, source, job, {
-    skipDamaged,
-    signal,
-    yieldToEventLoop,
-    isWanted,
-    onNote: (text, isDamage) => {
-      hasNotedDamage ||= isDamage
-      onNote(text, isDamage)
-    },
-  })
-  signal?.throwIfAborted()
-  if (keys === undefined) return { offsets: offsetListOf(), hasNotedDamage }
-  const { offsets, keylessCount, tellingKeys, sample } = keys
-  for (const key of tellingKeys) keySchemas.see(Buffer.from(key))
-  if (keylessCount > 0) {
-    const records = keylessCount === 1 ? 'a record' : `${keylessCount} records`
-    onNote(`--latest-per-key left out ${records} without a key in ${source.name}`, false)
-  }
-  for (const note of [keySchemas.takeNote(), sharedKeys.add(source.partition, sample)])
-    if (note !== undefined) onNote(note, false)
-  return { offsets, hasNotedDamage }
 }
 
 /** The first pass runs inside the first `next`, and not in `open`, so that `close` can end it. */

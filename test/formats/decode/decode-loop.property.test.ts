@@ -81,15 +81,15 @@ async function expectSame(log: SchemaLog, decoding: string[]): Promise<void> {
       ['--json'],
       ['--encoding=hex', '--json'],
       ['-n', '70'],
-      ['--value-regex=1', '--header=a'],
-      ['--where=f0 > 0', '--json'],
+      ['--value-regex=1', '--header=a', '--skip-damaged'],
+      ['--where=f0 > 0', '--json', '--skip-damaged'],
     ]) {
       const { stdout, stderr, exitStatus } = await runCommand(Read, [
         log.dir,
         ...decoding,
         ...flags,
       ])
-      expect(exitStatus, stderr).toBe(0)
+      expect(exitStatus, stderr).toBe(stderr.includes('the filter may miss it') ? 3 : 0)
       all.push(stdout, stderr)
     }
     const file = log.file('out.parquet', '')

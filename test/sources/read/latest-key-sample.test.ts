@@ -22,11 +22,10 @@ test.each([
   { partitions: 1, keys: 2000, moved: 1, keyBytes: 200 },
   { partitions: 2, keys: 50_000, moved: 500, keyBytes: 0 },
   { partitions: 70, keys: 1000, moved: 20, keyBytes: 0 },
-])('notes only the keys that have moved: %j', ({ partitions, keys, moved, keyBytes }) => {
+])('refuses only the keys that have moved: %j', ({ partitions, keys, moved, keyBytes }) => {
   const shared = new SharedKeys('t')
-  for (let i = 0; i < partitions; i++)
-    expect(shared.add(i, sampleOf(i * keys, keys, keyBytes))).toBeUndefined()
+  for (let i = 0; i < partitions; i++) shared.add(i, sampleOf(i * keys, keys, keyBytes))
   const sample = sampleOf(0, moved, keyBytes)
-  expect(shared.add(0, sample)).toBeUndefined()
-  expect(shared.add(partitions, sample)).toContain('several partitions')
+  shared.add(0, sample)
+  expect(() => shared.add(partitions, sample)).toThrow(`the partitions 0 and ${partitions}`)
 })

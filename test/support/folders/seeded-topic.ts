@@ -14,6 +14,8 @@ export interface TopicShape {
   readonly valueAt?: (n: number) => Buffer
   readonly batchCount?: number
   readonly harmCount?: number
+  /** No key occurs in several partitions, as `--latest-per-key` needs it. */
+  readonly hasOwnKeys?: boolean
 }
 
 function orderAt(n: number): Buffer {
@@ -24,10 +26,12 @@ function orderAt(n: number): Buffer {
   )
 }
 
+export const ownKeySuffix = (partition: number): string => '+'.repeat(partition)
+
 /** A log directory with three partitions of the topic `t`. They have several segments, all codecs, gaps and transactions. */
 export function seededTopic(
   seed: number,
-  { valueAt = orderAt, batchCount = 90, harmCount = 0 }: TopicShape = {},
+  { valueAt = orderAt, batchCount = 90, harmCount = 0, hasOwnKeys = false }: TopicShape = {},
 ): string {
   const next = randomNumbers(seed)
   const random: Random = (below) => Math.floor(next() * below)
@@ -56,7 +60,10 @@ export function seededTopic(
       })
       for (let left = random(12); left >= 0; left--, n++) {
         builder.append(timestamp, {
-          key: n % 97 === 50 ? null : Buffer.from(`k${random(60)}`),
+          key:
+            n % 97 === 50
+              ? null
+              : Buffer.from(`k${random(60)}${hasOwnKeys ? ownKeySuffix(partition) : ''}`),
           value: n % 41 === 40 ? null : valueAt(n),
           headers: n % 5 === 0 ? [{ key: Buffer.from('h'), value: Buffer.from(`${n}`) }] : [],
         })

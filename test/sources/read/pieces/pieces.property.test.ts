@@ -14,7 +14,7 @@ import { stringify } from '../../../../src/render/json.ts'
 import { DAMAGES, FIXTURES, PARTITIONS } from '../../../support/fixtures.ts'
 import { mixedLog } from '../../../support/folders/mixed-log.ts'
 import { FIRST_TIME } from '../../../support/folders/numbered-log.ts'
-import { seededTopic } from '../../../support/folders/seeded-topic.ts'
+import { ownKeySuffix, seededTopic } from '../../../support/folders/seeded-topic.ts'
 import { temporaryFolder } from '../../../support/folders/temporary.ts'
 import { EXHAUSTIVE, partOfRow, SEED } from '../../../support/part.ts'
 import { type PieceMode, withPieces } from '../../../support/pieces.ts'
@@ -98,6 +98,8 @@ async function expectSame(line: string, pieceBytes: number, mode: PieceMode = 'a
   return { ...several.result, passedBytes: several.passedBytes }
 }
 
+const isTable = (line: string) => line.includes('--latest-per-key')
+
 const anyLine = fc
   .tuple(
     fc.constantFrom(...OUTPUTS, 'export --format json'),
@@ -115,7 +117,8 @@ test('logs with gaps, transactions and damage give the same in pieces', async ()
       fc.integer({ min: 3000, max: 60_000 }),
       lines,
       async (seed, harmCount, bytes, all) => {
-        const root = shellQuoted(seededTopic(seed, { harmCount }))
+        const hasOwnKeys = all.some(isTable)
+        const root = shellQuoted(seededTopic(seed, { harmCount, hasOwnKeys }))
         for (const line of all) await expectSame(`${line} ${root}`, bytes)
       },
     ),
@@ -156,6 +159,8 @@ test("so do Kafka's own logs", async () => {
 
 // A piece that is given up leaves the result right, so only this shows that the workers do their work.
 const healthy = shellQuoted(seededTopic(1))
+const healthyTable = shellQuoted(seededTopic(1, { hasOwnKeys: true }))
+const healthyFor = (line: string) => (isTable(line) ? healthyTable : healthy)
 const MUCH_BYTES = 40_000
 
 test.each([
@@ -172,7 +177,7 @@ test.each([
   const module = join(temporaryFolder(), 'decoder.mjs')
   writeFileSync(module, 'export default (bytes) => bytes.length')
   const { passedBytes } = await expectSame(
-    `${line.replace('MODULE', shellQuoted(module))} ${healthy}`,
+    `${line.replace('MODULE', shellQuoted(module))} ${healthyFor(line)}`,
     16_000,
   )
   expect(passedBytes).toBeGreaterThan(MUCH_BYTES)
@@ -184,9 +189,9 @@ test.each([
   'read --latest-per-key --count',
   'export -o OUT.csv.gz',
 ])('real threads do so for %s', async (line) => {
-  expect((await expectSame(`${line} ${healthy}`, 16_000, 'workers')).passedBytes).toBeGreaterThan(
-    MUCH_BYTES,
-  )
+  expect(
+    (await expectSame(`${line} ${healthyFor(line)}`, 16_000, 'workers')).passedBytes,
+  ).toBeGreaterThan(MUCH_BYTES)
 })
 
 test('types that change after the sample widen the columns', async () => {
@@ -257,7 +262,11 @@ test('a slow reader gets what one thread gives it, while the log changes', async
       fc.array(change, { minLength: 1, maxLength: 4 }),
       async (seed, command, flags, changes) => {
         const stalled = (mode: PieceMode) => {
-          const root = seededTopic(seed, { batchCount: 40, valueAt: () => Buffer.alloc(4000, 'v') })
+          const root = seededTopic(seed, {
+            batchCount: 40,
+            hasOwnKeys: true,
+            valueAt: () => Buffer.alloc(4000, 'v'),
+          })
           return withPieces(30_000, mode, () =>
             withStalledReader(
               () => changeLaterPartitions(root, changes),
@@ -299,8 +308,8 @@ async function withStalledReader<T>(meanwhile: () => Promise<void>, work: () => 
 /** An append ends the open transactions, updates every key, and adds one. */
 async function changeLaterPartitions(root: string, changes: readonly string[]): Promise<void> {
   await setImmediate()
-  for (const name of ['t-1', 't-2']) {
-    const log = Log.open(join(root, name), { config: { 'cleanup.policy': 'compact' } })
+  for (const partition of [1, 2]) {
+    const log = Log.open(join(root, `t-${partition}`), { config: { 'cleanup.policy': 'compact' } })
     for (const [n, change] of changes.entries()) {
       if (change !== 'append') log.roll()
       if (change === 'compact') {
@@ -321,7 +330,7 @@ async function changeLaterPartitions(root: string, changes: readonly string[]): 
       const builder = new BatchBuilder()
       for (let key = 0; key <= 60 + n; key++)
         builder.append(BigInt(FIRST_TIME), {
-          key: Buffer.from(`k${key}`),
+          key: Buffer.from(`k${key}${ownKeySuffix(partition)}`),
           value: Buffer.of(48 + n),
         })
       log.appendAsLeader(builder.build() ?? Buffer.alloc(0), { leaderEpoch: 0 })
@@ -348,7 +357,7 @@ test.each([
   ['avro', '', 'has no schema with the id 3', 0],
   ['avro', '1.avsc', 'the schema ids 1 and 2', 1],
   ['protobuf', 'a.proto', 'the schema ids 1 and 2', 2],
-])('%s by "%s" gives the notes of late records once', async (format, name, note, row) => {
+])('%s by "%s" tells of late records once', async (format, name, note, row) => {
   const dir = temporaryFolder()
   for (const id of [1, 2])
     writeFileSync(join(dir, `${id}.avsc`), JSON.stringify(avroRecord({ [`f${id}`]: 'int' })))
@@ -360,14 +369,17 @@ test.each([
   }
   const words = `--value-decoder ${format} --value-schema ${shellQuoted(join(dir, name))} ${shellQuoted(seededTopic(1, { valueAt }))}`
   for (const line of partOfRow(row, ['read --where f1>40', 'export -o OUT.parquet'], 2)) {
-    const { stderr, passedBytes } = await expectSame(`${line} ${words}`, 16_000)
+    const { stderr, passedBytes, exitStatus } = await expectSame(`${line} ${words}`, 16_000)
     expect(stderr.split(note)).toHaveLength(2)
-    expect(passedBytes).toBeGreaterThan(20_000)
+    const isRefused = name === '1.avsc' || (name === '' && line.includes('--where'))
+    expect(exitStatus).toBe(isRefused ? 1 : 0)
+    // The sample of Parquet's types ends at the second id, before any piece is passed.
+    if (name !== '1.avsc') expect(passedBytes).toBeGreaterThan(20_000)
   }
 })
 
 test('a search that finds nothing still names the missing decoder', async () => {
-  const root = seededTopic(1, { valueAt: (n) => Buffer.of(0, 0, 0, n % 100) })
+  const root = seededTopic(1, { hasOwnKeys: true, valueAt: (n) => Buffer.of(0, 0, 0, n % 100) })
   for (const flags of ['', '--producer-id 4', '--latest-per-key']) {
     const { stderr } = await expectSame(
       `read --value-regex paid ${flags} ${shellQuoted(root)}`,

@@ -1,0 +1,24 @@
+import { OPEN_OBJECT } from '../../base/text/json-scan.ts'
+import type { RecordView } from '../../sources/read/record-view.ts'
+import { jsonTextOf } from './json-text.ts'
+import { parseJsonLossless } from './long-numbers.ts'
+
+/**
+ * The bytes by which a decoded key is compared: its text and `keyType`, but neither the id of its schema nor the order of its fields.
+ * A key that was not decoded has its stored bytes.
+ */
+export function keyIdentityOf({ key, record }: RecordView): Buffer {
+  let text = key.source.subarray(key.start, key.end)
+  if (text[0] === OPEN_OBJECT && text.includes(',') && record?.keyJson instanceof Buffer)
+    text = Buffer.from(jsonTextOf(withSortedFields(parseJsonLossless(text.toString()))))
+  const types = record?.typesJson
+  if (types?.startsWith(',"keyType":') !== true) return text
+  return Buffer.concat([text, Buffer.from(types.replace(/,"keySchemaId":[^,]*$/, ''))])
+}
+
+function withSortedFields(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withSortedFields)
+  if (typeof value !== 'object' || value === null) return value
+  const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))
+  return new Map(fields.map(([name, each]) => [name, withSortedFields(each)]))
+}

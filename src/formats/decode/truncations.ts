@@ -1,0 +1,77 @@
+import type { LogRecord } from '../../records/record.ts'
+import { yieldToEventLoop } from '../../sources/operation.ts'
+import { ChosenOffsets } from '../../sources/read/chosen-offsets.ts'
+import { consume } from '../../sources/read/consume.ts'
+import type { PartitionTable, TableCheck } from '../../sources/read/decoding.ts'
+import { NO_FILTER, RecordFilter } from '../../sources/read/filter.ts'
+import { offsetAt, type OffsetList } from '../../sources/read/offset-list.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
+import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
+
+type Place = Pick<LogRecord, 'offset' | 'timestamp'> & { readonly source: RecordSource }
+
+/**
+ * Returns the check of one topic. Debezium writes a TRUNCATE as one event without a key, into one partition, and deletes no key for it.
+ * The table is therefore right only if all its rows are newer than that event.
+ *
+ * @param decoded decodes the values of a partition
+ */
+export function truncationCheck(decoded: (source: RecordSource) => RecordSource): TableCheck {
+  const filter = new RecordFilter({ ...NO_FILTER, valuePattern: /"op":"t"/ })
+  const tables: PartitionTable[] = []
+  let latest: Place | undefined
+  const firstRows = new Map<PartitionTable, Place | undefined>()
+  return async (table) => {
+    tables.push(table)
+    const own = await findLast(table, decoded(table.source), table.keyless, filter)
+    if (own !== undefined && (offsetAt(table.offsets, 0) ?? own.offset) < own.offset)
+      throw truncatedError(own)
+    const isLatest = own !== undefined && (latest === undefined || own.timestamp > latest.timestamp)
+    if (isLatest) latest = own
+    const event = latest
+    if (event === undefined) return
+    for (const each of isLatest ? tables : [table]) {
+      if (each.source.partition === event.source.partition) continue
+      const first = { ...each.offsets, to: Math.min(each.offsets.to, 1) }
+      if (!firstRows.has(each)) firstRows.set(each, await findLast(each, each.source, first))
+      const time = firstRows.get(each)?.timestamp
+      // A row of the same millisecond may be on either side, unless the user has begun the table there.
+      const isOlder = time === event.timestamp ? time !== each.selection.startTimestamp : undefined
+      if (time !== undefined && (isOlder ?? time < event.timestamp)) throw truncatedError(event)
+    }
+  }
+}
+
+/** The last of the records at these offsets that the filter selects. The first pass has reported the damage among them. */
+async function findLast(
+  { selection, signal }: PartitionTable,
+  source: RecordSource,
+  offsets: OffsetList,
+  filter?: RecordFilter,
+): Promise<Place | undefined> {
+  const [startAt, last] = [offsetAt(offsets, 0), offsetAt(offsets, offsets.to - 1)]
+  if (last === undefined) return undefined
+  const chosen = new ChosenOffsets(offsets)
+  const pass = await source.open({ ...selection, startAt, endOffset: last + 1n, chosen, filter })
+  let found: Place | undefined
+  await consume(pass, source, {
+    skipDamaged: true,
+    signal,
+    yieldToEventLoop,
+    onNote: () => undefined,
+    take: ({ records }) => {
+      for (const { offset, timestamp } of records()) found = { source, offset, timestamp }
+      return true
+    },
+  }).finally(() => pass.close())
+  return found
+}
+
+function truncatedError({ source, offset, timestamp }: Place): WrongRecordsError {
+  return new WrongRecordsError(
+    `the table was truncated at offset ${offset} of ${source.name}, but --latest-per-key would keep rows from before that`,
+    {
+      hint: `begin after the TRUNCATE, with --offset ${offset + 1n} if the topic has one partition, and otherwise with --timestamp ${timestamp}`,
+    },
+  )
+}
