@@ -112,7 +112,8 @@ test('an export that began with what only the stale node has continues', async (
   }
   const argv = [untouched, ...COMMITTED, '--output', file, '--resume']
   const first = await begin('audit')
-  await succeeds(Export, ...argv)
+  const { stderr, exitStatus } = await runCommand(Export, argv)
+  expect([exitStatus, stderr]).toEqual([3, expect.stringMatching(/the offsets .* of audit-0/)])
   const text = readFileSync(file, 'utf8')
   expect(text.startsWith(first)).toBe(true)
   expectRecords(text.slice(first.length))

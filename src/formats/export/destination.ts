@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
+import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import type { OutputFile, OutputPath } from '../output/output-path.ts'
 import { PartialFile } from '../output/partial-file.ts'
 import { csvHeader, type CsvOptions, type Delimiter } from './csv.ts'
@@ -123,6 +124,11 @@ export async function exportToFile(
     if (!isComplete) return { ...result, interrupted: true }
     file.commit()
     return result
+  } catch (error) {
+    // An earlier run's records stay, but these must not look like a beginning that could be continued.
+    if (error instanceof WrongRecordsError && file instanceof PartialFile && file.isNew)
+      file.discard()
+    throw error
   } finally {
     if (!file.isClosed) {
       const hasRecords = Math.max(writtenBytes, gzip?.body.sum.size ?? 0) > headerBytes
@@ -161,17 +167,19 @@ async function exportText(
   options: ExportFileOptions &
     Pick<ExportOptions, 'write' | 'gzip'> & { readonly format: Exclude<ExportFormat, 'parquet'> },
 ): Promise<ExportOutcome> {
-  const { format, isLabelled, signal } = options
+  const { format, isLabelled, encodings, signal } = options
   const writer = writerFor(format, options)
   if (!options.resume || !(file instanceof PartialFile))
     return exportRecords(sources, { ...options, writer })
-  const delimiter = DELIMITERS[format]
-  const rows = new ExportedRows(file, { delimiter, isLabelled })
+  const { keyDecoder, valueDecoder } = options.parquet
+  const isDecoded = { key: keyDecoder !== undefined, value: valueDecoder !== undefined }
+  const layout = { delimiter: DELIMITERS[format], isLabelled, encodings, isDecoded }
+  const rows = new ExportedRows(file, layout)
   file.cut(rows.endPosition)
   const resuming = resumedSources(sources, rows, {
     ...options,
+    ...layout,
     path: options.output.path,
-    delimiter,
     wasComplete: existsSync(file.path),
     newWriter: () => writerFor(format, { ...options, onNote: () => undefined }),
   })

@@ -1,29 +1,11 @@
-import { hash } from 'node:crypto'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { csvHeader, type Delimiter } from './csv.ts'
+import { csvHeader } from './csv.ts'
+import { type ExportedRow, MAX_COMPARED_BYTES, parseRow, type RowLayout } from './exported-row.ts'
 import type { PartialFile } from '../output/partial-file.ts'
 import { partitionNameOf } from './partition-name.ts'
 
-/** A record as a file has it. The texts serve to compare it, and are undefined for a very large one. */
-export interface ExportedRow {
-  readonly offset: bigint
-  readonly timestamp: bigint
-  /** A hash of its timestamp type, key, value and headers, which depend on the encodings and decoders of the export. */
-  readonly content: string | undefined
-  /** Its leader epoch, producer and sequence. */
-  readonly origin: string | undefined
-}
-
-/** What an export writes. */
-export interface RowLayout {
-  /** Undefined for ndjson. */
-  readonly delimiter: Delimiter | undefined
-  readonly isLabelled: boolean
-}
-
 /** The name of the partition in a file whose rows name none. */
 export const UNLABELLED = ''
-export const MAX_COMPARED_BYTES = 4 * 1024 * 1024
 
 const NEWLINE = 0x0a
 const QUOTE = 0x22
@@ -39,27 +21,6 @@ const JSON_LABEL = new RegExp(
 const CSV_LABEL = /^(?<topic>[^,\t"]*|"(?:[^"]|"")*")[,\t](?<partition>\d*)[,\t]/
 const FIRST_CSV_LABEL = /^(?<name>[^,"]*|"(?:[^"]|"")*"),/
 const NO_LABEL = /^/
-
-const OFFSET_AND_TIMESTAMP = /^(?:\{"offset":)?(\d+)[,\t](?:"timestamp":)?(-?\d+)/
-/** The types and schema ids at the end depend on the decoders, so they are no part of the origin. */
-const JSON_REST =
-  /^(.*),"partitionLeaderEpoch":(.*?)(?:,"(?:key|value)(?:Type|SchemaId)":.*)?\}?\n$/s
-const CSV_REST = /^(.*)((?:[,\t][\w-]*){7})(?:[,\t]\w*){2}\n$/s
-
-/** Reads a row that has no label; undefined if it is none. */
-export function parseRow(bytes: Buffer, { delimiter }: RowLayout): ExportedRow | undefined {
-  const text = bytes.toString('latin1')
-  const [head = '', offset, timestamp] = OFFSET_AND_TIMESTAMP.exec(text) ?? []
-  if (offset === undefined || timestamp === undefined) return undefined
-  const rest = bytes.length < MAX_COMPARED_BYTES ? text.slice(head.length) : ''
-  const [, content, origin] = (delimiter === undefined ? JSON_REST : CSV_REST).exec(rest) ?? []
-  return {
-    offset: BigInt(offset),
-    timestamp: BigInt(timestamp),
-    content: content && hash('sha256', content),
-    origin,
-  }
-}
 
 /** The rows of an ndjson, csv or tsv file that is to be continued. */
 export class ExportedRows {

@@ -2,12 +2,18 @@
 import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
+import {
+  derivedSource,
+  type RecordSource,
+  type SourceSelection,
+} from '../../sources/read/record-source.ts'
+import type { ExportedRow } from './exported-row.ts'
 import { type ExportedRows, UNLABELLED } from './exported-rows.ts'
 import {
   type BegunPartition,
   type ComparisonOptions,
   replacedError,
+  requireSameEncodings,
   requireSameLogs,
 } from './same-log.ts'
 
@@ -17,9 +23,10 @@ export interface ResumeOptions extends ComparisonOptions {
 }
 
 /**
- * The sources, each from the first record that the file lacks. Notes the offsets that retention has deleted meanwhile.
+ * The sources, each from the first record that the file lacks. Offsets that retention has deleted meanwhile are noted, and
+ * as damage if they had selected records.
  *
- * Throws InvalidArgumentError for a file of other partitions, and {@link replacedError}.
+ * Throws InvalidArgumentError for a file of other partitions or encodings, and {@link replacedError}.
  */
 export async function resumedSources(
   given: readonly RecordSource[],
@@ -40,9 +47,11 @@ export async function resumedSources(
     onNote(text, false)
   }
 
+  requireSameEncodings(rows, options)
+
   const starts = new Map<RecordSource, bigint | 'latest'>()
   const begun: BegunPartition[] = []
-  const deleted: string[] = []
+  const deleted: Record<'missed' | 'doubtful', string[]> = { missed: [], doubtful: [] }
   const { startAt = 'earliest', endOffset } = selection
   const asked = startAt === 'earliest' ? 0n : startAt
   for (const [label, parts] of byLabel) {
@@ -61,17 +70,22 @@ export async function resumedSources(
         continue
       }
       const deletedTo = endOffset !== undefined && endOffset < start ? endOffset : start
-      if (deletedTo > next) deleted.push(`${next} to ${deletedTo - 1n} of ${source.name}`)
+      if (deletedTo > next) {
+        const kind = hadSelected(last, deletedTo, selection) ? 'missed' : 'doubtful'
+        deleted[kind].push(`${next} to ${deletedTo - 1n} of ${source.name}`)
+      }
       if (last !== undefined) begun.push({ source, label, last })
       if (last !== undefined || startAt !== 'earliest') starts.set(source, start)
       break
     }
   }
   await requireSameLogs(begun, rows, options)
-  if (deleted.length > 0) {
+  for (const [kind, spans] of Object.entries(deleted)) {
+    if (spans.length === 0) continue
+    const lacks = kind === 'missed' ? 'lacks the' : 'may lack'
     onNote(
-      `the offsets ${namesText(deleted)} are not in the log, and ${path} may lack records that they had; the export continues after them. To miss none, export more often or raise the topic's retention`,
-      false,
+      `the offsets ${namesText(spans)} are not in the log, and ${path} ${lacks} records that they had; the export continues after them. To miss none, export more often or raise the topic's retention`,
+      kind === 'missed',
     )
   }
   return sources.map((source) => {
@@ -79,6 +93,22 @@ export async function resumedSources(
     if (start === undefined) return source
     return derivedSource(source, { open: (own) => source.open({ ...own, startAt: start }) })
   })
+}
+
+/**
+ * Whether the offsets between a partition's last row and `end` must have had records for the file. The file does not tell how far an
+ * earlier run has read beyond that row, or where a partition without rows began.
+ */
+function hadSelected(
+  last: ExportedRow | undefined,
+  end: bigint,
+  selection: SourceSelection,
+): boolean {
+  const { filter, startTimestamp, endTimestamp, startAt } = selection
+  if (last === undefined || (filter ?? startTimestamp ?? endTimestamp) !== undefined) return false
+  if (typeof startAt === 'bigint' && startAt >= end) return false
+  const markers = last.isTransactional === true ? 1n : 0n
+  return end > last.offset + 1n + markers
 }
 
 /** An offset, moved into log start .. log end. */

@@ -1,15 +1,10 @@
 /** An export has no topic id, so its records are the evidence that a partition is still the one that was exported. */
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
-import { OffsetOutOfRangeError } from '../../base/errors.ts'
+import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
-import {
-  type ExportedRow,
-  type ExportedRows,
-  MAX_COMPARED_BYTES,
-  parseRow,
-  type RowLayout,
-} from './exported-rows.ts'
+import { type ExportedRow, MAX_COMPARED_BYTES, parseRow, type RowLayout } from './exported-row.ts'
+import type { ExportedRows } from './exported-rows.ts'
 import type { ExportWriter } from './row.ts'
 import { exportRecords, type ExportSelection } from './run.ts'
 
@@ -27,9 +22,26 @@ export interface BegunPartition {
   readonly last: ExportedRow
 }
 
+const OTHER_FLAGS_HINT = 'give the flags of the earlier runs, or a new name to --output'
+
+/** Throws InvalidArgumentError if the last row of a partition shows other encodings than the export's, even if its record is gone. */
+export function requireSameEncodings(
+  rows: ExportedRows,
+  { path, encodings }: ComparisonOptions,
+): void {
+  for (const { misfit } of rows.last.values()) {
+    if (misfit === undefined) continue
+    throw new InvalidArgumentError(
+      `the ${misfit}s in ${path} were written with another encoding than ${encodings[misfit]}, or with a decoder; nothing was added`,
+      { hint: OTHER_FLAGS_HINT },
+    )
+  }
+}
+
 /**
  * Compares the last row of each partition with the record at its offset. Where compaction has removed that record, the one before it
- * takes its place. Throws {@link replacedError} for another record, and notes differences that other flags could explain.
+ * takes its place. Throws {@link replacedError} for another record, and InvalidArgumentError for one that the export would write in
+ * another way.
  */
 export async function requireSameLogs(
   partitions: readonly BegunPartition[],
@@ -53,17 +65,22 @@ export async function requireSameLogs(
     }
     const differs = (field: keyof ExportedRow): boolean =>
       row[field] !== undefined && record[field] !== undefined && row[field] !== record[field]
-    // A copy of the topic changes only the origin, and another encoding only the content.
+    // A copy of the topic changes only the origin, and another encoding or decoder only the content.
     if (differs('timestamp') || (differs('content') && differs('origin'))) {
       throw replacedError(
         `${source.name} has another record at offset ${row.offset} than ${options.path}`,
       )
     }
-    if (differs('content')) doubtful.push(source.name)
+    if (differs('content')) {
+      throw new InvalidArgumentError(
+        `${options.path} has another key, value or headers at offset ${row.offset} than ${source.name} gives, so it was written with other encodings or decoders, or the topic was replaced; nothing was added`,
+        { hint: OTHER_FLAGS_HINT },
+      )
+    }
   }
   if (doubtful.length === 0) return
   options.onNote(
-    `the earlier records of ${namesText(doubtful)} are not as in ${options.path}; unless it was written with other filters, encodings or decoders, the topic was replaced, and only an export to a new file has all its records`,
+    `the earlier records of ${namesText(doubtful)} are not as in ${options.path}; unless it was written with other filters, the topic was replaced, and only an export to a new file has all its records`,
     false,
   )
 }
