@@ -3,7 +3,7 @@ import { exactIntegerOf, parseJsonWith } from '../../base/text/exact-json.ts'
 /** So many digits name any double. A number with more was not written from one, so its digits are data. */
 const DOUBLE_DIGITS = 17
 /** Finds at least the long numbers, and the integers beyond 2^53, in JSON without blanks. */
-const MAY_BE_LONG = /\d(?:\d{15}|[\d.]{18}|[eE][+-]?\d{3,}(?:[,\]}]|$))/
+const MAY_BE_LONG = /(?:^|[:,[])-?(?:\d{16}|[\d.]{19}|[\d.]+[eE][+-]?\d{3})/
 
 /** A number of JSON that a double would change, as it is written. */
 export class LongNumber {
