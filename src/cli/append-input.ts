@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../base/errors.ts'
 import { valueRecords, wholeRecords } from '../operations/append/values.ts'
-import { decodeText } from '../formats/input/encoding.ts'
+import { decodeText } from '../formats/encoding.ts'
 import { lineRecords, textRecords, unitOf } from '../formats/input/formats.ts'
 import { type Input, isStdin } from '../formats/input/input.ts'
 import { InputFiles } from '../formats/input/input-files.ts'

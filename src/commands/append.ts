@@ -25,7 +25,7 @@ import { refuseOwnInput } from '../operations/append/own-input.ts'
 import { ThroughputLimit } from '../operations/append/throughput.ts'
 import { Inputs } from '../sources/locate/inputs.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
-import { decodeText } from '../formats/input/encoding.ts'
+import { decodeText } from '../formats/encoding.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 

@@ -48,7 +48,7 @@ or with --output -, the records go to stdout, which does not work for Parquet.
 The command writes FILE.partial, and renames it to FILE when it is complete. It refuses an existing file unless you \
 give --force, and never replaces its source or a file of a log. It writes straight into a pipe or a device. \
 --resume continues an interrupted CSV, TSV or NDJSON export, or adds the new records of every \
-partition to a complete one. It notes offsets that were deleted meanwhile, and fails if the topic was replaced.
+partition to a complete one. It exits with 3 if records were deleted meanwhile, and refuses a replaced topic and other encodings or decoders.
 
 CSV and TSV are exact, so a spreadsheet takes a cell such as =1+1 for a formula. The command counts such cells in a \
 note, and --escape-formulas makes them safe.

@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { ENCODINGS } from '../cli/flags/common.ts'
-import { decodeText } from '../formats/input/encoding.ts'
+import { decodeText } from '../formats/encoding.ts'
 import { crc32PartitionForKey } from '../operations/append/partitioner.ts'
 import { partitionForKey } from '../records/murmur2.ts'
 

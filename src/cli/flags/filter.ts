@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { decodeText } from '../../formats/input/encoding.ts'
+import { decodeText } from '../../formats/encoding.ts'
 import { parseCondition } from '../../sources/read/where/condition-syntax.ts'
 import { isWanted, RecordFilter, type Wanted, wantedText } from '../../sources/read/filter.ts'
 import { parsePattern } from '../../sources/read/pattern.ts'

@@ -9,7 +9,7 @@ import {
   isNested,
   keyForm,
 } from './console-headers.ts'
-import { decodeBytes } from './encoding.ts'
+import { decodeBytes } from '../encoding.ts'
 import { noteOrigin, type OriginOptions, withoutSchemaIds } from './origin.ts'
 import { atLine, NO_HEADERS } from './record.ts'
 import { LINE_FEED, lineFeedsIn, type TextReader } from './text-reader.ts'

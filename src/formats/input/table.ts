@@ -7,7 +7,7 @@ import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
 import { type ColumnChoice, type Layout, layoutOf } from './columns.ts'
 import { YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
-import { decodeBytes } from './encoding.ts'
+import { decodeBytes } from '../encoding.ts'
 import { exactBytesOf, parseHeaders } from './json/record-fields.ts'
 import { jsonKindOf } from './json/items.ts'
 import {

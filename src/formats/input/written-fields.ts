@@ -1,6 +1,6 @@
 import { type Field, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
-import { decodeBytes } from './encoding.ts'
+import { decodeBytes } from '../encoding.ts'
 import { atLine, type RecordGroup, type RecordGroups } from './record.ts'
 
 /** How keys and values are written in an input. */

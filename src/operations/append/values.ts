@@ -1,4 +1,4 @@
-import { decodeBytes } from '../../formats/input/encoding.ts'
+import { decodeBytes } from '../../formats/encoding.ts'
 import type { Input } from '../../formats/input/input.ts'
 import type { RecordGroups } from '../../formats/input/record.ts'
 import { TableFiller } from '../../formats/input/table-filler.ts'

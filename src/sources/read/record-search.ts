@@ -3,11 +3,11 @@ import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
 import { addedFolders } from './added-folders.ts'
 import { countRecords } from './count.ts'
-import type { Decoding } from './decoding.ts'
 import { NO_FILTER, RecordFilter } from './filter.ts'
 import { filteredSource, type InternalForm } from './filtered-source.ts'
 import { hintedSource } from './hinted-source.ts'
-import { type LatestOptions, latestSources } from './latest-source.ts'
+import type { LatestOptions } from './latest-choice.ts'
+import { latestSources } from './latest-source.ts'
 import { pieceSize } from './pieces/cut.ts'
 import type { Pieces } from './pieces/pieces.ts'
 import type { PiecePoolOptions } from './pieces/pool.ts'
@@ -22,7 +22,6 @@ import {
 const PIECES_FROM_RECORDS = 100_000
 
 export interface SearchOptions extends LatestOptions {
-  readonly decoding: Decoding
   /** Wraps the stored partitions, so it sees every pass over them. */
   readonly watched?: SourcesWrapper | undefined
   readonly latestPerKey?: boolean | undefined
@@ -109,8 +108,8 @@ export class RecordSearch {
     const stored = searched(hinted(watched))
     const latest = (): readonly RecordSource[] => {
       // A search for keys may end with its first pass, which then has to give the hint.
-      if (filter?.ofKeys() !== undefined) return latestSources(stored, options, decoding.keyDecoder)
-      return searched(hinted(latestSources(watched, options, decoding.keyDecoder, pieces?.whole)))
+      if (filter?.ofKeys() !== undefined) return latestSources(stored, options)
+      return searched(hinted(latestSources(watched, options, pieces?.whole)))
     }
     const decoded = decoding.decoded(latestPerKey === true ? latest() : stored)
     const sources = inPieces(

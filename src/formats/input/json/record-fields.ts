@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { Headers } from '../../../records/input-table.ts'
 import type { Encoding } from '../../../sources/read/record-json.ts'
-import { decodeBytes, decodeText } from '../encoding.ts'
+import { decodeBytes, decodeText } from '../../encoding.ts'
 import { NO_HEADERS, quoted } from '../record.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'

@@ -1,6 +1,6 @@
-import { asBuffer } from '../../base/bytes/views.ts'
-import { InvalidArgumentError } from '../../base/errors.ts'
-import type { Encoding } from '../../sources/read/record-json.ts'
+import { asBuffer } from '../base/bytes/views.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
+import type { Encoding } from '../sources/read/record-json.ts'
 
 /** A large text is decoded in pieces, because a string has at most 512 MiB. */
 const PIECE_BYTES = 64 * 1024
