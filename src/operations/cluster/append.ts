@@ -75,7 +75,11 @@ export function copyToCluster(
     }
     let destination: DestinationTopic
     try {
-      destination = await DestinationTopic.prepare(cluster, topic, { ...options, survey: input?.survey, check })
+      destination = await DestinationTopic.prepare(cluster, topic, {
+        ...options,
+        survey: input?.survey,
+        check,
+      })
     } catch (failure) {
       if (failure === rejection) return { totals: [], failure }
       throw failure

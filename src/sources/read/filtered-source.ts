@@ -10,14 +10,9 @@ export interface InternalForm {
 }
 
 /** The same source, whose filter knows the partition. */
-export function filteredSource(
-  source: RecordSource,
-  form: InternalForm,
-  before?: () => Promise<void>,
-): RecordSource {
+export function filteredSource(source: RecordSource, form: InternalForm): RecordSource {
   return derivedSource(source, {
     open: async ({ filter, ...selection }) => {
-      await before?.()
       const own = filter?.inPartition(await partitionOf(source.name, filter.options, form))
       return source.open({ ...selection, filter: own })
     },

@@ -29,6 +29,8 @@ export function checkedSources(
     ...(follow !== true && { startAt, startsInFile, endOffset, startTimestamp, endTimestamp }),
     maxDecompressedBytes: selection.maxDecompressedBytes,
     isolation: 'read_uncommitted',
+    // The search itself reports a value that it cannot decode, if it comes to it.
+    corrects: true,
   }
   const records = lookAhead(decoded, range, signal)
   const check = (): Promise<void> =>
