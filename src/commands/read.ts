@@ -24,7 +24,7 @@ import { decoderNotes } from '../sources/read/internal-hint.ts'
 
 export default class Read extends RecordsCommand {
   static override summary = 'Print the records of a partition.'
-  static override description = `Prints records in offset order, from the log start offset to the log end. PATH is a \
+  static override description = `Prints the committed records in offset order, from the log start offset to the log end. PATH is a \
 partition directory, a .log file, or a log directory. The command is read-only, and a broker may be running. With \
 --bootstrap-server and --topic, it reads from a running cluster.
 
@@ -100,7 +100,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
   }
 
   override async run(): Promise<void> {
-    const { argv, flags, metadata } = await this.parse(Read)
+    const { argv, flags } = await this.parse(Read)
     this.codecPool = openCodecPool(flags.threads)
     const named = await this.openTopics(argv, flags, {
       skipsDamage: flags['skip-damaged'] === true,
@@ -114,7 +114,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         { hint: 'read that without --follow, and then follow the directory of the broker' },
       )
     }
-    const request = await this.requestOf(named, { argv, flags, metadata })
+    const request = await this.requestOf(named, { argv, flags })
     const { target } = request
     const { encodings, selection } = request.options
     const format = flags.format ?? (flags.template === undefined ? 'text' : 'template')
@@ -138,6 +138,8 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     partitionFormat(job, { name: '', topic: '', partition: 0 })
     const options = {
       ...request.options,
+      // A number cannot show which records are undecided.
+      selection: { ...selection, showsUndecided: !flags.count },
       onError: (error: KafkatsError): void => {
         this.reportError(this.stoppingError(error))
       },
@@ -150,13 +152,16 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       text: flags.count ? 'Counting' : 'Reading',
       isHidden: flags.follow || !(flags.count || hasRoom),
     }
-    const noteBatch = transactionNotes(selection.isolation, this.otherTools)
-    const records = await this.openRecords(request, {
-      decoders: decodingOptionsOf(flags),
-      progress,
-      printedWith: (topic) => withDecoder(encodings, decoder, topic).decoder,
-      watched: noteBatch && ((stored) => stored.map((it) => watchedSource(it, noteBatch))),
-    })
+    const noteBatch = transactionNotes(this.otherTools)
+    const records = await this.openRecords(
+      { ...request, options },
+      {
+        decoders: decodingOptionsOf(flags),
+        progress,
+        printedWith: (topic) => withDecoder(encodings, decoder, topic).decoder,
+        watched: noteBatch && ((stored) => stored.map((it) => watchedSource(it, noteBatch))),
+      },
+    )
     try {
       if (flags.decoder === 'auto' && !flags.count)
         for (const text of decoderNotes(records.sources)) this.note(text)
@@ -188,7 +193,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         })
         await printer.print(inOrder)
       }
-      records.noteFindings()
+      await records.noteFindings()
     } finally {
       await records.close()
     }

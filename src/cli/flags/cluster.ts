@@ -1,11 +1,10 @@
-import { Flags, type Interfaces } from '@oclif/core'
+import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { commaList } from '../../base/text/comma-list.ts'
 import { findTlsProtocol, isHostPort, withoutListener } from '../../base/text/host-port.ts'
 import { pemBlocks, pemText } from '../../base/text/pem.ts'
 import { readTextFile } from '../../base/text/text-file.ts'
 import { printNote } from '../note.ts'
-import type { RangeSelection } from './range.ts'
 import { topicFlags } from './topic.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
@@ -202,23 +201,25 @@ export function clusterTargetOf(flags: ClusterFlags): ClusterTarget | undefined 
   return { ...connectionOf(bootstrap, flags), topic, partition }
 }
 
+interface GivenIsolation {
+  readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
+}
+
 /**
  * The cluster from which a command reads records, if the flags name one. Unless `--isolation` is
  * given, the `isolation.level` of the file counts.
- * @param parsed tells which flags have their default
  */
 export async function consumerOf(
-  flags: Omit<ClusterFlags, 'topic' | 'partition'> & Pick<RangeSelection, 'isolation'>,
-  parsed: Interfaces.ParserOutput['metadata'],
-): Promise<{ readonly target: Connection | undefined } & Pick<RangeSelection, 'isolation'>> {
+  flags: Omit<ClusterFlags, 'topic' | 'partition'> & GivenIsolation,
+): Promise<{ readonly target: Connection | undefined } & GivenIsolation> {
   const { 'bootstrap-server': bootstrap } = flags
   const named = bootstrap === undefined ? undefined : connectionOf(bootstrap, flags)
-  if (named === undefined || parsed.flags['isolation']?.setFromDefault !== true) {
+  if (named === undefined || flags.isolation !== undefined) {
     return { target: named, isolation: flags.isolation }
   }
   const { resolvedTarget } = await import('../../operations/cluster/resolved-target.ts')
   const target = await resolvedTarget(named)
-  return { target, isolation: target.resolved.isolation ?? flags.isolation }
+  return { target, isolation: target.resolved.isolation }
 }
 
 /** The cluster that {@link summaryFlags} name; undefined for paths. Throws InvalidArgumentError unless exactly one of the two is named. */

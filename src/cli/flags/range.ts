@@ -44,18 +44,20 @@ export const rangeFlags = {
   }),
   'latest-per-key': Flags.boolean({
     summary:
-      'Select only the latest record of each key, unless it is a tombstone, and filter afterwards. --isolation then defaults to read_committed.',
+      'Select only the latest record of each key, unless it is a tombstone, and filter afterwards.',
     helpGroup: 'RANGE',
     exclusive: ['follow', 'resume', 'control'],
   }),
   isolation: Flags.option({
-    summary: 'Choose whether records of open and aborted transactions are included.',
+    summary:
+      'Select all records, or only those that a consumer gets below the last stable offset [default: all committed records].',
+    description: `By default, the records of aborted transactions are left out. A stopped log is read to its end, \
+without its open transactions. Beside a writer and on a cluster, reading ends at the first open transaction.
+
+With read_committed, reading ends at the last stable offset, which in a log directory is at most the high watermark \
+of the last checkpoint.`,
     helpGroup: 'RANGE',
     options: ['read_uncommitted', 'read_committed'] as const,
-    default: ({ flags }) =>
-      Promise.resolve(
-        flags['latest-per-key'] ? ('read_committed' as const) : ('read_uncommitted' as const),
-      ),
   })(),
   merge: Flags.option({
     summary:
@@ -64,7 +66,8 @@ export const rangeFlags = {
     options: ['time', 'offset'] as const,
   })(),
   control: Flags.boolean({
-    summary: 'Include control records, such as transaction markers.',
+    summary:
+      'Include control records, such as transaction markers, and without --isolation also uncommitted records.',
     helpGroup: 'RANGE',
   }),
   'skip-damaged': Flags.boolean({
@@ -109,7 +112,6 @@ export function selectionOf(flags: {
   readonly last?: number | undefined
   readonly 'until-offset'?: bigint | undefined
   readonly 'until-timestamp'?: bigint | undefined
-  readonly isolation: 'read_uncommitted' | 'read_committed'
   readonly control: boolean
   readonly 'skip-damaged'?: boolean | undefined
   readonly 'max-decompressed-bytes'?: number | undefined
@@ -120,7 +122,6 @@ export function selectionOf(flags: {
     last: flags.last,
     endOffset: flags['until-offset'],
     endTimestamp: flags['until-timestamp'],
-    isolation: flags.isolation,
     control: flags.control,
     corrects: flags['skip-damaged'],
     maxDecompressedBytes: flags['max-decompressed-bytes'],
@@ -166,7 +167,6 @@ export interface RangeSelection {
   readonly last: number | undefined
   readonly endOffset: bigint | undefined
   readonly endTimestamp: bigint | undefined
-  readonly isolation: 'read_uncommitted' | 'read_committed'
   readonly control: boolean
   readonly corrects: boolean | undefined
   readonly maxDecompressedBytes: number | undefined

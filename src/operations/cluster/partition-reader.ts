@@ -1,16 +1,25 @@
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../../sources/read/record-pass.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
+import { stopNote } from '../../sources/read/committed-records.ts'
+import { leftOutPart } from '../../sources/read/left-out.ts'
 import { RecordWindow } from '../../sources/read/record-window.ts'
 import {
   mayHoldSelected,
   SelectedRecords,
+  unfilteredCountOf,
   wholeCountOf,
 } from '../../sources/read/selected-records.ts'
 import type { Batch } from '../../records/batch.ts'
 import { PayloadBuffer } from '../../records/payload-buffer.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
+import type { Isolation } from '../../client/topic-fetcher.ts'
 import type { BatchFetcher, FetchEvent } from '../../client/batch-fetcher.ts'
+
+/** A cluster may still end each open transaction, so by default it is read as a consumer of committed records reads it. */
+export function fetchIsolationOf({ isolation = 'read_uncommitted' }: SourceSelection): Isolation {
+  return isolation === 'default' ? 'read_committed' : isolation
+}
 
 /** Reads a partition of a cluster with the selection, and in the order and form, of a directory that is read. */
 export class PartitionReader implements SourcePass {
@@ -20,8 +29,12 @@ export class PartitionReader implements SourcePass {
   #hasShownTransaction = false
   #skipped: ReadEvent | undefined
   #isDone = false
+  /** It comes after the last batch that the log had at first. */
+  #stopNote: ReadEvent | undefined
 
-  constructor(batches: BatchFetcher, selection: SourceSelection) {
+  /** @param openAt the offset of an open transaction that keeps records of the selection back */
+  constructor(batches: BatchFetcher, selection: SourceSelection, openAt?: bigint) {
+    if (openAt !== undefined) this.#stopNote = stopNote(batches.name, openAt, selection.follow)
     this.#batches = batches
     this.#selection = selection
     this.#window = new RecordWindow(
@@ -32,7 +45,7 @@ export class PartitionReader implements SourcePass {
 
   /** A broker names aborted transactions only to those who leave them out. */
   get #isCommitted(): (() => boolean) | undefined {
-    return this.#selection.isolation === 'read_committed' ? () => true : undefined
+    return fetchIsolationOf(this.#selection) === 'read_committed' ? () => true : undefined
   }
 
   get isDone(): boolean {
@@ -53,16 +66,20 @@ export class PartitionReader implements SourcePass {
       }
       event = this.#eventOf(found)
     }
-    return event
+    if (event !== undefined) return event
+    const note = this.#stopNote
+    this.#stopNote = undefined
+    return note
   }
 
   nextWindow(): RecordWindow | undefined {
-    if (this.#isDone) return undefined
+    if (this.#isDone || this.#selection.delivers !== undefined) return undefined
     const window = this.#window
     const { startOffset, endOffset } = window.range
     window.clear()
     this.#batches.passFetched((batch, isAborted) => {
-      if (isAborted || !mayHoldSelected(batch, this.#selection)) return true
+      if (!mayHoldSelected(batch, this.#selection)) return true
+      if (isAborted) return this.#selection.onLeftOut === undefined
       return (
         batch instanceof RecordBatch &&
         PayloadBuffer.suits(batch) &&
@@ -85,7 +102,12 @@ export class PartitionReader implements SourcePass {
     }
     const { batch, isAborted, error } = found
     if (error !== undefined) return this.#damage(batch, error)
-    if (isAborted || !mayHoldSelected(batch, this.#selection)) return undefined
+    if (!mayHoldSelected(batch, this.#selection)) return undefined
+    const { onLeftOut, chosen, delivers = 'given' } = this.#selection
+    const window = this.#window
+    if (isAborted && chosen === undefined)
+      onLeftOut?.(leftOutPart(batch, window.range, unfilteredCountOf(batch, window)))
+    if (delivers !== (isAborted ? 'left-out' : 'given')) return undefined
     try {
       batch.ensureValid()
     } catch (error) {
@@ -121,6 +143,7 @@ export class PartitionReader implements SourcePass {
 
   close(): void {
     this.#isDone = true
+    this.#stopNote = undefined
     this.#batches.close()
   }
 }

@@ -13,7 +13,7 @@ import type {
 } from '../../sources/read/record-source.ts'
 import { ChosenPartitions, type TopicsChoice } from './chosen-partitions.ts'
 import { startOfLast } from './last-records.ts'
-import { PartitionReader } from './partition-reader.ts'
+import { fetchIsolationOf, PartitionReader } from './partition-reader.ts'
 import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
 
 /** Partitions that are read in turn get their first records in groups of this size, so that small ones cost no request each. */
@@ -44,6 +44,20 @@ export async function sourcesOfTopic(
 ): Promise<readonly RecordSource[]> {
   const partitions = await partitionsOfTopic(cluster, choice.topic, choice)
   return new TopicSources(cluster, () => Promise.resolve([])).sourcesOf(partitions)
+}
+
+type FetchedSelection = SourceSelection & { readonly isolation: Isolation }
+
+/** The last stable offset, if it ends a read with the default isolation early. The listing has both offsets already. */
+async function openOffsetOf(
+  from: TopicPartition,
+  { isolation, endOffset }: SourceSelection,
+  listing: OffsetListing,
+): Promise<bigint | undefined> {
+  if (isolation !== 'default') return undefined
+  const stable = await listing.rangeOf(from, { endOffset, isolation: 'read_committed' })
+  const all = await listing.rangeOf(from, { endOffset })
+  return (stable.endOffset ?? 0n) < (all.endOffset ?? 0n) ? stable.endOffset : undefined
 }
 
 /** Partitions as sources of records that share their requests. */
@@ -77,11 +91,12 @@ class TopicSources implements TopicChanges {
       name: each.name,
       topic: each.topic,
       partition: each.partition,
-      open: async (selection) =>
-        new PartitionReader(
-          await this.#batchesOf(each, selection, offsets.listingFor(each)),
-          selection,
-        ),
+      open: async (selection) => {
+        const listing = offsets.listingFor(each)
+        const fetched = { ...selection, isolation: fetchIsolationOf(selection) }
+        const batches = await this.#batchesOf(each, fetched, listing)
+        return new PartitionReader(batches, selection, await openOffsetOf(each, selection, listing))
+      },
       isBeingWritten: () => false,
       sizeInBytes: undefined,
     }))
@@ -112,7 +127,7 @@ class TopicSources implements TopicChanges {
 
   async #batchesOf(
     from: TopicPartition,
-    selection: SourceSelection,
+    selection: FetchedSelection,
     offsets: OffsetListing,
   ): Promise<BatchFetcher> {
     const { last, follow, startAt, isolation, control, maxDecompressedBytes } = selection
@@ -139,7 +154,7 @@ class TopicSources implements TopicChanges {
     return batches
   }
 
-  #readAheadOf(from: TopicPartition, selection: SourceSelection, offsets: OffsetListing): void {
+  #readAheadOf(from: TopicPartition, selection: FetchedSelection, offsets: OffsetListing): void {
     const placeOf = (each: TopicPartition): number => this.#places.get(each) ?? 0
     const later = [...this.#unread].filter((each) => placeOf(each) > placeOf(from))
     for (const next of later.slice(0, READ_AHEAD_PARTITIONS - 1)) {
@@ -154,7 +169,7 @@ class TopicSources implements TopicChanges {
     }
   }
 
-  #fetcherFor(isolation: Isolation = 'read_uncommitted'): TopicFetcher {
+  #fetcherFor(isolation: Isolation): TopicFetcher {
     return (this.#fetchers[isolation] ??= new TopicFetcher(this.#cluster, isolation, () => {
       this.#hasArrived = true
       this.#arrival.notifyAll()

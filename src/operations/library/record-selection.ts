@@ -3,6 +3,7 @@ import { decodingOf, type DecodingOptions } from '../../formats/decode/decoding.
 import type { Source } from '../../sources/locate/source.ts'
 import { TopicSelection } from '../../sources/locate/topic-selection.ts'
 import { parseCondition } from '../../sources/read/where/condition-syntax.ts'
+import { isolationOf } from '../../sources/read/committed-records.ts'
 import { NO_FILTER, RecordFilter, wantedText } from '../../sources/read/filter.ts'
 import type { Encodings } from '../../sources/read/record-json.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
@@ -28,7 +29,7 @@ export interface RecordsOptions extends ReadingOptions, DecodingOptions {
   readonly ignoreCase?: boolean | undefined
   /** Only the latest record of each key in each partition, unless it is a tombstone. `where` then selects among those. */
   readonly latestPerKey?: boolean | undefined
-  /** `read_uncommitted` includes open and aborted transactions. It is the default, except with `latestPerKey`. */
+  /** By default all committed records are read. `read_uncommitted` adds the others, and `read_committed` ends at the last stable offset. */
   readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
   /** Continue after damage, and tell `onNote` what was left out. Without it the operation rejects there. */
   readonly skipDamaged?: boolean | undefined
@@ -87,7 +88,7 @@ export async function recordRequestOf(
     endOffset: options.untilOffset,
     startTimestamp: options.timestamp,
     endTimestamp: options.untilTimestamp,
-    isolation: options.isolation ?? (latestPerKey === true ? 'read_committed' : undefined),
+    isolation: isolationOf(options.isolation),
     corrects: skipDamaged,
     filter: RecordFilter.from({
       ...NO_FILTER,

@@ -19,6 +19,7 @@ import {
 import { COMPRESSION_TYPES } from '../../records/compression.ts'
 import { isBytes } from '../../records/new-record.ts'
 import type { RecordInput } from '../../records/record.ts'
+import { isolationOf } from '../../sources/read/committed-records.ts'
 import type { SourceSelection } from '../../sources/read/record-pass.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { warn } from '../../base/platform/warn.ts'
@@ -109,7 +110,7 @@ export function selectionOf(options: ReadLogOptions): Selection {
     endOffset: optional('untilOffset', integerOf),
     startTimestamp: optional('timestamp', timeOf),
     endTimestamp: optional('untilTimestamp', timeOf),
-    isolation,
+    isolation: isolationOf(isolation),
     follow,
   }
 }

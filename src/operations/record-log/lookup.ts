@@ -66,11 +66,12 @@ function recordIn(
   header: RecordBatch,
   place: { readonly offset: bigint; readonly expected: bigint | undefined },
 ): StoredRecord | undefined {
-  const { baseOffset, lastOffset, magic, isControl, sizeInBytes } = header
+  const { baseOffset, lastOffset, magic, isControl, isTransactional, sizeInBytes } = header
   const { offset, expected = baseOffset } = place
   if (
     magic !== MAGIC_VALUE_V2 ||
     isControl ||
+    isTransactional ||
     baseOffset < expected ||
     sizeInBytes > MAX_BATCH_BYTES
   )

@@ -4,6 +4,7 @@ import { clearTimeout, performance, setTimeout } from '../../base/platform/timer
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { deletedNote } from '../../sources/read/change-notes.ts'
 import { consume } from '../../sources/read/consume.ts'
+import { LeftOutBatches, leftOutText } from '../../sources/read/left-out.ts'
 import { type Selection, selectionOf } from './arguments.ts'
 import { copyingInto } from './copies.ts'
 import { forProgram } from './hints.ts'
@@ -59,6 +60,8 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
   /** The next pass continues an earlier one. */
   #isContinued = false
   #compaction = new CompactionWatch()
+  #hasNotedLeftOut = false
+  readonly #leftOut = new LeftOutBatches()
   #hold: ReadHold | undefined
   #changeCount = 0
   #seenChanges = 0
@@ -270,7 +273,16 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
     this.#error = error ?? this.#loss
     this.#isAtLogEnd = this.#changeCount === this.#seenChanges
     this.#isAllRead = outcome === 'done' || !follow || (this.#isLogClosed && this.#isAtLogEnd)
+    this.#noteLeftOut()
     if (this.#isAllRead && open !== undefined) this.#endPass(open)
+  }
+
+  /** A read that follows is told only once, when it has reached the log end. */
+  #noteLeftOut(): void {
+    const { count } = this.#leftOut
+    if (count === 0 || this.#hasNotedLeftOut) return
+    this.#hasNotedLeftOut = true
+    this.#log.onNote(leftOutText(count))
   }
 
   #add(records: StoredRecord[]): void {
@@ -292,7 +304,7 @@ export class LogReader implements AsyncIterableIterator<StoredRecord> {
       if (stored.writer === undefined)
         onNote(`${stored.dir} was compacted or truncated from offset ${from} on while it was read`)
     }
-    const open = stored.openPass({ ...rest, onRemoved })
+    const open = stored.openPass({ ...rest, onRemoved, onLeftOut: this.#leftOut.add })
     const { nextOffset } = open.pass
     this.#compaction.beginAt(nextOffset ?? 0n)
     // A later pass must not count from the end again.

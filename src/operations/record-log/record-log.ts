@@ -75,7 +75,7 @@ export interface ReadLogOptions {
   readonly timestamp?: bigint | number | Date | undefined
   /** Only records before this time. */
   readonly untilTimestamp?: bigint | number | Date | undefined
-  /** `read_committed` leaves out open and aborted transactions; the other one is the default. */
+  /** By default all committed records are read. `read_uncommitted` adds the others, and `read_committed` ends at the last stable offset. */
   readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
   /** Wait for new records until the loop is left, the log is closed or the signal aborts. */
   readonly follow?: boolean | undefined

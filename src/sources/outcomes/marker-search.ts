@@ -13,6 +13,8 @@ import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
 interface Hole extends OffsetSpan {
   /** False if compaction or a truncation explains them. Then only a snapshot or an index can prove that a marker is lost. */
   readonly mayBeLoss: boolean
+  /** They are damaged, or proven to be lost. */
+  readonly isLoss: boolean
   /** A file was probably left out here. Only proof lets a transaction continue after it. */
   readonly isLeftOut?: boolean
 }
@@ -41,6 +43,8 @@ export interface SearchResult {
   readonly doubts: readonly TransactionInDoubt[]
   /** All holes below it are decided. */
   readonly endOffset: bigint
+  /** The end of the last hole that is damage or a proven loss; 0 if there is none. */
+  readonly lossEnd: bigint
 }
 
 /**
@@ -56,6 +60,7 @@ export class MarkerSearch {
   readonly #undecided = new Map<bigint, Undecided>()
   readonly #ended: Ended[] = []
   readonly #doubts: TransactionInDoubt[] = []
+  #lossEnd = 0n
 
   constructor(evidence: TransactionEvidence, open: OpenTransactions) {
     this.#evidence = evidence
@@ -106,12 +111,13 @@ export class MarkerSearch {
     const isLeftOut =
       isCollected &&
       (fate === 'unknown' || (fate === 'removed' && !missing.isCleanedAt(span.from - 1n)))
-    this.#passHole({ ...span, mayBeLoss: fate !== 'removed', isLeftOut })
+    this.#passHole({ ...span, mayBeLoss: fate !== 'removed', isLoss: fate === 'lost', isLeftOut })
   }
 
   #passHole(hole: Hole): void {
     const { mayBeLoss } = hole
     this.#holes.push(hole)
+    if (hole.isLoss) this.#lossEnd = hole.to
     for (const transaction of this.#open.byProducer.values()) {
       const known = this.#undecided.get(transaction.producerId)
       if (known === undefined) this.#examine(transaction, hole)
@@ -207,7 +213,8 @@ export class MarkerSearch {
     const gap = this.#evidence.betweenSegments({ from, to: MAX_INT64 })
     if (isDamaged || absence !== undefined) {
       const to = highest(from + 1n, absence?.to, gap?.to, aborts.endOffset)
-      this.#passHole({ from, to, mayBeLoss: isDamaged || absence?.fate === 'lost' })
+      const isLoss = isDamaged || absence?.fate === 'lost'
+      this.#passHole({ from, to, mayBeLoss: isLoss, isLoss })
     } else if (gap !== undefined) this.#passGap(gap, false)
 
     for (const each of this.#undecided.values()) {
@@ -261,6 +268,7 @@ export class MarkerSearch {
       markers: markers.sort((a, b) => Number(a.lastOffset - b.lastOffset)),
       doubts: this.#doubts.sort((a, b) => Number(a.firstOffset - b.firstOffset)),
       endOffset,
+      lossEnd: this.#lossEnd,
     }
   }
 }

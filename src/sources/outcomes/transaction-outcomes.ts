@@ -1,4 +1,5 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem, ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
@@ -44,6 +45,7 @@ export class TransactionOutcomes {
   #nextOffset: bigint
   #isDamaged = false
   #searchedTo = 0n
+  #lossEnd = 0n
   /** The markers that the walk has not reached, with the next one last. */
   #ahead: LostMarker[] = []
 
@@ -90,6 +92,11 @@ export class TransactionOutcomes {
     return this.lostBefore({ baseOffset: MAX_INT64 })
   }
 
+  /** Whether damage or a proven loss may have taken a marker. Otherwise it may be in a file that was not given, or compacted. */
+  isAtLoss({ firstOffset }: TransactionInDoubt): boolean {
+    return this.#lossEnd > firstOffset
+  }
+
   /** The log has grown since the walk reached its end. */
   refresh(): void {
     this.#knownEvidence = undefined
@@ -108,13 +115,14 @@ export class TransactionOutcomes {
 
   #search(from: bigint): void {
     const context = readOnlyContext(this.#repaired?.fs ?? this.#log.fs, this.#log.dir)
-    const { markers, doubts, endOffset } = new MarkerSearch(this.#evidence, this.open).run(
+    const { markers, doubts, endOffset, lossEnd } = new MarkerSearch(this.#evidence, this.open).run(
       new PartitionWalk(context, { read: 'whole', startOffset: from - 1n, corrects: true }),
       from,
       (gap) => this.#repaired?.isLacking(gap) === true,
     )
     this.#ahead = markers.toReversed()
     this.#searchedTo = endOffset
+    this.#lossEnd = highest(this.#lossEnd, lossEnd)
     for (const doubt of doubts) this.doubts.push(doubt)
   }
 }

@@ -1,11 +1,10 @@
 import type { KafkatsError } from '../../base/errors.ts'
-import type { LogRecord } from '../../records/record.ts'
 import { consume, type ConsumeOptions } from './consume.ts'
 import { isDamage } from './damage.ts'
 import { openSelected } from './last-matches.ts'
 import type { OutputJob, PieceOutput } from './pieces/cut.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
-import { windowOf } from './selected-records.ts'
+import { countOf } from './selected-records.ts'
 
 const COUNT_JOB: OutputJob = { kind: 'count' }
 
@@ -56,13 +55,4 @@ export async function countRecords(
     total += Math.min(count, maxRecords)
   }
   return total
-}
-
-function countOf(records: Iterable<LogRecord>): number {
-  const window = windowOf(records)
-  if (window !== undefined) return window.count(Infinity)
-  const iterator = records[Symbol.iterator]()
-  let count = 0
-  while (iterator.next().done !== true) count++
-  return count
 }

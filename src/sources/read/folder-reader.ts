@@ -3,7 +3,12 @@ import { highest, lowest } from '../../base/collections/highest.ts'
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import { REMOTE_HINT, remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf, type Tiering } from '../../internal-topics/placement/tiering.ts'
-import { logFileName, offsetOfFileName, type RootState } from '../../storage/index.ts'
+import {
+  hasLiveWriter,
+  logFileName,
+  offsetOfFileName,
+  type RootState,
+} from '../../storage/index.ts'
 import {
   type ListedPartition,
   LivePartition,
@@ -11,7 +16,9 @@ import {
   requireSegment,
 } from '../locate/live-partition.ts'
 import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
+import { unlisted } from '../scan/partition-listing.ts'
 import { doubtText } from '../outcomes/lost-marker.ts'
+import { mayBePart, type ReadPlace } from './committed-records.ts'
 import { deletedNote, removedNote } from './change-notes.ts'
 import { type Continuation, FolderPass, type ListedPass } from './folder-pass.ts'
 import { LossWatch, type ReplicaHint } from './loss-watch.ts'
@@ -102,7 +109,7 @@ export class FolderReader {
         : isDeleted || isTruncated
           ? reader.nearest(asked)
           : (losses?.startFor(asked) ?? asked)
-    const pass = reader.read({ ...selection, startOffset })
+    const pass = reader.read({ ...selection, startOffset }, this.#placeOf(listed))
     this.#knownEnd = highest(this.#knownEnd, logEndOffset)
     if (isDeleted && pass.startOffset === logStartOffset && segment === undefined && last !== 0) {
       const from = asked ?? this.#knownStart
@@ -142,10 +149,23 @@ export class FolderReader {
       from.endOffset === undefined
         ? selection.endOffset
         : lowest(from.endOffset, selection.endOffset)
-    const pass = reader.read({ ...selection, last: undefined, startOffset, endOffset })
+    const pass = reader.read(
+      { ...selection, last: undefined, startOffset, endOffset },
+      this.#placeOf(listed),
+    )
     const losses = segment === undefined ? new LossWatch(listed, reader, replicaHint) : undefined
     const next = losses?.watch(pass, { ...selection, startAt: startOffset, wantsEarlier: false })
     return listedPass(listed, pass, selection, { notes: [], next, endOffset: from.endOffset })
+  }
+
+  #placeOf(listed: ListedPartition): ReadPlace {
+    const { fs, dir, root } = listed
+    const log = this.#options.joined?.reader.log
+    return {
+      shown: log?.shown ?? listed.shown,
+      mayBePart: () => mayBePart(listed),
+      isBeingWritten: () => hasLiveWriter(unlisted(fs), dir, root),
+    }
   }
 
   #readerOf(
@@ -157,15 +177,14 @@ export class FolderReader {
     const { fs, dir, node, isChosen } = listed
     const { includesDeleted, corrects, follow, highWatermark } = selection
     // After a change by a broker, the whole partition is read, and its transactions are found anew.
-    const shared = segment === undefined ? undefined : this.#options.joined?.reader
+    const joined = segment === undefined ? undefined : this.#options.joined?.reader
+    const shared = joined?.decidesFor(listed, selection) === true ? joined : undefined
     return new RecordReader(dir, {
       fs,
       node,
       isChosen,
-      transactions:
-        shared?.decidesFor(listed, selection) === true
-          ? () => shared.transactions(selection)
-          : undefined,
+      transactions: shared && (() => shared.transactions(selection)),
+      lookahead: shared && (() => shared.lookahead(selection)),
       logStartOffset: includesDeleted === true ? undefined : state.logStartOffset,
       highWatermark: highWatermark?.() ?? state.highWatermark,
       segment,
@@ -271,7 +290,7 @@ function checkpointNotes(
   if (lastStableOffset >= lowest(logEndOffset, selection.endOffset)) return []
   const text =
     `reading of ${name} stops at offset ${lastStableOffset}: the log ends at ${logEndOffset}, but its high watermark in the ` +
-    `checkpoint is ${highWatermark}. The checkpoint lags while a writer runs and after a crash, so committed records may be missing`
+    `checkpoint is ${highWatermark}. The checkpoint lags while a writer runs and after a crash, so committed records may be missing; without --isolation they are read`
   return [{ kind: 'note', text }]
 }
 

@@ -6,6 +6,7 @@ import { storedStartOf } from '../locate/log-start.ts'
 import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
 import type { SourceSelection } from './record-pass.ts'
 import { outOfRangeError, RecordReader } from './record-reader.ts'
+import type { TransactionLookahead } from './transaction-lookahead.ts'
 import type { TransactionView } from './transaction-view.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 
@@ -22,6 +23,7 @@ export class JoinedReader {
   readonly liveOf = memoized((partition: PartitionPath) => new LivePartition(partition))
   readonly #logStartOffset: bigint
   #transactions: TransactionView | undefined
+  #lookahead: TransactionLookahead | undefined
 
   constructor(log: JoinedLog) {
     const [{ file, from }] = log.placed
@@ -61,9 +63,17 @@ export class JoinedReader {
   }
 
   /** The log is walked once, however many files it has. */
-  transactions({ corrects }: SourceSelection): TransactionView {
-    const { whole, placed } = this.log
-    return (this.#transactions ??= onListing(whole, (listed) => {
+  transactions(selection: SourceSelection): TransactionView {
+    const { from } = this.log.placed[0]
+    return (this.#transactions ??= this.#onWhole(selection, (it) => it.viewTransactions(from)))
+  }
+
+  lookahead(selection: SourceSelection): TransactionLookahead {
+    return (this.#lookahead ??= this.#onWhole(selection, (it) => it.lookAhead()))
+  }
+
+  #onWhole<T>({ corrects }: SourceSelection, work: (reader: RecordReader) => T): T {
+    return onListing(this.log.whole, (listed) => {
       const { fs, dir, node, isChosen } = listed
       const root = rootStateOf(listed)
       const reader = new RecordReader(dir, {
@@ -74,8 +84,8 @@ export class JoinedReader {
         logStartOffset: storedStartOf(listed, root),
         highWatermark: root?.highWatermark,
       })
-      return reader.viewTransactions(placed[0].from)
-    }))
+      return work(reader)
+    })
   }
 
   /** Names the gaps between the files that lie in a range; undefined without any. */

@@ -11,6 +11,13 @@ export interface LastRecords {
   readonly start: Pick<SourceSelection, 'startAt' | 'last'>
 }
 
+/** The last selected offsets of a range. */
+interface Found {
+  readonly offsets: readonly bigint[]
+  /** The offset of an open transaction at which the search has stopped. */
+  readonly stopsAt?: bigint | undefined
+}
+
 /** Stands for the offset of a record that may have a false one, and that no other record precedes. */
 const UNKNOWN_OFFSET = -1n
 
@@ -42,19 +49,27 @@ export async function findLast(
   selection: SourceSelection,
 ): Promise<LastRecords> {
   const { last = 0, startAt = 'earliest', startTimestamp } = selection
-  if (last === 0) return beginningWith([])
+  if (last === 0) return beginningWith({ offsets: [] })
   const isBackward = !isWhole(selection) && startAt === 'earliest' && startTimestamp === undefined
   const found = isBackward ? await searchBackward(source, selection, last) : undefined
   if (found !== undefined) return beginningWith(found)
-  const { offsets, hasDamage } = await search(source, selection, last)
+  const { offsets, hasDamage, stopsAt } = await search(source, selection, last)
   if (!hasDamage || (offsets.length === last && offsets[0] !== UNKNOWN_OFFSET))
-    return beginningWith(offsets)
+    return beginningWith({ offsets, stopsAt })
   const start = { startAt: selection.startAt, last: isWhole(selection) ? last : undefined }
   return { count: offsets.length, start }
 }
 
-function beginningWith(offsets: readonly bigint[]): LastRecords {
-  return { count: offsets.length, start: { startAt: offsets[0] ?? 'latest', last: undefined } }
+/** Without any record, the pass begins at the open transaction, so that it names it. */
+function beginningWith({ offsets, stopsAt }: Found): LastRecords {
+  const startAt = offsets[0] ?? stopsAt ?? 'latest'
+  return { count: offsets.length, start: { startAt, last: undefined } }
+}
+
+/** Joins what was found in two ranges. A read does not reach the later one if it stops in the earlier one. */
+function joined(earlier: Found, later: Found, last: number): Found {
+  if (earlier.stopsAt !== undefined) return earlier
+  return { ...later, offsets: earlier.offsets.concat(later.offsets).slice(-last) }
 }
 
 /** Searches ever earlier ranges. Undefined if damage or a change of the log leaves it in doubt that they fit together. */
@@ -62,15 +77,15 @@ async function searchBackward(
   source: RecordSource,
   selection: SourceSelection,
   last: number,
-): Promise<readonly bigint[] | undefined> {
-  let found: readonly bigint[] = []
+): Promise<Found | undefined> {
+  let found: Found = { offsets: [] }
   let { endOffset } = selection
   try {
     for (const startAt of source.backwardStarts?.(selection) ?? []) {
-      const range = await search(source, { ...selection, startAt, endOffset }, last - found.length)
+      const range = await search(source, { ...selection, startAt, endOffset }, last)
       if (range.hasDamage) return undefined
-      found = range.offsets.concat(found)
-      if (found.length === last) return found
+      found = joined(range, found, last)
+      if (found.offsets.length === last) return found
       endOffset = startAt
     }
   } catch (error) {
@@ -78,8 +93,8 @@ async function searchBackward(
     throw error
   }
   if (endOffset === selection.endOffset) return undefined
-  const rest = await search(source, { ...selection, endOffset }, last - found.length)
-  return rest.hasDamage ? undefined : rest.offsets.concat(found)
+  const rest = await search(source, { ...selection, endOffset }, last)
+  return rest.hasDamage ? undefined : joined(rest, found, last)
 }
 
 /** Finds the last selected offsets in one pass. A record whose offset may be false gets the lowest that it can have. */
@@ -87,15 +102,17 @@ async function search(
   source: RecordSource,
   selection: SourceSelection,
   last: number,
-): Promise<{ readonly offsets: readonly bigint[]; readonly hasDamage: boolean }> {
+): Promise<Found & { readonly hasDamage: boolean }> {
   const own = isWhole(selection) ? last : undefined
   const pass = await source.open({ ...selection, last: own, follow: false, output: undefined })
   const offsets: bigint[] = []
   let hasDamage = false
   let isDoubted = false
+  let stopsAt: bigint | undefined
   try {
     for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
       if (event.kind === 'tail') break
+      if (event.kind === 'note') stopsAt ??= event.stopsAt
       hasDamage ||= event.kind === 'damage'
       const lowest = isDoubted ? offsetAfter(offsets.at(-1)) : undefined
       isDoubted = event.kind === 'doubted'
@@ -111,7 +128,7 @@ async function search(
   } finally {
     pass.close()
   }
-  return { offsets: offsets.slice(-last), hasDamage }
+  return { offsets: offsets.slice(-last), hasDamage, stopsAt }
 }
 
 function offsetAfter(offset: bigint | undefined): bigint {

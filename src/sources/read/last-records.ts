@@ -6,15 +6,14 @@ import { PartitionWalk } from '../scan/partition-walk.ts'
 import { backwardStarts, type ListedLog } from './backward-starts.ts'
 import { isDamage } from './damage.ts'
 import type { Selection } from './record-pass.ts'
-import type { TransactionView } from './transaction-view.ts'
 
 /** Which records count. */
 export interface CountedRecords {
   readonly selection: Selection
   /** Records at or above it do not count. */
   readonly endOffset: bigint
-  /** Absent if aborted records count, too. */
-  readonly transactions: TransactionView | undefined
+  /** Whether the transaction of a batch keeps its records from counting. */
+  readonly isLeftOut: (batch: Batch) => boolean
 }
 
 /** A record that was found by the headers alone. */
@@ -94,7 +93,7 @@ function recordAt(
 function visitCounts(
   walk: PartitionWalk,
   startOffset: bigint,
-  { selection, endOffset, transactions }: CountedRecords,
+  { selection, endOffset, isLeftOut }: CountedRecords,
   visit: (count: number, recordOf: (index: number) => FoundRecord) => boolean,
 ): void {
   const inRange = (offset: bigint): boolean => offset >= startOffset && offset < endOffset
@@ -107,9 +106,9 @@ function visitCounts(
       const gapStart = claim.baseOffset > nextOffset ? nextOffset : undefined
       nextOffset = claim.lastOffset + 1n
       if (batch.isControl && selection.control !== true) continue
-      if (transactions?.isAborted(batch) === true) continue
       const isV2 = batch.magic >= MAGIC_VALUE_V2
       if (isV2 && batch.baseOffset >= endOffset) return
+      if (isLeftOut(batch)) continue
       const offsets = (): bigint[] => offsetsOf(walk.whole(batch)).filter(inRange)
       const isWhole = isV2 && inRange(batch.baseOffset) && inRange(batch.lastOffset)
       const count = isWhole ? (batch.count ?? 0) : offsets().length

@@ -1,4 +1,4 @@
-import { lowest } from '../../base/collections/highest.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
@@ -7,39 +7,57 @@ import type { LogRecord } from '../../records/record.ts'
 import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import type { PartitionWalk, WalkEvent } from '../scan/partition-walk.ts'
 import type { TransactionPart } from '../scan/transaction-tracker.ts'
+import type { CommittedOptions, CommittedRecords, ReadIsolation } from './committed-records.ts'
+import { type LeftOutBatch, leftOutPart } from './left-out.ts'
 import type { RecordFilter } from './filter.ts'
 import { type RecordRange, RecordWindow } from './record-window.ts'
-import { mayHoldSelected, SelectedRecords, wholeCountOf } from './selected-records.ts'
-import type { TimeRange } from './time-range.ts'
-import type { Cut, MadePiece, PieceOutput, ReadRange } from './pieces/cut.ts'
+import {
+  intactCountOf,
+  unfilteredCountOf,
+  mayHoldSelected,
+  SelectedRecords,
+  wholeCountOf,
+} from './selected-records.ts'
+import { hasTimes, type TimeRange } from './time-range.ts'
+import {
+  type Cut,
+  type GuessedBatch,
+  guessesIn,
+  type MadePiece,
+  type PieceOutput,
+  type ReadRange,
+} from './pieces/cut.ts'
 import type { TransactionView } from './transaction-view.ts'
 import type { ChosenOffsets } from './chosen-offsets.ts'
 
 /** After so many bytes without a selected batch, the reader gets a chance to pause. */
 const PASSED_BYTES = 8 * 1024 * 1024
 
-export interface Selection extends TimeRange {
+export interface Selection extends TimeRange, CommittedOptions {
   /** The log start by default. */
   readonly startOffset?: bigint | undefined
   /** Begin this many records before the end. */
   readonly last?: number | undefined
   /** Reading stops below it. */
   readonly endOffset?: bigint | undefined
-  readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
+  /** Without it all records are read, as a repair needs them. A user's read takes it from `isolationOf`. */
+  readonly isolation?: ReadIsolation | undefined
+  /**
+   * Is told of each batch that the default isolation leaves out.
+   * @internal
+   */
+  readonly onLeftOut?: ((batch: LeftOutBatch) => void) | undefined
+  /**
+   * Which batches of the default isolation come as events. With `none` the pass only finds out whether it is refused.
+   * @internal
+   */
+  readonly delivers?: 'left-out' | 'none' | undefined
   /** Control records too. */
   readonly control?: boolean | undefined
   /** After damage include a batch if only its header was false, and one value fits: see {@link PartitionWalkOptions}. */
   readonly corrects?: boolean | undefined
   /** The reader will ask whether batches are committed. The pass then finds that out while it can still list the directory again. */
   readonly asksCommitted?: boolean | undefined
-  /** Reading may continue when the log has grown. */
-  readonly follow?: boolean | undefined
-  /**
-   * The high watermark of a writer in this process, in place of the checkpoint. Nothing from there
-   * on is read, whatever the isolation.
-   * @internal
-   */
-  readonly highWatermark?: (() => bigint) | undefined
   readonly maxDecompressedBytes?: number | undefined
   /** Only records that it accepts. */
   readonly filter?: RecordFilter | undefined
@@ -119,7 +137,13 @@ export type ReadEvent =
   /** Offsets of the selection are proven to be lost. Reading continues. */
   | { readonly kind: 'lost'; readonly error: KafkatsError }
   /** What may be missing from a log, or with `isOfChange` what a broker has done to it during this pass. */
-  | { readonly kind: 'note'; readonly text: string; readonly isOfChange?: true }
+  | {
+      readonly kind: 'note'
+      readonly text: string
+      readonly isOfChange?: true
+      /** The pass does not go beyond this offset, at which a transaction is open. */
+      readonly stopsAt?: bigint
+    }
 
 /** A walk over selected records, on the disk or in a cluster. */
 export interface SourcePass {
@@ -149,6 +173,8 @@ export class RecordPass {
   readonly #selection: Selection
   /** Leaves out what is not committed. */
   readonly #transactions: Transactions | undefined
+  /** Does that for the default isolation. */
+  readonly #committed: CommittedRecords | undefined
   readonly #viewTransactions: () => Transactions
   #viewed: Transactions | undefined
   readonly #range: RecordRange
@@ -156,7 +182,8 @@ export class RecordPass {
   #hasShownTransaction = false
   #namedDoubts = 0
   #cutCount = 0
-  #passed: ReadEvent | undefined
+  /** The event that comes next. */
+  #waiting: ReadEvent | undefined
   #isDone = false
   /** The batch that was read last has reached the end of the selected time. */
   isPastEndTime = false
@@ -167,6 +194,7 @@ export class RecordPass {
     readonly endOffset: bigint | undefined
     readonly selection: Selection
     readonly transactions: Transactions | undefined
+    readonly committed?: CommittedRecords | undefined
     /** Asked once, when it has to be known whether a batch is committed. */
     readonly viewTransactions: () => Transactions
     /** See {@link RecordWindow.usesPool}. */
@@ -177,6 +205,7 @@ export class RecordPass {
     this.#endOffset = params.endOffset
     this.#selection = params.selection
     this.#transactions = params.transactions
+    this.#committed = params.committed
     this.#viewTransactions = params.viewTransactions
     const { startTimestamp, endTimestamp, maxDecompressedBytes, filter, chosen } = params.selection
     this.#range = {
@@ -208,16 +237,17 @@ export class RecordPass {
 
   /** All batches below this offset were passed. */
   get nextOffset(): bigint {
-    return this.#walker.wantedOffset
+    if (this.#waiting?.kind !== 'batch') return this.#walker.wantedOffset
+    return highest(this.#waiting.batch.baseOffset, this.startOffset)
   }
 
   /** What comes next; undefined at the end, after which `follow` allows asking again after {@link refresh}. */
   next(): ReadEvent | undefined {
-    const { follow, highWatermark } = this.#selection
+    const { follow, highWatermark, chosen, onLeftOut, delivers = 'given' } = this.#selection
     const endOffset = this.#endOffset
-    const passed = this.#passed
-    this.#passed = undefined
-    if (passed !== undefined) return passed
+    const waiting = this.#waiting
+    this.#waiting = undefined
+    if (waiting !== undefined) return waiting
     let passedBytes = 0
     while (!this.#isDone) {
       if (passedBytes >= PASSED_BYTES) return { kind: 'passed', bytes: passedBytes }
@@ -225,6 +255,7 @@ export class RecordPass {
       this.#isDone = follow === true && endOffset !== undefined && this.nextOffset >= endOffset
       if (this.#isDone || (highWatermark && this.nextOffset >= highWatermark())) break
       const event = this.#walker.next()
+      if (event?.kind === 'damage') this.#committed?.damaged()
       if (event?.kind !== 'batch') return event?.kind === 'stop' ? this.#cut(passedBytes) : event
       const { batch, claim } = event
       const stable = this.#transactions?.lastStableOffset ?? highWatermark?.()
@@ -242,21 +273,36 @@ export class RecordPass {
       }
       passedBytes += batch.sizeInBytes
       if (!this.#selects(batch)) continue
-      if (batch.isTransactional && !this.#hasShownTransaction) {
-        this.#hasShownTransaction = true
-        if (this.#selection.asksCommitted === true) this.#isCommitted(batch)
+      const verdict = this.#committed?.judge(batch, () => intactCountOf(batch, this.#window) !== 0)
+      const { fate = 'given', notice } = verdict ?? {}
+      if (fate === 'held') {
+        if (follow === true) this.#walker.unread()
+        else this.#isDone = true
+        return notice
       }
-      return {
-        kind: 'batch',
-        batch,
-        segment: event.segment,
-        position: event.position,
-        count: wholeCountOf(batch, this.#range, claim),
-        isCommitted: () => this.#isCommitted(batch),
-        records: () => new SelectedRecords(batch, this.#window),
-      }
+      if (fate === 'left-out' && chosen === undefined)
+        onLeftOut?.(leftOutPart(claim, this.#range, unfilteredCountOf(batch, this.#window)))
+      const selected = fate === delivers ? this.#selected(event) : undefined
+      if (notice !== undefined) this.#waiting = selected
+      if ((notice ?? selected) !== undefined) return notice ?? selected
     }
     return undefined
+  }
+
+  #selected({ batch, claim, segment, position }: WalkEvent & { kind: 'batch' }): SelectedBatch {
+    if (batch.isTransactional && !this.#hasShownTransaction) {
+      this.#hasShownTransaction = true
+      if (this.#selection.asksCommitted === true) this.#isCommitted(batch)
+    }
+    return {
+      kind: 'batch',
+      batch,
+      segment,
+      position,
+      count: wholeCountOf(batch, this.#range, claim),
+      isCommitted: () => this.#isCommitted(batch),
+      records: () => new SelectedRecords(batch, this.#window),
+    }
   }
 
   #cut(passedBytes: number): ReadEvent {
@@ -284,25 +330,36 @@ export class RecordPass {
 
   #skipRange(range: ReadRange): boolean {
     const { transactions, nextOffset, sizeInBytes, hasTransaction } = range
-    for (let at = 0; at < transactions.length; at += 3) {
-      const [producerId, baseOffset] = [transactions[at] ?? 0n, transactions[at + 1] ?? 0n]
-      const batch = { isTransactional: true, isControl: false, producerId, baseOffset }
-      const isAborted = this.#transactions?.isAborted(batch) ?? !this.#isCommitted(batch)
-      if (isAborted !== (transactions[at + 2] === 1n)) return false
-    }
+    const guesses = guessesIn(transactions)
+    if (!guesses.every((it) => this.#isRight(it))) return false
     if (nextOffset > (this.#decidedEnd ?? nextOffset)) return false
     const last = this.#walker.skip(range)
     if (last === undefined) return false
     this.#seeTime(last)
-    this.#passed = { kind: 'passed', bytes: sizeInBytes, hasTransaction }
+    for (const guess of guesses) if (guess.isAborted) this.#leaveOut(guess)
+    this.#waiting = { kind: 'passed', bytes: sizeInBytes, hasTransaction }
     // The workers use the cores already.
     this.#window.usesPool = false
     return true
   }
 
+  #isRight(guess: GuessedBatch): boolean {
+    if (this.#committed !== undefined)
+      return this.#committed.certainOutcomeOf(guess) === (guess.isAborted ? 'aborted' : 'committed')
+    return guess.isAborted === (this.#transactions?.isAborted(guess) ?? !this.#isCommitted(guess))
+  }
+
+  #leaveOut(guess: GuessedBatch): void {
+    const range = this.#range
+    if (range.chosen !== undefined) return
+    const isWhole =
+      range.filter === undefined && !hasTimes(range) && guess.baseOffset >= range.startOffset
+    this.#selection.onLeftOut?.(leftOutPart(guess, range, isWhole ? guess.count : undefined))
+  }
+
   /** See {@link SourcePass.nextWindow}. */
   nextWindow(): RecordWindow | undefined {
-    if (this.#isDone) return undefined
+    if (this.#isDone || this.#selection.delivers !== undefined) return undefined
     const stable = Number(
       this.#transactions?.lastStableOffset ?? this.#selection.highWatermark?.() ?? Infinity,
     )
@@ -313,7 +370,11 @@ export class RecordPass {
 
   readonly #take = (batch: RecordBatch): boolean => {
     if (batch.isTransactional && !this.#hasShownTransaction) return false
-    return !this.#selects(batch) || this.#window.add(batch, true)
+    if (!this.#selects(batch)) return true
+    // What is left out is counted only if the reader goes on after the window.
+    if (this.#committed !== undefined && this.#committed.certainOutcomeOf(batch) !== 'committed')
+      return false
+    return this.#window.add(batch, true)
   }
 
   /** Whether the next batch may hold selected records. */
@@ -328,7 +389,7 @@ export class RecordPass {
   }
 
   #isCommitted(batch: TransactionPart): boolean {
-    if (!batch.isTransactional || this.#transactions !== undefined) return true
+    if (!batch.isTransactional || (this.#transactions ?? this.#committed) !== undefined) return true
     this.#viewed ??= this.#viewTransactions()
     return this.#viewed.isCommitted(batch)
   }
@@ -358,11 +419,13 @@ export class RecordPass {
   /** Sees what was appended. @param highWatermark of the log directory, if it has one */
   refresh(highWatermark?: bigint): void {
     this.#transactions?.refresh(this.#selection.highWatermark?.() ?? highWatermark)
+    this.#committed?.refresh()
   }
 
   close(): void {
     this.#walker.close()
     this.#transactions?.close()
+    this.#committed?.close()
     this.#viewed?.close()
   }
 }

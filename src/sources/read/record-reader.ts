@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
@@ -18,6 +19,7 @@ import {
 } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
 import type { ProducersAt } from '../outcomes/transaction-outcomes.ts'
+import type { OngoingTransaction } from '../scan/open-transactions.ts'
 import { type FalseNames, falseNames, withRightNames } from '../scan/false-names.ts'
 import {
   PartitionWalk,
@@ -25,6 +27,9 @@ import {
   readOnlyContext,
 } from '../scan/partition-walk.ts'
 import { backwardStarts, type ListedLog } from './backward-starts.ts'
+import { CommittedRecords, type ReadPlace } from './committed-records.ts'
+import { type LookaheadOptions, TransactionLookahead } from './transaction-lookahead.ts'
+import type { Batch } from '../../records/batch.ts'
 import { IndexedAborts } from './indexed-aborts.ts'
 import { startOfLastRecords } from './last-records.ts'
 import { RecordPass, type Selection } from './record-pass.ts'
@@ -41,6 +46,7 @@ export interface RecordReaderOptions {
   readonly isChosen?: LogPlace['isChosen']
   /** Those of the log that the one segment belongs to, if several readers share them. */
   readonly transactions?: (() => TransactionView) | undefined
+  readonly lookahead?: (() => TransactionLookahead) | undefined
   /** From `log-start-offset-checkpoint`; the first segment's base by default. */
   readonly logStartOffset?: bigint | undefined
   /** From `replication-offset-checkpoint`; the log end by default. */
@@ -179,8 +185,9 @@ export class RecordReader {
    * Begins to read. Close what it returns.
    *
    * Throws OffsetOutOfRangeError for a start outside log start .. log end.
+   * @param place the default isolation needs it
    */
-  read(selection: Selection = {}): RecordPass {
+  read(selection: Selection = {}, place?: ReadPlace): RecordPass {
     const { logStartOffset, logEndOffset } = this
     const { startTimestamp } = selection
     const startOffset = this.mayBeInDamagedEnd(selection.startOffset)
@@ -197,16 +204,18 @@ export class RecordReader {
     const viewTransactions = (): TransactionView =>
       this.#options.transactions?.() ?? this.viewTransactions(start, selection)
     const transactions = selection.isolation === 'read_committed' ? viewTransactions() : undefined
-    try {
-      if (selection.last !== undefined) start = this.#startOfLast(selection, transactions)
-    } catch (error) {
-      transactions?.close()
-      throw error
+    let committed: CommittedRecords | undefined
+    if (selection.isolation === 'default') {
+      assert(place !== undefined)
+      const lookahead = this.#options.lookahead?.() ?? this.lookAhead(follow)
+      committed = new CommittedRecords(lookahead, place, selection)
     }
     // Without it reading would run after a writer for ever.
     const isOpen = follow || selection.corrects === true // the log end may be what is damaged
     const endOffset = smallest(selection.endOffset, isOpen ? undefined : logEndOffset)
     try {
+      if (selection.last !== undefined)
+        start = this.#startOfLast(selection, transactions, committed)
       return new RecordPass({
         walker: new PartitionWalk(this.#context, {
           ...this.#rangeFrom(start),
@@ -221,11 +230,13 @@ export class RecordReader {
         endOffset,
         selection,
         transactions,
+        committed,
         viewTransactions,
         usesPool: true,
       })
     } catch (error) {
       transactions?.close()
+      committed?.close()
       throw error
     }
   }
@@ -247,27 +258,64 @@ export class RecordReader {
     })
   }
 
-  #startOfLast(selection: Selection, transactions: TransactionView | undefined): bigint {
-    const stable = transactions?.lastStableOffset
-    const endOffset = lowest(
-      this.logEndOffset,
-      selection.endOffset,
-      selection.highWatermark?.(),
-      stable,
+  #startOfLast(
+    selection: Selection,
+    transactions: TransactionView | undefined,
+    committed: CommittedRecords | undefined,
+  ): bigint {
+    let end = lowest(this.logEndOffset, selection.endOffset, selection.highWatermark?.())
+    const isLeftOut = (batch: Batch): boolean => {
+      const fate = committed?.fateFor(batch) ?? 'given'
+      if (fate === 'held') end = lowest(end, batch.baseOffset)
+      return fate !== 'given' || transactions?.isAborted(batch) === true
+    }
+    for (;;) {
+      const endOffset = lowest(end, transactions?.lastStableOffset)
+      const start = startOfLastRecords(this.#listed(), { selection, endOffset, isLeftOut })
+      // Counting may have met an open transaction, or batches that contradict the snapshot with which the view began.
+      if (endOffset === lowest(end, transactions?.lastStableOffset)) return start
+    }
+  }
+
+  /** Segments below this offset take requests, so they are not walked twice: their transaction indexes are believed. */
+  get #remoteEnd(): bigint {
+    return (
+      this.#remotePart?.localLogStartOffset ??
+      (this.#context.fs.mounts?.isOverNetwork(this.dir) === true ? this.highWatermark : 0n)
     )
-    const start = startOfLastRecords(this.#listed(), { selection, endOffset, transactions })
-    // Counting may have led the view to batches that contradict the snapshot with which it began.
-    return transactions?.lastStableOffset === stable
-      ? start
-      : this.#startOfLast(selection, transactions)
+  }
+
+  /** Decides each transaction when it is asked for it. Close it. */
+  lookAhead(follow = false): TransactionLookahead {
+    return this.#lookAhead(follow, (from) => {
+      const start = from < this.#remoteEnd ? this.#newestSnapshot(this.#remoteEnd) : undefined
+      if (start === undefined || start.from <= from) return { start: { from, producers: [] } }
+      return { start, before: new IndexedAborts(this.#context, start.from) }
+    })
+  }
+
+  /** The transactions that have records up to an offset, and were committed after it. */
+  committedAcross(offset: bigint): OngoingTransaction[] {
+    const start = this.#newestSnapshot(offset)
+    const lookahead = this.#lookAhead(false, () => ({ start }))
+    try {
+      return lookahead.openAfter(offset).filter(({ producerId }) => {
+        const batch = { isTransactional: true, isControl: false, producerId, baseOffset: offset }
+        return lookahead.outcomeOf(batch) === 'committed'
+      })
+    } finally {
+      lookahead.close()
+    }
+  }
+
+  #lookAhead(follow: boolean, startFor: LookaheadOptions['startFor']): TransactionLookahead {
+    const { node, isChosen } = this.#options
+    return new TransactionLookahead({ context: this.#context, node, isChosen, follow, startFor })
   }
 
   /** Decides the transactions from an offset on. Close it. */
   viewTransactions(startOffset: bigint, { last, follow = false }: Selection = {}): TransactionView {
-    // Segments that take requests are not walked twice: their transaction indexes are believed.
-    const remoteEnd =
-      this.#remotePart?.localLogStartOffset ??
-      (this.#context.fs.mounts?.isOverNetwork(this.dir) === true ? this.highWatermark : 0n)
+    const remoteEnd = this.#remoteEnd
     const isFromEnd = last !== undefined && remoteEnd === 0n
     const start = this.#newestSnapshot(
       isFromEnd ? this.highWatermark : highest(remoteEnd, startOffset),

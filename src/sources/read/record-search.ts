@@ -1,6 +1,7 @@
 import { decoderOfTopic, type InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import type { Source } from '../locate/source.ts'
 import { yieldToEventLoop } from '../operation.ts'
+import { LeftOutRecords, requireDecided } from './left-out-passes.ts'
 import { addedFolders } from './added-folders.ts'
 import { countRecords } from './count.ts'
 import type { Decoding } from './decoding.ts'
@@ -15,6 +16,7 @@ import {
   type OpenedRecords,
   type RecordSource,
   sourcesOf,
+  type SourceSelection,
   type SourcesWrapper,
 } from './record-source.ts'
 
@@ -41,14 +43,17 @@ export class RecordSearch {
   readonly #options: SearchOptions
   #pieces: Pieces | undefined
   #settled: Promise<void> | undefined
+  readonly #leftOut: LeftOutRecords
 
   constructor(options: SearchOptions) {
     this.#options = options
+    this.#leftOut = new LeftOutRecords(options)
   }
 
   /** Opens the selected records in the files of a source. Large logs are read in pieces, on several threads. */
   async openFiles(source: Source, workers: PiecePoolOptions): Promise<OpenedRecords> {
     const sources = sourcesOf(source)
+    await this.#requireDecided(sources)
     if (source.allowsThreads && this.#mayReadMuch(sources)) {
       const { Pieces } = await import('./pieces/pieces.ts')
       const { endOffset } = this.#options.selection
@@ -57,6 +62,26 @@ export class RecordSearch {
     const mayGrow = this.#options.selection.follow === true && source.topics?.isSeveral === true
     const changes = mayGrow && source.isList ? addedFolders(source) : undefined
     return this.open({ sources, changes, close: async () => this.#pieces?.close() })
+  }
+
+  /** A read prints what it can, and an export of a few records is refused only if it comes upon an undecided one. */
+  async #requireDecided(stored: readonly RecordSource[]): Promise<void> {
+    const { printedWith, selection, maxRecords = Infinity, maxTotal = Infinity } = this.#options
+    const most = Math.min(selection.last ?? Infinity, maxRecords, maxTotal)
+    if (printedWith !== undefined || most < Infinity) return
+    await requireDecided(stored, this.#quietSelection, (parts) => this.#filtered(parts))
+  }
+
+  /** Its filter is a new one, so that a further pass adds nothing to the findings of the search. */
+  get #quietSelection(): SourceSelection {
+    const { selection } = this.#options
+    return { ...selection, filter: selection.filter && new RecordFilter(selection.filter.options) }
+  }
+
+  #filtered(stored: readonly RecordSource[]): readonly RecordSource[] {
+    const { selection, decoding } = this.#options
+    if (selection.filter === undefined) return stored
+    return decoding.decoded(stored).map((it) => filteredSource(it, this.#formOf(it)))
   }
 
   /** The answer must not depend on the threads, because Parquet's row groups end where pieces do. */
@@ -105,7 +130,8 @@ export class RecordSearch {
     const filtered = (all: readonly RecordSource[], before?: () => Promise<void>): RecordSource[] =>
       all.map((source) => filteredSource(source, this.#formOf(source), before))
 
-    const watched = options.watched?.(partitions) ?? partitions
+    const counted = partitions.map((it) => this.#leftOut.watched(it))
+    const watched = options.watched?.(counted) ?? counted
     const stored = searched(hinted(watched))
     const latest = (): readonly RecordSource[] => {
       // A search for keys may end with its first pass, which then has to give the hint.
@@ -123,9 +149,10 @@ export class RecordSearch {
   }
 
   /** Issues the final notes, such as that no record had a field. They would mislead after a search that has failed. */
-  noteFindings(): void {
+  async noteFindings(): Promise<void> {
     const { selection, onNote } = this.#options
     selection.filter?.noteFindings((text) => onNote(text, false))
+    await this.#leftOut.note((stored) => this.#filtered(stored), this.#quietSelection)
   }
 }
 

@@ -2,6 +2,7 @@ import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { LogRecord } from '../../records/record.ts'
+import { isDamage } from './damage.ts'
 import { type NextView, viewsOfRecords } from './record-view.ts'
 import { type RecordRange, RecordWindow } from './record-window.ts'
 import { isInTime, isWhollyInTime, mayBeInTime, type TimeRange } from './time-range.ts'
@@ -72,6 +73,32 @@ export class SelectedRecords implements Iterable<LogRecord> {
     const cursor = batch.cursor({ payload })
     while (cursor.next());
     return batch.records({ payload: cursor.payload })
+  }
+}
+
+/** Throws what decoding the records throws. */
+export function countOf(records: Iterable<LogRecord>): number {
+  const window = windowOf(records)
+  if (window !== undefined) return window.count(Infinity)
+  const iterator = records[Symbol.iterator]()
+  let count = 0
+  while (iterator.next().done !== true) count++
+  return count
+}
+
+/** The number of selected records in a batch that is not read; undefined if they are damaged, or a filter would have to see them. */
+export function unfilteredCountOf(batch: Batch, window: RecordWindow): number | undefined {
+  if (window.range.filter !== undefined) return undefined
+  return wholeCountOf(batch, window.range) ?? intactCountOf(batch, window)
+}
+
+/** The number of selected records in a batch; undefined if they are damaged. */
+export function intactCountOf(batch: Batch, window: RecordWindow): number | undefined {
+  try {
+    return countOf(new SelectedRecords(batch, window))
+  } catch (error) {
+    if (isDamage(error)) return undefined
+    throw error
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Batch } from '../../../records/batch.ts'
 import type { LogPosition, WalkedFile, WalkedRange } from '../../scan/walked-range.ts'
 import type { ReadEvent } from '../record-pass.ts'
-import type { ReadRange } from './cut.ts'
+import { GUESS_LENGTH, type ReadRange } from './cut.ts'
 import { giveUp } from './job.ts'
 
 /** It bounds the memory for a piece that is a whole partition. */
@@ -41,8 +41,9 @@ export class BatchMarks {
   add(batch: Batch, at: LogPosition, nextOffset: number, isAborted: boolean | undefined): void {
     const transactions = this.#transactions
     if (isAborted !== undefined) {
-      if (transactions.length === 3 * MAX_TRANSACTIONAL_BATCHES) giveUp()
-      transactions.push(batch.producerId, batch.baseOffset, isAborted ? 1n : 0n)
+      if (transactions.length === GUESS_LENGTH * MAX_TRANSACTIONAL_BATCHES) giveUp()
+      const { producerId, baseOffset, lastOffset, count = 0 } = batch
+      transactions.push(producerId, baseOffset, lastOffset, BigInt(count), isAborted ? 1n : 0n)
     }
     const bytes = (this.#last?.bytes ?? 0) + batch.sizeInBytes
     this.#last = { at, crc: batch.crc, nextOffset, bytes, transactionsLength: transactions.length }

@@ -116,7 +116,7 @@ export class PieceReader {
   }
 
   #open(selection: Selection, marks: BatchMarks): SourcePass {
-    const isCommittedOnly = selection.isolation === 'read_committed'
+    const isCommittedOnly = (selection.isolation ?? 'read_uncommitted') !== 'read_uncommitted'
     this.#needsOutcomes = isCommittedOnly || selection.asksCommitted === true
     this.#maxBatchBytes = selection.maxDecompressedBytes ?? MAX_BATCH_BYTES
     const pass = new RecordPass({

@@ -1,0 +1,114 @@
+/** The further passes that the default isolation needs before and after a read. */
+import { isDataError } from '../../base/machine-failure.ts'
+import { yieldToEventLoop } from '../operation.ts'
+import { mayBePart } from './committed-records.ts'
+import { countRecords } from './count.ts'
+import { type LeftOutBatch, LeftOutBatches, leftOutText } from './left-out.ts'
+import {
+  derivedSource,
+  type RecordSource,
+  type SourceSelection,
+  type SourcesWrapper,
+} from './record-source.ts'
+
+interface LeftOutOptions {
+  readonly selection: SourceSelection
+  readonly onNote: (text: string, isDamage: boolean) => void
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Gives the one note on the selected records that the passes of a search have left out. */
+export class LeftOutRecords {
+  readonly #options: LeftOutOptions
+  /** By stored partition. */
+  readonly #batches = new Map<RecordSource, LeftOutBatches>()
+  #isNoted = false
+
+  constructor(options: LeftOutOptions) {
+    this.#options = options
+  }
+
+  /** The same stored partition, whose passes report here. */
+  watched(stored: RecordSource): RecordSource {
+    const { isolation, follow, filter } = this.#options.selection
+    if (isolation !== 'default') return stored
+    const batches = new LeftOutBatches()
+    this.#batches.set(stored, batches)
+    const onLeftOut = (batch: LeftOutBatch): void => {
+      // A reader that follows has no end at which it could be told a number.
+      if (follow === true) this.#tell(undefined)
+      // A stored pass does not see the part of a filter that needs a decoder.
+      else batches.add(filter === undefined ? batch : { ...batch, count: undefined })
+    }
+    return derivedSource(stored, {
+      open: (own) => stored.open(own.isolation === 'default' ? { ...own, onLeftOut } : own),
+    })
+  }
+
+  /**
+   * Call it after the search. Where headers cannot tell which records match, it reads those batches again.
+   * @param filtered decodes and filters stored partitions
+   */
+  async note(filtered: SourcesWrapper, selection: SourceSelection): Promise<void> {
+    const { signal } = this.#options
+    let total = 0
+    try {
+      for (const [stored, { count, spans }] of this.#batches) {
+        total += count ?? 0
+        if (count !== undefined) continue
+        const sources = filtered([stored])
+        for (const { from: startAt, to: endOffset } of spans) {
+          const span = { startAt, endOffset, last: undefined, delivers: 'left-out' } as const
+          total += await countQuietly(sources, { ...selection, ...span }, signal)
+        }
+      }
+    } catch (error) {
+      // The result is complete, whatever keeps the other records from being counted.
+      if (!isDataError(error)) throw error
+      return this.#tell(undefined)
+    }
+    if (total > 0 && signal?.aborted !== true) this.#tell(total)
+  }
+
+  #tell(count: number | undefined): void {
+    if (!this.#isNoted) this.#options.onNote(leftOutText(count), false)
+    this.#isNoted = true
+  }
+}
+
+/**
+ * Throws InvalidArgumentError for selected records whose markers may be in files that were not given. A pass does that too, but only
+ * when it gets there. Files in S3 are left to the pass, because they would be fetched twice.
+ */
+export async function requireDecided(
+  stored: readonly RecordSource[],
+  selection: SourceSelection,
+  filtered: SourcesWrapper = (all) => all,
+): Promise<void> {
+  if (selection.isolation !== 'default') return
+  const parts = stored.filter(
+    ({ folder }) =>
+      folder !== undefined &&
+      folder.fs.mounts?.isOverNetwork(folder.dir) !== true &&
+      mayBePart(folder),
+  )
+  if (parts.length > 0) await countQuietly(filtered(parts), { ...selection, delivers: 'none' })
+}
+
+/** Damage is left to the read itself. */
+function countQuietly(
+  sources: readonly RecordSource[],
+  selection: SourceSelection,
+  signal?: AbortSignal,
+): Promise<number> {
+  return countRecords(sources, {
+    selection,
+    maxRecords: Infinity,
+    maxTotal: Infinity,
+    signal,
+    yieldToEventLoop,
+    skipDamaged: selection.corrects === true,
+    onNote: () => undefined,
+    onError: () => undefined,
+  })
+}
