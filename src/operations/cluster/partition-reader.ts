@@ -2,12 +2,11 @@ import { CorruptBatchError } from '../../base/errors.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../../sources/read/record-pass.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
 import { stopNote } from '../../sources/read/committed-records.ts'
-import { leftOutPart } from '../../sources/read/left-out.ts'
 import { RecordWindow } from '../../sources/read/record-window.ts'
 import {
   mayHoldSelected,
   SelectedRecords,
-  unfilteredCountOf,
+  QuietCounter,
   wholeCountOf,
 } from '../../sources/read/selected-records.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -26,6 +25,7 @@ export class PartitionReader implements SourcePass {
   readonly #batches: BatchFetcher
   readonly #selection: SourceSelection
   #window: RecordWindow
+  readonly #counter: QuietCounter
   #hasShownTransaction = false
   #skipped: ReadEvent | undefined
   #isDone = false
@@ -41,6 +41,7 @@ export class PartitionReader implements SourcePass {
       { ...selection, ...batches.range, onEnd: () => (this.#isDone = true) },
       this.#isCommitted,
     )
+    this.#counter = new QuietCounter(this.#window.range)
   }
 
   /** A broker names aborted transactions only to those who leave them out. */
@@ -103,10 +104,8 @@ export class PartitionReader implements SourcePass {
     const { batch, isAborted, error } = found
     if (error !== undefined) return this.#damage(batch, error)
     if (!mayHoldSelected(batch, this.#selection)) return undefined
-    const { onLeftOut, chosen, delivers = 'given' } = this.#selection
-    const window = this.#window
-    if (isAborted && chosen === undefined)
-      onLeftOut?.(leftOutPart(batch, window.range, unfilteredCountOf(batch, window)))
+    const { onLeftOut, delivers = 'given' } = this.#selection
+    if (isAborted) this.#counter.leaveOut(batch, onLeftOut)
     if (delivers !== (isAborted ? 'left-out' : 'given')) return undefined
     try {
       batch.ensureValid()

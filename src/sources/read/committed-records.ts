@@ -8,7 +8,7 @@ import { isRepairBackup } from '../locate/repair-backup.ts'
 import { logBytesOf, type PartitionPath } from '../locate/resolve-path.ts'
 import { doubtText } from '../outcomes/lost-marker.ts'
 import type { TransactionPart } from '../scan/transaction-tracker.ts'
-import type { Outcome, TransactionLookahead } from './transaction-lookahead.ts'
+import type { TransactionLookahead } from './transaction-lookahead.ts'
 
 /** `default` is decided here. The other two have the meaning that they have for Kafka's consumer. */
 export type ReadIsolation = 'default' | 'read_uncommitted' | 'read_committed'
@@ -24,6 +24,8 @@ export interface CommittedOptions {
   readonly follow?: boolean | undefined
   /** With the default isolation, records whose markers may be in other files come with a note, and are not refused. */
   readonly showsUndecided?: boolean | undefined
+  /** Whether another process writes to the log, if the caller has found that out. */
+  readonly hasWriter?: boolean | undefined
   /**
    * The high watermark of a writer in this process, in place of the checkpoint. Nothing from there
    * on is read, whatever the isolation.
@@ -84,11 +86,12 @@ export class CommittedRecords {
     this.#selection = selection
   }
 
-  /** The outcome of a batch, if nothing is in doubt. Records outside of transactions count as committed. */
-  certainOutcomeOf(batch: TransactionPart): Outcome | undefined {
-    if (!batch.isTransactional || batch.isControl) return 'committed'
-    const outcome = this.#lookahead.outcomeOf(batch)
-    return this.#lookahead.doubtOf(batch) === undefined ? outcome : undefined
+  /** The fate of a batch that is given or left out without a notice; undefined if it needs {@link judge}. */
+  plainFateOf(batch: TransactionPart): 'given' | 'left-out' | undefined {
+    if (!batch.isTransactional || batch.isControl) return 'given'
+    const fate = this.#fateOf(batch)
+    const isPlain = fate !== 'held' && fate !== 'undecided'
+    return isPlain && this.#lookahead.doubtOf(batch) === undefined ? fate : undefined
   }
 
   /** What {@link judge} would do with a batch, unless it refuses it. */
@@ -149,10 +152,10 @@ export class CommittedRecords {
   }
 
   #judgeOpen(): 'undecided' | 'running' | 'abandoned' {
-    const { follow, highWatermark } = this.#selection
+    const { follow, highWatermark, hasWriter } = this.#selection
     // The writer in this process keeps all others out, and ends no transaction itself.
     if (highWatermark !== undefined) return 'abandoned'
-    if (follow === true || this.#place.isBeingWritten()) return 'running'
+    if (follow === true || (hasWriter ?? this.#place.isBeingWritten())) return 'running'
     return this.#place.mayBePart() ? 'undecided' : 'abandoned'
   }
 

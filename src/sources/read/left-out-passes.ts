@@ -15,6 +15,8 @@ interface LeftOutOptions {
   readonly selection: SourceSelection
   readonly onNote: (text: string, isDamage: boolean) => void
   readonly signal?: AbortSignal | undefined
+  readonly maxRecords?: number
+  readonly maxTotal?: number
 }
 
 /** Gives the one note on the selected records that the passes of a search have left out. */
@@ -32,21 +34,27 @@ export class LeftOutRecords {
   watched(stored: RecordSource): RecordSource {
     const { isolation, follow, filter } = this.#options.selection
     if (isolation !== 'default') return stored
+    const { maxRecords = Infinity, maxTotal = Infinity } = this.#options
+    const mayEndEarly = Math.min(maxRecords, maxTotal) < Infinity
     const batches = new LeftOutBatches()
     this.#batches.set(stored, batches)
-    const onLeftOut = (batch: LeftOutBatch): void => {
-      // A reader that follows has no end at which it could be told a number.
-      if (follow === true) this.#tell(undefined)
-      // A stored pass does not see the part of a filter that needs a decoder.
-      else batches.add(filter === undefined ? batch : { ...batch, count: undefined })
-    }
     return derivedSource(stored, {
-      open: (own) => stored.open(own.isolation === 'default' ? { ...own, onLeftOut } : own),
+      open: (own) => {
+        if (own.isolation !== 'default') return stored.open(own)
+        // A pass does not get the part of a filter that needs a decoder, or the latest records.
+        const isExact = own.filter?.options === filter?.options
+        const onLeftOut = (batch: LeftOutBatch): void => {
+          // A reader that follows has no end at which it could be told a number.
+          if (follow === true) this.#tell(undefined)
+          else batches.add(isExact ? batch : { ...batch, count: undefined })
+        }
+        return stored.open({ ...own, onLeftOut, mayEndEarly })
+      },
     })
   }
 
   /**
-   * Call it after the search. Where headers cannot tell which records match, it reads those batches again.
+   * Call it after the search. Where the passes could not tell which records match, it reads those batches again.
    * @param filtered decodes and filters stored partitions
    */
   async note(filtered: SourcesWrapper, selection: SourceSelection): Promise<void> {
@@ -93,6 +101,23 @@ export async function requireDecided(
       mayBePart(folder),
   )
   if (parts.length > 0) await countQuietly(filtered(parts), { ...selection, delivers: 'none' })
+}
+
+/**
+ * The sources of a command that takes all their committed records, and may lock their log directory to write there. So this finds out
+ * beforehand whether another writer is at work. Throws as {@link requireDecided}.
+ */
+export async function committedSources(
+  stored: readonly RecordSource[],
+  corrects: boolean,
+): Promise<readonly RecordSource[]> {
+  await requireDecided(stored, { isolation: 'default', corrects })
+  return stored.map((source) => {
+    const hasWriter = source.isBeingWritten()
+    return derivedSource(source, {
+      open: (selection) => source.open({ ...selection, isolation: 'default', hasWriter }),
+    })
+  })
 }
 
 /** Damage is left to the read itself. */

@@ -1,5 +1,5 @@
 /** Counts the selected records that the default isolation leaves out, so that a search does not mislead. */
-import { highest, lowest } from '../../base/collections/highest.ts'
+import { highest } from '../../base/collections/highest.ts'
 import type { OffsetSpan } from '../locate/losses/missing-offsets.ts'
 
 /** Each span takes a pass of its own if its records are counted, and a longer one reads more in vain. */
@@ -7,7 +7,7 @@ const MAX_SPANS = 128
 
 /** The selected offsets of a batch that was left out. */
 export interface LeftOutBatch extends OffsetSpan {
-  /** Of its selected records; undefined if only a filter or the records can tell. */
+  /** Of its selected records; undefined if they have to be counted later. */
   readonly count: number | undefined
 }
 
@@ -40,16 +40,6 @@ export class LeftOutBatches {
     }
     return joined
   }
-}
-
-/** The part of a batch that lies in a range. */
-export function leftOutPart(
-  { baseOffset, lastOffset }: { readonly baseOffset: bigint; readonly lastOffset: bigint },
-  range: { readonly startOffset: bigint; readonly endOffset?: bigint | undefined },
-  count: number | undefined,
-): LeftOutBatch {
-  const from = highest(baseOffset, range.startOffset)
-  return { from, to: lowest(lastOffset + 1n, range.endOffset), count }
 }
 
 /** @param count undefined if it is unknown */

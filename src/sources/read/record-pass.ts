@@ -8,25 +8,12 @@ import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import type { PartitionWalk, WalkEvent } from '../scan/partition-walk.ts'
 import type { TransactionPart } from '../scan/transaction-tracker.ts'
 import type { CommittedOptions, CommittedRecords, ReadIsolation } from './committed-records.ts'
-import { type LeftOutBatch, leftOutPart } from './left-out.ts'
+import type { LeftOutBatch } from './left-out.ts'
 import type { RecordFilter } from './filter.ts'
 import { type RecordRange, RecordWindow } from './record-window.ts'
-import {
-  intactCountOf,
-  unfilteredCountOf,
-  mayHoldSelected,
-  SelectedRecords,
-  wholeCountOf,
-} from './selected-records.ts'
-import { hasTimes, type TimeRange } from './time-range.ts'
-import {
-  type Cut,
-  type GuessedBatch,
-  guessesIn,
-  type MadePiece,
-  type PieceOutput,
-  type ReadRange,
-} from './pieces/cut.ts'
+import { QuietCounter, mayHoldSelected, SelectedRecords, wholeCountOf } from './selected-records.ts'
+import type { TimeRange } from './time-range.ts'
+import type { Cut, MadePiece, PieceOutput, ReadRange } from './pieces/cut.ts'
 import type { TransactionView } from './transaction-view.ts'
 import type { ChosenOffsets } from './chosen-offsets.ts'
 
@@ -47,6 +34,11 @@ export interface Selection extends TimeRange, CommittedOptions {
    * @internal
    */
   readonly onLeftOut?: ((batch: LeftOutBatch) => void) | undefined
+  /**
+   * The reader may stop within a window, so a window ends before a batch that is left out, which then is not counted.
+   * @internal
+   */
+  readonly mayEndEarly?: boolean | undefined
   /**
    * Which batches of the default isolation come as events. With `none` the pass only finds out whether it is refused.
    * @internal
@@ -179,6 +171,7 @@ export class RecordPass {
   #viewed: Transactions | undefined
   readonly #range: RecordRange
   readonly #window: RecordWindow
+  readonly #counter: QuietCounter
   #hasShownTransaction = false
   #namedDoubts = 0
   #cutCount = 0
@@ -226,6 +219,7 @@ export class RecordPass {
         baseOffset: BigInt(offset),
       }),
     )
+    this.#counter = new QuietCounter(this.#range)
     this.#window.usesPool = params.usesPool
     if (params.selection.hasCuts === true) this.#walker.stopAt(this.#walker.at)
   }
@@ -243,7 +237,7 @@ export class RecordPass {
 
   /** What comes next; undefined at the end, after which `follow` allows asking again after {@link refresh}. */
   next(): ReadEvent | undefined {
-    const { follow, highWatermark, chosen, onLeftOut, delivers = 'given' } = this.#selection
+    const { follow, highWatermark, onLeftOut, delivers = 'given' } = this.#selection
     const endOffset = this.#endOffset
     const waiting = this.#waiting
     this.#waiting = undefined
@@ -273,15 +267,14 @@ export class RecordPass {
       }
       passedBytes += batch.sizeInBytes
       if (!this.#selects(batch)) continue
-      const verdict = this.#committed?.judge(batch, () => intactCountOf(batch, this.#window) !== 0)
+      const verdict = this.#committed?.judge(batch, () => this.#counter.countOf(batch) !== 0)
       const { fate = 'given', notice } = verdict ?? {}
       if (fate === 'held') {
         if (follow === true) this.#walker.unread()
         else this.#isDone = true
         return notice
       }
-      if (fate === 'left-out' && chosen === undefined)
-        onLeftOut?.(leftOutPart(claim, this.#range, unfilteredCountOf(batch, this.#window)))
+      if (fate === 'left-out') this.#counter.leaveOut(batch, onLeftOut)
       const selected = fate === delivers ? this.#selected(event) : undefined
       if (notice !== undefined) this.#waiting = selected
       if ((notice ?? selected) !== undefined) return notice ?? selected
@@ -330,31 +323,26 @@ export class RecordPass {
 
   #skipRange(range: ReadRange): boolean {
     const { transactions, nextOffset, sizeInBytes, hasTransaction } = range
-    const guesses = guessesIn(transactions)
-    if (!guesses.every((it) => this.#isRight(it))) return false
+    for (let at = 0; at < transactions.length; at += 3) {
+      const [producerId, baseOffset] = [transactions[at] ?? 0n, transactions[at + 1] ?? 0n]
+      const batch = { isTransactional: true, isControl: false, producerId, baseOffset }
+      if (!this.#isRightGuess(batch, transactions[at + 2] === 1n)) return false
+    }
     if (nextOffset > (this.#decidedEnd ?? nextOffset)) return false
     const last = this.#walker.skip(range)
     if (last === undefined) return false
     this.#seeTime(last)
-    for (const guess of guesses) if (guess.isAborted) this.#leaveOut(guess)
+    for (const batch of range.leftOut) this.#selection.onLeftOut?.(batch)
     this.#waiting = { kind: 'passed', bytes: sizeInBytes, hasTransaction }
     // The workers use the cores already.
     this.#window.usesPool = false
     return true
   }
 
-  #isRight(guess: GuessedBatch): boolean {
+  #isRightGuess(batch: TransactionPart, isAborted: boolean): boolean {
     if (this.#committed !== undefined)
-      return this.#committed.certainOutcomeOf(guess) === (guess.isAborted ? 'aborted' : 'committed')
-    return guess.isAborted === (this.#transactions?.isAborted(guess) ?? !this.#isCommitted(guess))
-  }
-
-  #leaveOut(guess: GuessedBatch): void {
-    const range = this.#range
-    if (range.chosen !== undefined) return
-    const isWhole =
-      range.filter === undefined && !hasTimes(range) && guess.baseOffset >= range.startOffset
-    this.#selection.onLeftOut?.(leftOutPart(guess, range, isWhole ? guess.count : undefined))
+      return this.#committed.plainFateOf(batch) === (isAborted ? 'left-out' : 'given')
+    return isAborted === (this.#transactions?.isAborted(batch) ?? !this.#isCommitted(batch))
   }
 
   /** See {@link SourcePass.nextWindow}. */
@@ -371,16 +359,20 @@ export class RecordPass {
   readonly #take = (batch: RecordBatch): boolean => {
     if (batch.isTransactional && !this.#hasShownTransaction) return false
     if (!this.#selects(batch)) return true
-    // What is left out is counted only if the reader goes on after the window.
-    if (this.#committed !== undefined && this.#committed.certainOutcomeOf(batch) !== 'committed')
-      return false
-    return this.#window.add(batch, true)
+    const fate = this.#committed === undefined ? 'given' : this.#committed.plainFateOf(batch)
+    if (fate === 'given') return this.#window.add(batch, true)
+    if (fate === undefined || this.#selection.mayEndEarly === true) return false
+    this.#counter.leaveOut(batch, this.#selection.onLeftOut)
+    return true
   }
 
   /** Whether the next batch may hold selected records. */
   #selects(batch: Batch): boolean {
     this.#seeTime(batch)
-    return mayHoldSelected(batch, this.#selection) && this.#transactions?.isAborted(batch) !== true
+    if (!mayHoldSelected(batch, this.#selection)) return false
+    if (this.#transactions?.isAborted(batch) !== true) return true
+    this.#counter.leaveOut(batch, this.#selection.onLeftOut)
+    return false
   }
 
   #seeTime(batch: Batch): void {

@@ -72,10 +72,9 @@ export class RecordSearch {
     await requireDecided(stored, this.#quietSelection, (parts) => this.#filtered(parts))
   }
 
-  /** Its filter is a new one, so that a further pass adds nothing to the findings of the search. */
   get #quietSelection(): SourceSelection {
     const { selection } = this.#options
-    return { ...selection, filter: selection.filter && new RecordFilter(selection.filter.options) }
+    return { ...selection, filter: selection.filter?.quiet() }
   }
 
   #filtered(stored: readonly RecordSource[]): readonly RecordSource[] {

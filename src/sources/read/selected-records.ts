@@ -1,8 +1,10 @@
+import { highest, lowest } from '../../base/collections/highest.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { LogRecord } from '../../records/record.ts'
-import { isDamage } from './damage.ts'
+import type { LeftOutBatch } from './left-out.ts'
 import { type NextView, viewsOfRecords } from './record-view.ts'
 import { type RecordRange, RecordWindow } from './record-window.ts'
 import { isInTime, isWhollyInTime, mayBeInTime, type TimeRange } from './time-range.ts'
@@ -86,19 +88,40 @@ export function countOf(records: Iterable<LogRecord>): number {
   return count
 }
 
-/** The number of selected records in a batch that is not read; undefined if they are damaged, or a filter would have to see them. */
-export function unfilteredCountOf(batch: Batch, window: RecordWindow): number | undefined {
-  if (window.range.filter !== undefined) return undefined
-  return wholeCountOf(batch, window.range) ?? intactCountOf(batch, window)
-}
+/** Counts the selected records of batches that a pass does not deliver. They add nothing to the findings of its filter. */
+export class QuietCounter {
+  readonly #range: RecordRange
+  #window: RecordWindow | undefined
 
-/** The number of selected records in a batch; undefined if they are damaged. */
-export function intactCountOf(batch: Batch, window: RecordWindow): number | undefined {
-  try {
-    return countOf(new SelectedRecords(batch, window))
-  } catch (error) {
-    if (isDamage(error)) return undefined
-    throw error
+  constructor(range: RecordRange) {
+    this.#range = range
+  }
+
+  /** Undefined if the records are damaged. */
+  countOf(batch: Batch): number | undefined {
+    const range = this.#range
+    this.#window ??= new RecordWindow({
+      ...range,
+      filter: range.filter?.quiet(),
+      onEnd: () => undefined,
+    })
+    try {
+      return wholeCountOf(batch, range) ?? countOf(new SelectedRecords(batch, this.#window))
+    } catch (error) {
+      if (isDataError(error)) return undefined
+      throw error
+    }
+  }
+
+  /** Tells a listener of a batch that is left out, unless none of its records is selected. */
+  leaveOut(batch: Batch, listener: ((batch: LeftOutBatch) => void) | undefined): void {
+    const { startOffset, endOffset, chosen } = this.#range
+    // The pass that has chosen the offsets has reported this batch.
+    if (listener === undefined || chosen !== undefined) return
+    const count = this.countOf(batch)
+    if (count === 0) return
+    const from = highest(batch.baseOffset, startOffset)
+    listener({ from, to: lowest(batch.lastOffset + 1n, endOffset), count })
   }
 }
 

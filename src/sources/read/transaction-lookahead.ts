@@ -15,7 +15,7 @@ export interface LookaheadOptions extends Omit<
   ) => Pick<TransactionScanOptions, 'start'> & { readonly before?: IndexedAborts }
 }
 
-export type Outcome = 'committed' | 'aborted' | 'open'
+type Outcome = 'committed' | 'aborted' | 'open'
 
 interface Doubt extends TransactionInDoubt {
   /** See `TransactionOutcomes.isAtLoss`. */
@@ -44,8 +44,10 @@ export class TransactionLookahead {
   }
 
   /** @param batch has records of a transaction */
-  outcomeOf(batch: TransactionPart): Outcome {
-    const begun = this.#begunFor(batch.baseOffset)
+  outcomeOf({ producerId, baseOffset }: TransactionPart): Outcome {
+    // Each read of these two fields of a stored batch makes a bigint.
+    const batch = { isTransactional: true, isControl: false, producerId, baseOffset }
+    const begun = this.#begunFor(baseOffset)
     const { scan, before } = begun
     if (before?.isAborted(batch) === true) return 'aborted'
     while (isOpen(scan, batch)) {
@@ -59,13 +61,15 @@ export class TransactionLookahead {
   }
 
   /** After {@link outcomeOf}: defined if that outcome is a guess, because the marker is missing. */
-  doubtOf({ producerId, baseOffset }: TransactionPart): Doubt | undefined {
+  doubtOf(batch: TransactionPart): Doubt | undefined {
     const outcomes = this.#begun?.scan.outcomes
-    const doubt = outcomes?.doubts.findLast(
+    if (outcomes === undefined || outcomes.doubts.length === 0) return undefined
+    const { producerId, baseOffset } = batch
+    const doubt = outcomes.doubts.findLast(
       (it) =>
         it.producerId === producerId && it.firstOffset <= baseOffset && baseOffset <= it.lastOffset,
     )
-    return doubt && { ...doubt, isAtLoss: outcomes?.isAtLoss(doubt) === true }
+    return doubt && { ...doubt, isAtLoss: outcomes.isAtLoss(doubt) }
   }
 
   /** The transactions that have a batch up to an offset, and no marker there. The scan must not have passed that offset. */

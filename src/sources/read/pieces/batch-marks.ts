@@ -1,7 +1,8 @@
 import type { Batch } from '../../../records/batch.ts'
 import type { LogPosition, WalkedFile, WalkedRange } from '../../scan/walked-range.ts'
+import type { LeftOutBatch } from '../left-out.ts'
 import type { ReadEvent } from '../record-pass.ts'
-import { GUESS_LENGTH, type ReadRange } from './cut.ts'
+import type { ReadRange } from './cut.ts'
 import { giveUp } from './job.ts'
 
 /** It bounds the memory for a piece that is a whole partition. */
@@ -29,6 +30,7 @@ export class BatchMarks {
   readonly #all: Mark[] = []
   readonly #transactions: bigint[] = []
   readonly #gaps: WalkedRange['gaps'][number][] = []
+  readonly #leftOut: LeftOutBatch[] = []
   #last: Mark | undefined
   #hasBatches = false
   #firstTransaction: Mark | undefined
@@ -41,14 +43,15 @@ export class BatchMarks {
   add(batch: Batch, at: LogPosition, nextOffset: number, isAborted: boolean | undefined): void {
     const transactions = this.#transactions
     if (isAborted !== undefined) {
-      if (transactions.length === GUESS_LENGTH * MAX_TRANSACTIONAL_BATCHES) giveUp()
-      const { producerId, baseOffset, lastOffset, count = 0 } = batch
-      transactions.push(producerId, baseOffset, lastOffset, BigInt(count), isAborted ? 1n : 0n)
+      if (transactions.length === 3 * MAX_TRANSACTIONAL_BATCHES) giveUp()
+      transactions.push(batch.producerId, batch.baseOffset, isAborted ? 1n : 0n)
     }
     const bytes = (this.#last?.bytes ?? 0) + batch.sizeInBytes
     this.#last = { at, crc: batch.crc, nextOffset, bytes, transactionsLength: transactions.length }
     if (this.#options.keepsAll) this.#all.push(this.#last)
   }
+
+  readonly leaveOut = (batch: LeftOutBatch): void => void this.#leftOut.push(batch)
 
   see(event: ReadEvent): void {
     if (event.kind === 'gap') this.#gaps.push(event)
@@ -94,6 +97,9 @@ export class BatchMarks {
       sizeInBytes: last.bytes - bytes,
       transactions: BigInt64Array.from(
         this.#transactions.slice(transactionsLength, last.transactionsLength),
+      ),
+      leftOut: this.#leftOut.filter(
+        ({ to }) => to > (before?.nextOffset ?? 0) && to <= last.nextOffset,
       ),
       hasBatches: this.#hasBatches,
       hasTransaction: transactionAt > bytes && transactionAt <= last.bytes,

@@ -3,8 +3,8 @@
  * the partition. At the cut before each piece it may take the worker's output and pass the range; otherwise it just reads on.
  */
 import type { LogPosition, WalkedRange } from '../../scan/walked-range.ts'
-import type { TransactionPart } from '../../scan/transaction-tracker.ts'
 import type { ChosenOffsets } from '../chosen-offsets.ts'
+import type { LeftOutBatch } from '../left-out.ts'
 
 /** About how many bytes the records of a large piece have. It is an object so that tests can make pieces tiny. */
 export const pieceSize = { bytes: 8 * 1024 * 1024 }
@@ -14,37 +14,14 @@ export const TEXT_SCALE = 1 / 4
 
 /** A range that a worker has read, with what it had to guess. */
 export interface ReadRange extends WalkedRange {
-  /** The transactional batches; see {@link guessesIn}. */
+  /** For each transactional batch: its producer id, its base offset, and 1 if it was taken for aborted. */
   readonly transactions: BigInt64Array
+  /** The batches that were taken for aborted, and have selected records. */
+  readonly leftOut: readonly LeftOutBatch[]
   /** The header of some batch in the piece allows selected records. */
   readonly hasBatches: boolean
   /** The first transactional one of those is in this range. */
   readonly hasTransaction: boolean
-}
-
-/** A transactional batch, and what a worker has taken it for. */
-export interface GuessedBatch extends TransactionPart {
-  readonly lastOffset: bigint
-  readonly count: number
-  readonly isAborted: boolean
-}
-
-/** A batch takes so many numbers: its producer id, its base offset, its last offset, its count, and 1 if it was taken for aborted. */
-export const GUESS_LENGTH = 5
-
-export function guessesIn(numbers: BigInt64Array): GuessedBatch[] {
-  return Array.from({ length: numbers.length / GUESS_LENGTH }, (_, index) => {
-    const at = index * GUESS_LENGTH
-    return {
-      isTransactional: true,
-      isControl: false,
-      producerId: numbers[at] ?? 0n,
-      baseOffset: numbers[at + 1] ?? 0n,
-      lastOffset: numbers[at + 2] ?? 0n,
-      count: Number(numbers[at + 3]),
-      isAborted: numbers[at + 4] === 1n,
-    }
-  })
 }
 
 /** The event of a pass that stands between two batches. It is valid until the next event. */

@@ -24,6 +24,8 @@ export interface Piece {
   readonly partition: PartitionName & { readonly dir: string; readonly form: InternalForm }
   readonly from: LogPosition
   readonly to: LogPosition | undefined
+  /** It ends its partition. */
+  readonly isLast: boolean
   /** The offsets of the pass, if the piece is all of it. */
   readonly startOffset?: bigint
   readonly endOffset?: bigint | undefined

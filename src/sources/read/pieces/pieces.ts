@@ -73,6 +73,7 @@ export class Pieces {
           partition: this.#partitionOf(source),
           from,
           to: undefined,
+          isLast: true,
           startOffset,
           endOffset,
         }
@@ -120,10 +121,11 @@ export class Pieces {
             order: ({ chosen }) =>
               queue.order(
                 this.#jobOf(reader, selection, decoding),
-                ({ source: its, from, to }) => ({
+                ({ source: its, from, to, isLast }) => ({
                   partition: this.#partitionOf(its),
                   from,
                   to,
+                  isLast,
                   chosen: chosen?.list,
                 }),
                 output?.job() !== undefined && output.needsNext?.() === true,

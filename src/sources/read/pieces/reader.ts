@@ -22,6 +22,8 @@ import {
 import { IndexedAborts } from '../indexed-aborts.ts'
 import { RecordPass, type Selection, type SourcePass, type Transactions } from '../record-pass.ts'
 import type { RecordSource } from '../record-source.ts'
+import { TransactionLookahead } from '../transaction-lookahead.ts'
+import type { TransactionPart } from '../../scan/transaction-tracker.ts'
 import { BatchMarks } from './batch-marks.ts'
 import { giveUp, MAX_BATCH_BYTES, type Piece } from './job.ts'
 
@@ -36,6 +38,8 @@ export class PieceReader {
   readonly #bases: readonly bigint[]
   readonly #walk: PartitionWalk
   #aborts: IndexedAborts | undefined
+  /** No index lists the open transactions that the default isolation leaves out. They are usually in the piece that ends a log. */
+  #lookahead: TransactionLookahead | undefined
   #piece: Piece
   #marks: BatchMarks | undefined
   #needsOutcomes = false
@@ -44,9 +48,7 @@ export class PieceReader {
   readonly #transactions: Transactions = {
     lastStableOffset: MAX_INT64,
     doubts: [],
-    isAborted: (batch) =>
-      batch.isTransactional &&
-      (this.#aborts ??= new IndexedAborts(this.#context, MAX_INT64)).isAborted(batch),
+    isAborted: (batch) => batch.isTransactional && !batch.isControl && this.#isLeftOut(batch),
     isCommitted: (batch) => !this.#transactions.isAborted(batch),
     refresh: () => undefined,
     close: () => undefined,
@@ -99,6 +101,12 @@ export class PieceReader {
 
   close(): void {
     this.#walk.close()
+    this.#lookahead?.close()
+  }
+
+  #isLeftOut(batch: TransactionPart): boolean {
+    if (this.#lookahead !== undefined) return this.#lookahead.outcomeOf(batch) !== 'committed'
+    return (this.#aborts ??= new IndexedAborts(this.#context, MAX_INT64)).isAborted(batch)
   }
 
   #moveTo({ from: { segment, position: from }, to }: Piece): void {
@@ -119,11 +127,23 @@ export class PieceReader {
     const isCommittedOnly = (selection.isolation ?? 'read_uncommitted') !== 'read_uncommitted'
     this.#needsOutcomes = isCommittedOnly || selection.asksCommitted === true
     this.#maxBatchBytes = selection.maxDecompressedBytes ?? MAX_BATCH_BYTES
+    this.#lookahead?.close()
+    this.#lookahead =
+      selection.isolation === 'default' && this.#piece.isLast
+        ? new TransactionLookahead({
+            context: this.#context,
+            node: this.#folder.node,
+            isChosen: undefined,
+            follow: false,
+            startFor: (from) => ({ start: { from, producers: [] } }),
+          })
+        : undefined
     const pass = new RecordPass({
       walker: this.#walk,
       startOffset: this.#piece.startOffset ?? 0n,
       endOffset: this.#piece.endOffset,
-      selection,
+      selection:
+        selection.isolation === 'default' ? { ...selection, onLeftOut: marks.leaveOut } : selection,
       transactions: isCommittedOnly ? this.#transactions : undefined,
       viewTransactions: () => this.#transactions,
       usesPool: false,
