@@ -41,16 +41,16 @@ it.each([Read, Export])(
   'takes isolation.level from the file, unless a flag is given (%#)',
   async (command) => {
     const file = join(temporaryFolder(), 'client.properties')
-    writeFileSync(file, 'isolation.level=read_committed\ngroup.id=a')
+    writeFileSync(file, 'isolation.level=read_uncommitted\ngroup.id=a')
     const topic = ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--topic', 'payments']
     const run = (...argv: string[]): Promise<CommandRun> =>
       runCommand(command, [...topic, '--format', 'ndjson', ...argv])
-    const [all, ofFile] = [await run(), await run('--command-config', file)]
-    expect(ofFile.stdout).toBe((await run('--isolation', 'read_committed')).stdout)
-    expect(ofFile.stdout).not.toBe(all.stdout)
+    const [committed, ofFile] = [await run(), await run('--command-config', file)]
+    expect(ofFile.stdout).toBe((await run('--isolation', 'read_uncommitted')).stdout)
+    expect(ofFile.stdout).not.toBe(committed.stdout)
     expect(ofFile.stderr.match(/ignores group.id/g)).toHaveLength(1)
-    expect((await run('--command-config', file, '--isolation', 'read_uncommitted')).stdout).toBe(
-      all.stdout,
+    expect((await run('--command-config', file, '--isolation', 'read_committed')).stdout).toBe(
+      committed.stdout,
     )
   },
 )

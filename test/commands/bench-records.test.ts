@@ -24,7 +24,12 @@ async function measured(...argv: string[]): Promise<BenchResult[]> {
 }
 
 async function printed(log: string, template: string, last = 10_000): Promise<string[]> {
-  const { stdout } = await runCommand(Read, [log, `--template=${template}<end>`, `--last=${last}`])
+  const { stdout } = await runCommand(Read, [
+    log,
+    `--template=${template}<end>`,
+    `--last=${last}`,
+    '--isolation=read_uncommitted',
+  ])
   return stdout.split('<end>').slice(0, -1)
 }
 

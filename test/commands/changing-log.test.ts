@@ -42,37 +42,38 @@ const placeOf = (value: unknown): number =>
 const placesIn = (text: string): number[] =>
   Array.from(text.matchAll(/"([vw]\d+)"/g), ([, value]) => placeOf(value))
 const printed = ({ stdout }: CommandRun): number[] => placesIn(stdout)
-const read = (flags: string, selects?: Line['selects']): Line => ({
+const isCommitted = (record: Row): boolean => record.isCommitted
+const ALL = '--isolation=read_uncommitted'
+const read = (flags: string, selects: Line['selects'] = isCommitted): Line => ({
   words: `read ROOTS --topic ${TOPIC} --json ${flags}`,
   offsetsOf: printed,
-  ...(selects && { selects }),
+  selects,
 })
 
 async function copied(_: CommandRun, out: string): Promise<number[]> {
   const dir = join(out, PARTITION)
   if (!diskFileSystem.exists(dir)) return []
-  const run = await runCommand(await commandNamed('read'), [dir, '--json'])
+  const run = await runCommand(await commandNamed('read'), [dir, '--json', ALL])
   expect(run.exitStatus, run.output).toBe(0)
   return printed(run)
 }
 
 const LINES: readonly Line[] = [
   read(''),
-  read('--isolation read_committed', ({ isCommitted }) => isCommitted),
-  read(`--timestamp ${FIRST_TIME + 30}`, ({ offset }) => offset >= 3),
-  read('--last 21', ({ offset }) => offset >= 6),
-  read('--last 21 --value-regex v', ({ offset }) => offset >= 6),
-  read('--latest-per-key', ({ isCommitted }) => isCommitted),
+  read(ALL, () => true),
+  read('--isolation read_committed'),
+  read(`--timestamp ${FIRST_TIME + 30}`, (record) => isCommitted(record) && record.offset >= 3),
+  read('--last 18', (record) => isCommitted(record) && record.offset >= 6),
+  read(`--last 21 ${ALL}`, ({ offset }) => offset >= 6),
+  read('--last 18 --value-regex v', (record) => isCommitted(record) && record.offset >= 6),
+  read('--latest-per-key'),
   ...[
     read('--threads 4'),
-    read('--threads 4 --latest-per-key', ({ isCommitted }) => isCommitted),
-    read(
-      '--threads 4 --isolation read_committed --value-regex .',
-      ({ isCommitted }) => isCommitted,
-    ),
+    read('--threads 4 --latest-per-key'),
+    read('--threads 4 --isolation read_committed --value-regex .'),
   ].map((line) => ({ ...line, pieceBytes: 1000 })),
   { words: `read ROOTS --topic ${TOPIC} --count` },
-  { words: `export ROOTS --topic ${TOPIC}`, offsetsOf: printed },
+  { words: `export ROOTS --topic ${TOPIC}`, offsetsOf: printed, selects: isCommitted },
   { words: `export ROOTS --topic ${TOPIC} -o OUT.parquet` },
   { words: 'copy ROOTS OUT', offsetsOf: copied },
   { words: `redact ROOTS --topic ${TOPIC} --output OUT` },
@@ -340,7 +341,7 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
       const roots = [join(home, 'd1'), join(home, 'd2')]
       for await (const record of readRecords(roots, { onNote: (text) => (notes += text) }))
         if (record.topic === TOPIC) offsets.push(placeOf(record.value))
-      return () => faultsOf(offsets, notes, change)
+      return () => faultsOf(offsets, notes, change, isCommitted)
     })
   })
 })

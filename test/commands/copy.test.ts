@@ -101,7 +101,7 @@ test('damage ends a copy, and --skip-damaged passes it', async () => {
   const folder = temporaryFolder()
   const skipped = await runCommand(Copy, [damaged, folder, '--skip-damaged'])
   expect(skipped).toMatchObject({ exitStatus: 3 })
-  const { stdout } = await runCommand(Read, [folder, '--count'])
+  const { stdout } = await runCommand(Read, [folder, '--count', '--isolation=read_uncommitted'])
   expect(Number(stdout)).toBe(300)
 })
 

@@ -98,8 +98,7 @@ function withHarm(bytes: Buffer): Buffer {
   return bytes.fill(0, 100, 400)
 }
 
-const UNCOMMITTED =
-  /^Note: [\d,]+ records are of aborted or open transactions; --isolation read_committed leaves them out\n$/
+const UNCOMMITTED = /^Note: .* of aborted or open transactions; --isolation .*\n/m
 
 /** What it notes of transactions has tests of its own. */
 async function exported(argv: readonly string[]): Promise<string> {
@@ -293,6 +292,8 @@ describe('records of aborted or open transactions', () => {
     expect(run.exitStatus).toBe(0)
   }
 
+  const ALL = ['--isolation', 'read_uncommitted']
+
   async function mixed(): Promise<string> {
     const dir = join(temporaryFolder(), 'mixed-0')
     await runCommand(Append, [dir, '--now', '5'], { stdin: 'of no transaction\n' })
@@ -305,7 +306,7 @@ describe('records of aborted or open transactions', () => {
   it.each(FORMATS)('are counted at the end, for %s', async (format) => {
     const dir = await mixed()
     const file = join(temporaryFolder(), `out.${format}`)
-    const run = await runCommand(Export, [dir, '--output', file])
+    const run = await runCommand(Export, [dir, '--output', file, ...ALL])
     expect([run.exitStatus, run.stderr]).toEqual([0, `Note: 4 records are ${leaveOut}\n`])
     const committed = ['--isolation', 'read_committed', '--force']
     const clean = await runCommand(Export, [dir, '--output', file, ...committed])
@@ -315,7 +316,7 @@ describe('records of aborted or open transactions', () => {
 
   it('are counted if the range ends before the marker, and only those that were written', async () => {
     const dir = await mixed()
-    const one = await runCommand(Export, [dir, '--until-offset', '2'])
+    const one = await runCommand(Export, [dir, '--until-offset', '2', ...ALL])
     expect(one.stderr).toBe(`Note: 1 record is ${leaveOut}\n`)
     const none = await runCommand(Export, [dir, '-n', '1', '--control'])
     expect(none.stderr).toBe('')
@@ -329,7 +330,7 @@ describe('records of aborted or open transactions', () => {
       const result = JSON.parse(run.stdout) as { records: number; uncommittedRecords: number }
       return result.records - result.uncommittedRecords
     }
-    expect(await records()).toBe(await records('--isolation', 'read_committed'))
+    expect(await records(...ALL)).toBe(await records('--isolation', 'read_committed'))
   })
 
   it('cannot be counted in a cluster, which is said', async () => {
@@ -337,7 +338,7 @@ describe('records of aborted or open transactions', () => {
     opened.push(() => broker.close())
     const address = `127.0.0.1:${broker.address.port}`
     const argv = ['--bootstrap-server', address, '--topic', 'payments']
-    const run = await runCommand(Export, argv)
+    const run = await runCommand(Export, [...argv, ...ALL])
     expect(run.stderr).toBe(`Note: some of the records may be ${leaveOut}\n`)
     const committed = await runCommand(Export, [...argv, '--isolation', 'read_committed'])
     expect([committed.stderr, committed.exitStatus]).toEqual(['', 0])

@@ -35,12 +35,10 @@ const READERS: Record<string, (dir: string) => ReturnType<typeof read>> = {
   'read --last --key': (dir) => read(dir, ...COMMITTED, '--last', '3', '--key', 'absent'),
   'read --skip-damaged': (dir) => read(dir, ...COMMITTED, '--skip-damaged'),
   'read --threads': (dir) => read(dir, ...COMMITTED, '--threads', '2'),
-  'read --latest-per-key': (dir) => read(dir, '--latest-per-key'),
+  'read --latest-per-key': (dir) => read(dir, ...COMMITTED, '--latest-per-key'),
   export: (dir) => runCommand(Export, [dir, '--output', output('a.csv'), ...COMMITTED]),
   'export --latest-per-key': (dir) =>
-    runCommand(Export, [dir, '--output', output('a.csv'), '--latest-per-key']),
-  'copy --topic': (dir) =>
-    runCommand(Copy, [dir, output('logs'), '--topic', 'again', '--partitions', '1']),
+    runCommand(Export, [dir, '--output', output('a.csv'), '--latest-per-key', ...COMMITTED]),
 }
 
 describe.each([0, 1300, LOG_END - 1, LOG_END])('a checkpointed high watermark of %i', (offset) => {
@@ -49,6 +47,17 @@ describe.each([0, 1300, LOG_END - 1, LOG_END])('a checkpointed high watermark of
     expect(result.exitStatus, result.stderr).toBe(0)
     expect(stopsIn(result)).toHaveLength(offset < LOG_END ? 1 : 0)
   })
+})
+
+it.each([0, 1300])('does not end a read without --isolation at %i', async (offset) => {
+  const [lagging, whole] = [logWith(offset), logWith(LOG_END)]
+  for (const flags of [[], ['--latest-per-key'], ['--last', '3']])
+    expect((await read(lagging, ...flags)).stdout).toBe(
+      (await read(whole, ...flags, ...COMMITTED)).stdout,
+    )
+  const copy = output('logs')
+  await runCommand(Copy, [lagging, copy, '--topic', 'again', '--partitions', '1'])
+  expect((await read(copy, '--count')).stdout).toBe('1711\n')
 })
 
 it('names the offset below which all committed records are printed', async () => {

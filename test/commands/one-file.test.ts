@@ -127,7 +127,7 @@ describe('a renamed log', () => {
   })
 
   it.each([3, 9, 16])('loses only its first batch if byte %i of that is false', async (at) => {
-    const line = 'read --skip-damaged --count'
+    const line = 'read --skip-damaged --count --isolation=read_uncommitted'
     expect(await run(line, flipped(at))).toMatchObject({ stdout: '138\n', exitStatus: 3 })
   })
 
@@ -265,7 +265,9 @@ describe.each(['read', 'dump', 'dump-index', 'verify', 'info', 'stats', 'offsets
 )
 
 test('the records before a cut are delivered', async () => {
-  expect((await run('read --count', LOG.subarray(0, 9000))).stdout).toBe('76\n')
+  expect(
+    (await run('read --count --isolation=read_uncommitted', LOG.subarray(0, 9000))).stdout,
+  ).toBe('76\n')
 })
 
 test('dump continues after a text among its files', async () => {

@@ -58,10 +58,8 @@ test.each([
 )
 
 test.each([
-  ['-t payments -Ceq -f %o', Read, '--isolation read_committed'],
-  ['-t payments -f %o', Read, '--isolation read_committed'],
+  ['-t payments -Ceq -f %o', Read, 'left out 690 records'],
   ['-t payments -Ce -f %o --isolation read_uncommitted', Read, undefined],
-  ['-t payments --template %o', Read, undefined],
   ['-t payments -o -50 --isolation read_committed', Read, 'counts records'],
   ['-t keyed -Ce -o -5 -f %o', Read, undefined],
   ['-t keyed -Ce', Read, '--template'],

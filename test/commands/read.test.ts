@@ -27,6 +27,7 @@ const { folder: KEYED } = partitionFixture('broker-4.1.0/keyed-0')
 const { folder: PAYMENTS } = partitionFixture('broker-4.1.0/payments-0')
 const { folder: TRIMMED } = partitionFixture('broker-4.1.0/trimmed-0')
 const { folder: COMPACTED } = partitionFixture('broker-4.1.0/compacted-0')
+const ALL = ['--isolation', 'read_uncommitted']
 const SEGMENT = '00000000000000000000.log'
 
 /** Runs `read` and prints offsets only. */
@@ -168,9 +169,10 @@ describe('transactions', () => {
       if (!batch.isControl) for (const record of batch.records()) wanted.push(record.offset)
     }
     log.close()
-    const all = (await offsets([PAYMENTS])).offsets
+    const all = (await offsets([PAYMENTS, ...ALL])).offsets
     const { offsets: found } = await offsets([PAYMENTS, '--isolation', 'read_committed'])
     expect(found).toEqual(wanted)
+    expect((await offsets([PAYMENTS])).offsets).toEqual(wanted)
     expect(found.length).toBeLessThan(all.length)
     // from the middle on, where a producer snapshot is the start
     const from = all[1800] ?? 0n
@@ -188,7 +190,7 @@ describe('transactions', () => {
 
   test('an open transaction ends it', async () => {
     const { folder } = partitionFixture('crash/ledger-0')
-    const all = (await offsets([folder])).offsets
+    const all = (await offsets([folder, ...ALL])).offsets
     const { offsets: found } = await offsets([folder, '--isolation', 'read_committed'])
     // fixtures/crash/state-before.json: producer 2 has a transaction open since 288
     expect(found.at(-1)).toBe(all.findLast((offset) => offset < 288n))
@@ -254,7 +256,7 @@ describe('damage', () => {
   test.each(DAMAGES.filter(({ name }) => SOUND.includes(name)))(
     '$name hides no record',
     async ({ before }) => {
-      const { offsets: found, run } = await offsets([before])
+      const { offsets: found, run } = await offsets([before, ...ALL])
       expect(run).toMatchObject({ exitStatus: 0, stderr: '' })
       expect(found).toHaveLength(305)
     },
@@ -268,7 +270,7 @@ describe('damage', () => {
     ['zero-tail', 322n, 'the last 700 bytes are zeros'],
   ])('%s: what is before it is printed, then the error', async (name, last, message) => {
     const damage = DAMAGES.find((candidate) => candidate.name === name)
-    const { offsets: found, run } = await offsets([damage?.before ?? ''])
+    const { offsets: found, run } = await offsets([damage?.before ?? '', ...ALL])
     expect(found.at(-1)).toBe(last)
     expect(run.stderr).toContain(message)
     expect(run.exitStatus).toBe(3)
@@ -289,7 +291,7 @@ describe('damage', () => {
 
   test('--skip-damaged continues after it, and reports what it left out', async () => {
     const damage = DAMAGES.find(({ name }) => name === 'flip-mid-segment')
-    const { offsets: found, run } = await offsets([damage?.before ?? '', '--skip-damaged'])
+    const { offsets: found, run } = await offsets([damage?.before ?? '', '--skip-damaged', ...ALL])
     expect(found).toHaveLength(300)
     expect(found.at(-1)).toBe(322n)
     expect(run.stderr).toMatch(/^Error: skipped 166 bytes at byte 846 of [^\n]+\.log: crc differs/)

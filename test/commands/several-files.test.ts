@@ -19,6 +19,7 @@ import { BIN } from '../support/run-bin.ts'
 
 const BROKER = join(FIXTURES, 'broker-4.1.0')
 const FIRST = logFileName(0n)
+const ALL = '--isolation=read_uncommitted'
 const COMMITTED = 'read --isolation=read_committed --template=%o\\n'
 
 type Files = readonly { readonly name: string; readonly bytes: Buffer }[]
@@ -141,7 +142,10 @@ describe.each(Object.entries(FORMS).filter((_, at) => isTaken(at, 2)))(
         FIVE.map((it, at) => (at === 1 ? { ...it, bytes: it.bytes.subarray(0, 9000) } : it)),
       )
       expect((await run('verify', paths)).exitStatus).toBe(3)
-      const { stdout, stderr, exitStatus } = await run('read --latest-per-key --count', paths)
+      const { stdout, stderr, exitStatus } = await run(
+        `read --latest-per-key --count ${ALL}`,
+        paths,
+      )
       expect([stdout, stderr.match(/Error:/g)?.length, exitStatus]).toEqual(['0\n', 1, 3])
       const skipping = await run('read --latest-per-key --skip-damaged --template=%o\\n', paths)
       expect(skipping.stdout).toMatch(/^3\d\d$/m)
@@ -186,13 +190,15 @@ describe('named segments', () => {
     const [first, second] = gzipped(FIVE).map(({ name }) => name)
     expect(await printed('read -n1 --template=%t:%o,', paths)).toBe(`${second}:22,${first}:0,`)
     expect(await printed('read --last=1 --template=%o,', paths)).toBe('171,19,')
-    const latest = 'read --latest-per-key --count'
+    const latest = `read --latest-per-key --count ${ALL}`
     expect(await printed(latest, paths)).toBe(await printed(latest, paths.toReversed()))
   })
 
   it('say when it is a guess that they belong together', async () => {
     expect((await run('read', saved(gzipped(FIVE)))).stderr).toContain('5 files in')
-    expect((await run('read --topic=payments', saved(gzipped(FIVE), 'payments-0'))).stderr).toBe('')
+    expect(
+      (await run(`read --topic=payments ${ALL}`, saved(gzipped(FIVE), 'payments-0'))).stderr,
+    ).toBe('')
   })
 
   it('refuse an offset outside all of them, and note a gap that matters', async () => {
@@ -232,9 +238,9 @@ describe('named segments', () => {
   it('are produced to a topic, streamed and summed up as one log', async () => {
     const paths = saved(gzipped(FIVE))
     const [dir, root] = [dirOf(paths), temporaryFolder()]
-    await printed('copy --topic=new --partitions=1', [...paths, root])
-    const line = 'read --isolation=read_committed --count'
-    expect(await printed(line, [root])).toBe(await printed(line, dir))
+    expect((await run('copy --topic=new --partitions=1', [...paths, root])).exitStatus).toBe(2)
+    await printed('copy --topic=new --partitions=1', [...saved(gzipped(PAYMENTS)), root])
+    expect(await printed('read --count', [root])).toBe('1711\n')
     expect(await printed('stream --to=-', paths)).toBe(await printed('stream --to=-', dir))
     expect(JSON.parse(await printed('offsets --json', paths))).toMatchObject(
       [20, 172, 174, 307, 326].map((lastStableOffset) => ({ lastStableOffset })),
@@ -243,9 +249,9 @@ describe('named segments', () => {
 
   it('give a resumed export each record once', async () => {
     const [paths, file] = [saved(FIVE, 'payments-0'), join(temporaryFolder(), 'out.ndjson')]
-    await printed('export --until-offset=200', [...paths, '-o', file])
-    await printed('export --resume', [...paths, '-o', file])
-    expect(readFileSync(file, 'utf8')).toBe(await printed('export', paths))
+    await printed(`export --until-offset=200 ${ALL}`, [...paths, '-o', file])
+    await printed(`export --resume ${ALL}`, [...paths, '-o', file])
+    expect(readFileSync(file, 'utf8')).toBe(await printed(`export ${ALL}`, paths))
   })
 })
 
@@ -268,7 +274,7 @@ describe('a directory of gzipped files', () => {
     // With a wrong checksum, the contents do not tell that this is a segment.
     for (const { bytes } of files.slice(0, 1)) bytes.writeInt32LE(0, bytes.length - 8)
     const [dir = ''] = dirOf(saved(files))
-    const line = 'export --format=ndjson --force --skip-damaged'
+    const line = `export --format=ndjson --force --skip-damaged ${ALL}`
     const next = logFileName(900n)
     for (const name of [`${FIRST}.gz`, 'leader-epoch-checkpoint.gz', next, `${next}.gz`])
       expect((await run(line, [dir, '-o', join(dir, name)])).stderr).toContain('cannot write')
@@ -279,7 +285,7 @@ describe('a directory of gzipped files', () => {
 
   it('is read by its names if it has an ordinary segment', async () => {
     const dir = dirOf(saved([...FIVE.slice(0, 1), ...gzipped(FIVE.slice(1))]))
-    const { stdout, stderr } = await run('read --count', dir)
+    const { stdout, stderr } = await run(`read --count ${ALL}`, dir)
     expect(stdout).toBe('20\n')
     expect(stderr).toMatch(/^Note: .*0020\.log\.gz, .* look like logs, but are left out/)
   })

@@ -115,7 +115,7 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
     ['all', 'plain', 205],
   ])('the unfinished export %s continues in its layout', async (name, path, count) => {
     const file = at('exports', `${name}.ndjson`)
-    await stdoutOf(Export, [at(path), '--output', file, '--resume'])
+    await stdoutOf(Export, [at(path), '--output', file, '--resume', '--isolation=read_uncommitted'])
     const lines = parsedLines(readFileSync(file, 'utf8'))
     const places = lines.map(({ topic, partition, offset }) => [topic, partition, offset].join())
     expect([lines.length, new Set(places).size]).toEqual([count, count])

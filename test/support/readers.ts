@@ -123,7 +123,7 @@ const ofTopics =
   (dir: string): Promise<number> =>
     basename(dir) === METADATA_FOLDER ? Promise.resolve(0) : share({ paths: [dir] })
 const count = async (named: Named): Promise<number> =>
-  Number((await run(Read, named, '--count')).stdout)
+  Number((await run(Read, named, '--count', '--isolation=read_uncommitted')).stdout)
 const logEnds = field(Offsets, 'logEndOffset')
 
 function positionsOf(all: readonly GroupSummary[], only?: string): number {

@@ -47,7 +47,9 @@ describe.each([
       { offset: from?.offset, untilOffset: to?.offset },
       { timestamp: from?.timestamp, untilTimestamp: to?.timestamp },
     ]) {
-      const expected = await all(readRecords(dir, { ...options, encoding: 'hex' }))
+      const expected = await all(
+        readRecords(dir, { ...options, encoding: 'hex', onNote: () => undefined }),
+      )
       const found = await all(log.read(options))
       expect(
         found.map(({ offset, timestamp, value }) => [
@@ -58,7 +60,8 @@ describe.each([
       ).toEqual(expected.map(({ offset, timestamp, value }) => [offset, timestamp, value]))
     }
     expect(whole.length).toBeGreaterThan(6)
-    expect(notes).toEqual([])
+    expect(notes.filter((it) => !it.startsWith('left out'))).toEqual([])
+    expect(notes.length > 0).toBe(name.endsWith('payments-0'))
   })
 })
 
