@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { Kafka, logLevel, Partitioners, type Producer, type Transaction } from 'kafkajs'
 import { randomUuid } from '../../src/base/bytes/uuid.ts'
 import { seededRandom } from './fault-file-system.ts'
+import { appendCopies } from './folders/metadata-topic.ts'
 import { temporaryFolder } from './folders/temporary.ts'
 import { ServedFolder } from './server/served-folder.ts'
 
@@ -109,11 +110,23 @@ function spread(root: string): string {
   const second = join(root, '..', 'disk-1')
   mkdirSync(second)
   const meta = readFileSync(join(root, 'meta.properties'), 'utf8')
-  const own = meta.replace(/^directory\.id=.*$/m, `directory.id=${randomUuid()}`)
+  const id = randomUuid()
+  const own = meta.replace(/^directory\.id=.*$/m, `directory.id=${id}`)
   writeFileSync(join(second, 'meta.properties'), own)
   const moved = PARTITIONS.filter((partition) => partition % 2 === 1)
   for (const partition of moved)
     renameSync(join(root, `${TOPIC}-${partition}`), join(second, `${TOPIC}-${partition}`))
+  let topicId: string | undefined
+  appendCopies(root, ({ type, value }) => {
+    if (type === 'TopicRecord' && value.name === TOPIC) topicId = value.topicId
+    if (type === 'RegisterBrokerRecord')
+      return { type, value: { ...value, logDirs: [...value.logDirs, id] } }
+    return type === 'PartitionRecord' &&
+      value.topicId === topicId &&
+      moved.includes(value.partitionId)
+      ? { type, value: { ...value, directories: [id] } }
+      : undefined
+  })
   const isMoved = (line: string) => moved.some((it) => line.startsWith(`${TOPIC} ${it} `))
   for (const kind of ['recovery-point', 'replication', 'log-start']) {
     const name = `${kind}-offset-checkpoint`

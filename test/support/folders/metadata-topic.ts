@@ -1,4 +1,4 @@
-import { appendFileSync, renameSync } from 'node:fs'
+import { appendFileSync, existsSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { walkMetadataFile } from '../../../src/internal-topics/metadata/file.ts'
 import { metadataBatch } from '../../../src/internal-topics/metadata/kraft-control.ts'
@@ -8,7 +8,7 @@ import { writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
 import { readMetadataRecord } from '../one-record.ts'
 import { diskFileSystem, logFileName, snapshotFileName } from '../../../src/storage/index.ts'
 
-/** Appends to the metadata log of a log directory that was closed in order: the records that `copyOf` makes of others. */
+/** Appends to the metadata log of a stopped node: the records that `copyOf` makes of others. */
 export function appendCopies(
   root: string,
   copyOf: (record: MetadataRecord) => MetadataRecord | undefined,
@@ -28,7 +28,8 @@ export function appendCopies(
   })
   appendFileSync(log, metadataBatch(place, values))
   const end = place.baseOffset + BigInt(values.length)
-  renameSync(join(dir, snapshotFileName(place.baseOffset)), join(dir, snapshotFileName(end)))
+  const snapshot = join(dir, snapshotFileName(place.baseOffset))
+  if (existsSync(snapshot)) renameSync(snapshot, join(dir, snapshotFileName(end)))
 }
 
 /** Lets the metadata log of a log directory that was closed in order have a topic with the partitions of another. */
