@@ -1,9 +1,13 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { lowest } from '../../base/collections/highest.ts'
 import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import type { OngoingTransaction } from '../scan/open-transactions.ts'
 import type { TransactionPart } from '../scan/transaction-tracker.ts'
 import type { IndexedAborts } from './indexed-aborts.ts'
 import { TransactionScan, type TransactionScanOptions } from './transaction-scan.ts'
+
+/** A long read takes less time if it seldom changes between the scan and its own walk. */
+const MAX_STEP_BATCHES = 16_384
 
 export interface LookaheadOptions extends Omit<
   TransactionScanOptions,
@@ -28,10 +32,14 @@ interface Begun {
   readonly scan: TransactionScan
   readonly before: IndexedAborts | undefined
   isFinished: boolean
+  /** Each transaction with a batch below this offset has ended. */
+  decidedBelow: bigint
+  /** At least so many batches are scanned when the next marker is needed. */
+  leastCount: number
 }
 
 /**
- * Finds out how the transaction of a batch has ended. It reads nothing until it is asked, and then only from that batch to its marker.
+ * Finds out how the transaction of a batch has ended. It reads nothing until it is asked, and at first only from that batch to its marker.
  * A marker counts wherever the high watermark is. Close it.
  */
 export class TransactionLookahead {
@@ -50,13 +58,7 @@ export class TransactionLookahead {
     const begun = this.#begunFor(baseOffset)
     const { scan, before } = begun
     if (before?.isAborted(batch) === true) return 'aborted'
-    while (isOpen(scan, batch)) {
-      if (begun.isFinished) return 'open'
-      if (scan.advance()) continue
-      if (this.#options.follow) return 'open'
-      scan.finish()
-      begun.isFinished = true
-    }
+    if (baseOffset >= begun.decidedBelow && !this.#scanToMarker(begun, batch)) return 'open'
     return scan.tracker.isAborted(batch) ? 'aborted' : 'committed'
   }
 
@@ -98,6 +100,25 @@ export class TransactionLookahead {
     this.#begun?.scan.close()
   }
 
+  /** False if the log ends first. */
+  #scanToMarker(begun: Begun, batch: TransactionPart): boolean {
+    const { scan } = begun
+    if (!isOpen(scan, batch)) return true
+    // At damage the scan begins again, and forgets what it has decided.
+    begun.decidedBelow = 0n
+    for (let left = begun.leastCount; left > 0 && !begun.isFinished && scan.advance(); left--);
+    begun.leastCount = Math.min(2 * begun.leastCount + 1, MAX_STEP_BATCHES)
+    while (isOpen(scan, batch)) {
+      if (begun.isFinished) return false
+      if (scan.advance()) continue
+      if (this.#options.follow) return false
+      scan.finish()
+      begun.isFinished = true
+    }
+    begun.decidedBelow = lowest(scan.nextOffset, scan.tracker.lastStableOffset)
+    return true
+  }
+
   #begunFor(offset: bigint): Begun {
     if (this.#begun !== undefined && this.#begun.from <= offset) return this.#begun
     this.close()
@@ -110,7 +131,14 @@ export class TransactionLookahead {
     })
     if (this.#mustCheck) scan.beginChecked()
     const from = before === undefined ? start.from : 0n
-    return (this.#begun = { from, scan, before, isFinished: false })
+    return (this.#begun = {
+      from,
+      scan,
+      before,
+      isFinished: false,
+      decidedBelow: 0n,
+      leastCount: 0,
+    })
   }
 }
 
