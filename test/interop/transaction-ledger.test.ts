@@ -20,7 +20,11 @@ test('a read of a killed node gives what its consumers get once Kafka has aborte
     const flags = ['--topic', TOPIC, '--template', '%p %o %s\\n']
     const { exitStatus, stdout, stderr } = await runCommand(Read, [...source, ...flags])
     expect(exitStatus, stderr).toBe(0)
-    return stdout.trimEnd().split('\n')
+    // The partitions of one disk come together.
+    return stdout
+      .trimEnd()
+      .split('\n')
+      .sort((a, b) => parseInt(a) - parseInt(b))
   }
   const before = await read(...disks)
   expect(before).toHaveLength(entries.filter(({ outcome }) => outcome === 'committed').length)
