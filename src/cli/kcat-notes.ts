@@ -41,24 +41,14 @@ export async function* notingEmptyLines(groups: RecordGroups, tools: OtherTools)
   for await (const group of groups) yield takenRows(group, isEmptyLine, takes)
 }
 
-/** What notes for each batch that kcat reads transactions in another way; undefined if there is nothing to note. */
-export function transactionNotes(
-  isolation: string,
-  tools: OtherTools,
-): ((event: ReadEvent) => void) | undefined {
-  const notes: string[] = []
-  if (tools.isKcat && isolation === 'read_uncommitted' && !tools.has('isolation'))
-    notes.push(
-      'records of aborted and open transactions are included; --isolation read_committed leaves them out, as kcat does',
-    )
-  if (tools.has('-o') && tools.has('last'))
-    notes.push(
-      '-o -N counts records here and offsets in kcat, which include transaction markers; --offset begins at an offset',
-    )
-  if (notes.length === 0) return undefined
+/** What notes at the first transaction that kcat counts the last records in another way; undefined if there is nothing to note. */
+export function transactionNotes(tools: OtherTools): ((event: ReadEvent) => void) | undefined {
+  if (!tools.has('-o') || !tools.has('last')) return undefined
   return (event) => {
     const isPassed = event.kind === 'passed' && event.hasTransaction === true
     if (isPassed || (event.kind === 'batch' && event.batch.isTransactional))
-      for (const note of notes) tools.noteOnce(note)
+      tools.noteOnce(
+        '-o -N counts records here and offsets in kcat, which include transaction markers; --offset begins at an offset',
+      )
   }
 }

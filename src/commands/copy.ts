@@ -13,6 +13,7 @@ import { partitionerOf } from '../operations/append/partitioner.ts'
 import { recordsOf } from '../operations/copy/feed.ts'
 import { copyPartition, type CopiedPartition } from '../operations/copy/partition.ts'
 import { MissingPathError } from '../sources/locate/resolve-path.ts'
+import { committedSources } from '../sources/read/left-out-passes.ts'
 import { sizeOfSources } from '../sources/read/record-source.ts'
 import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
@@ -131,10 +132,11 @@ and group offsets.`
     const progress = { text: 'Copying', totalBytes: sizeOfSources(sources) }
     const { topic, partition } = flags
     if (topic !== undefined) {
+      const committed = await committedSources(sources, reading.skipDamaged)
       const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
       const writing = { ...flags, compression: flags.compression ?? ('none' as const) }
       const outcome = await withProgress(progress, async (onProgress) => {
-        const feed = recordsOf(sources, { ...reading, onProgress })
+        const feed = recordsOf(committed, { ...reading, onProgress })
         if (cluster === undefined) {
           if (partition !== undefined) throw new InvalidArgumentError('--partition needs a cluster')
           this.interruption.hold()

@@ -53,8 +53,7 @@ partition to a complete one. It notes offsets that were deleted meanwhile, and f
 CSV and TSV are exact, so a spreadsheet takes a cell such as =1+1 for a formula. The command counts such cells in a \
 note, and --escape-formulas makes them safe.
 
-Records of aborted and open transactions are exported too, and counted at the end; --isolation read_committed \
-leaves them out. At a damaged batch the command stops, leaves FILE.partial, and exits with 3. --skip-damaged \
+Records of aborted and open transactions are left out; see --isolation. At a damaged batch the command stops, leaves FILE.partial, and exits with 3. --skip-damaged \
 continues after the damage.`
   static override examples = [
     {
@@ -105,12 +104,12 @@ continues after the damage.`
   }
 
   override async run(): Promise<ExportResult | undefined> {
-    const { argv, flags, metadata } = await this.parse(Export)
+    const { argv, flags } = await this.parse(Export)
     this.codecPool = openCodecPool(flags.threads)
     const source = await this.openTopics(argv, flags, {
       skipsDamage: flags['skip-damaged'] === true,
     })
-    const request = await this.requestOf(source, { argv, flags, metadata })
+    const request = await this.requestOf(source, { argv, flags })
     const { resume, force } = flags
     const output = outputPathOf(flags.output, [
       ...source.inputPaths,
@@ -181,7 +180,7 @@ continues after the damage.`
         this.print(exportText(result))
         this.#noteAtEnd(result.uncommittedRecords, importNote)
       }
-      records.noteFindings()
+      await records.noteFindings()
       return result
     } finally {
       await records.close()

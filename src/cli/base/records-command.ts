@@ -4,6 +4,7 @@ import type { TopicsChoice } from '../../operations/cluster/chosen-partitions.ts
 import type { Source } from '../../sources/locate/source.ts'
 import { TopicSelection } from '../../sources/locate/topic-selection.ts'
 import type { OpenedSource } from '../../sources/mount/open-source.ts'
+import { isolationOf } from '../../sources/read/committed-records.ts'
 import type { Encodings } from '../../sources/read/record-json.ts'
 import { RecordSearch, type SearchOptions } from '../../sources/read/record-search.ts'
 import type { SourceSelection, OpenedRecords } from '../../sources/read/record-source.ts'
@@ -23,6 +24,7 @@ type RecordFlags = Omit<Interfaces.InferredFlags<typeof rangeFlags>, 'json'> &
   Parameters<typeof filterOf>[0] & {
     readonly 'latest-per-key': boolean
     readonly follow?: boolean
+    readonly format?: string | undefined
     readonly threads?: number | undefined
   }
 
@@ -33,7 +35,7 @@ interface RecordRequest {
   /** The topics of a running cluster, which are read instead of the source. */
   readonly target: (Connection & TopicsChoice) | undefined
   readonly options: Pick<SearchOptions, 'skipDamaged' | 'onNote'> & {
-    readonly selection: SourceSelection & Pick<RecordFlags, 'isolation'>
+    readonly selection: SourceSelection
     readonly encodings: Encodings
     readonly maxRecords: number
     readonly maxTotal: number
@@ -63,10 +65,11 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
 
   protected async requestOf(
     source: Source,
-    parsed: Pick<Interfaces.ParserOutput, 'argv' | 'metadata'> & { readonly flags: RecordFlags },
+    parsed: Pick<Interfaces.ParserOutput, 'argv'> & { readonly flags: RecordFlags },
   ): Promise<RecordRequest> {
-    const { argv, flags, metadata } = parsed
-    const { target: cluster, isolation } = await consumerOf(flags, metadata)
+    const { argv, flags } = parsed
+    const { target: cluster, isolation: given } = await consumerOf(flags)
+    const isolation = isolationOf(given, flags.control || flags.format === 'batches')
     needOneTarget(argv.length, cluster)
     const { topics, partition } = source
     const target = cluster && topics && { ...cluster, topics, partition }

@@ -4,6 +4,7 @@ import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.t
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
 import { type ExportedRows, UNLABELLED } from './exported-rows.ts'
+import { requireNoPassedCommit } from './passed-transactions.ts'
 import {
   type BegunPartition,
   type ComparisonOptions,
@@ -68,6 +69,7 @@ export async function resumedSources(
     }
   }
   await requireSameLogs(begun, rows, options)
+  await requireNoPassedCommit(begun, rows, options)
   if (deleted.length > 0) {
     onNote(
       `the offsets ${namesText(deleted)} are not in the log, and ${path} may lack records that they had; the export continues after them. To miss none, export more often or raise the topic's retention`,

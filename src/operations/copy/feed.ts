@@ -19,7 +19,7 @@ export function recordsOf(
     let batches = 0
     try {
       for (const source of sources) {
-        const selection = { isolation: 'read_committed', corrects: options.skipDamaged } as const
+        const selection = { corrects: options.skipDamaged } as const
         const pass = await source.open(selection)
         try {
           await consume(pass, source, {

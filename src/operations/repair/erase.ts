@@ -128,7 +128,7 @@ export async function prepareErasures(
     partitions.push({ target, options, searched, prepared })
   }
   const unparsed = await refuseUnparsed(sources, selection, onNote)
-  search.noteFindings()
+  await search.noteFindings()
   const hasMatches = [...selected.values()].some(({ runCount }) => runCount > 0)
   const note = hasMatches ? await checkSelectingAll(selected, selection) : undefined
   await refuseSlips(sources, selection, note !== undefined ? 'all' : hasMatches ? 'some' : 'none')

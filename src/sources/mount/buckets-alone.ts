@@ -25,7 +25,7 @@ import { isOrdinary } from './store-paths.ts'
 import type { TopicSelection } from '../locate/topic-selection.ts'
 
 const ALONE_NOTE =
-  'a bucket alone lacks the newest records, which are only on the brokers. Deleted records may reappear, because the log start offset is unknown, and read_committed stops before transactions that are open at the end. To read the whole log, name a log directory and give the bucket to --remote'
+  'a bucket alone lacks the newest records, which are only on the brokers. Deleted records may reappear, because the log start offset is unknown, and transactions that are open at the end are undecided. To read the whole log, name a log directory and give the bucket to --remote'
 
 export interface AloneOptions {
   readonly context: RemoteContext

@@ -143,6 +143,11 @@ export class RecordFilter {
     return new RecordFilter(this.options, this.#test, partition, this.outcome)
   }
 
+  /** The same filter with findings of its own, for records that are not part of the result. */
+  quiet(): RecordFilter {
+    return new RecordFilter(this.options, undefined, this.#partition)
+  }
+
   /** The same filter, but not only for tombstones. */
   withAnyValue(): RecordFilter {
     const options = { ...this.options, tombstones: false }
