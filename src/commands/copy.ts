@@ -15,6 +15,7 @@ import { recordsOf } from '../operations/copy/feed.ts'
 import { copyPartitioner } from '../operations/copy/partitioner.ts'
 import { copyPartition, type CopiedPartition } from '../operations/copy/partition.ts'
 import { MissingPathError } from '../sources/locate/resolve-path.ts'
+import { committedSources } from '../sources/read/left-out-passes.ts'
 import { sizeOfSources } from '../sources/read/record-source.ts'
 import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
@@ -134,13 +135,14 @@ and group offsets.`
     const progress = { text: 'Copying', totalBytes: sizeOfSources(sources) }
     const { topic, partition } = flags
     if (topic !== undefined) {
+      const committed = await committedSources(sources, reading.skipDamaged)
       const partitioner =
         flags.partitioner === undefined
           ? copyPartitioner(sources)
           : await partitionerOf(flags.partitioner)
       const writing = { ...flags, compression: flags.compression ?? ('none' as const) }
       const outcome = await withProgress(progress, async (onProgress) => {
-        const feed = recordsOf(sources, { ...reading, onProgress })
+        const feed = recordsOf(committed, { ...reading, onProgress })
         if (cluster === undefined) {
           if (partition !== undefined) throw new InvalidArgumentError('--partition needs a cluster')
           this.interruption.hold()
@@ -165,7 +167,7 @@ and group offsets.`
           mayCompress: flags.compression === undefined,
           sourceCompaction: findCompaction(sources),
           preview: () =>
-            Promise.resolve(recordsOf(sources, { ...reading, onNote: () => undefined })),
+            Promise.resolve(recordsOf(committed, { ...reading, onNote: () => undefined })),
           now: () => nowOf(flags.now),
           onNote: (text: string): void => this.note(text),
         }

@@ -50,13 +50,12 @@ give --force, and never replaces its source or a file of a log. It writes straig
 --resume continues an interrupted CSV, TSV or NDJSON export, or adds the new records of every \
 partition to a complete one. It exits with 3 if records were deleted meanwhile, and refuses a replaced topic and other encodings or decoders.
 
-CSV and TSV are exact, so a spreadsheet takes a cell such as =1+1 for a formula. The command counts such cells in a \
-note, and --escape-formulas makes them safe.
+In CSV and TSV, a cell such as =1+1 gets an apostrophe, so that a spreadsheet does not take it for a formula. Its \
+encoding is then "escaped", and an import removes the apostrophe.
 
-Records of aborted and open transactions are exported too, and counted at the end; --isolation read_committed \
-leaves them out. At a damaged batch the command stops, leaves FILE.partial, and exits with 3. --skip-damaged \
-continues after the damage. Without it, the command also refuses a source whose records are partly in another \
-log directory of the node, or in tiered storage that --remote does not name.`
+Records of aborted and open transactions are left out; see --isolation. At a damaged batch the command stops, leaves \
+FILE.partial, and exits with 3. --skip-damaged continues after the damage. Without it, the command also refuses a source \
+whose records are partly in another log directory of the node, or in tiered storage that --remote does not name.`
   static override examples = [
     {
       description: 'Write a table of all records.',
@@ -106,12 +105,12 @@ log directory of the node, or in tiered storage that --remote does not name.`
   }
 
   override async run(): Promise<ExportResult | undefined> {
-    const { argv, flags, metadata } = await this.parse(Export)
+    const { argv, flags } = await this.parse(Export)
     this.codecPool = openCodecPool(flags.threads)
     const source = await this.openTopics(argv, flags, {
       skipsDamage: flags['skip-damaged'] === true,
     })
-    const request = await this.requestOf(source, { argv, flags, metadata })
+    const request = await this.requestOf(source, { argv, flags })
     const { resume, force } = flags
     const output = outputPathOf(flags.output, [
       ...source.inputPaths,
@@ -183,7 +182,7 @@ log directory of the node, or in tiered storage that --remote does not name.`
         this.print(exportText(result))
         this.#noteAtEnd(result.uncommittedRecords, importNote)
       }
-      records.noteFindings()
+      await records.noteFindings()
       return result
     } finally {
       await records.close()

@@ -9,6 +9,7 @@ import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { COLUMN_KINDS, type ColumnKind, PARQUET_CODECS } from '../../src/formats/export/parquet.ts'
+import { exportRecords } from '../../src/operations/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -173,6 +174,16 @@ test.each(['csv', 'tsv'])('a %s file has no formula, and its records come back',
     }),
     { numRuns: 5 },
   )
+})
+
+test('exportRecords escapes formulas too, unless it is told not to', async () => {
+  const root = temporaryFolder()
+  const [dir, output] = [join(root, 't-0'), join(root, 'out.csv')]
+  await runCommand(Append, [dir, '--value', '=1+1'])
+  await exportRecords(dir, { output })
+  expect(readFileSync(output, 'utf8')).toContain(",'=1+1,")
+  await exportRecords(dir, { output, force: true, escapeFormulas: false })
+  expect(readFileSync(output, 'utf8')).toContain(',=1+1,')
 })
 
 test('a topic that begins with a minus comes back, as does base64 with an apostrophe', async () => {

@@ -9,6 +9,7 @@ import {
 } from '../../sources/read/record-source.ts'
 import type { ExportedRow } from './exported-row.ts'
 import { type ExportedRows, UNLABELLED } from './exported-rows.ts'
+import { requireNoPassedCommit } from './passed-transactions.ts'
 import {
   type BegunPartition,
   type ComparisonOptions,
@@ -80,6 +81,7 @@ export async function resumedSources(
     }
   }
   await requireSameLogs(begun, rows, options)
+  await requireNoPassedCommit(begun, rows, options)
   for (const [kind, spans] of Object.entries(deleted)) {
     if (spans.length === 0) continue
     const lacks = kind === 'missed' ? 'lacks the' : 'may lack'

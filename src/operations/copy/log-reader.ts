@@ -63,7 +63,6 @@ export class LogReader {
       this.queue.clear()
       this.name = source.name
       this.#pass ??= await source.open({
-        isolation: 'read_committed',
         corrects: skipDamaged,
         readAheadBytes: staysOpen ? undefined : queueBytes,
       })

@@ -145,7 +145,7 @@ export async function prepareErasures(
       },
     )
   }
-  search.noteFindings()
+  await search.noteFindings()
   if (note !== undefined) onNote(note)
   const erasures: PartitionErasure[] = []
   const decoded: SourcesWrapper = (stored) => search.sourcesOf(stored)

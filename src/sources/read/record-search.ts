@@ -6,6 +6,7 @@ import { filteredSource, type InternalForm } from './filtered-source.ts'
 import { hintedSource } from './hinted-source.ts'
 import type { LatestOptions } from './latest-choice.ts'
 import { latestSources } from './latest-source.ts'
+import { LeftOutRecords, requireDecided } from './left-out-passes.ts'
 import { pieceSize } from './pieces/cut.ts'
 import type { Pieces } from './pieces/pieces.ts'
 import type { PiecePoolOptions } from './pieces/pool.ts'
@@ -13,6 +14,7 @@ import {
   type OpenedRecords,
   type RecordSource,
   sourcesOf,
+  type SourceSelection,
   type SourcesWrapper,
 } from './record-source.ts'
 import { checkedSources } from './slips/checked-sources.ts'
@@ -41,15 +43,18 @@ export class RecordSearch {
   readonly #options: SearchOptions
   #pieces: Pieces | undefined
   #isChecked: boolean
+  readonly #leftOut: LeftOutRecords
 
   constructor(options: SearchOptions) {
     this.#options = options
     this.#isChecked = options.checksConditions === false
+    this.#leftOut = new LeftOutRecords(options)
   }
 
   /** Opens the selected records in the files of a source. Large logs are read in pieces, on several threads. */
   async openFiles(source: Source, workers: PiecePoolOptions): Promise<OpenedRecords> {
     const sources = sourcesOf(source)
+    await this.#requireDecided(sources)
     if (source.allowsThreads && this.#mayReadMuch(sources)) {
       const { Pieces } = await import('./pieces/pieces.ts')
       const { endOffset } = this.#options.selection
@@ -58,6 +63,25 @@ export class RecordSearch {
     const mayGrow = this.#options.selection.follow === true && source.topics?.isSeveral === true
     const changes = mayGrow && source.isList ? addedFolders(source) : undefined
     return this.open({ sources, changes, close: async () => this.#pieces?.close() })
+  }
+
+  /** A read prints what it can, and an export of a few records is refused only if it comes upon an undecided one. */
+  async #requireDecided(stored: readonly RecordSource[]): Promise<void> {
+    const { printedWith, selection, maxRecords = Infinity, maxTotal = Infinity } = this.#options
+    const most = Math.min(selection.last ?? Infinity, maxRecords, maxTotal)
+    if (printedWith !== undefined || most < Infinity) return
+    await requireDecided(stored, this.#quietSelection, (parts) => this.#filtered(parts))
+  }
+
+  get #quietSelection(): SourceSelection {
+    const { selection } = this.#options
+    return { ...selection, filter: selection.filter?.quiet() }
+  }
+
+  #filtered(stored: readonly RecordSource[]): readonly RecordSource[] {
+    const { selection, decoding } = this.#options
+    if (selection.filter === undefined) return stored
+    return decoding.decoded(stored).map((it) => filteredSource(it, this.#formOf(it)))
   }
 
   /** The answer must not depend on the threads, because Parquet's row groups end where pieces do. */
@@ -103,10 +127,9 @@ export class RecordSearch {
       all.map((it) => hintedSource(it, options.selection, decoding.hintFor))
     const searched: SourcesWrapper = (all) => pieces?.searched(all) ?? all
     const inPieces: SourcesWrapper = (all) => pieces?.selected(all, decoding.message) ?? all
-    const filtered = (all: readonly RecordSource[]): RecordSource[] =>
-      all.map((source) => filteredSource(source, this.#formOf(source)))
 
-    const watched = options.watched?.(partitions) ?? partitions
+    const counted = partitions.map((it) => this.#leftOut.watched(it))
+    const watched = options.watched?.(counted) ?? counted
     const stored = searched(hinted(watched))
     const latest = (): readonly RecordSource[] => {
       // A search for keys may end with its first pass, which then has to give the hint.
@@ -119,15 +142,17 @@ export class RecordSearch {
     )
     if (filter === undefined) return sources
     noteStoredBytes(stored, filter, options)
-    if (this.#isChecked || filter.options.conditions.length === 0) return filtered(sources)
+    const filtered = sources.map((source) => filteredSource(source, this.#formOf(source)))
+    if (this.#isChecked || filter.options.conditions.length === 0) return filtered
     this.#isChecked = true
-    return checkedSources(filtered(sources), filtered(decoding.decoded(watched)), filter, options)
+    return checkedSources(filtered, this.#filtered(watched), filter, options)
   }
 
   /** Issues the final notes, such as that no record had a field. They would mislead after a search that has failed. */
-  noteFindings(): void {
+  async noteFindings(): Promise<void> {
     const { selection, onNote } = this.#options
     selection.filter?.noteFindings((text) => onNote(text, false))
+    await this.#leftOut.note((stored) => this.#filtered(stored), this.#quietSelection)
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Batch } from '../../../records/batch.ts'
 import type { LogPosition, WalkedFile, WalkedRange } from '../../scan/walked-range.ts'
+import type { LeftOutBatch } from '../left-out.ts'
 import type { ReadEvent } from '../record-pass.ts'
 import type { ReadRange } from './cut.ts'
 import { giveUp } from './job.ts'
@@ -29,6 +30,7 @@ export class BatchMarks {
   readonly #all: Mark[] = []
   readonly #transactions: bigint[] = []
   readonly #gaps: WalkedRange['gaps'][number][] = []
+  readonly #leftOut: LeftOutBatch[] = []
   #last: Mark | undefined
   #hasBatches = false
   #firstTransaction: Mark | undefined
@@ -48,6 +50,8 @@ export class BatchMarks {
     this.#last = { at, crc: batch.crc, nextOffset, bytes, transactionsLength: transactions.length }
     if (this.#options.keepsAll) this.#all.push(this.#last)
   }
+
+  readonly leaveOut = (batch: LeftOutBatch): void => void this.#leftOut.push(batch)
 
   see(event: ReadEvent): void {
     if (event.kind === 'gap') this.#gaps.push(event)
@@ -93,6 +97,9 @@ export class BatchMarks {
       sizeInBytes: last.bytes - bytes,
       transactions: BigInt64Array.from(
         this.#transactions.slice(transactionsLength, last.transactionsLength),
+      ),
+      leftOut: this.#leftOut.filter(
+        ({ to }) => to > (before?.nextOffset ?? 0) && to <= last.nextOffset,
       ),
       hasBatches: this.#hasBatches,
       hasTransaction: transactionAt > bytes && transactionAt <= last.bytes,

@@ -4,6 +4,7 @@
  */
 import type { LogPosition, WalkedRange } from '../../scan/walked-range.ts'
 import type { ChosenOffsets } from '../chosen-offsets.ts'
+import type { LeftOutBatch } from '../left-out.ts'
 
 /** About how many bytes the records of a large piece have. It is an object so that tests can make pieces tiny. */
 export const pieceSize = { bytes: 8 * 1024 * 1024 }
@@ -15,6 +16,8 @@ export const TEXT_SCALE = 1 / 4
 export interface ReadRange extends WalkedRange {
   /** For each transactional batch: its producer id, its base offset, and 1 if it was taken for aborted. */
   readonly transactions: BigInt64Array
+  /** The batches that were taken for aborted, and have selected records. */
+  readonly leftOut: readonly LeftOutBatch[]
   /** The header of some batch in the piece allows selected records. */
   readonly hasBatches: boolean
   /** The first transactional one of those is in this range. */
