@@ -87,6 +87,8 @@ test.each([
   ['$.status = $.cots', 'takes $.cots for a text', '$.status = "$.cots"', ''],
   ['status = paid or open', 'for one text', 'status = "paid or open"', ''],
   ['status = (paid, open)', 'for one text', 'status = "(paid, open)"', ''],
+  ['status = paid|open', 'IN (a, b) takes a list', 'status = "paid|open"', ''],
+  ['status = pa*', 'for one text', 'status = "pa*"', ''],
   ['status = paid;', 'for one text', 'status = "paid;"', ''],
   ['status ~ /PA/i', 'give --ignore-case', 'status ~ "/PA/i"', ''],
   ['ordered > yesterday', 'ordered is a date', '?ordered > yesterday', ''],
@@ -152,6 +154,34 @@ describe('beyond the first records', () => {
 
   test.each(['hold = true', 'hold != true'])('%s is refused for a rare number', async (where) => {
     expect(await refusal(await partitionOf(late), where)).toContain('hold is a number')
+  })
+})
+
+describe('values that are not JSON', () => {
+  const [JSON_HEX, AVRO] = [Buffer.from('{"n":1}').toString('hex'), '000000000702']
+  async function exportOf(values: string[], ...flags: string[]) {
+    const [dir, folder] = [join(temporaryFolder(), 't-0'), temporaryFolder()]
+    await runCommand(Append, [dir, '--encoding=hex'], { stdin: values.join('\n') })
+    const run = await runCommand(Export, [
+      dir,
+      '--where=n = 1',
+      '-o',
+      join(folder, 'a.csv'),
+      ...flags,
+    ])
+    return [run.exitStatus, readdirSync(folder)]
+  }
+
+  test('end the search if they name a schema, wherever they are', async () => {
+    const many = Array<string>(5000).fill(JSON_HEX)
+    expect(await exportOf([AVRO])).toEqual([1, []])
+    expect(await exportOf(['61', ...many, AVRO])).toEqual([1, []])
+    expect(await exportOf([JSON_HEX, AVRO], '--until-offset=1')).toEqual([0, ['a.csv']])
+  })
+
+  test('are refused if there are no others, and are otherwise left out', async () => {
+    expect(await exportOf(['61', '62'])).toEqual([2, []])
+    expect(await exportOf(['61', '0000000000000001', JSON_HEX])).toEqual([0, ['a.csv']])
   })
 })
 

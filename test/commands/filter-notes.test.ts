@@ -52,9 +52,8 @@ test('only the searched records count for the notes', async () => {
   const dirs = await partitionsOf(['text', '{"n":1}'])
   expect(await succeeds(Read, ...dirs, '--where=n = 2', '--offset=1')).toBe('')
   expect(await succeeds(Read, ...dirs, '--where=m = 2', '--key=other')).toBe('')
-  expect(await succeeds(Read, ...dirs, '--where=n = 2', '--until-offset=1')).toContain(
-    'no searched value is JSON',
-  )
+  const { stderr } = await runCommand(Read, [...dirs, '--where=n = 2', '--until-offset=1'])
+  expect(stderr).toContain('no value is JSON')
 })
 
 test('large values are selected and noted like small ones', async () => {

@@ -491,7 +491,8 @@ describe('a search that finds nothing', () => {
       expect(output.split(`try ${hint}`)).toHaveLength(2)
       // Connect's values are JSON, so a condition can be tried on them.
       const isUntried = filter.startsWith('--where') && topic !== 'connect-base64'
-      expect(exitStatus).toBe(command === Erase && isUntried ? 2 : 0)
+      expect(exitStatus !== 0).toBe(isUntried)
+      if (command === Erase) expect(exitStatus).toBe(isUntried ? 2 : 0)
     }
     expect(await run(Read, root, `${filter} ${hint} --count`)).toMatch(/^[1-9]\d*\n$/)
   })
@@ -499,7 +500,7 @@ describe('a search that finds nothing', () => {
   test.each([
     ['app-visits-changelog', '--key alice --key-decoder window:string', 'session:string'],
     ['windows', '--key alice --latest-per-key', 'window:string'],
-    ['glue-avro', '--where age=36', 'AWS Glue'],
+    ['glue-avro', '--value-regex Lovelace.{9}36', 'AWS Glue'],
     ['connect-base64', '--where ?payload.amount>100', 'payload.amount is compared with a number'],
   ])('in %s with %s says "%s"', async (topic, flags, text) => {
     expect(await run(Read, await partition(topic), flags)).toContain(text)

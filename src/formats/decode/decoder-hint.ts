@@ -100,7 +100,7 @@ function fits(name: MirrorMakerDecoder, { key, value }: LogRecord): boolean {
   }
 }
 
-function keepsText(decoder = 'string'): boolean {
+export function keepsText(decoder = 'string'): boolean {
   return /^(?:string|json)$/i.test(decoder)
 }
 

@@ -3,7 +3,8 @@ import type { Decoding, DecodingMessage } from '../../sources/read/decoding.ts'
 import { readsSchemas } from '../../sources/read/key-schemas.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { decoderOf, findDecoderModule } from './decoder.ts'
-import { decoderHint } from './decoder-hint.ts'
+import { namesSchema } from './schema-ids.ts'
+import { decoderHint, keepsText } from './decoder-hint.ts'
 import { DecoderFindings } from './findings.ts'
 import { keyIdentityOf } from './key-identity.ts'
 import { MIRROR_MAKER_DECODERS } from './mirror-maker.ts'
@@ -162,6 +163,9 @@ async function decodingWith(
         : undefined,
     decodedKeys: hasKeySchemas
       ? { decoded: withDecoded('key'), identityOf: keyIdentityOf }
+      : undefined,
+    needsValueDecoder: keepsText(valueDecoder)
+      ? ({ value, headers }) => value !== null && namesSchema(value, { headers, part: 'value' })
       : undefined,
     hintFor: (record, filter) => decoderHint(record, filter, options),
   }

@@ -1,3 +1,4 @@
+import type { LogRecord } from '../../records/record.ts'
 import type { HintFor } from './hinted-source.ts'
 import type { OffsetList } from './offset-list.ts'
 import type { RecordSource, SourceSelection, SourcesWrapper } from './record-source.ts'
@@ -13,6 +14,8 @@ export interface Decoding {
   readonly newTableCheck?: (() => TableCheck) | undefined
   /** Present if the decoder of keys may read their schemas. */
   readonly decodedKeys?: DecodedKeys | undefined
+  /** Whether the value of a record names a schema. Undefined if there is a decoder for that. */
+  readonly needsValueDecoder?: ((record: LogRecord) => boolean) | undefined
   readonly hintFor: HintFor
   readonly keyDecoder?: string | undefined
   /** The same decoders for another thread. Undefined with a user's decoder, which may keep state. */

@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { RecordFilter } from '../filter.ts'
+import type { ConditionFindings } from '../where/condition-findings.ts'
 import { mismatchCause, mismatchRemedy } from '../where/condition-mismatch.ts'
 import type { Comparison, Condition, Expression, Written } from '../where/condition-syntax.ts'
 import {
@@ -25,12 +26,14 @@ export interface Erasing {
 /**
  * Throws InvalidArgumentError for conditions such as `stauts != paid`, `status != piad`, `shipped < ordered` and `id = '5'` on
  * numbers, which select what nobody meant. Its hint has the spelling that means them.
+ *
+ * @returns what the records that it has read show
  */
 export async function refuseSlips(
   filter: RecordFilter,
   records: LookAhead,
   erasing?: Erasing,
-): Promise<void> {
+): Promise<ConditionFindings | undefined> {
   const { conditions } = filter.options
   await refuseBrokenGrammar(conditions, records)
   const differs = async (corrections: Corrections): Promise<boolean> =>
@@ -57,7 +60,7 @@ export async function refuseSlips(
     )
   }
   const [word] = [...words.values()].flat()
-  if (word !== undefined) throw slip(word.cause, 'if the text is meant')
+  if (word !== undefined) throw slip(word.cause, `${word.remedy}if the text is meant`)
   const mismatch = certain[0] ?? ((await differs(meant)) ? doubtful[0] : undefined)
   if (mismatch !== undefined) {
     const remedy = mismatchRemedy(mismatch) ?? 'correct the value'
@@ -70,6 +73,7 @@ export async function refuseSlips(
       'correct the value; if no record needs to have it',
     )
   }
+  return probe.findings
 }
 
 /** Records that are yet to come may prove a condition right, so a reader that follows gets only notes. */

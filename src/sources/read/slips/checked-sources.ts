@@ -1,12 +1,15 @@
+import type { Decoding } from '../decoding.ts'
 import type { RecordFilter } from '../filter.ts'
 import type { ReadEvent } from '../record-pass.ts'
 import { derivedSource, type RecordSource, type SourceSelection } from '../record-source.ts'
 import { noteSlips, refuseSlips } from './check.ts'
 import { lookAhead } from './look-ahead.ts'
 import { mismatchesOf } from './mismatches.ts'
+import { hasUnread, refuseUnparsed } from './unparsed.ts'
 
 export interface CheckOptions {
   readonly selection: SourceSelection
+  readonly decoding: Decoding
   readonly signal?: AbortSignal | undefined
   readonly onNote: (text: string, isDamage: boolean) => void
 }
@@ -21,7 +24,7 @@ export function checkedSources(
   sources: readonly RecordSource[],
   decoded: readonly RecordSource[],
   filter: RecordFilter,
-  { selection, signal, onNote }: CheckOptions,
+  { selection, decoding, signal, onNote }: CheckOptions,
 ): RecordSource[] {
   const { follow, startAt, startsInFile, endOffset, startTimestamp, endTimestamp } = selection
   const range: SourceSelection = {
@@ -33,21 +36,23 @@ export function checkedSources(
     corrects: true,
   }
   const records = lookAhead(decoded, range, signal)
-  const check = (): Promise<void> =>
-    follow === true
-      ? noteSlips(filter, records, (text) => onNote(text, false))
-      : refuseSlips(filter, records)
-  let first: Promise<void> | undefined
-  let last: Promise<void> | undefined
+  const checkValues = once(() => refuseUnparsed(filter, records, decoding))
+  const checkKinds = once(() => refuseSlips(filter, { ...records, early: records.all }))
+  const checkFirst = once(async () => {
+    if (follow === true) return noteSlips(filter, records, (text) => onNote(text, false))
+    if (hasUnread(await refuseSlips(filter, records))) await checkValues()
+  })
+  const checkEnd = async (): Promise<undefined> => {
+    if (hasUnread(filter.findings)) await checkValues()
+    if (mismatchesOf(filter).length > 0) await checkKinds()
+  }
   const checked = (event: ReadEvent | undefined): ReadEvent | undefined | Promise<undefined> =>
-    event !== undefined || follow === true || mismatchesOf(filter).length === 0
-      ? event
-      : (last ??= refuseSlips(filter, { ...records, early: records.all })).then(() => undefined)
+    event !== undefined || follow === true ? event : checkEnd()
   return sources.map((source) =>
     derivedSource(source, {
       selectsLast: source.selectsLast,
       open: async (own) => {
-        await (first ??= check())
+        await checkFirst()
         const pass = await source.open(own)
         return {
           get isDone() {
@@ -64,4 +69,9 @@ export function checkedSources(
       },
     }),
   )
+}
+
+function once<T>(check: () => Promise<T>): () => Promise<T> {
+  let done: Promise<T> | undefined
+  return () => (done ??= check())
 }

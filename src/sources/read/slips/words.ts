@@ -16,6 +16,8 @@ import { filterOf, type LookAhead } from './look-ahead.ts'
 /** A text that was probably meant as something else. */
 export interface MistakenWord extends Written {
   readonly cause: string
+  /** The beginning of the hint. */
+  readonly remedy: string
 }
 
 /**
@@ -36,7 +38,7 @@ export async function mistakenWords(
     if (inSlashes === undefined) return []
     const meant = filterOf([{ kind: '~', path, pattern: inSlashes.pattern }])
     const isMistaken = (await isAbsent(comparison)) && (await records.all(meant))
-    return isMistaken ? [{ ...inSlashes, cause: slashesText(inSlashes.text) }] : []
+    return isMistaken ? [{ ...inSlashes, cause: slashesText(inSlashes.text), remedy: '' }] : []
   }
   const words: MistakenWord[] = []
   const mayBeGone = mayRepeat && !isEquality(term) && !sparesItsValue(term)
@@ -44,7 +46,11 @@ export async function mistakenWords(
     const { text, doubtful, asPath } = operand
     if (doubtful && (await isAbsent({ kind: '=', path: comparison.path, operand }))) {
       const cause = `--where takes "${text}" for one text, which ${comparison.path.text} has in no record`
-      words.push({ ...doubtful, cause })
+      words.push({
+        ...doubtful,
+        cause,
+        remedy: 'IN (a, b) takes a list, and ~ a regular expression; ',
+      })
     } else if (
       asPath &&
       !mayBeGone &&
@@ -52,7 +58,7 @@ export async function mistakenWords(
       (await namesField(term, asPath, records))
     ) {
       const cause = `--where takes ${text} for a text and not for a field, because it cannot compare two fields`
-      if (await isAbsent(equalityOf(comparison))) words.push({ ...asPath, cause })
+      if (await isAbsent(equalityOf(comparison))) words.push({ ...asPath, cause, remedy: '' })
     }
   }
   return words

@@ -10,8 +10,11 @@ export interface RecordPlace {
 
 /** Places in {@link ConditionFindings.known}. One for each field follows them, and then those of the checks of kinds. */
 const UNPARSED = 0
-const PARSED = 1
-const FIELDS = 2
+const BINARY = 1
+const PARSED = 2
+const FIELDS = 3
+/** The magic bytes before the id of a schema are at most this. */
+const MAX_MAGIC = 3
 
 const MAX_EXAMPLE_BYTES = 64 * 1024
 const MAX_EXAMPLE_NAMES = 8
@@ -50,6 +53,20 @@ export class ConditionFindings {
 
   get hasUnparsed(): boolean {
     return this.known[UNPARSED] === 1
+  }
+
+  /** A value that is not JSON begins like the id of a schema. */
+  get hasBinary(): boolean {
+    return this.known[BINARY] === 1
+  }
+
+  get hasParsed(): boolean {
+    return this.known[PARSED] === 1
+  }
+
+  /** Whether a value that is not JSON, and begins with this byte, would change the findings. */
+  isNewUnparsed(first = Infinity): boolean {
+    return !this.hasUnparsed || (first <= MAX_MAGIC && !this.hasBinary)
   }
 
   hasAllFields(): boolean {
@@ -113,7 +130,8 @@ export class ConditionFindings {
     for (const check of this.#checks) check.add()
   }
 
-  addUnparsed(place: RecordPlace): void {
+  addUnparsed(place: RecordPlace, first = Infinity): void {
+    if (first <= MAX_MAGIC) this.known[BINARY] = 1
     this.#firstUnparsed ??= place
     this.known[UNPARSED] = 1
   }

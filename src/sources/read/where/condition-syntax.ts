@@ -111,8 +111,9 @@ const TOKENS = {
 const SECOND_COMPARISON = new RegExp(String.raw`(?:^|\s)(?:${OPERATOR})\s|[,;]\s${COMPARISON}`, 'u')
 /** A number with separators, or with more words after it. */
 const ALMOST_A_NUMBER = /^[+-]?\d[\d.]*(?:[,_' ]\d[\d.,_' ]*$|;$|\s+\D)/
-/** A text without quotes that was probably meant as something else, such as a list or a second condition. */
-const DOUBTFUL_TEXT = /^[([{]|;$|\s(?:and|or|&&?|\|\|?)(?:\s|$)|^[+-]?\d+,\d[\d.,]*$/i
+/** A text without quotes that was probably meant as something else, such as a list, a pattern or a second condition. */
+const DOUBTFUL_TEXT =
+  /^[([{]|;$|\s(?:and|or|&&?|\|\|?)(?:\s|$)|^[+-]?\d+,\d[\d.,]*$|\p{L}[|,]\p{L}|^[*%]\p{L}|\p{L}[*%]$/iu
 
 /** A value that begins with a name. It is too short to break the limit of a path. */
 const MAY_BE_PATH = /^(?:(?:\$?\.|\$)?[\p{L}_@]|\$?\[["'][^"'\\]{0,500}["']\]).{0,500}$/u

@@ -40,7 +40,8 @@ export class ConditionTest {
     this.#type = type
     this.#hasMatch = false
     if (this.#lacksTexts(window.bytes, start, end)) return false
-    if (!this.#root.readIn(window, start, end)) return !this.findings.hasUnparsed
+    if (!this.#root.readIn(window, start, end))
+      return this.findings.isNewUnparsed(start < end ? window.bytes[start] : undefined)
     return (this.#hasMatch = this.#holds()) || this.findings.isNew()
   }
 
@@ -54,7 +55,7 @@ export class ConditionTest {
     this.#type = type
     if (this.#lacksTexts(value, 0, value.length)) return false
     if (!this.#read(value)) {
-      this.findings.addUnparsed(place)
+      this.findings.addUnparsed(place, value[0])
       return false
     }
     this.findings.add(value)
