@@ -186,6 +186,15 @@ test('exportRecords escapes formulas too, unless it is told not to', async () =>
   expect(readFileSync(output, 'utf8')).toContain(',=1+1,')
 })
 
+test('an escaped cell loses its apostrophe also if a flag names its column', async () => {
+  const line = { timestamp: Date.UTC(2026, 0), key: 'ff', value: hex('=1+1'), headers: [] }
+  const { file } = await exported([line], 'out.csv', [])
+  const dir = join(temporaryFolder(), 'to-0')
+  await runCommand(Import, [dir, file, '--key-column=value', '--value-column=key'])
+  const { stdout } = await runCommand(Read, [dir, '--format=ndjson', '--encoding=hex'])
+  expect(JSON.parse(stdout)).toMatchObject({ key: line.value, value: line.key })
+})
+
 test('a topic that begins with a minus comes back, as does base64 with an apostrophe', async () => {
   const root = temporaryFolder()
   const [from, to, file] = [join(root, 'from'), join(root, 'to'), join(root, 'out.csv')]

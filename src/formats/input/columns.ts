@@ -130,9 +130,12 @@ export function layoutOf(
         hint: `the columns are ${listed(namesOf(() => true))}`,
       })
     }
-    // The encodings of an export belong to its own keys and values.
-    if (field !== 'timestamp' && column !== columns[field])
-      columns[`${field}Encoding`] = columns[UNDECODED[field]] = -1
+    if (field !== 'timestamp' && column !== columns[field]) {
+      // The encodings of an export belong to its own columns of keys and values, whatever those are taken for.
+      const own = (['key', 'value'] as const).find((each) => find(each) === column)
+      columns[`${field}Encoding`] = own === undefined ? -1 : find(`${own}Encoding`)
+      columns[UNDECODED[field]] = -1
+    }
     columns[field] = column
   }
   const used = new Set(Object.values(columns))

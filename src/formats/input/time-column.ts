@@ -7,10 +7,11 @@ import { InvalidLineError, quoted } from './record.ts'
 import type { Row } from './row.ts'
 import { MAX_TIME_BYTES, timestampOf } from './timestamp.ts'
 
-/** Seconds since 1970 and dates without separators are below this number. */
-const MAX_OTHER_UNIT = 10n ** 10n
+/** The milliseconds from 2001 to 2286, which no seconds and no date without separators can be. */
+const [MIN_PLAIN, MAX_PLAIN] = [10n ** 12n, 10n ** 13n]
 const SECONDS = /^\d{9,10}$/
-const COMPACT_DATE = /^((?:19|20)\d\d)(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])$/
+const COMPACT_DATE =
+  /^((?:19|20)\d\d)(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(?:([01]\d|2[0-3])([0-5]\d)([0-5]\d)?)?$/
 /** A spreadsheet counts the days from 2009 to 2036 with these numbers. */
 const DAY_NUMBER = /^4\d{4}$/
 /** A text with this may be a time in a form that is not read, so it is never passed over. */
@@ -53,7 +54,8 @@ export class TimeColumn {
   ): bigint | undefined {
     if (isFromLog) return column === -1 ? undefined : timestampOf(row, column, dates)
     const time = column === -1 ? undefined : this.#timeOf(row, column, dates)
-    if (time !== undefined && time < MAX_OTHER_UNIT) this.#refuseOtherUnit(row, column, time)
+    if (time !== undefined && (time < MIN_PLAIN || time >= MAX_PLAIN))
+      this.#refuseOtherUnit(row, column, time)
     if (time !== undefined) this.#firstWithTime ??= line
     if (this.#options.columns === undefined) return time
     if (time === undefined && this.#firstWithout === undefined) {
@@ -101,7 +103,10 @@ export class TimeColumn {
     const [unit, remedy] = SECONDS.test(digits)
       ? ['seconds since 1970', `multiply the times by 1000, as in ${digits}000`]
       : COMPACT_DATE.test(digits)
-        ? ['a date', `write it as ${digits.replace(COMPACT_DATE, '$1-$2-$3')}`]
+        ? [
+            'a date',
+            `write it as ${digits.replace(COMPACT_DATE, '$1-$2-$3 $4:$5:$6').replace(/[ :]+$/, '')}`,
+          ]
         : isOfDays
           ? ['the day number of a spreadsheet', 'format the column as dates before you save it']
           : []

@@ -20,6 +20,10 @@ test.each([
   ['x,0.1,0.9\n1,2.5,3.5\n', ['now null {"x":"1","0.1":"2.5","0.9":"3.5"}']],
   ['shop,2026-01,2026-02\nnorth,5,6\n', ['now null {"shop":"north","2026-01":"5","2026-02":"6"}']],
   ['word,next\nlock,door\n', ['now null {"word":"lock","next":"door"}']],
+  [
+    'user,role\nada,admin\nuser,guest\n',
+    ['now null {"user":"ada","role":"admin"}', 'now null {"user":"user","role":"guest"}'],
+  ],
   ['Sales 2026\n\nteam;town\nred;Bonn\n', ['now null {"team":"red","town":"Bonn"}']],
   ['firm,kind,n\nTotal,Oil,5\n', ['now null {"firm":"Total","kind":"Oil","n":"5"}']],
   ['key,value\nTotal,5\nsum,\n', ['now Total 5', 'now sum null']],
@@ -129,6 +133,8 @@ describe('times', () => {
   test.each([
     [table('1767225600'), 'line 2: timestamp 1767225600 looks like seconds'],
     [table('1767225600000', '946684800.0'), 'line 3: timestamp 946684800 looks like seconds'],
+    [table('202601011200'), 'line 2: timestamp 202601011200 looks like a date'],
+    [table('20260101120000'), 'line 2: timestamp 20260101120000 looks like a date'],
     [table('20260101'), 'line 2: timestamp 20260101 looks like a date'],
     [table('46023', '46024'), 'line 2: timestamp 46023 looks like the day number'],
     [objects(46_023), 'line 1: timestamp 46023 looks like the day number'],

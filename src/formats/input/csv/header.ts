@@ -106,7 +106,8 @@ export function findDataInHeader(
     if (isYear(name)) return areMost(isLikeYear) ? 'data' : undefined
     if (kind !== 'word')
       return below.length === 0 || areMost((cell) => kindOf(cell) === kind) ? 'data' : undefined
-    if (cells.filter((cell) => cell === name).length * 4 > below.length) return 'data'
+    const repeats = cells.filter((cell) => cell === name).length
+    if (repeats * 4 > below.length && (repeats > 1 || below.length === 1)) return 'data'
     return areMost((cell) => kindOf(cell) !== 'word') ? 'name' : undefined
   })
   const count = (verdict: string): number => verdicts.filter((each) => each === verdict).length
