@@ -35,8 +35,8 @@ fails or is interrupted is removed.
 
 With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
 cluster of --bootstrap-server. The partitions are merged by time, and the records get new offsets. They are \
-partitioned by key, as by Kafka's producer, but keep their partitions in a topic that has records already, and has their topic's \
-name and number of partitions. Use this to change a topic's number of partitions; DESTINATION must then be another directory. \
+partitioned by key, as by Kafka's producer. If the topic has records already, and has their topic's name and number of \
+partitions, a key that would change partition is refused without --partitioner. Use this to change a topic's number of partitions; DESTINATION must then be another directory. \
 If SOURCE holds several topics, only the one with that name is copied. In a \
 cluster, a new topic gets its source's compaction, and old records and --config are treated as by "kafkats import". "kafkats restore" keeps partitions, configs \
 and group offsets.`

@@ -135,6 +135,14 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     }
   })
 
+  test('refuses a raised retention that is still too short', async () => {
+    const broker = await served({ topics: { orders: { config: { 'retention.ms': '1000' } } } })
+    const run = await send(broker, one, ['--config', 'retention.ms=2000'], WEEK_LATER)
+    expect([run.exitStatus, await valuesIn(broker)]).toEqual([2, ''])
+    const flags = run.stderr.match(/--config\s\S+/g)?.[1]?.split(/\s/)
+    expect((await send(broker, one, flags, WEEK_LATER)).exitStatus).toBe(0)
+  })
+
   test('refuses old records if the cluster keeps retention on', async () => {
     const [forbidding, capping] = [await served(), await served()]
     forbid(forbidding, /^retention/)
@@ -206,6 +214,17 @@ test.each(['append', 'import', 'copy'])('%s finds an old record at the end', asy
   expect((await runCommand(Read, [...to(created), ...template])).stdout).toBe(
     (await runCommand(Read, [dir, ...template])).stdout,
   )
+})
+
+test('a file of old records that is too large for its new topic goes in by the hint', async () => {
+  const [broker, file] = [await served(), join(temporaryFolder(), 'rows.csv')]
+  writeFileSync(file, `value,timestamp\n${'v'.repeat(2_000_000)},${WRITTEN}\n`)
+  const argv = [file, ...to(broker), '--compression=none']
+  expect((await runCommand(Import, argv)).exitStatus).toBe(1)
+  expect(
+    (await runCommand(Import, [...argv, '--config=max.message.bytes=3000000'])).exitStatus,
+  ).toBe(0)
+  expect(configsIn(broker)).toMatchObject({ 'retention.ms': '-1' })
 })
 
 test('append --timestamp sends old records, and leaves retention on', async () => {

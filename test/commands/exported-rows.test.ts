@@ -142,13 +142,17 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
       const from = temporaryFolder()
       await succeeds(Import, from, fileOf(exportOf(crc32)))
       const to = await topicOf('prices', partitions, state)
-      await succeeds(
-        Copy,
-        ...readdirSync(from)
-          .slice(0, 2)
-          .map((name) => join(from, name)),
-        ...to,
-      )
+      const sources = readdirSync(from)
+        .slice(0, 2)
+        .map((name) => join(from, name))
+      const before = await placesIn(to)
+      const { exitStatus } = await runCommand(Copy, [...sources, ...to])
+      // Only the user knows how the keys of a used topic with the source's layout were placed.
+      expect(exitStatus).toBe(place === crc32 ? 1 : 0)
+      if (place === crc32) {
+        expect(await placesIn(to)).toEqual(before)
+        await succeeds(Copy, ...sources, ...to, '--partitioner=exported')
+      }
       expect(await placesIn(to)).toEqual(
         placesOf(
           place,

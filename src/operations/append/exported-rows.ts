@@ -8,7 +8,7 @@ import {
 } from '../../records/input-table.ts'
 import { partitionForKey } from '../../records/murmur2.ts'
 import { parsePartitionFolder, type TopicPartition } from '../../storage/index.ts'
-import { defaultPartitioner, misplacedRecord, type PartitionerFactory } from './partitioner.ts'
+import { defaultPartitioner, keyDisagrees, type PartitionerFactory } from './partitioner.ts'
 import { type FeedPreview, type RecordFeed, type RecordSink, walkFeed } from './sink.ts'
 
 /** So much of a pipe is held back to see how many partitions its rows come from. */
@@ -70,11 +70,7 @@ export class ExportedRows {
         if (partition === from.partition) return partition
         const count = this.#counts.get(from.topic)
         if (rule === 'rehash' && hashed(table, row, count) === from.partition) return partition
-        throw misplacedRecord(
-          table.placeOf(row),
-          `comes from ${table.partitionOf(row)}, but its key leads to ${topic}-${partition}`,
-          '--partitioner exported returns the records to their partitions, and --partitioner murmur2 places them by their keys',
-        )
+        throw keyDisagrees(table, row, `${topic}-${partition}`)
       },
     }
   }

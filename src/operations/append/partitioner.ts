@@ -165,8 +165,16 @@ function exportedPartitioner({ topic, partitions }: PartitionerOptions): Partiti
   }
 }
 
-/** The refusal of a record whose partition cannot be chosen. */
-export function misplacedRecord(place: InputPlace, fact: string, hint: string): InvalidInputError {
+/** The refusal of a record whose key leads to another partition than the one that it comes from. */
+export function keyDisagrees(table: InputTable, row: number, to: string): InvalidInputError {
+  return misplacedRecord(
+    table.placeOf(row),
+    `comes from ${table.partitionOf(row)}, but its key leads to ${to}`,
+    "give --partitioner exported if the topic has its keys where the source had them, or --partitioner murmur2 if an import, a copy or Kafka's Java producer has placed them by key",
+  )
+}
+
+function misplacedRecord(place: InputPlace, fact: string, hint: string): InvalidInputError {
   const where = placeText(place)
   const message = where === '' ? `a record ${fact}` : `${where}: the record ${fact}`
   return new InvalidInputError(message, { file: place.file, hint })

@@ -54,6 +54,8 @@ export class DestinationTopic {
   readonly #options: DestinationOptions
   /** Undefined if the user may not see them. */
   #described: TopicConfigs | undefined
+  /** The configs that an existing topic had before `--config`. */
+  #earlier: ConfigProperties | undefined
   #mayTurnOff = false
   /** Why the retention of a created topic stays on. */
   #objection: string | undefined
@@ -106,15 +108,20 @@ export class DestinationTopic {
   }
 
   async #prepareCreated(): Promise<void> {
-    const { sourceCompaction: compaction, configs: given } = this.#options
+    const { sourceCompaction: compaction, configs: given, survey, check, onNote } = this.#options
     const wantsCompaction = compaction !== undefined && given[POLICY] === undefined
     const isCompacted = wantsCompaction && (await this.#compact(compaction))
     const changes = retentionOff(this.configs, this.#chosenLimits(this.configs))
     this.#objection = await this.#objectionTo(changes)
     this.#mayTurnOff = this.#objection === undefined && Object.keys(changes).length > 0
-    await this.#options.check(this.#described?.effective)
+    // If the check refuses, the corrected command finds a topic that it has not created, and that must keep the records too.
+    const hasExcess = survey && this.#enforcedLimits(this.configs, 1).findExcess(survey)
+    if (this.#mayTurnOff && (hasExcess || (wantsCompaction && !isCompacted))) await this.#turnOff()
+    await check(this.#described?.effective).catch((error: unknown) => {
+      if (this.formerRetention) onNote(`${this.#name} was created with retention turned off`)
+      throw error
+    })
     if (!this.#mayTurnOff) this.#checkSurvey(this.configs)
-    else if (wantsCompaction && !isCompacted) await this.#turnOff()
     if (wantsCompaction) this.#noteLostCompaction()
   }
 
@@ -131,6 +138,7 @@ export class DestinationTopic {
   async #prepareExisting(): Promise<void> {
     const { configs: given, sourceCompaction, onNote } = this.#options
     const before = this.#described
+    this.#earlier = before?.effective
     const changes = await planChanges(this.#cluster, this.#name, given, this.configs, onNote)
     const after = { ...this.configs, ...changes }
     await this.#options.check(before && after)
@@ -192,11 +200,13 @@ export class DestinationTopic {
     return new RetentionLimits(others, partitions, this.#options.now)
   }
 
-  /** The limits that the user has given, unless the cluster is known to have others. */
+  /** The limits that the user has repeated, or given to a new topic. Whoever changes that of an existing one may well want the records kept. */
   #chosenLimits(configs: ConfigProperties): ConfigProperties {
     return Object.fromEntries(
       Object.entries(this.#options.configs).filter(
-        ([name, value]) => RETENTION.includes(name) && isSameConfig(value, configs[name] ?? value),
+        ([name, value]) =>
+          RETENTION.includes(name) &&
+          [configs, this.#earlier].every((it) => isSameConfig(value, it?.[name] ?? value)),
       ),
     )
   }
@@ -239,7 +249,9 @@ export class DestinationTopic {
         : `retention cannot be turned off, because ${this.#objection}`
     return new InvalidArgumentError(
       `${outcome}, because retention would soon delete records: ${this.#excessText(excess)}`,
-      { hint: `${remedy}; --config ${name}=${value} sends the records anyway` },
+      {
+        hint: `${remedy}; --config ${name}=${this.configs[name] ?? value} sends the records anyway`,
+      },
     )
   }
 }

@@ -3,11 +3,12 @@ import { partitionFoldersIn } from '../../internal-topics/placement/directories.
 import { ifReadable } from '../../base/machine-failure.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
-import { builtIn, type PartitionerFactory } from '../append/partitioner.ts'
+import { builtIn, keyDisagrees, type PartitionerFactory } from '../append/partitioner.ts'
 
 /**
- * Chooses the partitions of a copy that names no partitioner. Keys decide, unless the records return to their own topic, whose
- * producers may hash keys in another way. An empty topic has no old values, and a copy into one brings the records of a key together.
+ * Chooses the partitions of a copy that names no partitioner. Keys decide, so a copy into an empty topic brings the records of a key
+ * together. A used topic with the source's name and number of partitions may be the source's own, whose producers may hash keys in
+ * another way, or an earlier copy. So there each key must agree with the partition of its record.
  */
 export function copyPartitioner(sources: readonly RecordSource[]): PartitionerFactory {
   return (options) => {
@@ -16,9 +17,18 @@ export function copyPartitioner(sources: readonly RecordSource[]): PartitionerFa
       sources.every((source) => source.topic === topic && source.partition >= 0) &&
       partitionCountOf(topic, sources) === partitions &&
       isEmpty?.() !== true
-    return returns
-      ? { ...builtIn('exported', options), mayRefuse: false }
-      : builtIn('murmur2', options)
+    const byKey = builtIn('murmur2', options)
+    if (!returns) return byKey
+    const exported = builtIn('exported', options)
+    return {
+      mayRefuse: true,
+      partitionFor: (table, row, hasRoom) => {
+        const from = exported.partitionFor(table, row, hasRoom)
+        const to = table.hasKey(row) ? byKey.partitionFor(table, row, hasRoom) : from
+        if (to !== from) throw keyDisagrees(table, row, `${topic}-${to}`)
+        return from
+      },
+    }
   }
 }
 
