@@ -24,8 +24,7 @@ export const importFlags = {
     helpValue: 'NAME',
   }),
   'value-column': Flags.string({
-    summary:
-      'Take values from this column, and leave out other data [default: value, else the row as JSON].',
+    summary: 'Take values from this column alone [default: value, else the row as JSON].',
     helpGroup: 'FORMAT',
     helpValue: 'NAME',
   }),
