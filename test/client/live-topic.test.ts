@@ -56,18 +56,25 @@ async function deleteBefore(at: string, offset: string, partition = 0) {
 }
 
 describe('reading to the end', () => {
-  it('takes one fetch for 50 small partitions, and prints them in turn', async () => {
-    const { broker, at } = await start(50)
-    await put(at, numbered(100))
-    const seen = [
-      broker.intercept('Fetch', () => 'pass'),
-      broker.intercept('ListOffsets', () => 'pass'),
-    ]
-    expect((await read(at, ...maxAge(3_600_000))).values).toEqual(
-      numbered(50).flatMap((n) => [n, String(Number(n) + 50)]),
-    )
-    expect(seen.map(({ calls }) => calls)).toEqual([1, 2])
-  })
+  // The start, the high watermark and the last stable offset each take one request for all partitions.
+  it.each([
+    [[], 3],
+    [['--isolation=read_uncommitted'], 2],
+  ])(
+    'takes one fetch for 50 small partitions, and prints them in turn: %j',
+    async (flags, listings) => {
+      const { broker, at } = await start(50)
+      await put(at, numbered(100))
+      const seen = [
+        broker.intercept('Fetch', () => 'pass'),
+        broker.intercept('ListOffsets', () => 'pass'),
+      ]
+      expect((await read(at, ...maxAge(3_600_000), ...flags)).values).toEqual(
+        numbered(50).flatMap((n) => [n, String(Number(n) + 50)]),
+      )
+      expect(seen.map(({ calls }) => calls)).toEqual([1, listings])
+    },
+  )
 
   it('takes a new end for a partition whose turn comes late', async () => {
     const { broker, at } = await start(2)

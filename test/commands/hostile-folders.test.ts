@@ -25,6 +25,9 @@ describe.each(Object.entries(HOSTILE))('%s', (name, make) => {
     // No directory has right indexes.
     if (['dump-index', 'reindex'].includes(id)) return [3]
     if (id === 'recover') return [argv.includes('--salvage') ? 0 : 3]
+    // The markers of a lone segment may be in other files, so its records are only printed.
+    if (name.endsWith('open transactions') && (id === 'export' || argv.includes('--count')))
+      return [2]
     if (['read', 'export', 'stats'].includes(id)) return [hasBadRecords ? 3 : 0]
     if (!isDamaged) return [0]
     return argv.some((word) => word.startsWith('--deep')) ? [3] : [0, 3]

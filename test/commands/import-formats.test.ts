@@ -333,9 +333,11 @@ describe('import --dry-run', () => {
     const before = contents()
     const file = join(temporaryFolder(), 'rows.csv')
     writeFileSync(file, `value\n${`${'x'.repeat(1000)}\n`.repeat(5000)}`)
+    const empty = temporaryFolder()
     for (const target of [
       [join(root, 'keyed-0')],
-      [root, '--topic', 'fresh', '--partitions', '2'],
+      [root, '--topic', 'keyed'],
+      [empty, '--topic', 'fresh', '--partitions', '2'],
     ]) {
       const config = ['--config', 'segment.bytes=1048576', '--config', 'cleanup.policy=delete']
       const run = await runCommand(Import, [
@@ -348,6 +350,6 @@ describe('import --dry-run', () => {
       expect(run).toMatchObject({ exitStatus: 0, stdout: '5,000 records would be appended\n' })
     }
     expect(contents()).toEqual(before)
-    expect(existsSync(join(root, 'fresh-0'))).toBe(false)
+    expect(readdirSync(empty)).toEqual([])
   })
 })

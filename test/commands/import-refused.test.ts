@@ -15,16 +15,22 @@ import { succeeds } from '../support/succeeds.ts'
 
 const lineOf = (row: object): string => `${JSON.stringify({ key: 'k', value: 'v', ...row })}\n`
 /** They fill several batches and segments. */
-const GOOD = Array.from({ length: 600 }, (_, n) =>
-  lineOf({ key: `k${n}`, value: 'v'.repeat(1000) }),
-).join('')
+const goodRows = (row: object = {}): string =>
+  Array.from({ length: 600 }, (_, n) =>
+    lineOf({ key: `k${n}`, value: 'v'.repeat(1000), ...row }),
+  ).join('')
+const GOOD = goodRows()
 const NOISE = createHash('shake256', { outputLength: 30_000 }).digest('base64')
 const LIMITS = { 'cleanup.policy': 'compact', 'max.message.bytes': '10000' }
 const BAD_ROWS = [
-  ['is no JSON', '{]\n'],
-  ['has no key', lineOf({ key: null })],
-  ['is too large', lineOf({ value: NOISE })],
-  ['lies in the future', lineOf({ timestamp: Date.UTC(9000, 0) })],
+  ['is no JSON', GOOD, '{]\n'],
+  ['has no key', GOOD, lineOf({ key: null })],
+  ['is too large', GOOD, lineOf({ value: NOISE })],
+  [
+    'lies in the future',
+    goodRows({ timestamp: Date.UTC(2020, 0) }),
+    lineOf({ timestamp: Date.UTC(9000, 0) }),
+  ],
 ]
 
 function fileOf(text: string): string {
@@ -40,7 +46,7 @@ function contentsOf(dir: string): Record<string, string> {
   return Object.fromEntries(names.map((name) => [name, hashOf(join(dir, name))]))
 }
 
-describe.each(BAD_ROWS)('a late row that %s', (_, bad) => {
+describe.each(BAD_ROWS)('a late row that %s', (_, good, bad) => {
   const configs = Object.entries({ ...LIMITS, 'segment.bytes': '50000' }).flatMap((pair) => [
     '--config',
     pair.join('='),
@@ -55,9 +61,12 @@ describe.each(BAD_ROWS)('a late row that %s', (_, bad) => {
     const root = temporaryFolder()
     await succeeds(Append, join(root, 'used', 't-0'), '--key', 'k', '--value', 'old')
     const before = contentsOf(root)
-    const files = [fileOf(GOOD), fileOf(GOOD + bad)]
+    const files = [fileOf(good), fileOf(good + bad)]
     const run = await runCommand(Import, [join(root, name), ...files, ...flags, ...configs])
-    expect(run).toMatchObject({ exitStatus: 1, stderr: expect.stringContaining('line') as string })
+    expect(run).toMatchObject({
+      exitStatus: 1,
+      stderr: expect.stringMatching(/line [56]\d\d\b/) as string,
+    })
     expect(run.stdout).not.toMatch(/[1-9]\d* records/)
     expect(contentsOf(root)).toEqual(before)
   })
@@ -65,10 +74,10 @@ describe.each(BAD_ROWS)('a late row that %s', (_, bad) => {
   test('keeps the whole file from a cluster', async () => {
     const broker = await served({ topics: { t: { partitions: 2, config: LIMITS } } })
     const to = ['-b', addressOf(broker), '--topic', 't']
-    const run = await runCommand(Import, [fileOf(GOOD + bad), ...to])
+    const run = await runCommand(Import, [fileOf(good + bad), ...to])
     expect([run.exitStatus, run.stderr]).toEqual([1, expect.stringContaining('line 601')])
     expect(await succeeds(Read, ...to, '--count')).toBe('0\n')
-    await succeeds(Import, fileOf(GOOD), ...to)
+    await succeeds(Import, fileOf(good), ...to)
     expect(await succeeds(Read, ...to, '--count')).toBe('600\n')
   })
 })

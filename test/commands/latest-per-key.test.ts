@@ -65,7 +65,8 @@ const CASES = [
 ] as const
 
 test('a directory and a cluster give the same table', async () => {
-  const broker = await startBroker({ topics: { t: { partitions: 1 } } })
+  const config = { 'retention.ms': '-1' }
+  const broker = await startBroker({ topics: { t: { partitions: 1, config } } })
   onTestFinished(() => broker.close())
   const cluster = ['--bootstrap-server', broker.bootstrapServers.join(), '--topic=t']
   await fill(...cluster)

@@ -37,7 +37,7 @@ async function expectStatus(status: number, line: string, dir: string): Promise<
 const WRITERS = [
   'recover DIR',
   'append DIR --value v',
-  'append ROOT --topic orders-none --partitions 3 --value v',
+  'append ROOT --topic orders-none --value v',
   'truncate DIR --before-offset 1',
   'retain DIR --config retention.ms=-1',
   'compact DIR --config cleanup.policy=compact --config min.compaction.lag.ms=999999999999999',

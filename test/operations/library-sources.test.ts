@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { CorruptObjectError } from '../../src/base/errors.ts'
@@ -22,17 +22,13 @@ const SCHEMA = JSON.stringify({
 })
 
 /** Writes the orders with these numbers in Avro, and their schema as a registry does. */
-async function writeOrders(
-  root: string,
-  numbers: readonly number[],
-  schemasRoot = root,
-): Promise<void> {
+async function writeOrders(root: string, numbers: readonly number[]): Promise<void> {
   const lines = numbers.map((n) =>
     JSON.stringify({ value: { base64: Buffer.of(0, 0, 0, 0, 1, 2 * n).toString('base64') } }),
   )
   await runCommand(Append, [join(root, 't-0'), '--input=ndjson'], { stdin: lines.join('\n') })
   const stdin = JSON.stringify({ subject: 't-value', version: 1, id: 1, schema: SCHEMA })
-  await runCommand(Append, [join(schemasRoot, '_schemas-0')], { stdin })
+  await runCommand(Append, [join(root, '_schemas-0')], { stdin })
 }
 
 async function backupOf(numbers: readonly number[]): Promise<string> {
@@ -55,7 +51,11 @@ it('two archives are read at once, each with the schemas in it, and the disk sho
 
 it('the schemas may be on another disk of the node', async () => {
   const { first, second } = jbodNode()
-  await writeOrders(first, [1, 2, 3], second)
+  // No command writes a partition that the node's metadata log does not list.
+  const made = temporaryFolder()
+  await writeOrders(made, [1, 2, 3])
+  cpSync(join(made, 't-0'), join(first, 't-0'), { recursive: true })
+  cpSync(join(made, '_schemas-0'), join(second, '_schemas-0'), { recursive: true })
   const output = join(temporaryFolder(), 'orders.ndjson')
   await exportRecords([first, second], { topic: 't', valueDecoder: 'avro', where: 'n = 2', output })
   expect(JSON.parse(readFileSync(output, 'utf8'))).toMatchObject({ value: { n: 2 } })

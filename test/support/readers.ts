@@ -122,13 +122,14 @@ const ofTopics =
   (share: (named: Named) => Promise<number>) =>
   (dir: string): Promise<number> =>
     basename(dir) === METADATA_FOLDER ? Promise.resolve(0) : share({ paths: [dir] })
-const count = async (named: Named): Promise<number> =>
-  Number((await run(Read, named, '--count', '--isolation=read_uncommitted')).stdout)
+const count = async (named: Named, ...flags: string[]): Promise<number> =>
+  Number((await run(Read, named, '--count', '--isolation=read_uncommitted', ...flags)).stdout)
 /** The records of all partitions in a directory, also those of the internal topics. */
-async function countAll(root: string, except?: string): Promise<number> {
+async function countAll(root: string, except?: RegExp): Promise<number> {
   let records = 0
   for (const name of readdirSync(root))
-    if (/-\d+$/.test(name) && name !== except) records += await count({ paths: [join(root, name)] })
+    if (/-\d+$/.test(name) && except?.test(name) !== true)
+      records += await count({ paths: [join(root, name)] })
   return records
 }
 /** A log directory stands for the topics of its users. */
@@ -182,9 +183,14 @@ export const READERS: Readonly<Record<string, Reader>> = {
   adopt: {
     answer: async (named) => {
       const root = newPath('root')
+      const before = `--until-timestamp=${Date.now()}`
       const { stdout } = await run(Adopt, named, '--into', root)
       if (stdout.includes('Recovery truncated')) throw new Refusal(3, stdout)
-      return countAll(root, METADATA_FOLDER)
+      let records = await countAll(root, /^__(cluster_metadata|consumer_offsets)-/)
+      // The offsets of groups are committed again, and those records are not the source's.
+      for (const name of readdirSync(root).filter((it) => it.startsWith('__consumer_offsets-')))
+        records += await count({ paths: [join(root, name)] }, before)
+      return records
     },
     shareOf: ofTopics(count),
   },

@@ -59,20 +59,29 @@ export async function verdictsOn(dir: string, stem: string, build: Operations): 
       const change = path.endsWith('.log') ? ofLog : path.endsWith('index') ? ofIndex : ofSnapshot
       change(path)
     }
-    cells.push(stemsIn(dir).length === 0 ? '--' : await cellOf(dir, build))
-    for (const [path, bytes] of saved) writeFileSync(path, bytes)
+    try {
+      // By default, a gap that leaves a transaction undecided is refused before it is noted.
+      cells.push(stemsIn(dir).length === 0 ? '--' : await cellOf(dir, build, 'read_uncommitted'))
+    } finally {
+      for (const [path, bytes] of saved) writeFileSync(path, bytes)
+    }
   }
   return cells.join(' ')
 }
 
-export async function cellOf(dir: string, { verify, readRecords }: Operations): Promise<string> {
+export async function cellOf(
+  dir: string,
+  { verify, readRecords }: Operations,
+  isolation?: 'read_uncommitted',
+): Promise<string> {
   const letter = (isDamaged: boolean, texts: readonly string[]): string =>
     isDamaged ? 'L' : texts.some((text) => text.includes('possibly lost')) ? '?' : '.'
   const { ok, findings } = await verify(dir)
   const notes: string[] = []
   let isRejected = false
+  const onNote = (text: string) => notes.push(text)
   try {
-    for await (const record of readRecords(dir, { onNote: (text) => notes.push(text) })) void record
+    for await (const record of readRecords(dir, { isolation, onNote })) void record
   } catch (error) {
     if (!/^KAFKATS_CORRUPT/.test((error as { code?: string }).code ?? '')) throw error
     isRejected = true

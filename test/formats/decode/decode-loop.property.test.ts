@@ -82,7 +82,7 @@ async function expectSame(log: SchemaLog, decoding: string[]): Promise<void> {
       ['--encoding=hex', '--json'],
       ['-n', '70'],
       ['--value-regex=1', '--header=a', '--skip-damaged'],
-      ['--where=f0 > 0', '--json', '--skip-damaged'],
+      ['--where=?f0 > 0', '--json', '--skip-damaged'],
     ]) {
       const { stdout, stderr, exitStatus } = await runCommand(Read, [
         log.dir,

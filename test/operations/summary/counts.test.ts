@@ -38,7 +38,7 @@ test.each(ROOTS)('all commands count the same in %s', async (name) => {
     batches: sum(stats, 'batches'),
     records: sum(stats, 'records'),
   }).toEqual({ partitions, segments, bytes, batches, records })
-  const topics = (await json(Topics, '--internal')) as readonly Counts[]
+  const topics = (await json(Topics, '--internal')) as readonly (Counts & { topic: string })[]
   // The log start of trimmed-0 is inside a segment: topics has the records that can be read, others those in the files.
   const readable = (records ?? 0) - (name === 'broker-4.1.0' ? 137 : 0)
   expect({
@@ -57,6 +57,7 @@ test.each(ROOTS)('all commands count the same in %s', async (name) => {
     batches: sum(files, 'batches'),
     records: sum(files, 'records'),
   }).toEqual({ segments, bytes, batches, records })
-  const read = await runCommand(Read, [root, '--count'])
+  const all = [...topics.map(({ topic }) => `--topic=${topic}`), '--isolation=read_uncommitted']
+  const read = await runCommand(Read, [root, '--count', ...all])
   expect(Number(read.stdout)).toBe(readable)
 })

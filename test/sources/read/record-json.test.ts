@@ -35,7 +35,8 @@ describe('recordToJsonLine', () => {
       '{"offset":42,"timestamp":1767225600000,"timestampType":"CreateTime",' +
         '"key":"Y3VzdG9tZXItMzg=","value":null,' +
         '"headers":[["trace-id","MGdm"],["nil",null]],"partitionLeaderEpoch":0,' +
-        '"producerId":9,"producerEpoch":0,"sequence":3,"isTransactional":true}',
+        '"producerId":9,"producerEpoch":0,"sequence":3,"isTransactional":true,' +
+        '"keyEncoding":"base64","valueEncoding":"base64","headerEncoding":"base64"}',
     )
   })
 

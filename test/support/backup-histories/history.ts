@@ -224,7 +224,7 @@ export class History {
       return this.#exportTopic(mayFail)
     }
     if (run.stderr.includes('are not in the log')) kept.excuse(ledger)
-    if (hasFailed(run)) return false
+    if (hasFailed(run, run.stderr.includes('lacks the records') ? 3 : 0)) return false
     const lines = readFileSync(file, 'utf8').split('\n').slice(0, -1)
     const found = lines.map((line) => entryOf(JSON.parse(line) as Entry))
     expect(found.slice(0, rows.length)).toEqual(rows)
@@ -264,9 +264,9 @@ function newExport() {
 }
 
 /** Only a disturbed command may fail. */
-function hasFailed({ exitStatus, isDisturbed }: Outcome): boolean {
-  if (!isDisturbed) expect(exitStatus).toBe(0)
-  return exitStatus !== 0
+function hasFailed({ exitStatus, isDisturbed }: Outcome, expected = 0): boolean {
+  if (!isDisturbed) expect(exitStatus).toBe(expected)
+  return exitStatus !== 0 && isDisturbed
 }
 
 function entryOf({

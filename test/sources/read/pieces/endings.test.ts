@@ -157,13 +157,18 @@ test('a full disk ends the export and its workers', async () => {
   expect(terminate).toHaveBeenCalledOnce()
 })
 
-test.each([Read, Export])('a closed pipe ends the reading (%#)', async (command) => {
+// Only read gets as far as an aborted transaction before its sixth write.
+test.each([
+  [Read, /^Note: left out 9 records of aborted .*\n$/],
+  [Export, /^$/],
+])('a closed pipe ends the reading (%#)', async (command, notes) => {
   const write = vi.spyOn(Output.prototype, 'write')
   vi.spyOn(Output.prototype, 'closed', 'get').mockImplementation(() => write.mock.calls.length > 5)
   const { result, passedBytes } = await withPieces(PIECE_BYTES, 'ahead', () =>
     runCommand(command, [root]),
   )
-  expect(result).toMatchObject({ exitStatus: 0, stderr: '' })
+  expect(result.exitStatus).toBe(0)
+  expect(result.stderr).toMatch(notes)
   expect(passedBytes).toBeGreaterThan(0)
   expect(passedBytes).toBeLessThan(PIECE_BYTES)
 })
