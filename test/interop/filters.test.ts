@@ -251,15 +251,13 @@ const DIFFERENCES: readonly (readonly [RegExp, string])[] = [
   [/ null$/, 'Unlike in SQL, `null` is a value'],
   [/^nothing /, 'it equals a null and the string `"null"`, and differs from all else'],
   [/^version number$/, 'holds a date or a version, the two are compared as texts'],
-  [
-    /^(day (local|zoned)|(local|zoned) date|clock (local|zoned))$/,
-    'A date or a time of day alone is compared as a text',
-  ],
-  [/^(local zoned|zoned local)$/, 'Otherwise their clock times count'],
+  // DuckDB cuts the value to the type of the column, which drops its time or its zone.
+  [/^day (local|zoned)$/, 'A date stands for its midnight'],
+  [/^local zoned$/, 'A time without a zone is in UTC'],
   [/^amountText text$/, 'Texts are ordered by their characters'],
 ]
 
-test('each kind of field, value and operator has the count of DuckDB, a note, or a stated difference', async () => {
+test('each kind of field, value and operator has the count of DuckDB, a refusal, a note, or a stated difference', async () => {
   const dir = join(temporaryFolder(), 't-0')
   const columns = Object.entries(COLUMNS)
   const rows = [1, 2, 3].map((row) =>
@@ -293,8 +291,13 @@ test('each kind of field, value and operator has the count of DuckDB, a note, or
   for (const [index, { pair, where }] of cases.entries()) {
     const notes: string[] = []
     const selected: unknown[] = []
-    for await (const it of readRecords(dir, { where, onNote: (text) => notes.push(text) }))
-      selected.push(it)
+    try {
+      for await (const it of readRecords(dir, { where, onNote: (text) => notes.push(text) }))
+        selected.push(it)
+    } catch (error) {
+      expect(error).toMatchObject({ code: 'KAFKATS_INVALID_ARGUMENT' })
+      continue
+    }
     if (selected.length === Number(counts[index]) || notes.length > 0) continue
     const words = DIFFERENCES.find(([pairs]) => pairs.test(pair))?.[1]
     if (words === undefined)
