@@ -1,5 +1,7 @@
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+import { errorCodeOf } from '../base/platform/system-errors.ts'
 import { DecompressedOutput } from './decompressed-output.ts'
-import { nativeZstd, wasmZstd, zstdForSmall, type ZstdLibrary } from './zstd-library.ts'
+import { loadSmallZstd, type SmallZstd } from './small-zstd.ts'
 
 /**
  * Zstandard (RFC 8878), little-endian. Frames follow one another to the end of the stream:
@@ -33,46 +35,51 @@ const BLOCK_COMPRESSED = 2
 
 export const ZSTD_LEVELS = { min: -131072, max: 22, default: 3 } as const
 
-/** For more bytes, higher levels take up to 700 MB, which WebAssembly never gives back. */
+/** For more bytes, higher levels take up to 700 MB. */
 const LARGE = { aboveBytes: 8 * 1024 * 1024, maxLevel: 19 } as const
 
-let chosen: ZstdLibrary | undefined
-let chosenForSmall: ZstdLibrary | undefined
+const MAX_CHUNK_BYTES = 128 * 1024
 
-/** node:zlib's zstd from Node 22.15 on, WebAssembly before. */
-function zstd(): ZstdLibrary {
-  chosen ??= nativeZstd() ?? wasmZstd()
-  return chosen
-}
+let smallZstd: SmallZstd | undefined
 
-export function writeZstd(bytes: Buffer, level: number, library: ZstdLibrary = zstd()): Buffer {
-  return library.compress(
-    bytes,
-    bytes.length > LARGE.aboveBytes ? Math.min(level, LARGE.maxLevel) : level,
-  )
+export function writeZstd(bytes: Buffer, level: number): Buffer {
+  const taken = bytes.length > LARGE.aboveBytes ? Math.min(level, LARGE.maxLevel) : level
+  return zstdCompressSync(bytes, { params: { [constants.ZSTD_c_compressionLevel]: taken } })
 }
 
 /** An empty stream has no frame and decompresses to no bytes, as in Kafka's library. */
-export function readZstd(
-  bytes: Buffer,
-  output: DecompressedOutput,
-  library: ZstdLibrary = zstd(),
-): void {
+export function readZstd(bytes: Buffer, output: DecompressedOutput): void {
   let at = 0
   while (at < bytes.length) {
     const frame = walkFrame(bytes, at, output)
     if (frame.maxContentBytes !== undefined) {
-      const content = library.decompress(
-        bytes.subarray(at, frame.end),
-        Math.min(frame.maxContentBytes, output.room),
-        (message, cause) => output.broken('zstd', `the frame at byte ${at}: ${message}`, cause),
-      )
+      let content: Buffer | undefined
+      try {
+        const maxBytes = Math.min(frame.maxContentBytes, output.room)
+        content = decompressFrame(bytes.subarray(at, frame.end), maxBytes)
+      } catch (cause) {
+        throw output.broken('zstd', `the frame at byte ${at}: it is broken`, cause)
+      }
       // Filled to its bound by the blocks or the stated size, a frame is broken; filled to the limit, too large.
       if (content !== undefined) output.add(content)
       else if (output.room < frame.maxContentBytes) throw output.tooLarge()
       else throw output.broken('zstd', `the frame at byte ${at} holds more than it states`)
     }
     at = frame.end
+  }
+}
+
+/** Returns undefined for more than `maxBytes`, and sets no more than that aside. */
+function decompressFrame(frame: Buffer, maxBytes: number): Buffer | undefined {
+  try {
+    const content = zstdDecompressSync(frame, {
+      maxOutputLength: Math.max(1, maxBytes), // node wants at least 1
+      chunkSize: Math.min(MAX_CHUNK_BYTES, Math.max(constants.Z_MIN_CHUNK, maxBytes)),
+    })
+    return content.length > maxBytes ? undefined : content
+  } catch (error) {
+    if (errorCodeOf(error) === 'ERR_BUFFER_TOO_LARGE') return undefined
+    throw error
   }
 }
 
@@ -86,7 +93,7 @@ const NO_OUTPUT = new DecompressedOutput(Infinity, {})
 export function readSmallZstd(bytes: Buffer): Uint8Array | undefined {
   const { end, maxContentBytes } = walkFrame(bytes, 0, NO_OUTPUT)
   return end === bytes.length && maxContentBytes !== undefined
-    ? (chosenForSmall ??= zstdForSmall(zstd())).decompressSmall?.(bytes)
+    ? (smallZstd ??= loadSmallZstd())(bytes)
     : undefined
 }
 

@@ -1,12 +1,11 @@
 import { deflateRawSync } from 'node:zlib'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { crc32 } from '../../src/base/bytes/checksum.ts'
 import {
   CompressionFailedError,
   DecompressedTooLargeError,
   InvalidArgumentError,
   UnsupportedCompressionError,
-  type KafkatsError,
 } from '../../src/base/errors.ts'
 import {
   COMPRESSION_TYPES,
@@ -19,7 +18,6 @@ import {
 } from '../../src/records/compression.ts'
 import { DecompressedOutput } from '../../src/records/decompressed-output.ts'
 import { readZstd } from '../../src/records/zstd.ts'
-import { nativeZstd, wasmZstd } from '../../src/records/zstd-library.ts'
 
 const CODECS: CompressionType[] = COMPRESSION_TYPES.filter((type) => type !== 'none')
 const text = Buffer.from('kafka kafka kafka kafka kafka kafka kafka kafka')
@@ -292,20 +290,8 @@ describe('lz4', () => {
 })
 
 describe('zstd', () => {
-  const libraries = [wasmZstd(), nativeZstd()].filter((library) => library !== undefined)
   // No content size, window 2 MiB: a raw block and a repeated byte.
   const streamed = hex('28b52ffd 00 58 180000 616263 2b0000 64')
-
-  it('works beside another user of the same package in the process', () => {
-    const broken = (message: string): KafkatsError => new CompressionFailedError(message)
-    const one = wasmZstd()
-    const frame = one.compress(text, 3)
-    const other = wasmZstd()
-    for (const library of [other, one]) {
-      expect(library.compress(text, 3)).toEqual(frame)
-      expect(library.decompress(frame, text.length, broken)).toEqual(text)
-    }
-  })
 
   it('reads frames without a content size', () => {
     expect(decompress('zstd', streamed).toString()).toBe('abcddddd')
@@ -318,16 +304,14 @@ describe('zstd', () => {
     expect(decompress('zstd', Buffer.alloc(0)).length).toBe(0)
   })
 
-  it('refuses streamed bombs and stated sizes in each library', () => {
+  it('refuses streamed bombs and stated sizes', () => {
     // 8192 repeated-byte blocks of 128 KiB: 1 GiB in 32 KiB, with no size stated.
     const blocks = Buffer.concat(Array.from({ length: 8192 }, () => hex('020010 00')))
     const bomb = Buffer.concat([hex('28b52ffd 00 58'), blocks, hex('010000')])
     const stated = hex('28b52ffd e0 ffffffffffffff7f 010000')
-    for (const library of libraries) {
-      for (const bytes of [bomb, stated]) {
-        const output = new DecompressedOutput(64 * 1024 * 1024, {})
-        expect(() => readZstd(bytes, output, library)).toThrow(DecompressedTooLargeError)
-      }
+    for (const bytes of [bomb, stated]) {
+      const output = new DecompressedOutput(64 * 1024 * 1024, {})
+      expect(() => readZstd(bytes, output)).toThrow(DecompressedTooLargeError)
     }
   })
 
@@ -340,21 +324,17 @@ describe('zstd', () => {
     ['a stated size above the content', hex('28b52ffd 20 05 190000 616263')],
     ['a stated size below the content', hex('28b52ffd 20 02 190000 616263')],
     ['a wrong checksum', hex('28b52ffd 04 58 190000 616263 00000000')],
-  ])('refuses %s in each library', (_name, bytes) => {
-    for (const library of libraries) {
-      const output = new DecompressedOutput(1024, {})
-      expect(() => readZstd(bytes, output, library)).toThrow(CompressionFailedError)
-    }
+  ])('refuses %s', (_name, bytes) => {
+    const output = new DecompressedOutput(1024, {})
+    expect(() => readZstd(bytes, output)).toThrow(CompressionFailedError)
   })
 
-  it('grows beyond its first guess if no size is stated', () => {
+  it('reads a large frame that states no size', () => {
     const blocks = Buffer.concat(Array.from({ length: 80 }, () => hex('020010 41')))
     const bytes = Buffer.concat([hex('28b52ffd 00 58'), blocks, hex('010000')])
-    for (const library of libraries) {
-      const output = new DecompressedOutput(1024 * 1024 * 1024, {})
-      readZstd(bytes, output, library)
-      expect(output.join().equals(Buffer.alloc(80 * 128 * 1024, 'A'))).toBe(true)
-    }
+    const output = new DecompressedOutput(1024 * 1024 * 1024, {})
+    readZstd(bytes, output)
+    expect(output.join().equals(Buffer.alloc(80 * 128 * 1024, 'A'))).toBe(true)
   })
 })
 
@@ -377,13 +357,4 @@ it.each([
   expect(decompress(type, pieces(512), lowered)).toHaveLength(0)
   expect(() => decompress(type, pieces(513), lowered)).toThrow(DecompressedTooLargeError)
   expect(decompress(type, pieces(70_000))).toHaveLength(0)
-})
-
-it('zstd in WebAssembly does not load without memory for its instance', () => {
-  const wasm = Reflect.get(globalThis, 'WebAssembly') as { Instance(): never }
-  const instance = vi.spyOn(wasm, 'Instance').mockImplementation(function () {
-    throw new RangeError('WebAssembly.Instance(): Out of memory: Cannot allocate Wasm memory')
-  })
-  onTestFinished(() => instance.mockRestore())
-  expect(wasmZstd).toThrow('there is not enough memory')
 })
