@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { connect, createServer, type Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls'
-import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { resolveSettings } from '../../src/client/resolve-settings.ts'
 import { Cluster } from '../../src/client/cluster.ts'
 import { API_VERSIONS, SASL_AUTHENTICATE, SASL_HANDSHAKE } from '../../src/client/exchanges.ts'
@@ -18,6 +18,7 @@ import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { type Certificate, makeCertificate } from '../support/server/certificate.ts'
 import { listenForTest } from '../support/server/listening.ts'
 import { tokenEndpoint } from '../support/server/token-endpoint.ts'
+import { trustOnSystem } from '../support/system-authority.ts'
 
 const SECRET = 's3cret,=ä'
 const ESCAPED = 's3cret,=\\u00e4'
@@ -87,8 +88,7 @@ describe('TLS', () => {
   it("needs no file with the system's authorities", async () => {
     const { port } = await ingress()
     expect((await append(port, [], '--tls')).stderr).toContain('certificate that is not trusted')
-    vi.stubEnv('SSL_CERT_FILE', ec.certFile)
-    onTestFinished(() => void vi.unstubAllEnvs())
+    trustOnSystem(ec.certFile)
     expect((await append(port, [], '--tls')).output).toMatch(APPENDED)
     expect((await append(port, ['security.protocol=ssl'])).output).toMatch(APPENDED)
   })

@@ -24,6 +24,7 @@ import { type MockMsk, mockMsk } from '../support/remote/mock-msk.ts'
 import { type MockSts, mockSts, SECRET_KEY, SESSION_TOKEN } from '../support/remote/mock-sts.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { type Certificate, makeCertificate } from '../support/server/certificate.ts'
+import { trustOnSystem } from '../support/system-authority.ts'
 
 type Mechanism = IamLogin['mechanism']
 
@@ -90,8 +91,8 @@ beforeEach(async () => {
     AWS_SECRET_ACCESS_KEY: SECRET_KEY,
     AWS_REGION: 'eu-west-1',
     AWS_SHARED_CREDENTIALS_FILE: saved(PROFILES),
-    SSL_CERT_FILE: certificate.certFile,
   })
+  trustOnSystem(certificate.certFile)
 })
 
 /** The manual's file with options in its JAAS line, as an editor on Windows saves it. */

@@ -1,11 +1,13 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { expect, it } from 'vitest'
 import Topics from '../../src/commands/topics.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runBin } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
+import { trustOnSystem } from '../support/system-authority.ts'
 
 const cwd = temporaryFolder()
 const at = (name: string) => join(cwd, name)
@@ -75,7 +77,17 @@ it.each([
 
 it("an intermediate is trusted with --tls-ca, but not among the system's certificates", async () => {
   expect(await outcome('broker mid', '--tls-ca', at('mid.pem'))).toBe('connected')
-  vi.stubEnv('SSL_CERT_FILE', at('mid.pem'))
-  onTestFinished(() => void vi.unstubAllEnvs())
+  trustOnSystem(at('mid.pem'))
   expect(await outcome('broker mid', '--tls')).toContain('not trusted')
 })
+
+it.each(['SSL_CERT_FILE', 'NODE_EXTRA_CA_CERTS'])(
+  'the authority in %s is trusted',
+  async (name) => {
+    const tls = { cert: pemOf('broker mid'), key: readFileSync(at('broker.key')) }
+    await using broker = await startBroker({ tls })
+    const argv = ['topics', '-b', `127.0.0.1:${broker.address.port}`, '--tls']
+    expect((await runBin(argv)).stderr).toContain('not trusted')
+    expect(await runBin(argv, { env: { [name]: at('root.pem') } })).toMatchObject({ exitStatus: 0 })
+  },
+)

@@ -8,6 +8,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { startS3Server } from '../../support/remote/s3-server.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
+import { trustOnSystem } from '../../support/system-authority.ts'
 
 const top = temporaryFolder()
 const certificate = makeCertificate(top)
@@ -44,10 +45,11 @@ it('takes the region from AWS_REGION, then AWS_DEFAULT_REGION, then the profile'
   expect(await count()).toContain('AWS_REGION')
 })
 
-it.each(['AWS_CA_BUNDLE', 'SSL_CERT_FILE', 'ca_bundle'])(
+it.each(['AWS_CA_BUNDLE', 'the system', 'ca_bundle'])(
   'trusts the authority in %s',
   async (name) => {
     if (name === 'ca_bundle') useProfile(`${name} = ${certificate.certFile}`)
+    else if (name === 'the system') trustOnSystem(certificate.certFile)
     else vi.stubEnv(name, certificate.certFile)
     expect(await count(secure)).toBe('2\n')
   },
