@@ -24,7 +24,7 @@ build() {
   shift 3
   mkdir -p "$folder"
   for architecture in x64:x86_64 arm64:aarch64; do
-    $zig cc -target "${architecture#*:}-$system" -O2 -shared -ffreestanding -fPIC -fvisibility=hidden -s \
+    $zig cc -target "${architecture#*:}-$system" -std=c23 -O2 -shared -ffreestanding -fPIC -fvisibility=hidden -s \
       -Wall -Werror -Wno-unused-parameter "$@" "$module/$module.c" -o "$folder/$platform-${architecture%:*}.node"
   done
   rm -f "$folder"/*.pdb "$folder"/*.lib
@@ -37,7 +37,7 @@ build crc32c win32 windows-gnu -nostdlib -lkernel32
 build linux linux linux-gnu -nostdlib
 
 mkdir -p "$target/loops/prebuilt"
-$zig cc -target wasm32-freestanding -O2 -msimd128 -mbulk-memory -nostdlib -s -Wall -Werror \
+$zig cc -target wasm32-freestanding -std=c23 -O2 -msimd128 -mbulk-memory -nostdlib -s -Wall -Werror \
   -Wl,--no-entry -Wl,-z,stack-size=65536 loops/*.c -o "$target/loops/prebuilt/loops.wasm"
 
 if [ "$target" != . ]; then

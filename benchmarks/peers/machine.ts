@@ -82,7 +82,7 @@ export function makePeers(dir: string): Peers {
 export function sideProgram(name: string, dir: string): readonly string[] {
   const script = readFileSync(join(HERE, `${name}.ts`), 'utf8')
   const side = join(dir, `${name}.mjs`)
-  const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2023 }
+  const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2025 }
   writeFileSync(side, ts.transpileModule(script, { compilerOptions }).outputText)
   return [side, join(ROOT, 'dist')]
 }
@@ -102,7 +102,7 @@ export function dumpLogArguments(classPath: string): string[] {
 
 function makeLimits(dir: string): Pick<Peers, 'limits' | 'native'> {
   const limits = join(dir, 'limits')
-  const args = ['-O3', '-msse4.2', '-o', limits, join(HERE, 'limits.c')]
+  const args = ['-std=gnu23', '-O3', '-msse4.2', '-o', limits, join(HERE, 'limits.c')]
   const { status, error } = spawnSync(COMPILER, args, { stdio: 'inherit' })
   if (status === 0) return { limits: [limits], native: 'C' }
   console.error(

@@ -20,8 +20,8 @@ typedef struct { int32_t next, lines, json_end, count; Field fields[]; } Row;
 // A vector may be loaded or stored from the last byte on.
 static uint8_t input[INPUT_BYTES + 1 + VECTOR_BYTES];
 static uint8_t json[JSON_BYTES + VECTOR_BYTES];
-static _Alignas(Format) uint8_t format_bytes[FORMAT_BYTES + VECTOR_BYTES];
-static _Alignas(Row) uint8_t rows[ROWS_BYTES];
+static alignas(Format) uint8_t format_bytes[FORMAT_BYTES + VECTOR_BYTES];
+static alignas(Row) uint8_t rows[ROWS_BYTES];
 static const Format *const format = (const Format *)format_bytes;
 static int32_t json_bytes;
 

@@ -29,7 +29,7 @@ typedef struct Node {
 // The keys of a map so far. `index` is above the last key that is an integer.
 typedef struct { uint32_t hashes[MAX_KEYS], count, index; } Keys;
 
-static struct { _Alignas(4) uint8_t plans[PLAN_BYTES]; uint8_t output[OUTPUT_BYTES + SLACK_BYTES]; } memory;
+static struct { alignas(4) uint8_t plans[PLAN_BYTES]; uint8_t output[OUTPUT_BYTES + SLACK_BYTES]; } memory;
 static Keys keys_by_depth[MAX_DEPTH];
 // `at` only rises within a value, and is beyond `end` after damage.
 static const uint8_t *at, *end;

@@ -36,7 +36,7 @@ typedef struct {
   uint32_t is_seen;
 } Field;
 
-static _Alignas(8) uint8_t memory[MEMORY_BYTES];
+static alignas(8) uint8_t memory[MEMORY_BYTES];
 static int32_t list_levels;
 
 EXPORT("columnsMemory") uint8_t *columns_memory(void) { return memory; }

@@ -26,7 +26,7 @@ typedef struct {
 
 // A vector may be loaded from the last byte on.
 static uint8_t input[INPUT_BYTES + 1 + VECTOR_BYTES];
-static _Alignas(Field) uint8_t fields[FIELDS_BYTES];
+static alignas(Field) uint8_t fields[FIELDS_BYTES];
 static bool has_blanks;
 
 EXPORT("jsonInput") uint8_t *json_input(void) { return input; }

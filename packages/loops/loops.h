@@ -1,6 +1,5 @@
 // What the loops share. They load and store whole vectors, so each of their buffers has room for one after its last byte.
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <wasm_simd128.h>
