@@ -7,13 +7,13 @@
 #   DIR            where it goes; default $KAFKATS_ORACLE_DIR, else ~/.cache/kafkats-oracle
 #   REQUIREMENTS   the packages; default requirements.txt, the clients
 #
-# Needs Python 3.9 or newer with venv, and PyPI where the packages are not there yet.
+# Needs Python 3.15 or newer with venv, a C compiler for lz4, and PyPI where the packages are not there yet.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 dir=${1:-${KAFKATS_ORACLE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/kafkats-oracle}}
 requirements=${2:-$here/requirements.txt}
-command -v python3 >/dev/null 2>&1 || { echo 'setup-python.sh: python3 is needed (3.9 or newer)' >&2; exit 1; }
+command -v python3 >/dev/null 2>&1 || { echo 'setup-python.sh: python3 is needed (3.15 or newer)' >&2; exit 1; }
 mkdir -p "$dir"
 dir=$(cd "$dir" && pwd)
 
