@@ -2,14 +2,7 @@ import tseslint from 'typescript-eslint'
 
 export default tseslint.config(
   {
-    ignores: [
-      '.compiled',
-      'dist',
-      'node_modules',
-      'fixtures',
-      'tmp',
-      'test/interop/clients/platformatic',
-    ],
+    ignores: ['.compiled', 'dist', 'node_modules', 'fixtures', 'tmp'],
   },
   {
     files: ['src/**/*.ts', 'test/**/*.ts', 'benchmarks/**/*.ts', 'scripts/**/*.ts', '*.ts'],

@@ -49,7 +49,7 @@ const COMMON = {
   absWorkingDir: ROOT,
   bundle: true,
   platform: 'node',
-  target: 'node20.19',
+  target: 'node26',
   alias: Object.fromEntries(ABSENT.map((name) => [name, './scripts/absent-package.cjs'])),
   legalComments: 'none', // they are in the notices
   metafile: true,

@@ -3,7 +3,7 @@
  *
  *   npx tsx scripts/check-install.ts tarball|git [project|global …]
  *
- * `git` installs the last commit, not the work tree. With NODE_BINARY the jobs run under that Node too.
+ * `git` installs the last commit, not the work tree.
  * A project that has installed the tarball is also compiled as CommonJS, and bundled.
  */
 import assert from 'node:assert/strict'
@@ -219,8 +219,8 @@ function useCommonJsTypes(modules: string): void {
 /** It checks the installed declarations too, because `skipLibCheck` is off by default. */
 function tsc(file: string, ...options: string[]): void {
   const types = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')]
-  const argv = ['--strict', '--target', 'es2023', ...types, ...options, file]
-  execFileSync(process.execPath, [join(ROOT, 'node_modules/typescript/bin/tsc'), ...argv], {
+  const argv = ['--strict', '--target', 'es2025', ...types, ...options, file]
+  execFileSync(process.execPath, [join(ROOT, 'node_modules/@typescript/native/bin/tsc'), ...argv], {
     cwd: dirname(file),
     stdio: 'inherit',
   })
@@ -261,23 +261,16 @@ try {
       : join(work, npm(ROOT, 'pack', '--pack-destination', work).trim().split('\n').at(-1) ?? '')
   for (const how of ways.length > 0 ? ways : ['project', 'global']) {
     const { modules, bin } = install(spec, how, fs.mkdtempSync(join(work, how)))
-    for (const node of new Set([
-      process.execPath,
-      process.env['NODE_BINARY'] ?? process.execPath,
-    ])) {
-      const env = {
-        ...process.env,
-        PATH: [bin, dirname(node), process.env['PATH']].join(delimiter),
-      }
-      const cwd = fs.mkdtempSync(join(work, 'user'))
-      useCommands(env, cwd)
-      useLibrary(env, modules, cwd)
-      useReadmeExample(env, modules, cwd)
-      useSources(env, modules, cwd)
-      console.log(
-        `${source}, ${how}, Node ${execFileSync('node', ['-v'], { env, encoding: 'utf8' }).trim()}: works`,
-      )
+    const env = {
+      ...process.env,
+      PATH: [bin, dirname(process.execPath), process.env['PATH']].join(delimiter),
     }
+    const cwd = fs.mkdtempSync(join(work, 'user'))
+    useCommands(env, cwd)
+    useLibrary(env, modules, cwd)
+    useReadmeExample(env, modules, cwd)
+    useSources(env, modules, cwd)
+    console.log(`${source}, ${how}: works`)
     checkTypes(modules)
     checkFiles(modules)
     // The other installations have the same files.

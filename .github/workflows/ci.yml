@@ -24,13 +24,14 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
           cache: npm
+      - uses: actions/setup-python@v5
       - uses: actions/setup-java@v4
         if: matrix.part == 'kafka'
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
       - uses: actions/cache@v4
         if: matrix.part == 'kafka'
         with:
@@ -48,12 +49,13 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
           cache: npm
+      - uses: actions/setup-python@v5
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
       - uses: actions/cache@v4
         with:
           path: ~/.cache/kafkats-oracle
@@ -72,7 +74,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm run build

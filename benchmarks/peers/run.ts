@@ -1,6 +1,6 @@
 /**
  * Kafka's own engine and tools, and C programs, beside kafkats on the same data. Run by `npm run build && npm run bench:peers`; needs a
- * JDK 17, gcc (or Python, see limits.py), and Maven if Kafka's jars are not there yet. docs/performance.md explains how to read what it prints.
+ * JDK 25, gcc (or Python, see limits.py), and Maven if Kafka's jars are not there yet. docs/performance.md explains how to read what it prints.
  */
 import { mkdirSync, readFileSync, statfsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

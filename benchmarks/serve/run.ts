@@ -1,6 +1,6 @@
 /**
  * `kafkats serve` beside a real Kafka of one node, under Kafka's own load tools. Run by `npm run build && npm run bench:serve`; needs
- * a JDK 17, and Maven if Kafka's jars are not there yet. docs/performance.md explains how to read what it prints.
+ * a JDK 25, and Maven if Kafka's jars are not there yet. docs/performance.md explains how to read what it prints.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -10,7 +10,7 @@ import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { extract } from 'tar'
+import { extractSync } from 'tar'
 import { licenceTexts, NOTICES } from '../licences.ts'
 import type { PortableNode, Target } from './node.ts'
 
@@ -40,7 +40,7 @@ export function writeContents(
 ): void {
   const own = join(dir, 'lib/kafkats')
   fs.mkdirSync(own, { recursive: true })
-  extract({ file: tarball, cwd: own, strip: 1, sync: true })
+  extractSync({ file: tarball, cwd: own, strip: 1 })
   const notices = join(own, 'dist/bundle', NOTICES)
   if (!fs.existsSync(notices)) throw new Error(`${tarball} is not a built package of kafkats`)
   fs.copyFileSync(join(ROOT, LOCK), join(own, LOCK))

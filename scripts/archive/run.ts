@@ -65,10 +65,8 @@ async function writeArchive(output: string, cwd: string): Promise<void> {
       gzip: true,
       strict: true,
       // Any user can run what is unpacked, whoever packed it and with whatever umask.
-      onWriteEntry({ stat, path }) {
-        if (stat === undefined) return
-        const permissions = stat.isDirectory() || programs.includes(path) ? 0o755 : 0o644
-        stat.mode = (stat.mode & fs.constants.S_IFMT) | permissions
+      onWriteEntry(entry) {
+        entry.mode = entry.type === 'Directory' || programs.includes(entry.path) ? 0o755 : 0o644
       },
       portable: true,
     },

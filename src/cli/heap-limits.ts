@@ -9,7 +9,7 @@ const LOOK_MS = 200
  * Keeps the garbage of a long command small. V8 sizes its heap by all memory of the machine, and
  * not by what a broker leaves of it.
  *
- * From Node 24 on, the space for new objects would grow to 128 MiB, and with it the buffers that
+ * The space for new objects would grow to 128 MiB, and with it the buffers that
  * wait for its collection. A thread that starts sets that flag back, so it is set at every look.
  *
  * The space for old objects would reach four times what is alive, in each worker too. Without

@@ -122,7 +122,7 @@ export function writeResponse<T>(
   ...response: Parameters<typeof writeResponseInSteps<T>>
 ): ResponseFrame {
   const written = writeResponseInSteps(...response)
-  if ('chunks' in written) return written
+  if ('totalBytes' in written) return written
   for (;;) {
     const step = written.next()
     if (step.done === true) return step.value

@@ -62,7 +62,7 @@ class CodecPool {
    * @param maxBytes the caller's limit for the decompressed records
    */
   recordsOf(batch: RecordBatch, codec: CompressionType, maxBytes?: number): Buffer | undefined {
-    // Decompressing gzip ahead gains nothing on Node 24.
+    // Decompressing gzip ahead gains nothing.
     if (batch.compressionType !== 'zstd' && !isSlowCodec(codec)) return undefined
     this.#count(batch.sizeInBytes)
     return this.#threads?.recordsOf(batch, codec, maxBytes)

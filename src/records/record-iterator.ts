@@ -8,20 +8,18 @@ type Step = IteratorResult<LogRecord, void>
  * The records of a v2 batch as objects. It acts as a generator does: it begins its work at the first `next`, and ends after an error
  * or a `break`. V8 cannot compile a generator into the loop that uses it, which doubles the time for small records.
  */
-export class RecordIterator implements Generator<LogRecord, void, void> {
+export class RecordIterator
+  extends Iterator<LogRecord, void, void>
+  implements Generator<LogRecord, void, void>
+{
   /** It is undefined once the work has begun. */
   #batch: Batch | undefined
   #cursor: RecordCursor | undefined
   readonly #options: ReadRecordsOptions | undefined
   #baseSequence = NO_SEQUENCE
 
-  static {
-    // From Node 22 on, the prototype of all iterators has helpers such as `map` and `toArray`.
-    const ofArrays: unknown = Object.getPrototypeOf([].values())
-    Object.setPrototypeOf(this.prototype, Object.getPrototypeOf(ofArrays) as object)
-  }
-
   constructor(batch: Batch, options: ReadRecordsOptions | undefined) {
+    super()
     this.#batch = batch
     this.#options = options
   }
@@ -61,17 +59,17 @@ export class RecordIterator implements Generator<LogRecord, void, void> {
     return (this.#cursor = batch.cursor(this.#options))
   }
 
-  return(value?: undefined): Step {
+  override return(value?: undefined): Step {
     this.#batch = this.#cursor = undefined
     return { value, done: true }
   }
 
-  throw(error: unknown): never {
+  override throw(error: unknown): never {
     this.return()
     throw error
   }
 
-  [Symbol.iterator](): this {
+  override [Symbol.iterator](): this {
     return this
   }
 }

@@ -111,7 +111,12 @@ describe('what is loaded', () => {
     expect(loaded).toContain('fs')
     expect(loaded.filter((path) => path.includes('/'))).toEqual([])
     expect(loaded).not.toContain('child_process')
-    expect(loaded).not.toContain('worker_threads')
+    // Node itself loads worker_threads for an import of node:util.
+    const imported = inputsOf(bundledCommand('dump-index')).flatMap(
+      (input) => metafile.inputs[input]?.imports.map(({ path }) => path) ?? [],
+    )
+    expect(imported).toContain('node:fs')
+    expect(imported).not.toContain('node:worker_threads')
   })
 
   test('for read: the native checksum, because it is needed', () => {

@@ -39,6 +39,9 @@ it('a long command stops the growth of a large young space, and with workers slo
     const flags = []
     v8.setFlagsFromString = (flag) => flags.push(flag) && setFlagsFromString(flag)
     globalThis.setInterval = (look) => ({ unref: look })
+    // The space takes its memory only as it is filled.
+    const kept = []
+    for (let i = 0; i < 2_000_000; i++) kept[i % 1000] = { i, list: [i] }
     const end = limitHeap()
     flags.push('worker')
     process.emit('worker')

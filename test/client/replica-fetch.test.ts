@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { FetchSessionHandler } from '../../src/client/replica-fetcher/fetch-session-handler.ts'
 import { fetchCopies } from '../../src/client/replica-fetcher/replica-fetch.ts'
@@ -89,7 +89,7 @@ class Leader {
 test('a session changes no answer, and names only what has changed', async () => {
   const ofCopy = ['fetchOffset', 'logStartOffset', 'leaderEpoch', 'lastFetchedEpoch'] as const
   const event = fc.tuple(fc.constantFrom(...ofCopy, 'append', 'pause', 'evict', 'lose'), fc.nat(3))
-  const property = fc.asyncProperty(fc.array(event, { size: 'medium' }), async (events) => {
+  const property = fc.property(fc.array(event, { size: 'medium' }), async (events) => {
     const [leader, session] = [new Leader(), new FetchSessionHandler()]
     const send = (_id: number, _exchange: unknown, request: unknown): Promise<never> =>
       Promise.resolve(leader.answer(request as FetchRequest) as never)

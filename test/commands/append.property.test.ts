@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
@@ -52,7 +52,7 @@ function contents(dir: string): unknown[] {
 test('read --format ndjson | append --input ndjson loses nothing', async () => {
   const limits = { 'message.timestamp.after.max.ms': '9223372036854775807' }
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(record, { maxLength: 12 }),
       encodings,
       async (records, { encoding, key }) => {

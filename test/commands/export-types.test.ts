@@ -149,7 +149,7 @@ describe('typed columns', () => {
     const found = await rows([dir, '--value-as', 'decoded'], 1)
     expect(found).toMatchObject([
       { key: 'a', value: { x: 1n }, undecodedValue: null },
-      { key: 'b', value: undefined, undecodedValue: new Uint8Array(Buffer.from('oops')) },
+      { key: 'b', value: null, undecodedValue: new Uint8Array(Buffer.from('oops')) },
     ])
     const json = await runCommand(Export, [dir, '--output', file, '--force', '--value-as', 'json'])
     expect(json).toMatchObject({ exitStatus: 1 })

@@ -1,7 +1,7 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync, mkdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { create } from 'tar'
+import { createSync } from 'tar'
 import { describe, expect, it, test } from 'vitest'
 import { info, verify } from '../../src/operations/index.ts'
 import { logFileName } from '../../src/storage/index.ts'
@@ -286,7 +286,7 @@ test.each([
 ])(
   '%s names the cut of an archive that ends before what it looks for',
   async (line, names, size) => {
-    const tar = await create({ cwd: BROKER }, names).concat()
+    const tar = Buffer.concat([...createSync({ cwd: BROKER }, names)])
     const { stderr, exitStatus } = await run(line, tar.subarray(0, size))
     expect(stderr).toContain('/dev/stdin is truncated')
     expect(exitStatus).toBe(3)

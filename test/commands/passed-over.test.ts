@@ -4,7 +4,7 @@ import { createCipheriv } from 'node:crypto'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { create } from 'tar'
+import { createSync } from 'tar'
 import { describe, expect, test } from 'vitest'
 import { openLog } from '../../src/index.ts'
 import { changeStored, recordLoss } from '../../src/mirror/completeness.ts'
@@ -50,7 +50,7 @@ function put(dir: string, files: Files): string {
 
 function tarOf(files: Files): Buffer {
   const [cwd, file] = [put(temporaryFolder(), files), join(temporaryFolder(), 'a.tar')]
-  create({ cwd, file, sync: true }, Object.keys(files))
+  createSync({ cwd, file }, Object.keys(files))
   return readFileSync(file)
 }
 

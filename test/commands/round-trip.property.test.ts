@@ -1,5 +1,5 @@
 import { parse } from 'csv-parse/sync'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parquetReadObjects } from 'hyparquet'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -103,7 +103,7 @@ const encoding = fc.constantFrom('utf8', 'base64', 'hex')
 test.each(['csv', 'tsv', 'json', 'ndjson'])('records come back from %s', async (format) => {
   const name = fc.constantFrom(`out.${format}`, `out.${format}.gz`, 'out.dat', 'out.csv')
   await fc.assert(
-    fc.asyncProperty(linesOf(), name, encoding, encoding, (lines, file, key, value) =>
+    fc.property(linesOf(), name, encoding, encoding, (lines, file, key, value) =>
       expectRoundTrip(lines, file, [
         '--format',
         format,
@@ -165,7 +165,7 @@ test.each(['csv', 'tsv'])('a %s file has no formula, and its records come back',
     headers: fc.array(fc.tuple(formula, cell), { maxLength: 2 }),
   })
   await fc.assert(
-    fc.asyncProperty(fc.array(line, { minLength: 50, maxLength: 80 }), async (lines) => {
+    fc.property(fc.array(line, { minLength: 50, maxLength: 80 }), async (lines) => {
       await expectRoundTrip(lines, `out.${format}`, [])
       const { file } = await exported(lines, `out.${format}`, [])
       const cells = parse(readFileSync(file), { delimiter: [',', ';', '\t'] }).flat()
@@ -222,21 +222,17 @@ test.each(COLUMN_KINDS)('records come back from Parquet with --value-as %s', asy
     .constantFrom(...COLUMN_KINDS)
     .chain((key) => fc.tuple(fc.constant(key), linesOf(key, value)))
   await fc.assert(
-    fc.asyncProperty(
-      input,
-      fc.constantFrom(...PARQUET_CODECS),
-      encoding,
-      ([key, lines], codec, each) =>
-        expectRoundTrip(lines, 'out.parquet', [
-          '--key-as',
-          key,
-          '--value-as',
-          value,
-          '--compression',
-          codec,
-          '--encoding',
-          each,
-        ]),
+    fc.property(input, fc.constantFrom(...PARQUET_CODECS), encoding, ([key, lines], codec, each) =>
+      expectRoundTrip(lines, 'out.parquet', [
+        '--key-as',
+        key,
+        '--value-as',
+        value,
+        '--compression',
+        codec,
+        '--encoding',
+        each,
+      ]),
     ),
     { numRuns: value === 'decoded' ? 40 : 10 },
   )
@@ -245,7 +241,7 @@ test.each(COLUMN_KINDS)('records come back from Parquet with --value-as %s', asy
 test('hyparquet finds the records in an export', async () => {
   type Pair = Readonly<Record<'key' | 'value', Uint8Array | null>>
   await fc.assert(
-    fc.asyncProperty(linesOf(), fc.constantFrom('none', 'snappy'), async (lines, codec) => {
+    fc.property(linesOf(), fc.constantFrom('none', 'snappy'), async (lines, codec) => {
       const { file } = await exported(lines, 'out.parquet', ['--compression', codec])
       const rows = await parquetReadObjects({
         file: new Uint8Array(readFileSync(file)).buffer,

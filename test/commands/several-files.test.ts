@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { create } from 'tar'
+import { createSync } from 'tar'
 import { describe, expect, it, test } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { openSource } from '../../src/sources/mount/open-source.ts'
@@ -64,7 +64,7 @@ const renamed = (files: Files): Files =>
 function tarOf(files: Files): string[] {
   const [cwd = ''] = dirOf(dirOf(saved(files)))
   const file = join(cwd, 'ticket.tgz')
-  create({ cwd, file, gzip: true, sync: true }, ['ticket'])
+  createSync({ cwd, file, gzip: true }, ['ticket'])
   return [file]
 }
 

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { ROOT } from '../support/shown-commands.ts'
 
 /** Their packages document these paths. */
-const PUBLIC_PATHS = ['tar/header', 'tar/pax', 'crc-32/crc32c.js']
+const PUBLIC_PATHS = ['tar/core/raw', 'crc-32/crc32c.js']
 /** No import shows these: the bundler rewrites oclif's modules, and the zstd codec loads files beside the package's entry. */
 const OPENED_BY_PATH = ['@oclif/core', '@bokuweb/zstd-wasm']
 const INNER_IMPORT = /(?:from |import\()'(?:[./]+node_modules\/)?(((?:@[\w-]+\/)?[\w-]+)\/[^']+)'/g

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { naturalOrder } from '../../src/base/text/natural-order.ts'
 
@@ -27,11 +27,11 @@ it('puts 2 before 10', () => {
   ])
 })
 
-it('is an order', () => {
+it('is an order', async () => {
   const name = fc
     .array(fc.constantFrom('0', '1', '2', 'a', '-'), { maxLength: 6 })
     .map((of) => of.join(''))
-  fc.assert(
+  await fc.assert(
     fc.property(name, name, name, (a, b, c) => {
       expect(Math.sign(naturalOrder(a, b))).toBe(-Math.sign(naturalOrder(b, a)) || 0)
       if (naturalOrder(a, b) < 0 && naturalOrder(b, c) < 0)

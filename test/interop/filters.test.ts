@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Read from '../../src/commands/read.ts'
@@ -138,8 +138,8 @@ function conditionOf(ignoreCase: boolean): fc.Arbitrary<Condition> {
 }
 
 /** Writes twenty partitions, each of its own topic because they share keys, and returns the statement that creates a table of the same records. */
-function writeLogs(root: string): string {
-  const rows = fc.sample(batches, 20).flatMap((all, partition) => {
+async function writeLogs(root: string): Promise<string> {
+  const rows = (await fc.sample(batches, { numRuns: 20 })).flatMap((all, partition) => {
     const log = Log.open(join(root, `t${100 + partition}-${partition}`), { now: () => 2000n })
     for (const { compressionType, records } of all) {
       const builder = new BatchBuilder({ compressionType })
@@ -191,7 +191,7 @@ test('200 conditions select the same records of 20 logs, and of their latest rec
   )
   const searches = [
     ...tables.map((table) => ({ ...table, where: 'v IS NOT NULL' })),
-    ...fc.sample(conditions, 200).flatMap(({ ours, sql, ignoreCase }, index) =>
+    ...(await fc.sample(conditions, { numRuns: 200 })).flatMap(({ ours, sql, ignoreCase }, index) =>
       [{ flags: [], from: 'records' }, ...(index < 20 ? tables : [])].map(({ flags, from }) => ({
         flags: [...flags, '--where', ours, ...(ignoreCase ? ['--ignore-case'] : [])],
         from,
@@ -200,7 +200,7 @@ test('200 conditions select the same records of 20 logs, and of their latest rec
     ),
   ]
   const [, ...expected] = duckDb([
-    writeLogs(root),
+    await writeLogs(root),
     ...searches.map(
       ({ from, where }) =>
         `SELECT concat(p, ':', o, ' ') FROM ${from} WHERE ${where} ORDER BY p, o`,

@@ -83,7 +83,7 @@ test.each([
 
     // An old record of another topic goes with the next retention check.
     await put(kafka.bootstrap, ['first', 'second'])
-    await expect.poll(target.values, { timeout: 60_000 }).toEqual([])
+    await expect.poll(() => target.values(), { timeout: 60_000 }).toEqual([])
     expect(Object.values(expected).filter((records) => records.length > 0)).toHaveLength(27)
     expect(JSON.parse(await librdkafka('read', kafka.bootstrap))).toEqual(expected)
     expect(

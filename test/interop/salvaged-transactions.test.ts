@@ -1,6 +1,6 @@
 import { copyFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import Recover from '../../src/commands/recover.ts'
 import { copyFixture } from '../support/fixtures.ts'
@@ -13,9 +13,10 @@ import { succeeds } from '../support/succeeds.ts'
 
 /** Each salvage of a damaged `payments-0` takes the place of an empty topic of a stopped Kafka, which then serves them all. */
 
-const HOLES = fc
-  .sample(hole, { seed: SEED, numRuns: 20 })
-  .map((each, n) => ({ ...each, topic: `payments${n}` }))
+const HOLES = (await fc.sample(hole, { seed: SEED, numRuns: 20 })).map((each, n) => ({
+  ...each,
+  topic: `payments${n}`,
+}))
 
 let cluster: KafkaCluster
 let clients: KafkaOracle

@@ -27,7 +27,7 @@ async function project(): Promise<string> {
     outbase: '.',
     outdir: dir,
     format: 'esm',
-    target: 'es2023',
+    target: 'es2025',
     write: false,
   })
   for (const { path, text } of outputFiles) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { APIS } from '../../src/protocol/api-keys.ts'
 import {
@@ -168,7 +168,7 @@ it('writes a long response in steps, and the same bytes', () => {
   expect(Math.max(...step.value.chunks.map(sizeOf))).toBeLessThan(67_000)
 })
 
-it('a response has the same bytes, however few of them are kept at a time', () => {
+it('a response has the same bytes, however few of them are kept at a time', async () => {
   const partition = fc.constantFrom(0, 10, 30_000).map((length) => ({
     ...{ partitionIndex: length, committedOffset: 1n, committedLeaderEpoch: 0, errorCode: 0 },
     metadata: 'm'.repeat(length),
@@ -176,7 +176,7 @@ it('a response has the same bytes, however few of them are kept at a time', () =
   const topic = fc.record({ name: fc.string(), partitions: fc.array(partition) })
   const keptBytes = fc.integer({ min: 0, max: 300_000 })
   const request = { apiVersion: 7, correlationId: 1 }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(topic), keptBytes, (topics, keptBytes) => {
       const value = { throttleTimeMs: 0, errorCode: 0, topics, groups: [] }
       const whole = writeResponse(OFFSET_FETCH_RESPONSE, request, value)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { KafkatsError } from '../../src/base/errors.ts'
@@ -48,9 +48,9 @@ function sizeOf(value: unknown): number {
   return Object.values(value).reduce<number>((sum, item) => sum + sizeOf(item), 0)
 }
 
-it('a frame with bytes changed ends with a value that is no larger than the frame, or a KafkatsError', () => {
+it('a frame with bytes changed ends with a value that is no larger than the frame, or a KafkatsError', async () => {
   const change = fc.record({ at: fc.nat(), to: fc.constantFrom(0, 1, 2, 0x7f, 0x80, 0xff) })
-  fc.assert(
+  await fc.assert(
     fc.property(anySample, fc.array(change, { minLength: 1, maxLength: 4 }), (sample, changes) => {
       const bytes = Buffer.from(sample.bytes)
       for (const { at, to } of changes) if (bytes.length > 0) bytes[at % bytes.length] = to
@@ -60,8 +60,8 @@ it('a frame with bytes changed ends with a value that is no larger than the fram
   )
 })
 
-it('any bytes at all do so too', () => {
-  fc.assert(
+it('any bytes at all do so too', async () => {
+  await fc.assert(
     fc.property(anySample, fc.uint8Array({ maxLength: 200 }), (sample, bytes) => {
       expect(sizeOf(tryToRead(sample, Buffer.from(bytes)))).toBeLessThanOrEqual(bytes.length)
     }),
@@ -77,8 +77,8 @@ it('a frame cut anywhere is refused', () => {
   }
 })
 
-it('what was read from a changed frame can be written, and is read as the same again', () => {
-  fc.assert(
+it('what was read from a changed frame can be written, and is read as the same again', async () => {
+  await fc.assert(
     fc.property(anySample, fc.nat(), fc.nat(255), (sample, at, to) => {
       const bytes = Buffer.from(sample.bytes)
       if (bytes.length > 0) bytes[at % bytes.length] = to
@@ -92,7 +92,7 @@ it('what was read from a changed frame can be written, and is read as the same a
   )
 })
 
-it('tagged fields that are not known are passed over', () => {
+it('tagged fields that are not known are passed over', async () => {
   const tags = fc.uniqueArray(
     fc.record({ tag: fc.integer({ min: 1000, max: 99_999 }), size: fc.nat(300) }),
     {
@@ -108,7 +108,7 @@ it('tagged fields that are not known are passed over', () => {
     return tryToRead(sample, longer) !== undefined
   })
   expect(plain.length).toBeGreaterThan(100)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...plain), tags, (sample, unknown) => {
       const more = new ProtocolWriter().bytes(sample.bytes.subarray(0, -1))
       more.unsignedVarint(unknown.length)
@@ -120,7 +120,7 @@ it('tagged fields that are not known are passed over', () => {
   )
 })
 
-it('the start of a request ends with a header or a KafkatsError', () => {
+it('the start of a request ends with a header or a KafkatsError', async () => {
   // Random bytes would hardly ever begin with the key of an API, or have a short client id.
   const requestLike = fc
     .tuple(
@@ -134,7 +134,7 @@ it('the start of a request ends with a header or a KafkatsError', () => {
       Uint8Array.of(0, key, 0, version, ...id, 0, length, ...rest),
     )
   let headerCount = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 40 }), requestLike), (bytes) => {
       try {
         const { header, reader } = readRequestStart(Buffer.from(bytes))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { messageOf } from '../../src/base/platform/system-errors.ts'
 import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
@@ -39,14 +39,14 @@ function outcome(bytes: Buffer, maxElements: number, how: (reader: ProtocolReade
   }
 }
 
-it('a message that is read with pauses is the same, or is refused in the same way', () => {
+it('a message that is read with pauses is the same, or is refused in the same way', async () => {
   const count = fc.oneof(fc.nat(20), fc.nat(20), fc.nat(20), fc.nat(2500))
   const shape = fc.array(fc.array(count, { maxLength: 20, size: 'max' }), {
     maxLength: 20,
     size: 'max',
   })
   const cut = fc.oneof(fc.constant(0), fc.nat(3000))
-  fc.assert(
+  await fc.assert(
     fc.property(shape, cut, fc.nat(60_000), (counts, missing, maxElements) => {
       const whole = bytesOf(counts)
       const bytes = whole.subarray(0, Math.max(0, whole.length - missing))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InvalidArgumentError } from '../../src/base/errors.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
@@ -49,8 +49,8 @@ function naive(offsetDelta: bigint, timestampDelta: bigint, record: RecordInput)
   return Buffer.concat([varint(BigInt(body.length)), body])
 }
 
-test('records are encoded as the format defines, at every size of delta and field', () => {
-  fc.assert(
+test('records are encoded as the format defines, at every size of delta and field', async () => {
+  await fc.assert(
     fc.property(fc.array(record, { minLength: 1, maxLength: 30 }), (records) => {
       const builder = new BatchBuilder({ baseOffset: 7n, allowsBefore1970: true })
       const expected: Buffer[] = []

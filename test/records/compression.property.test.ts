@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { KafkatsError } from '../../src/base/errors.ts'
 import {
@@ -30,8 +30,8 @@ const border = fc
   })
 
 describe.each(CODECS)('%s', (type) => {
-  it('reads what it wrote', () => {
-    fc.assert(
+  it('reads what it wrote', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(payload, border),
         fc.constantFrom(...(type === 'zstd' ? [2] : [0, 1, 2])),
@@ -55,9 +55,9 @@ describe.each(CODECS)('%s', (type) => {
     }
   }
 
-  it('ends any bytes with a value or a KafkatsError', () => {
+  it('ends any bytes with a value or a KafkatsError', async () => {
     const starts = compress(type, Buffer.alloc(0)).subarray(0, type === 'zstd' ? 4 : 16)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (bytes, headed) => {
         ends(headed ? Buffer.concat([starts, bytes]) : Buffer.from(bytes))
       }),
@@ -65,9 +65,9 @@ describe.each(CODECS)('%s', (type) => {
     )
   })
 
-  it('ends damaged streams with a value or a KafkatsError', () => {
+  it('ends damaged streams with a value or a KafkatsError', async () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(payload, border), damage, fc.nat(), (bytes, changes, cut) => {
         const packed = compress(type, bytes)
         for (const [at, value] of changes) packed[at % packed.length] = value

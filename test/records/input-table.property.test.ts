@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Views } from '../../src/base/bytes/views.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
@@ -24,10 +24,10 @@ const records = fc.array(fc.record({ key: fc.option(part), value: part, headers,
   size: 'max',
 })
 
-test('the rows of a table give the same batches as their records one by one', () => {
+test('the rows of a table give the same batches as their records one by one', async () => {
   const table = new InputTable()
   table.defaultTimestamp = 1n
-  fc.assert(
+  await fc.assert(
     fc.property(records, headers, fc.nat(60_000), (given, common, maxBytes) => {
       table.clear()
       table.setCommonHeaders(common)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createRequire } from 'node:module'
 import { describe, expect, it } from 'vitest'
 import { murmur2, partitionForKey } from '../../src/records/murmur2.ts'
@@ -35,8 +35,8 @@ describe('murmur2', () => {
     },
   )
 
-  it('hashes any bytes as another client does', () => {
-    fc.assert(
+  it('hashes any bytes as another client does', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (key) => {
         expect(murmur2(key)).toBe(otherMurmur2(Buffer.from(key)) | 0)
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { asDataView } from '../../src/base/bytes/views.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
@@ -22,8 +22,8 @@ const content = fc
     Buffer.concat([Buffer.alloc(99), ...parts.map(([fill, size]) => Buffer.alloc(size, fill))]),
   )
 
-test('a small lz4 frame needs no library', () => {
-  fc.assert(
+test('a small lz4 frame needs no library', async () => {
+  await fc.assert(
     fc.property(content, (bytes) => {
       const frame = compress('lz4', bytes)
       const room = Buffer.alloc(bytes.length + 9)
@@ -39,10 +39,10 @@ test('a small lz4 frame needs no library', () => {
 
 test.each(['lz4', 'zstd'] as const)(
   'a changed %s payload is declined, or is what the library finds',
-  (compressionType) => {
+  async (compressionType) => {
     const payloads = new PayloadBuffer(8192)
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 15 })
-    fc.assert(
+    await fc.assert(
       fc.property(content, changes, (value, all) => {
         const builder = new BatchBuilder({ compressionType })
         builder.append(0n, { key: null, value })

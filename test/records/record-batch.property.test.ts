@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { KafkatsError } from '../../src/base/errors.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
@@ -63,8 +63,8 @@ const batch = fc.record({
   records: fc.array(record, { minLength: 1, maxLength: 12 }),
 })
 
-test('what is written is read', () => {
-  fc.assert(
+test('what is written is read', async () => {
+  await fc.assert(
     fc.property(batch, (wanted) => {
       const { producer, baseOffset } = wanted
       const builder = new BatchBuilder({
@@ -210,7 +210,7 @@ const mutated = fc
     return changed
   })
 
-test('a cursor reads what a naive decoder reads, and refuses what it refuses', () => {
+test('a cursor reads what a naive decoder reads, and refuses what it refuses', async () => {
   const payloads = REAL.filter((real) => real.readInt8(16) === 2).flatMap((real) => {
     const read = new RecordBatch(real)
     return read.count > 0 ? [{ payload: read.payload(), count: read.count }] : []
@@ -223,7 +223,7 @@ test('a cursor reads what a naive decoder reads, and refuses what it refuses', (
   const compare = (payload: Buffer, count: number): void => {
     expect(cursorRecords(payload, count)).toEqual(naiveRecords(payload, count))
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...payloads), fc.nat(), fc.nat(255), (original, at, byte) => {
       const payload = Buffer.from(original.payload)
       payload[at % payload.length] = byte
@@ -231,7 +231,7 @@ test('a cursor reads what a naive decoder reads, and refuses what it refuses', (
     }),
     { numRuns: runs(60) },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(bytes(40), fc.integer({ min: 0, max: 3 }), (payload, count) => {
       compare(payload, count)
     }),
@@ -276,18 +276,18 @@ function consumeAll(input: Buffer): void {
 }
 
 describe('any bytes end in values or in an error of ours', () => {
-  test('bytes at random', () => {
-    fc.assert(fc.property(bytes(300), consumeAll), { numRuns: 500 })
+  test('bytes at random', async () => {
+    await fc.assert(fc.property(bytes(300), consumeAll), { numRuns: 500 })
   })
 
-  test('a header with any sizes and counts in it', () => {
+  test('a header with any sizes and counts in it', async () => {
     const start = fc.record({
       size: fc.oneof(fc.integer({ min: -1, max: 400 }), fc.integer()),
       magic: fc.integer({ min: -1, max: 3 }),
       attributes: fc.integer({ min: 0, max: 255 }),
       rest: bytes(300),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(start, ({ size, magic, attributes, rest }) => {
         const head = Buffer.alloc(23)
         head.writeInt32BE(size | 0, 8)
@@ -300,12 +300,12 @@ describe('any bytes end in values or in an error of ours', () => {
     )
   })
 
-  test('batches of a real broker with bytes changed', () => {
-    fc.assert(fc.property(mutated, consumeAll), { numRuns: 500 })
+  test('batches of a real broker with bytes changed', async () => {
+    await fc.assert(fc.property(mutated, consumeAll), { numRuns: 500 })
   })
 
-  test('a single batch whose buffer is too short, or has any magic', () => {
-    fc.assert(
+  test('a single batch whose buffer is too short, or has any magic', async () => {
+    await fc.assert(
       fc.property(mutated, fc.nat(), (changed, keep) => {
         const cut = changed.subarray(0, Math.max(61, keep % (changed.length + 1)))
         for (const found of [new RecordBatch(cut), new LegacyBatch(cut), batchAt(cut)]) {

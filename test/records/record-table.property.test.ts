@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../src/records/layout.ts'
@@ -58,22 +58,22 @@ function takenOf(table: RecordTable, buffers: readonly Buffer[]): number {
   return taken.length
 }
 
-test('the rows of a table are the records that the decoder finds', () => {
+test('the rows of a table are the records that the decoder finds', async () => {
   const table = new RecordTable()
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch, { maxLength: 4 }), (all) => takenOf(table, all) === all.length),
     { numRuns: runs(100) },
   )
 })
 
-test('a table declines changed bytes, or agrees with the decoder', () => {
+test('a table declines changed bytes, or agrees with the decoder', async () => {
   const table = new RecordTable()
   const change = fc.tuple(
     fc.nat(),
     fc.oneof(fc.nat(8), fc.nat(255)),
     fc.constantFrom(1, 1, 1, 4, 7),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(batch, fc.array(change, { minLength: 10 }), (intact, changes) => {
       const changed = changes.map(([place, byte, length]) => {
         const at = place % intact.length

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { parseJsonExact, stringify } from '../../src/render/json.ts'
 
@@ -18,8 +18,8 @@ describe('stringify', () => {
     expect(stringify({ at: new Date(0) })).toBe('{"at":"1970-01-01T00:00:00.000Z"}')
   })
 
-  test('equals JSON.stringify for whatever that can write', () => {
-    fc.assert(
+  test('equals JSON.stringify for whatever that can write', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), fc.constantFrom(0, 2), (value, indent) => {
         expect(stringify(value, indent)).toBe(JSON.stringify(value, null, indent))
       }),
@@ -48,8 +48,8 @@ describe('parseJsonExact', () => {
     expect(() => parseJsonExact('{"a":9223372036854775807')).toThrow(SyntaxError)
   })
 
-  test('restores every int64', () => {
-    fc.assert(
+  test('restores every int64', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (value) => {
         const read = (parseJsonExact(stringify({ value })) as { value: number | bigint }).value
         expect(BigInt(read)).toBe(value)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
@@ -84,8 +84,8 @@ function read(
 }
 
 describe('a large value', () => {
-  it('is decoded in pieces as it is as a whole', () => {
-    fc.assert(
+  it('is decoded in pieces as it is as a whole', async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         expect(joined(textPieces(value, javaUtf8))).toBe(javaUtf8(value))
         expect(joined(textPieces(value, (piece) => piece.toString('utf8')))).toBe(
@@ -98,8 +98,8 @@ describe('a large value', () => {
 
   it.each(['utf8', 'base64', 'hex'] as const)(
     'is printed by read in %s, piece by piece',
-    (encoding) => {
-      fc.assert(
+    async (encoding) => {
+      await fc.assert(
         fc.property(values, (value) => {
           const batch = batchOf(value)
           const text = read('text', batch, encoding)
@@ -136,9 +136,9 @@ describe('a large value', () => {
     },
   )
 
-  it('is printed by dump piece by piece', () => {
+  it('is printed by dump piece by piece', async () => {
     const path = join(temporaryFolder(), '00000000000000000000.log')
-    fc.assert(
+    await fc.assert(
       fc.property(values, (value) => {
         writeFileSync(path, batchOf(value).buffer)
         const target = dumpTarget(path)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bytesToText } from '../../src/render/record-text.ts'
 import { recordToText } from '../support/one-record.ts'
@@ -51,8 +51,8 @@ test('bytes that are not UTF-8, and encodings', () => {
   expect(bytesToText(Buffer.alloc(0), 'utf8')).toBe('')
 })
 
-test('nothing a terminal acts on comes through', () => {
-  fc.assert(
+test('nothing a terminal acts on comes through', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
       expect(bytesToText(Buffer.from(bytes), 'utf8')).not.toMatch(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u)
     }),

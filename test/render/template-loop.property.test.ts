@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RecordWindow } from '../../src/sources/read/record-window.ts'
 import { SelectedRecords } from '../../src/sources/read/selected-records.ts'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bytesToText } from '../../src/render/record-text.ts'
 import { recordToText } from '../support/one-record.ts'
@@ -40,14 +40,14 @@ test('each byte is found at each place of a word', () => {
   }
 })
 
-test('copying runs gives the text that escaping the whole string gives', () => {
+test('copying runs gives the text that escaping the whole string gives', async () => {
   const part = fc.oneof(
     fc.string({ maxLength: 90, size: 'max' }).map((text) => Buffer.from(text)),
     fc.string({ unit: 'binary' }).map((text) => Buffer.from(text)),
     fc.constantFrom('ü', '日本', '😀', '\n').map((text) => Buffer.from(text)),
     fc.constantFrom(...ODD).map((hex) => Buffer.from(hex, 'hex')),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 5 }), (parts) =>
       expectAsByString(Buffer.concat(parts)),
     ),

@@ -1,5 +1,5 @@
 import avsc from 'avsc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { InvalidInputError } from '../../src/base/errors.ts'
@@ -154,7 +154,7 @@ describe.each([
 ])('%s', (type, texts) => {
   it('a printed schema parses to itself', () =>
     fc.assert(
-      fc.asyncProperty(texts, async (text) => {
+      fc.property(texts, async (text) => {
         const schema = await parse(type, text)
         await schema.validate?.()
         await expectStable(type, schema)
@@ -163,7 +163,7 @@ describe.each([
 
   it('a changed text is refused, or parses to itself too', { timeout: 0 }, () =>
     fuzz(
-      fc.asyncProperty(texts, fc.array(edits, { minLength: 10 }), async (text, lists) => {
+      fc.property(texts, fc.array(edits, { minLength: 10 }), async (text, lists) => {
         for (const list of lists)
           await expectStableOrRefused(type, edited(text, list, /\w+|\s+|[^]/g))
       }),
@@ -179,12 +179,12 @@ it('a changed descriptor is refused, or parses to itself too', { timeout: 0 }, a
       .fill(byte, at, at + 1)
       .toString('base64')
   const check = (at: number, byte: number) => expectStableOrRefused('PROTOBUF', change(at, byte))
-  await fuzz(fc.asyncProperty(fc.noBias(fc.nat(bytes.length - 1)), fc.nat(255), check), 50)
+  await fuzz(fc.property(fc.noBias(fc.nat(bytes.length - 1)), fc.nat(255), check), 50)
 })
 
 it('messages keep their positions in the printed text and through a descriptor', () =>
   fc.assert(
-    fc.asyncProperty(choices.map(protobufOf), async (text) => {
+    fc.property(choices.map(protobufOf), async (text) => {
       const schema = await parse('PROTOBUF', text)
       const normalized = (await parse('PROTOBUF', await schema.serialized())).text(true)
       expect(normalized).toBe(schema.text(true))
@@ -225,7 +225,7 @@ it('a reader that is called compatible decodes random records', async () => {
     maxLength: 3,
   })
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       choices,
       changes,
       fc.array(choices, { minLength: 3, maxLength: 3 }),
@@ -297,7 +297,7 @@ it.each(['draft-07', '2020-12'] as const)(
       maxLength: 6,
     })
     await fuzz(
-      fc.asyncProperty(choices, changes, async (list, changed) => {
+      fc.property(choices, changes, async (list, changed) => {
         const [old, next] = [list, { ...list, ...Object.fromEntries(changed) }].map((each) =>
           nestedJsonOf(each, draft === '2020-12'),
         )

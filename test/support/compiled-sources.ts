@@ -64,7 +64,7 @@ async function compile(source: string, target: string): Promise<void> {
   const text = readFileSync(source, 'utf8').replace(/('\.\.?\/[^'\n]+)\.ts'/g, "$1.js'")
   const options: TransformOptions = {
     loader: 'ts',
-    target: 'node20.19',
+    target: 'node26',
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
     sourcefile: relative(dirname(target), source),
     sourcemap: 'inline',

@@ -1,7 +1,7 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 /** Checks a property, and with `FUZZ_SECONDS` repeats that with the following seeds for so much CPU time. */
-export async function fuzz<T>(property: fc.IRawProperty<T>, numRuns: number): Promise<void> {
+export async function fuzz<T>(property: fc.Property<T>, numRuns: number): Promise<void> {
   const start = process.cpuUsage()
   let { seed = 1 } = fc.readConfigureGlobal()
   do {

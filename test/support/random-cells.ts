@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 function joined(...parts: (readonly string[] | fc.Arbitrary<string>)[]): fc.Arbitrary<string> {
   const all = parts.map((part) => (part instanceof fc.Arbitrary ? part : fc.constantFrom(...part)))

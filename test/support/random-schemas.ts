@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { shortestFloat } from '../../src/formats/decode/shortest-float.ts'
 import { avroRecord, logical } from './schema-log.ts'
 

@@ -1,5 +1,5 @@
 // Vitest runs this before each test file, and what it imports once in each worker.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { promisify } from 'node:util'

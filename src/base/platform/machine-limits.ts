@@ -20,7 +20,7 @@ export function hostCores(): number {
   return cpus().length
 }
 
-/** Node 20 counts no limit on CPU, and later releases miss those of a cgroup's parents. */
+/** Node misses the limits on CPU of a cgroup's parents. */
 export function usableCores(root: string): number {
   const quotas = cgroupsOf(root, 'cpu').map((read) => {
     const limit = read('cpu.max') || read('cpu.cfs_quota_us') + read('cpu.cfs_period_us')

@@ -1,4 +1,4 @@
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
+import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 import { residentBytes } from '../../base/platform/system.ts'
 import type { Metric } from './text.ts'
@@ -10,7 +10,7 @@ const MICROSECONDS = 1e6
 
 /** The process as metrics, under the names that Node programs usually have. */
 export class ProcessMetrics {
-  readonly #delay: IntervalHistogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS })
+  readonly #delay = monitorEventLoopDelay({ resolution: RESOLUTION_MS })
 
   constructor() {
     this.#delay.enable()

@@ -107,7 +107,7 @@ function encode<Request, Response>(
   const header = { apiVersion, correlationId }
   const written = writeResponseInSteps(spec.response, header, reply, ENCODING)
   const thenClose = spec.endsConnection?.(reply) === true
-  if ('chunks' in written) return answerOf(written, thenClose)
+  if ('totalBytes' in written) return answerOf(written, thenClose)
   // Retention, compaction or the deletion of a topic may close a file between two steps.
   const release = holdFiles(spec.filesOf?.(reply) ?? [])
   const steps = function* (): Steps<Answer> {

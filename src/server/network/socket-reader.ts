@@ -1,4 +1,4 @@
-import { Socket, type SocketConstructorOpts } from 'node:net'
+import { Socket } from 'node:net'
 import { ReadThrottle, type ThrottledSocket } from '../scheduling/read-throttle.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
@@ -61,7 +61,8 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
     },
   }
   inner._handle = null
-  const socket = new ClientSocket({ handle, onread, allowHalfOpen: true } as SocketConstructorOpts)
+  const options: object = { handle, onread, allowHalfOpen: true }
+  const socket = new ClientSocket(options)
   const isRead = (): boolean => handle.reading && !socket.destroyed && !socket.readableEnded
   const throttled: ThrottledSocket = {
     readAtMs: -Infinity,

@@ -5,8 +5,7 @@
  *
  * GNU tar's manual, "Basic Tar Format" and "Sparse Formats"
  */
-import { Header } from 'tar/header'
-import { Pax } from 'tar/pax'
+import { Header, Pax } from 'tar/core/raw'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { isZeroBytes } from '../../storage/index.ts'
 

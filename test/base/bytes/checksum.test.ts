@@ -1,6 +1,6 @@
 import crc32js from 'crc-32'
 import crc32cjs from 'crc-32/crc32c.js'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createRequire } from 'node:module'
 import { describe, expect, it } from 'vitest'
 import {
@@ -48,20 +48,23 @@ describe('a native code', () => {
     expect(NATIVE.map(([name]) => name).join() === '').toBe(checksumImplementation() === 'crc-32')
   })
 
-  it.each(NATIVE)('%s sums as JavaScript does, at any length, alignment and start', (_, native) => {
-    fc.assert(
-      fc.property(
-        fc.uint8Array({ maxLength: 1000, size: 'max' }),
-        fc.nat(64),
-        fc.nat(0xffffffff),
-        (bytes, start, initial) => {
-          const part = bytes.subarray(start)
-          expect(native(part, initial)).toBe(crc32cjs.buf(part, initial) >>> 0)
-        },
-      ),
-      { numRuns: runs(300) },
-    )
-  })
+  it.each(NATIVE)(
+    '%s sums as JavaScript does, at any length, alignment and start',
+    async (_, native) => {
+      await fc.assert(
+        fc.property(
+          fc.uint8Array({ maxLength: 1000, size: 'max' }),
+          fc.nat(64),
+          fc.nat(0xffffffff),
+          (bytes, start, initial) => {
+            const part = bytes.subarray(start)
+            expect(native(part, initial)).toBe(crc32cjs.buf(part, initial) >>> 0)
+          },
+        ),
+        { numRuns: runs(300) },
+      )
+    },
+  )
 
   it('refuses what is not bytes', () => {
     for (const [name, native] of NATIVE) {
@@ -114,10 +117,10 @@ describe('checksums', () => {
 })
 
 describe.each([countCrc32cMatches, countMatchesInTurn])('$name', (countMatches) => {
-  it('counts the claims before the first false one', () => {
+  it('counts the claims before the first false one', async () => {
     const bytes = sample(1000)
     const ranges = fc.array(fc.tuple(fc.nat(500), fc.nat(500)))
-    fc.assert(
+    await fc.assert(
       fc.property(ranges, fc.nat(12), (all, wrong) => {
         const claims = all.flatMap(([start, length], index) => {
           const sum = crc32cjs.buf(bytes.subarray(start, start + length))

@@ -1,22 +1,22 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { int64At, int64ToNumber, putInt64 } from '../../../src/base/bytes/int64.ts'
 
-test('an int64 is the number nearest to it', () => {
+test('an int64 is the number nearest to it', async () => {
   const int64 = fc.oneof(
     fc.constantFrom(0n, -1n, 2n ** 53n, -(2n ** 53n), 2n ** 63n - 1n, -(2n ** 63n), 2n ** 32n),
     fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
     fc.maxSafeInteger().map(BigInt),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(int64, (value) => {
       expect(int64ToNumber(value)).toBe(Number(value))
     }),
   )
 })
 
-test('an int64 is written as Buffer writes it, and refused if it does not fit', () => {
-  fc.assert(
+test('an int64 is written as Buffer writes it, and refused if it does not fit', async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 64n), max: 2n ** 64n }), (value) => {
       const [mine, theirs] = [Buffer.alloc(10), Buffer.alloc(10)]
       if (BigInt.asIntN(64, value) === value) {

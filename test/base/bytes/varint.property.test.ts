@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   decodeVarint,
@@ -36,8 +36,8 @@ function bytesOf(value: bigint, bits: bigint): number[] {
 }
 
 describe('varints', () => {
-  it('are written as defined, in the size foretold, and read back', () => {
-    fc.assert(
+  it('are written as defined, in the size foretold, and read back', async () => {
+    await fc.assert(
       fc.property(int32, fc.nat(5), (value, at) => {
         const buffer = Buffer.alloc(16, 0xff)
         const end = encodeVarint(buffer, at, value)
@@ -49,8 +49,8 @@ describe('varints', () => {
     )
   })
 
-  it('of 64 bits likewise', () => {
-    fc.assert(
+  it('of 64 bits likewise', async () => {
+    await fc.assert(
       fc.property(int64, fc.nat(5), (value, at) => {
         const buffer = Buffer.alloc(16, 0xff)
         const end = encodeVarlong(buffer, at, value)
@@ -79,10 +79,10 @@ describe('varints', () => {
     })
   })
 
-  it('end within 5 and 10 bytes or not at all', () => {
+  it('end within 5 and 10 bytes or not at all', async () => {
     expect(decodeVarint(Buffer.alloc(20, 0x80), 0, 20)).toBeUndefined()
     expect(decodeVarlong(Buffer.alloc(20, 0x80), 0, 20)).toBeUndefined()
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 14 }), (bytes) => {
         const buffer = Buffer.from(bytes)
         const short = decodeVarint(buffer, 0, buffer.length)

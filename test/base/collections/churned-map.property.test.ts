@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { ChurnedMap } from '../../../src/base/collections/churned-map.ts'
 
@@ -7,13 +7,13 @@ function churned<Table extends Map<string, number>>(map: Table): Table {
   return map
 }
 
-it('answers as a Map does', () => {
+it('answers as a Map does', async () => {
   const call = fc.tuple(
     fc.constantFrom('get', 'has', 'set', 'delete'),
     fc.constantFrom('a', 'b', 'k0'),
     fc.nat(2),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call, { minLength: 20 }), (calls) => {
       const run = (map: Map<string, number>): unknown[] => [
         ...calls.map(([name, key, value]) =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { TIME_SLICE_MS, Scheduler, SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { requestLane } from '../../../src/server/scheduling/lanes.ts'
@@ -67,13 +67,13 @@ it('lanes get equal times, and save none while they have no work', () => {
   expect(loop.done.join('')).toMatch(/^b{4,5}abbbbabbbbabbbb/)
 })
 
-it('all work is done, a few of a kind at a time, in turns that end with the first step beyond their time', () => {
+it('all work is done, a few of a kind at a time, in turns that end with the first step beyond their time', async () => {
   const request = fc.record({
     lane: fc.constantFrom('a', 'b', 'c'),
     steps: fc.integer({ min: 1, max: 20 }),
     ms: fc.nat(3),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(request, { maxLength: 60, size: 'max' }), (requests) => {
       const loop = new Loop()
       for (const [i, { lane, ...cost }] of requests.entries()) loop.arrive(`${lane}${i}`, cost)

@@ -24,9 +24,9 @@ function systemError(realm: unknown, code: string): object {
 const realm = fc.constantFrom(Error, ForeignError)
 const name = fc.constantFrom(...NAMES)
 
-test('an error of the system is one, whichever realm made it', () => {
+test('an error of the system is one, whichever realm made it', async () => {
   expect(systemError(ForeignError, 'ENOENT') instanceof Error).toBe(false)
-  fc.assert(
+  await fc.assert(
     fc.property(realm, name, (from, code) => {
       const error = systemError(from, code)
       expect(errorCodeOf(error)).toBe(code)
@@ -42,8 +42,8 @@ test('an error of the system is one, whichever realm made it', () => {
   )
 })
 
-test('the other realm changes nothing', () => {
-  fc.assert(
+test('the other realm changes nothing', async () => {
+  await fc.assert(
     fc.property(name, (code) => {
       const [own, foreign] = [Error, ForeignError].map((from) => systemError(from, code))
       expect(systemErrorReason(foreign)).toBe(systemErrorReason(own))
@@ -59,8 +59,8 @@ test('each common answer of a disk has its own reason', () => {
   }
 })
 
-test('anything else is not an error of the system', () => {
-  fc.assert(
+test('anything else is not an error of the system', async () => {
+  await fc.assert(
     fc.property(fc.anything(), (thrown) => {
       expect(isSystemError(thrown)).toBe(false)
       expect(typeof messageOf(Object(thrown) === thrown ? undefined : thrown)).toBe('string')

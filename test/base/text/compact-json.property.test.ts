@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { compactJson } from '../../../src/base/text/compact-json.ts'
 
@@ -13,15 +13,15 @@ function isJson(text: string): boolean {
   }
 }
 
-it('leaves out the blanks of what JSON.stringify writes, and nothing else', () => {
-  fc.assert(
+it('leaves out the blanks of what JSON.stringify writes, and nothing else', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.constantFrom(0, 1, '\t', ' \r\n'), (value, space) => {
       expect(compacted(` ${JSON.stringify(value, null, space)}\n`)).toBe(JSON.stringify(value))
     }),
   )
 })
 
-it('takes what JSON.parse takes', () => {
+it('takes what JSON.parse takes', async () => {
   const part = fc.constantFrom(
     ...['{', '}', '[', ']', ',', ':', ' ', '"', '"a"', '"a":', '\\', '\\u00e9', '\n', '\u0000'],
     ...[
@@ -42,7 +42,7 @@ it('takes what JSON.parse takes', () => {
     ],
   )
   let valid = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 8 }), (parts) => {
       const text = parts.join('')
       if (isJson(text)) valid++
@@ -53,8 +53,8 @@ it('takes what JSON.parse takes', () => {
   expect(valid).toBeGreaterThan(100)
 })
 
-it('takes one change of a byte as JSON.parse does', () => {
-  fc.assert(
+it('takes one change of a byte as JSON.parse does', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.nat(), fc.integer({ min: 0, max: 127 }), (value, at, byte) => {
       const bytes = Buffer.from(JSON.stringify(value, null, 1))
       if ((bytes[at % bytes.length] ?? 0) > 127) return

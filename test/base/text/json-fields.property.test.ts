@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { JsonField } from '../../../src/base/text/json-fields.ts'
 
@@ -72,9 +72,9 @@ test('each byte is judged alike at each place in a string', () => {
   }
 })
 
-test('fields and validity are those of JSON.parse, whatever lies around the range', () => {
+test('fields and validity are those of JSON.parse, whatever lies around the range', async () => {
   const paths = fc.array(fc.array(fc.constantFrom(...NAMES), { maxLength: 3 }))
-  fc.assert(
+  await fc.assert(
     fc.property(paths, fc.array(fc.oneof(json, changed)), piece, (wanted, texts, after) => {
       const root = new JsonField()
       const fields = wanted.map((path) => root.fieldAt(path))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { plainTextBytes } from '../../../src/base/text/plain-text.ts'
 
@@ -8,12 +8,12 @@ function naive(bytes: Buffer, withQuotes: boolean): number {
   return at === -1 ? bytes.length : at
 }
 
-test('the first byte that is not plain is found, wherever it lies', () => {
+test('the first byte that is not plain is found, wherever it lies', async () => {
   const byte = fc.oneof(
     { weight: 200, arbitrary: fc.integer({ min: 0x20, max: 0x7e }) },
     { weight: 1, arbitrary: fc.constantFrom(0, 0x1f, 0x22, 0x5c, 0x7f, 0x80, 0xff) },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(byte, { maxLength: 300, size: 'max' }),
       fc.nat(7),

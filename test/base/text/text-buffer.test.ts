@@ -1,8 +1,8 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { TextBuffer } from '../../../src/base/text/text-buffer.ts'
 
-test('integers are written as JavaScript writes them', () => {
+test('integers are written as JavaScript writes them', async () => {
   const borders = [0, 9, 10, 99, 100, 999_999_999, 1e9, 1e9 + 1, 1e15, 2 ** 31, 2 ** 53 - 1]
   const number = fc.oneof(
     fc.constantFrom(...borders, ...borders.map((value) => 0 - value)),
@@ -14,7 +14,7 @@ test('integers are written as JavaScript writes them', () => {
     fc.constantFrom(2n ** 53n, -(2n ** 53n), 2n ** 63n - 1n, -(2n ** 63n)),
     fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(number, int64, (a, b) => {
       const out = new TextBuffer()
       out.number(a)
@@ -26,12 +26,12 @@ test('integers are written as JavaScript writes them', () => {
   )
 })
 
-test('text and bytes follow one another, however much there is', () => {
+test('text and bytes follow one another, however much there is', async () => {
   const part = fc.oneof(
     fc.string({ unit: 'binary', maxLength: 40 }).map((text) => Buffer.from(text)),
     fc.nat(40_000).map((length) => Buffer.alloc(length, 'é')),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 8 }), (parts) => {
       const out = new TextBuffer()
       for (let round = 0; round < 2; round++) {

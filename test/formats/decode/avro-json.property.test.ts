@@ -1,5 +1,5 @@
 import avro from 'avsc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { avroDecoder } from '../../../src/formats/decode/avro.ts'
 import { jsonTextOf } from '../../../src/formats/decode/json-text.ts'
@@ -35,7 +35,7 @@ test('the JSON that is written from the bytes is that of the value that the libr
     })
   const type = avro.Type.forSchema(schema as avro.Schema)
   const decode = await decoderOf(schema)
-  fc.assert(
+  await fc.assert(
     fc.property(node(fc.array(node(fc.constant([])))), (value) => {
       const bytes = type.toBuffer(value)
       const decoded = decode(bytes, false)

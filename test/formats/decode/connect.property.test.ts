@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InvalidInputError } from '../../../src/base/errors.ts'
 import { connectDecoder } from '../../../src/formats/decode/connect.ts'
@@ -42,32 +42,35 @@ test.each<[object, fc.Arbitrary<string>]>([
       .tuple(fc.integer({ min: -1, max: 11 }), base64)
       .map(([scale, it]) => `{"scale":${scale},"value":${it}}`),
   ],
-])('a known schema gives what a new one gives, also after a wrong byte: %j', (type, value) => {
-  const schema = {
-    type: 'struct',
-    fields: [
-      { ...type, field: 'a' },
-      { type: 'array', items: type, field: 'b' },
-    ],
-  }
-  const printed = (decode: (bytes: Buffer) => unknown, payload: string): string => {
-    const bytes = Buffer.from(`{"schema":${JSON.stringify(schema)},"payload":${payload}}`)
-    try {
-      return decodedBytesOf(decode(bytes), bytes).text.toString()
-    } catch (error) {
-      if (error instanceof InvalidInputError || error instanceof SyntaxError) return 'refused'
-      throw error
+])(
+  'a known schema gives what a new one gives, also after a wrong byte: %j',
+  async (type, value) => {
+    const schema = {
+      type: 'struct',
+      fields: [
+        { ...type, field: 'a' },
+        { type: 'array', items: type, field: 'b' },
+      ],
     }
-  }
-  const known = connectDecoder('connect')
-  expect(printed(known, 'null')).toBe('null')
-  const wrong = fc.constantFrom('', ...' ",.0=]}\\\n')
-  fc.assert(
-    fc.property(value, fc.array(value, { maxLength: 2 }), fc.nat(40), wrong, (a, b, at, byte) => {
-      const json = `{"a":${a},"b":[${b.join()}]}`
-      for (const payload of [json, json.slice(0, at) + byte + json.slice(at + 1)])
-        expect(printed(known, payload)).toBe(printed(connectDecoder('connect'), payload))
-    }),
-    { numRuns: 300 },
-  )
-})
+    const printed = (decode: (bytes: Buffer) => unknown, payload: string): string => {
+      const bytes = Buffer.from(`{"schema":${JSON.stringify(schema)},"payload":${payload}}`)
+      try {
+        return decodedBytesOf(decode(bytes), bytes).text.toString()
+      } catch (error) {
+        if (error instanceof InvalidInputError || error instanceof SyntaxError) return 'refused'
+        throw error
+      }
+    }
+    const known = connectDecoder('connect')
+    expect(printed(known, 'null')).toBe('null')
+    const wrong = fc.constantFrom('', ...' ",.0=]}\\\n')
+    await fc.assert(
+      fc.property(value, fc.array(value, { maxLength: 2 }), fc.nat(40), wrong, (a, b, at, byte) => {
+        const json = `{"a":${a},"b":[${b.join()}]}`
+        for (const payload of [json, json.slice(0, at) + byte + json.slice(at + 1)])
+          expect(printed(known, payload)).toBe(printed(connectDecoder('connect'), payload))
+      }),
+      { numRuns: 300 },
+    )
+  },
+)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readFileSync } from 'node:fs'
 import { describe, expect, test, vi } from 'vitest'
 import Append from '../../../src/commands/append.ts'
@@ -122,7 +122,7 @@ describe.each([
 
   test('the loop writes what the library reads, or declines', { timeout: 0 }, async () => {
     const taken: boolean[] = []
-    const property = fc.asyncProperty(cases, fc.nat(255), async ([schema, values], byte) => {
+    const property = fc.property(cases, fc.nat(255), async ([schema, values], byte) => {
       const { encode, decode } = await codecOf(format, schema)
       for (const value of values) taken.push(compare(decode, encode(value), byte))
     })
@@ -131,7 +131,7 @@ describe.each([
   })
 
   test('commands give the same bytes with and without the loop', { timeout: 0 }, async () => {
-    const property = fc.asyncProperty(
+    const property = fc.property(
       cases,
       cases,
       fc.constantFrom(200, 16_384),

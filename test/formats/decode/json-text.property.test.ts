@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { decodedBytesOf, jsonTextOf } from '../../../src/formats/decode/json-text.ts'
 import { recordToJsonLine } from '../../support/one-record.ts'
@@ -8,7 +8,7 @@ import { contextOf } from '../../../src/records/record-context.ts'
 
 const LONG = 48 * 1024
 
-it('a long text becomes the same JSON piece by piece, whatever stands where a piece ends', () => {
+it('a long text becomes the same JSON piece by piece, whatever stands where a piece ends', async () => {
   const builder = new BatchBuilder()
   builder.append(1n, { key: null, value: null })
   const batch = batchAt(builder.build() ?? Buffer.alloc(0))
@@ -16,7 +16,7 @@ it('a long text becomes the same JSON piece by piece, whatever stands where a pi
   if (record === undefined) throw new Error('no record')
   const context = contextOf(batch, null)
   const unit = fc.constantFrom('a', '"', '\n', 'é', '😀', '\ud83d', '\ude00', '\\')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(unit, { maxLength: 6 }), fc.nat(8), (units, before) => {
       const text = 'x'.repeat(LONG - before) + units.join('') + 'y'.repeat(LONG)
       const { text: value, json: valueJson } = decodedBytesOf(text, Buffer.from(text))

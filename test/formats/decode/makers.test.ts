@@ -1,5 +1,5 @@
 import avro from 'avsc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import protobuf from 'protobufjs'
 import { expect, test } from 'vitest'
 import { avroDecoder } from '../../../src/formats/decode/avro.ts'
@@ -17,8 +17,10 @@ test.each([19.99, 0.1, -0, 1e-45, 3.4028235e38, 16777216, 1.0000001, NaN, -Infin
   (float) => expect(shortestFloat(Math.fround(float))).toBe(float),
 )
 
-test('a shortened float has the same bits', () => {
-  fc.assert(fc.property(fc.float(), (float) => Object.is(Math.fround(shortestFloat(float)), float)))
+test('a shortened float has the same bits', async () => {
+  await fc.assert(
+    fc.property(fc.float(), (float) => Object.is(Math.fround(shortestFloat(float)), float)),
+  )
 })
 
 test('floats of Avro are shortened wherever they stand, and doubles are not', async () => {

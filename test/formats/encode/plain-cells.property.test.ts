@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Cells } from '../../../src/formats/encode/cells.ts'
 import { JsonNodes, ROOT } from '../../../src/formats/encode/json-nodes.ts'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parse } from 'lossless-json'
 import { expect, test } from 'vitest'
 import { jsonTextOf } from '../../../src/formats/decode/json-text.ts'
@@ -18,7 +18,7 @@ test.each<[SchemaFormat, number, fc.Arbitrary<Typed>]>([
   const cases = types.chain(([schema, values]) =>
     fc.tuple(fc.constant(schema), fc.array(fc.option(values).map(jsonTextOf), { minLength: 10 })),
   )
-  const property = fc.asyncProperty(cases, async ([schema, values]) => {
+  const property = fc.property(cases, async ([schema, values]) => {
     const log = new SchemaLog(format, schema)
     const { exitStatus, stderr } = await log.appendValues(...values)
     expect(exitStatus, stderr).toBe(0)

@@ -1,5 +1,5 @@
 import { stringify } from 'csv-stringify/sync'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isUtf8 } from 'node:buffer'
 import { expect, test } from 'vitest'
 import { csvWriter } from '../../../src/formats/export/csv.ts'
@@ -49,9 +49,9 @@ const bytes = fc.option(
     .map((each) => Buffer.from(each)),
 )
 
-test('without escapes, a row is what a CSV library writes for the same cells', () => {
+test('without escapes, a row is what a CSV library writes for the same cells', async () => {
   const delimiters = fc.constantFrom<',' | '\t'>(',', '\t')
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, bytes, delimiters, (key, value, delimiter) => {
       const encodingOf = (cell: Buffer | null) =>
         cell === null || isUtf8(cell) ? 'utf8' : 'base64'

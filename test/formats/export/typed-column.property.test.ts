@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parquetMetadata, parquetReadObjects } from 'hyparquet'
 import { ByteWriter } from 'hyparquet-writer'
 import { writeRleBitPackedHybrid } from 'hyparquet-writer/src/encoding.js'
@@ -58,9 +58,9 @@ async function valuesIn(file: ArrayBuffer): Promise<unknown> {
   return withoutNulls((await parquetReadObjects({ file })).map((row): unknown => row['value']))
 }
 
-test('runs have the bytes that the library writes', () => {
+test('runs have the bytes that the library writes', async () => {
   const run = fc.tuple(fc.nat(300), fc.integer({ min: 1, max: 20 }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(run), fc.constantFrom(1, 5, 300), (given, most) => {
       const runs = new Runs(most)
       for (const [value, count] of given) runs.add(value % (most + 1), count)
@@ -88,8 +88,8 @@ const nested = (value: fc.Arbitrary<string>) =>
     fc.array(value, { maxLength: 2 }).map((all) => `[${all.join()}]`),
   )
 
-test('JSON gives the file that its parsed values give', () => {
-  fc.assert(
+test('JSON gives the file that its parsed values give', async () => {
+  await fc.assert(
     fc.property(fc.array(objectOf(nested(nested(scalar))), { maxLength: 3 }), (texts) => {
       const values = texts.map(parseJsonLossless)
       const parsed = fileOf(values, values.map(typeOfValue).reduce(unifiedType, NULL_TYPE))
@@ -98,9 +98,9 @@ test('JSON gives the file that its parsed values give', () => {
   )
 })
 
-test('a guessed type takes just the values that leave it as it is, and gives the same file', () => {
+test('a guessed type takes just the values that leave it as it is, and gives the same file', async () => {
   const pairs = [scalar, nested(scalar), nested(nested(scalar))].map((it) => fc.tuple(it, it))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(...pairs), fc.constantFrom(1, 2), (texts, sampleCount) => {
       const values = texts.map((text) => new JsonValue(Buffer.from(text)))
       const guess = values.slice(0, sampleCount).reduce(typeWith, NULL_TYPE)
@@ -216,7 +216,7 @@ test('nested values with gaps come back from any number of row groups', async ()
   const order = fc.option(fc.record({ first: line, lines: listOf(line) }, some))
   const full = { first: { sku: '' }, lines: [{ sku: '' }] }
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(order, { maxLength: 20, size: 'max' }),
       fc.constantFrom(1, 9, 99),
       async (orders, groupRows) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Views } from '../../../src/base/bytes/views.ts'
 import { CsvFields, type CsvSyntax, QUOTINGS } from '../../../src/formats/input/csv/fields.ts'

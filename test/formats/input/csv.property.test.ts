@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { gzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { readText } from '../../support/input.ts'
@@ -44,7 +44,7 @@ const form = fc.record({
 
 test('a table gives the same records however it was saved', async () => {
   await fc.assert(
-    fc.asyncProperty(table, form, async (rows, how) => {
+    fc.property(table, form, async (rows, how) => {
       const { delimiter, lineEnd, quoting } = how
       const field = (value: string | number | null): string => {
         if (value === null) return ''

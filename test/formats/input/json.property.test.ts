@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Encodings } from '../../../src/sources/read/record-json.ts'
 import { recordToJsonLine } from '../../support/one-record.ts'
@@ -55,7 +55,7 @@ const encodings: fc.Arbitrary<Encodings> = fc.record({ key: encoding, value: enc
 
 test('a record comes back from its line as it went in, wherever the chunks end', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       record,
       context,
       encodings,
@@ -77,7 +77,7 @@ test('a record comes back from its line as it went in, wherever the chunks end',
 test('an object is accepted exactly if JSON.parse accepts it, and becomes the same JSON', async () => {
   const change = fc.option(fc.tuple(fc.nat(), fc.constantFrom('', ...'"\\,:{}[]0-.eu \t')))
   await fc.assert(
-    fc.asyncProperty(fc.json(), change, async (json, changed) => {
+    fc.property(fc.json(), change, async (json, changed) => {
       const [place = 0, text] = changed ?? []
       const at = place % json.length
       const line = `{"a":${text === undefined ? json : json.slice(0, at) + text + json.slice(at + 1)},"b":0}`
@@ -112,7 +112,7 @@ test('any text ends with a record or a KafkatsError', async () => {
       .map((value) => JSON.stringify(value)),
   )
   await fc.assert(
-    fc.asyncProperty(anything, encodings, async (line, how) => {
+    fc.property(anything, encodings, async (line, how) => {
       try {
         await readText(line, 'ndjson', { encodings: how })
       } catch (error) {
@@ -136,7 +136,7 @@ test('a whole row is written as JSON.stringify writes it, whatever its names are
     'toJSON',
   )
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.tuple(name, fc.json())), async (members) => {
+    fc.property(fc.array(fc.tuple(name, fc.json())), async (members) => {
       const line = `{"b":"\\/",${members.map(([each, json]) => `"${each}": ${json},`).join('')}"c":[]}`
       const { records } = await readText(line, 'ndjson')
       expect(String(records[0]?.value)).toBe(JSON.stringify(JSON.parse(line)))

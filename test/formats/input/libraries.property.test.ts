@@ -1,6 +1,6 @@
 import { parse } from 'csv-parse/sync'
 import { stringify } from 'csv-stringify/sync'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Encoding, parquetReadObjects, type SchemaElement } from 'hyparquet'
 import { parquetWriteBuffer } from 'hyparquet-writer'
 import { writeFileSync } from 'node:fs'
@@ -30,7 +30,7 @@ test('a table of text has the rows that csv-parse finds', async () => {
     eof: fc.boolean(),
   })
   await fc.assert(
-    fc.asyncProperty(table, form, async (rows, how) => {
+    fc.property(table, form, async (rows, how) => {
       // A row of nothing but the fields of a record may be the header below a title.
       fc.pre(!rows.some((row) => [...new Set(row)].sort().join() === 'key,value'))
       const text = stringify(rows, { ...how, quoted_match: /[\r\n]/ })
@@ -140,7 +140,7 @@ async function rowsOf(path: string, bytes: Uint8Array): Promise<string[]> {
 test('a Parquet file has the rows that hyparquet finds', async () => {
   const path = join(temporaryFolder(), 'table.parquet')
   await fc.assert(
-    fc.asyncProperty(parquetFile, async (file) => {
+    fc.property(parquetFile, async (file) => {
       const expected = await parquetReadObjects({ file, utf8: false })
       expect(await rowsOf(path, new Uint8Array(file))).toEqual(
         expected.map((row) => jsonTextOf(row)),
@@ -153,7 +153,7 @@ test('a Parquet file has the rows that hyparquet finds', async () => {
 test('a Parquet file with a wrong byte gives rows or a KafkatsError', async () => {
   const path = join(temporaryFolder(), 'table.parquet')
   await fc.assert(
-    fc.asyncProperty(parquetFile, fc.nat(), fc.nat(255), async (file, at, byte) => {
+    fc.property(parquetFile, fc.nat(), fc.nat(255), async (file, at, byte) => {
       await rowsOf(path, new Uint8Array(file).with(at % file.byteLength, byte)).catch(
         (error: unknown) => expect(error).toBeInstanceOf(KafkatsError),
       )

@@ -1,5 +1,5 @@
 import { gunzipSync, inflateRawSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { GzipBody, GzipOutput } from '../../../src/formats/output/gzip-output.ts'
 
@@ -7,7 +7,7 @@ const step = fc.record({ size: fc.nat(600_000), byte: fc.nat(255), isJoined: fc.
 
 test('whatever is written or joined, including nothing, is one gzip member', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 5 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 5 }), async (steps) => {
       const written: Uint8Array[] = []
       const output = new GzipOutput({ write: (bytes) => void written.push(bytes) })
       for (const { size, byte, isJoined } of steps) {

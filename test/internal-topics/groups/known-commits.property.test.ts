@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { GroupReplay } from '../../../src/internal-topics/groups/replay.ts'
 import { readGroupRecord, writeGroupRecord } from '../../../src/protocol/coordinator-record.ts'
@@ -23,8 +23,8 @@ const commit = fc.record({
   }),
 })
 
-test('a commit that resembles the one before is replayed as its codec reads it, in every version', () => {
-  fc.assert(
+test('a commit that resembles the one before is replayed as its codec reads it, in every version', async () => {
+  await fc.assert(
     fc.property(fc.nat(OFFSET_COMMIT_VALUE.versions[1]), fc.array(commit), (version, commits) => {
       const replay = new GroupReplay()
       for (const { partition, form, value } of commits) {

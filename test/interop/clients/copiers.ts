@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { platformaticModule } from './install-platformatic.ts'
 import { classPath } from '../../support/kafka/oracle.ts'
 import { pythonPath } from './python-path.ts'
 
@@ -45,7 +44,12 @@ async function lookForCopiers(): Promise<ReadonlyMap<ClientName, Copier>> {
     ['librdkafka', () => [...librdkafka, 'copy']],
     [
       'platformatic',
-      () => [process.execPath, '--import', 'tsx', fileURLToPath(platformaticModule('copier.ts'))],
+      () => [
+        process.execPath,
+        '--import',
+        'tsx',
+        fileURLToPath(new URL('platformatic/copier.ts', import.meta.url)),
+      ],
     ],
   ])
   const franzGo = await buildFranzGo()

@@ -1,6 +1,6 @@
-import { platformaticModule } from './install-platformatic.ts'
 import { KafkaJsClient } from './kafkajs-client.ts'
 import type { MatrixClient } from './matrix-client.ts'
+import { PlatformaticClient } from './platformatic/client.ts'
 import { ProgramClient } from './program-client.ts'
 
 /** How each client of the matrix is started. A client that cannot be fetched rejects, and so fails its own tests alone. */
@@ -9,10 +9,5 @@ export const CLIENTS: Readonly<Record<string, () => Promise<MatrixClient>>> = {
   'kafka-python': () => ProgramClient.python('kafka-python'),
   'confluent-kafka': () => ProgramClient.python('confluent-kafka'),
   kafkajs: () => Promise.resolve(new KafkaJsClient()),
-  platformatic: async () => {
-    const { PlatformaticClient } = (await import(platformaticModule('client.ts').href)) as {
-      PlatformaticClient: new () => MatrixClient
-    }
-    return new PlatformaticClient()
-  },
+  platformatic: () => Promise.resolve(new PlatformaticClient()),
 }

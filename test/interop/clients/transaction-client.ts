@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { classPath } from '../../support/kafka/oracle.ts'
-import { platformaticModule } from './install-platformatic.ts'
+import { PlatformaticTransactions } from './platformatic/transactions.ts'
 import { pythonPath } from './python-path.ts'
 
 const PYTHON = fileURLToPath(new URL('transaction_clients.py', import.meta.url))
@@ -163,13 +163,6 @@ export class KafkaJsTransactions implements TransactionClient {
 export const TRANSACTION_CLIENTS: Readonly<Record<string, () => Promise<TransactionClient>>> = {
   java: () => TransactionProgram.java(),
   'confluent-kafka': () => TransactionProgram.python(),
-  platformatic: async () => {
-    const { PlatformaticTransactions } = (await import(
-      platformaticModule('transactions.ts').href
-    )) as {
-      PlatformaticTransactions: new () => TransactionClient
-    }
-    return new PlatformaticTransactions()
-  },
+  platformatic: () => Promise.resolve(new PlatformaticTransactions()),
   kafkajs: () => Promise.resolve(new KafkaJsTransactions()),
 }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import {
   AccessControlList,
@@ -48,7 +48,7 @@ test('allows what Kafka allows', async () => {
   const lists = fc.uniqueArray(entry, { maxLength: 12, selector: (each) => each.join() })
   const questions = fc.array(question, { minLength: 100, maxLength: 100 })
   await fc.assert(
-    fc.asyncProperty(lists, questions, fc.boolean(), async (entries, all, open) => {
+    fc.property(lists, questions, fc.boolean(), async (entries, all, open) => {
       const list = new AccessControlList(
         entries.map(([resourceType, resourceName, patternType, principal, host, ...rest], i) => {
           const [operation, permissionType] = rest

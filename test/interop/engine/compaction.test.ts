@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 import { compactedTopic } from './differential/operation.ts'
@@ -35,7 +35,7 @@ test(
     let calls = 0
     let compactions = 0
     await fc.assert(
-      fc.asyncProperty(settings, compactedTopic, async (config, operations) => {
+      fc.property(settings, compactedTopic, async (config, operations) => {
         const run = new DifferentialRun(oracle, config)
         try {
           await run.run(operations)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 import { config, operations, recompressing } from './differential/operation.ts'
@@ -19,7 +19,7 @@ test(
   async () => {
     let calls = 0
     await fc.assert(
-      fc.asyncProperty(config, operations, async (settings, sequence) => {
+      fc.property(config, operations, async (settings, sequence) => {
         const run = new DifferentialRun(oracle, settings)
         try {
           await run.run(sequence)
@@ -53,7 +53,7 @@ test(
   async () => {
     let calls = 0
     await fc.assert(
-      fc.asyncProperty(recompressingConfig, recompressing, async (settings, sequence) => {
+      fc.property(recompressingConfig, recompressing, async (settings, sequence) => {
         const run = new DifferentialRun(oracle, settings, 'records')
         try {
           await run.run(sequence)

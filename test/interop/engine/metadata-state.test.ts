@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
 import {
@@ -270,7 +270,7 @@ test(`${runs} sequences of records mean the same to Kafka`, async () => {
   console.error(`SEED=${seed} repeats this campaign`)
   const taken = new Set<string>()
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(record, { minLength: 1, maxLength: 60, size: 'max' }),
       fc.integer({ min: 1, max: 20 }),
       async (given, every) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Rate } from '../../../src/server/quotas/rate.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
@@ -16,7 +16,7 @@ const traffic = fc.array(fc.tuple(fc.nat(200_000), pause, fc.boolean()), { maxLe
 
 test('a client waits as long as at Kafka', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.integer({ min: 1, max: 12 }),
       fc.integer({ min: 1, max: 3 }),
       fc.integer({ min: 1, max: 100_000 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   cpSync,
   mkdirSync,
@@ -179,7 +179,7 @@ test(
   `recovery of random damage leaves what Kafka leaves, ${runs} runs`,
   async () => {
     await fc.assert(
-      fc.asyncProperty(campaign, async (input) => {
+      fc.property(campaign, async (input) => {
         const root = mkdtempSync(join(tmpdir(), 'kafkats-recover-'))
         try {
           await compare(root, input)

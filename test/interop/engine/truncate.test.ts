@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -148,7 +148,7 @@ test(
   `truncation leaves what Kafka leaves, ${runs} runs`,
   async () => {
     await fc.assert(
-      fc.asyncProperty(input, async (each) => {
+      fc.property(input, async (each) => {
         const root = mkdtempSync(join(tmpdir(), 'kafkats-truncate-'))
         try {
           await compare(root, each)

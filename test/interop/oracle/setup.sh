@@ -8,7 +8,7 @@
 #   KAFKATS_ORACLE=applications   Kafka Streams and Connect instead, and the programs of that folder; the release is in its pom.xml
 #   KAFKATS_ORACLE=flink          the same for Flink
 #
-# Needs a JDK 17 or newer, and Maven if the jars are not there yet.
+# Needs a JDK 25 or newer, and Maven if the jars are not there yet.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -26,15 +26,15 @@ need() {
   command -v "$1" >/dev/null 2>&1 || { echo "setup.sh: $1 is needed ($2)" >&2; exit 1; }
 }
 
-need javac 'a JDK 17 or newer'
-need java 'a JDK 17 or newer'
+need javac 'a JDK 25 or newer'
+need java 'a JDK 25 or newer'
 mkdir -p "$dir"
 dir=$(cd "$dir" && pwd)
 
 # Folders are named after what they were made of, so an older or newer checkout never runs the wrong one.
 libs=$dir/libs-$version-$(cksum <"$here/pom.xml" | cut -d' ' -f1)
 if [ ! -e "$libs/.complete" ]; then
-  need mvn 'Apache Maven 3.6 or newer, to fetch the jars'
+  need mvn 'Apache Maven 3.10 or newer, to fetch the jars'
   for attempt in 1 2 3; do
     echo "setup.sh: fetching Kafka $version (54 to 105 MB, attempt $attempt of 3)" >&2
     if mvn -q -B -ntp -f "$here/pom.xml" -Dkafka.version="$version" -Dscala.version="$scala" \

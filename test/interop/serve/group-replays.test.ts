@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
@@ -103,9 +103,12 @@ function logsOf(choices: Iterator<number, number>): string[] {
 it('the group coordinator of Kafka loads whatever ours has written', async () => {
   const { seed = Date.now() % 1e9 } = fc.readConfigureGlobal()
   console.log(`SEED=${seed} repeats this run`)
-  const logs = fc
-    .sample(fc.infiniteStream(fc.noBias(fc.nat())), { seed, numRuns: 1000 })
-    .flatMap(logsOf)
+  const logs = (
+    await fc.sample(fc.iterator(fc.noBias(fc.nat()), { minLength: Infinity }), {
+      seed,
+      numRuns: 1000,
+    })
+  ).flatMap((choices) => logsOf(choices as Iterator<number, number>))
   const file = join(temporaryFolder(), 'logs')
   writeFileSync(file, `${logs.join('\n')}\n`)
   const program = join(import.meta.dirname, 'GroupReplays.java')

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Readable } from 'node:stream'
 import { describe, expect, test } from 'vitest'
 import { CorruptBatchError } from '../../../src/base/errors.ts'
@@ -25,8 +25,8 @@ function batchOf(valueBytes: number): Buffer {
 }
 
 describe('a splitter returns the same whatever the chunks', () => {
-  test('batches', () => {
-    fc.assert(
+  test('batches', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(300), { maxLength: 12 }), cuts, (sizes, cuts) => {
         const batches = sizes.map(batchOf)
         const splitter = new BatchSplitter('input', 1000)
@@ -41,8 +41,8 @@ describe('a splitter returns the same whatever the chunks', () => {
     )
   })
 
-  test('batches up to one that cannot be, or that the input breaks off', () => {
-    fc.assert(
+  test('batches up to one that cannot be, or that the input breaks off', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 5 }), cuts, fc.boolean(), (count, cuts, isTorn) => {
         const good = Array.from({ length: count }, (_, i) => batchOf(i * 50))
         const bad = isTorn ? batchOf(90).subarray(0, 50) : Buffer.alloc(70)
@@ -71,7 +71,7 @@ describe('a splitter returns the same whatever the chunks', () => {
       .array(fc.constantFrom(97, 98, 0xff), { maxLength: 30 })
       .map((bytes) => Buffer.from(bytes))
     await fc.assert(
-      fc.asyncProperty(fc.array(line, { maxLength: 20 }), cuts, async (lines, cuts) => {
+      fc.property(fc.array(line, { maxLength: 20 }), cuts, async (lines, cuts) => {
         const input = Buffer.concat(lines.map((line) => Buffer.concat([line, Buffer.from('\n')])))
         const groups = lineRecords(new Input('input', Readable.from(chunksOf(input, cuts))), {
           ...{ form: 'bytes' as const, charset: undefined, separator: undefined },

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -52,12 +52,12 @@ function damaged(bytes: Buffer, { writes, cut }: Damage): Buffer {
   return cut === null ? copy : copy.subarray(0, cut)
 }
 
-it.each(SOURCES)('ends with text and problems for any damage to %s', (source) => {
+it.each(SOURCES)('ends with text and problems for any damage to %s', async (source) => {
   const bytes = readFileSync(join(FIXTURES, source))
   const path = join(temporaryFolder(), source.slice(source.lastIndexOf('/') + 1))
   const target = dumpTarget(path)
   if (target === undefined) throw new Error(path)
-  fc.assert(
+  await fc.assert(
     fc.property(
       damage,
       fc.constantFrom('kafka', 'ndjson', 'text'),
@@ -83,12 +83,12 @@ it.each(SOURCES)('ends with text and problems for any damage to %s', (source) =>
   )
 })
 
-it('checks any index with the findings of verify, and draws it', () => {
+it('checks any index with the findings of verify, and draws it', async () => {
   const folder = copyFixture('broker-4.1.0/payments-0')
   const segment = segmentFiles(folder, 20n)
   const files = ['log', 'offsetIndex', 'timeIndex', 'txnIndex'] as const
   const sound = new Map(files.map((name) => [name, readFileSync(segment[name])]))
-  fc.assert(
+  await fc.assert(
     fc.property(damage, fc.constantFrom(...files), (how, name) => {
       for (const [each, bytes] of sound) {
         writeFileSync(segment[each], each === name ? damaged(bytes, how) : bytes)

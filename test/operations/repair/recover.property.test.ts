@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -36,8 +36,8 @@ function recover(dir: string, dryRun: boolean): RepairResult | RepairRefusedErro
 it(
   'whatever is damaged: foretold exactly, can be put back, and is intact the second time',
   { timeout: 90_000 },
-  () => {
-    fc.assert(
+  async () => {
+    await fc.assert(
       fc.property(fc.array(harm, { minLength: 1, maxLength: 3 }), (harms) => {
         const dir = join(temporaryFolder(), 'ledger-0')
         cpSync(fixture.folder, dir, { recursive: true })

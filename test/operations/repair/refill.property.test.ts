@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { refillPartition } from '../../../src/operations/repair/refill/refill.ts'
 import { Replica } from '../../../src/operations/repair/refill/replica.ts'
@@ -126,8 +126,8 @@ function check(seed: number): void {
   }
 }
 
-test('three damaged replicas repair each other byte for byte, and restore undoes that', () => {
-  fc.assert(fc.property(fc.noShrink(fc.nat()), check), { numRuns: 30 })
+test('three damaged replicas repair each other byte for byte, and restore undoes that', async () => {
+  await fc.assert(fc.property(fc.noShrink(fc.nat()), check), { numRuns: 30 })
 })
 
 test.each([30, 206, 563, 1158, 1719, 2077, 2082])(

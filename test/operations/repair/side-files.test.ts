@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, test } from 'vitest'
@@ -78,7 +78,7 @@ function others(dir: string, but: string): Record<string, string> {
 }
 
 describe('leader-epoch-checkpoint', () => {
-  test('that cannot be read is rebuilt from the batches, whatever is in it', () => {
+  test('that cannot be read is rebuilt from the batches, whatever is in it', async () => {
     const root = copyRoot('payments-0')
     const dir = join(root, 'payments-0')
     const original = readFileSync(join(dir, EPOCHS))
@@ -86,7 +86,7 @@ describe('leader-epoch-checkpoint', () => {
       reindexPartition(repairTarget(dir), OPTIONS)
       return readFileSync(join(dir, EPOCHS))
     }
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(original), (bytes) => {
         writeFileSync(join(dir, EPOCHS), bytes)
         const path = join(dir, EPOCHS)
@@ -115,12 +115,12 @@ describe('partition.metadata', () => {
   const idOf = (name: string): string =>
     readPartitionMetadata(diskFileSystem, join(ROOT, name, METADATA)).topicId
 
-  test('that cannot be read gets the id of another partition of the topic', () => {
+  test('that cannot be read gets the id of another partition of the topic', async () => {
     const root = copyRoot('keyed-0', 'keyed-1', 'payments-0')
     const path = join(root, 'keyed-0', METADATA)
     const original = readFileSync(path)
     const before = others(root, 'keyed-0/partition.metadata')
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(original), (bytes) => {
         writeFileSync(path, bytes)
         const valid = isReadable(() => readPartitionMetadata(diskFileSystem, path))
@@ -155,27 +155,30 @@ describe('partition.metadata', () => {
 })
 
 describe('a checkpoint of the log directory', () => {
-  it.each(CHECKPOINTS)('%s that cannot be read is rebuilt, and the damaged one is kept', (name) => {
-    const root = copyRoot('keyed-0', 'payments-0', 'trimmed-0')
-    const path = join(root, name)
-    const original = readFileSync(path)
-    fc.assert(
-      fc.property(damaged(original), (bytes) => {
-        writeFileSync(path, bytes)
-        const valid = isReadable(() => readOffsetCheckpoint(diskFileSystem, path))
-        reindexPartition(repairTarget(join(root, 'keyed-0')), OPTIONS)
-        if (valid) {
-          expect(readFileSync(path)).toEqual(bytes)
-          return
-        }
-        const known = readOffsetCheckpoint(diskFileSystem, path)
-        for (const folder of known.keys()) expect(existsSync(join(root, folder))).toBe(true)
-        const kept = readdirSync(root).filter((each) => each.startsWith(`${name}.kafkats-cut-`))
-        expect(kept.some((each) => readFileSync(join(root, each)).equals(bytes))).toBe(true)
-      }),
-      { numRuns: runs(8) + 1, examples: [[original]] },
-    )
-  })
+  it.each(CHECKPOINTS)(
+    '%s that cannot be read is rebuilt, and the damaged one is kept',
+    async (name) => {
+      const root = copyRoot('keyed-0', 'payments-0', 'trimmed-0')
+      const path = join(root, name)
+      const original = readFileSync(path)
+      await fc.assert(
+        fc.property(damaged(original), (bytes) => {
+          writeFileSync(path, bytes)
+          const valid = isReadable(() => readOffsetCheckpoint(diskFileSystem, path))
+          reindexPartition(repairTarget(join(root, 'keyed-0')), OPTIONS)
+          if (valid) {
+            expect(readFileSync(path)).toEqual(bytes)
+            return
+          }
+          const known = readOffsetCheckpoint(diskFileSystem, path)
+          for (const folder of known.keys()) expect(existsSync(join(root, folder))).toBe(true)
+          const kept = readdirSync(root).filter((each) => each.startsWith(`${name}.kafkats-cut-`))
+          expect(kept.some((each) => readFileSync(join(root, each)).equals(bytes))).toBe(true)
+        }),
+        { numRuns: runs(8) + 1, examples: [[original]] },
+      )
+    },
+  )
 
   test('keeps the lines that are whole, and recovers every partition from its start', () => {
     const root = copyRoot('keyed-0', 'payments-0', 'trimmed-0')

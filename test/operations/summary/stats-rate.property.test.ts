@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   addRate,
@@ -17,8 +17,8 @@ function sumsOf(timestamps: readonly bigint[]): RateSums {
   return sums
 }
 
-it('counts every record that has a time, in few periods, however they come', () => {
-  fc.assert(
+it('counts every record that has a time, in few periods, however they come', async () => {
+  await fc.assert(
     fc.property(fc.oneof(times, recent), fc.oneof(times, recent), (some, others) => {
       const merged = sumsOf(some)
       mergeRate(merged, sumsOf(others))

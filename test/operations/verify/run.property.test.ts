@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -10,9 +10,9 @@ import { runs } from '../../support/part.ts'
 
 const u32 = fc.nat(0xffffffff)
 
-it('finds any bit that is turned over', () => {
+it('finds any bit that is turned over', async () => {
   const folder = new FlippedFolder(join(FIXTURES, 'broker-4.1.0/payments-0'))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(u32, u32, u32, u32), (numbers) => {
       const flip = folder.pick(numbers)
       const found = folder.findings(flip)
@@ -65,12 +65,12 @@ const content = fc.oneof(
     .map((lines) => Buffer.from(`0\n2\n${lines.join(' ')}\n`)),
 )
 
-it('finds each log of random bytes, whatever the other files hold', () => {
+it('finds each log of random bytes, whatever the other files hold', async () => {
   const good = join(FIXTURES, 'crash/ledger-0')
   const originals = new Map(
     readdirSync(good).map((name) => [name, readFileSync(join(good, name))] as const),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.dictionary(fc.constantFrom(...NAMES, ...TEXTS), content, { minKeys: 1, maxKeys: 6 }),
       fc.dictionary(fc.constantFrom(...ROOT_TEXTS), content),
@@ -99,10 +99,10 @@ it('finds each log of random bytes, whatever the other files hold', () => {
   )
 })
 
-it('continues after damage of any length at any place', () => {
+it('continues after damage of any length at any place', async () => {
   const log = readFileSync(join(FIXTURES, 'crash/ledger-0/00000000000000000000.log'))
   const copy = join(temporaryFolder(), '00000000000000000000.log')
-  fc.assert(
+  await fc.assert(
     fc.property(u32, u32, fc.nat(255), (at, length, byte) => {
       const start = at % log.length
       const end = Math.min(log.length, start + 1 + (length % 900))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { PartitionState } from '../../../src/internal-topics/metadata/partition-state.ts'
 import { LeaderPartition } from '../../../src/server/cluster-broker/leader-partition.ts'
@@ -230,8 +230,8 @@ const EVENTS = fc.array(
   { maxLength: 60 },
 )
 
-test('whoever the controllers take for in sync has all that was acknowledged', () => {
-  fc.assert(
+test('whoever the controllers take for in sync has all that was acknowledged', async () => {
+  await fc.assert(
     fc.property(EVENTS, (events) => {
       const { led, world, append, fetch } = leading()
       const has = new Map([2, 3].map((id) => [id, 0]))

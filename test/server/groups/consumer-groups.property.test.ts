@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { Assignment } from '../../../src/assignors/assignment.ts'
 import { GroupRefusal } from '../../../src/server/groups/consumer/refusal.ts'
@@ -115,8 +115,8 @@ function strangers(each: GroupHarness, clients: ReadonlyMap<string, Client>): st
   })
 }
 
-it('no partition is with two members, and in the end each is with one', () => {
-  fc.assert(
+it('no partition is with two members, and in the end each is with one', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const each = new GroupHarness({ config: { 'offsets.topic.num.partitions': '1' } })
       const ids = ['9-rl2SEXSMeTRjV21EWK4Q', 'eM6qsVBdQ8OhtqVGLrKygA']

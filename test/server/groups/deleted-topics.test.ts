@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
 import { randomUuid, ZERO_UUID } from '../../../src/base/bytes/uuid.ts'
@@ -68,7 +68,7 @@ const EVENT = fc.record({
   choice: fc.nat(5),
 })
 
-it('a name has the offsets that were committed since its last deletion, whatever fails', () => {
+it('a name has the offsets that were committed since its last deletion, whatever fails', async () => {
   const property = fc.property(fc.array(EVENT, { minLength: 40, maxLength: 80 }), (events) => {
     const groups = new FailingGroups()
     try {
@@ -110,7 +110,7 @@ it('a name has the offsets that were committed since its last deletion, whatever
       groups.close()
     }
   })
-  fc.assert(property, { numRuns: 60 })
+  await fc.assert(property, { numRuns: 60 })
 })
 
 it('a partition that fails holds up its own groups, until it has another leader', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { readGroupRecord } from '../../../src/protocol/coordinator-record.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
@@ -27,8 +27,8 @@ const keyOf = fc.record({
   partition: fc.integer({ min: 0, max: 2 }),
 })
 
-it('an offset that is written and read back is the same', () => {
-  fc.assert(
+it('an offset that is written and read back is the same', async () => {
+  await fc.assert(
     fc.property(keyOf, offsetOf, (key, committed) => {
       const record = readGroupRecord(offsetRecord(key, committed))
       if (record?.type !== 'OffsetCommit' || record.value === null) throw new Error('no offset')
@@ -47,8 +47,8 @@ it('a directory of Kafka 3.4 gets the newest version that its brokers load', () 
   expect(['3.3', '3.4', '3.5', '4.4'].map(versionAt)).toEqual([3, 3, 4, 4])
 })
 
-it('one that expires by itself keeps when, and loses its leader epoch', () => {
-  fc.assert(
+it('one that expires by itself keeps when, and loses its leader epoch', async () => {
+  await fc.assert(
     fc.property(keyOf, offsetOf, fc.bigInt({ min: 0n, max: 2n ** 62n }), (key, other, expiry) => {
       const committed = { ...other, expireTimestamp: expiry }
       const record = readGroupRecord(offsetRecord(key, committed))
@@ -109,8 +109,8 @@ function transactionOf(producerId: bigint): OffsetTransaction {
   return { producerId, coordinatorPartition: 0 }
 }
 
-it('plain and transactional commits, their ends and tombstones in any order', () => {
-  fc.assert(
+it('plain and transactional commits, their ends and tombstones in any order', async () => {
+  await fc.assert(
     fc.property(fc.array(stepOf, { maxLength: 60 }), (steps) => {
       const store = new OffsetStore()
       const model = new Model()
@@ -147,7 +147,7 @@ it('plain and transactional commits, their ends and tombstones in any order', ()
   )
 })
 
-it('a large transaction that is settled later shows what one that is settled at once does', () => {
+it('a large transaction that is settled later shows what one that is settled at once does', async () => {
   const then = fc.constantFrom(
     'nothing',
     'settle',
@@ -163,7 +163,7 @@ it('a large transaction that is settled later shows what one that is settled at 
       { offset: BigInt(at), metadata: 'x'.repeat(at), commitTimestamp: 0n },
       BigInt(at),
     )
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(stepOf, then, keyOf), { minLength: 30, maxLength: 60 }),
       (steps) => {
@@ -202,8 +202,8 @@ it('a large transaction that is settled later shows what one that is settled at 
   )
 })
 
-it('a walk over the offsets of a topic finds those whose transaction commits meanwhile', () => {
-  fc.assert(
+it('a walk over the offsets of a topic finds those whose transaction commits meanwhile', async () => {
+  await fc.assert(
     fc.property(fc.array(keyOf), offsetOf, (keys, value) => {
       const store = new OffsetStore()
       const transaction = { producerId: 1n, coordinatorPartition: 0 }

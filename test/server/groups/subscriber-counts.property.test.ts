@@ -1,8 +1,8 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { SubscriberCounts } from '../../../src/server/groups/consumer/subscriber-counts.ts'
 
-it('counts names as one map does, whatever their hashes', () => {
+it('counts names as one map does, whatever their hashes', async () => {
   const short = fc.string({ maxLength: 2 })
   const names = fc.uniqueArray(
     fc.oneof(
@@ -10,7 +10,7 @@ it('counts names as one map does, whatever their hashes', () => {
       short.map((name) => name.padEnd(100)),
     ),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(names), fc.integer({ min: 0, max: 5 }), (lists, left) => {
       const counts = new SubscriberCounts()
       for (const list of lists) counts.add(list, 1)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { ConsumerGroup } from '../../../src/server/groups/consumer/group.ts'
@@ -32,9 +32,9 @@ function groupOf(members: readonly ConsumerMember[]): ConsumerGroup {
   return group
 }
 
-it('a group as it will be has the subscriptions of a group that was always so', () => {
+it('a group as it will be has the subscriptions of a group that was always so', async () => {
   const change = fc.record({ gone: fc.subarray(['a', 'b', 'c']), updated: fc.option(member) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(member), fc.subarray(['a', 'b']), change, (members, left, next) => {
       const group = groupOf(members)
       for (const memberId of left) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { GroupRefusal } from '../../../src/server/groups/consumer/refusal.ts'
 import { GroupTable } from '../../../src/server/groups/table.ts'
@@ -26,7 +26,7 @@ const ACTS: readonly Act[] = [
   ({ coordinator }, id) => coordinator.leaderChanged(coordinator.partitionFor(id)),
 ]
 
-it('the running sums of members and bytes are those of all groups', () => {
+it('the running sums of members and bytes are those of all groups', async () => {
   const step = fc.tuple(fc.constantFrom(...ACTS), fc.constantFrom('a', 'b', 'c'), fc.nat(3))
   const property = fc.property(fc.array(step, { minLength: 30, maxLength: 60 }), (steps) => {
     using find = vi.spyOn(GroupTable.prototype, 'find')
@@ -59,5 +59,5 @@ it('the running sums of members and bytes are those of all groups', () => {
       groups.close()
     }
   })
-  fc.assert(property, { numRuns: 25 })
+  await fc.assert(property, { numRuns: 25 })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   RequestMemoryPool,
@@ -8,7 +8,7 @@ import {
 const LIMIT = 1000
 const RESERVE = 400
 
-it('admits what waits as soon as it fits, and every frame in the end', () => {
+it('admits what waits as soon as it fits, and every frame in the end', async () => {
   const steps = fc.array(
     fc.oneof(
       fc.record({ kind: fc.constant('admit' as const), bytes: fc.integer({ min: 1, max: 1500 }) }),
@@ -16,7 +16,7 @@ it('admits what waits as soon as it fits, and every frame in the end', () => {
     ),
     { minLength: 1, maxLength: 100 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const budget = new RequestMemoryPool(LIMIT, { reserveBytes: RESERVE })
       const frames: Allocation[] = []
@@ -78,7 +78,7 @@ it.each([
   for (let i = 0; i < 15; i++) expect(budget.admit(small, () => undefined).state).toBe('admitted')
 })
 
-it('a small frame waits only for its own api, or for eight others', () => {
+it('a small frame waits only for its own api, or for eight others', async () => {
   const step = fc.record({ bytes: fc.constantFrom(0, 5, 10, 400), choice: fc.nat(11) })
   const property = fc.property(fc.array(step, { minLength: 50, maxLength: 200 }), (steps) => {
     const budget = new RequestMemoryPool(1280, { reserveBytes: RESERVE, hasApiReserves: true })
@@ -104,7 +104,7 @@ it('a small frame waits only for its own api, or for eight others', () => {
     for (const frame of [...stuck, ...left]) frame.release()
     expect([budget.bytes, budget.waitingCount]).toEqual([0, 0])
   })
-  fc.assert(property, { numRuns: 30 })
+  await fc.assert(property, { numRuns: 30 })
 })
 
 it('newcomers of any apis leave a producer that is at work its reserve', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
@@ -12,8 +12,8 @@ function open(fs: FaultFileSystem): KraftMetadataStore {
   return KraftMetadataStore.open(ROOT, { fs, now: () => 1_767_225_600_000n, lock: LOCK })
 }
 
-it('returns after any changes, and any stops, what it returned before', () => {
-  fc.assert(
+it('returns after any changes, and any stops, what it returned before', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof({ weight: 5, arbitrary: draws }, fc.constantFrom('stop', 'kill')), {
         maxLength: 25,

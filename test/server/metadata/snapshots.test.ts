@@ -1,6 +1,6 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { METADATA_FOLDER, readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
 import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
@@ -58,8 +58,8 @@ function opened(
   return { root, store, snapshots, grow }
 }
 
-it('a snapshot holds what the log before it holds', () => {
-  fc.assert(
+it('a snapshot holds what the log before it holds', async () => {
+  await fc.assert(
     fc.property(
       fc.array(draws, { maxLength: 30 }),
       fc.integer({ min: 7, max: NEWEST_LEVEL }),

@@ -139,9 +139,6 @@ it('a bad record behind the handshake of a client that is refused throws nothing
   let onClose: () => void
   const closed = new Promise<void>((resolve) => (onClose = resolve))
   const port = await listen((socket) => {
-    // Newer versions of Node have a listener of their own.
-    for (const listener of socket.listeners('error'))
-      if (listener.name === 'onSocketTLSError') socket.off('error', listener as () => void)
     socket.once('close', onClose).destroy()
   })
   const { socket, kept } = await holdTls(port, {}, 1)

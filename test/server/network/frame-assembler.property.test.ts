@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import {
   FrameAssembler,
@@ -11,8 +11,8 @@ const frame = (payload: Uint8Array): Buffer => {
   return Buffer.concat([size, payload])
 }
 
-it('returns the frames that were sent, however the bytes arrive', () => {
-  fc.assert(
+it('returns the frames that were sent, however the bytes arrive', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ minLength: 1, maxLength: 40 }), { maxLength: 12 }),
       fc.array(fc.integer({ min: 1, max: 25 }), { minLength: 1 }),
@@ -47,7 +47,7 @@ it('frees the chunks that it has copied, and none in which a frame lies', () => 
 describe('a large frame', () => {
   const chunkBytes = 65_536
 
-  it('is what was sent, however the bytes arrive and whatever follows', () => {
+  it('is what was sent, however the bytes arrive and whatever follows', async () => {
     const sizes = fc.array(fc.constantFrom(1, 60_000, 1_100_000, 1_100_001, 3_000_000), {
       minLength: 1,
       maxLength: 4,
@@ -56,7 +56,7 @@ describe('a large frame', () => {
     const ways = fc.array(fc.constantFrom('chunk', 'chunk after room', 'into room'), {
       minLength: 1,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, cuts, ways, (lengths, lengthsOfChunks, how) => {
         const payloads = lengths.map((length, i) => Buffer.alloc(length, `${i}, then other bytes`))
         const bytes = Buffer.concat(payloads.map(frame))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
@@ -47,7 +47,7 @@ it('the reader gets bytes and ranges of files in their order, wherever they begi
   const range = fc.record({ position: fc.nat(MIB), length: fc.nat(20_000) })
   const part = fc.oneof(fc.uint8Array({ maxLength: 300 }), range)
   await fc.assert(
-    fc.asyncProperty(fc.array(part, { minLength: 1, maxLength: 5 }), async (given) => {
+    fc.property(fc.array(part, { minLength: 1, maxLength: 5 }), async (given) => {
       const parts = given.map((each) => (each instanceof Uint8Array ? each : { file, ...each }))
       const expected = Buffer.concat(
         given.map((each) =>

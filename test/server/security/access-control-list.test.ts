@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, test, vi } from 'vitest'
 import type { AccessControlEntryRecord } from '../../../src/protocol/messages/access-control-entry-record.ts'
 import {
@@ -78,7 +78,7 @@ describe('a list', () => {
   })
 })
 
-test('a list that has changed decides as one that has always been so', () => {
+test('a list that has changed decides as one that has always been so', async () => {
   const names = ['a', 'ab', 'abc', 'b', '*']
   const any = fc.record({
     id: fc.constantFrom('1', '2', '3', '4'),
@@ -92,7 +92,7 @@ test('a list that has changed decides as one that has always been so', () => {
     return [list.size, ...each, runToCompletion(list.allowsAny(requester, 'read', 'topic'))]
   }
   const changes = fc.array(fc.oneof(any, fc.record({ id: fc.constantFrom('1', '2', '3', '4') })))
-  fc.assert(
+  await fc.assert(
     fc.property(changes, (all) => {
       const list = new AccessControlList()
       for (const change of all) {

@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { MetricNames } from '../../../src/server/topics/metric-names.ts'
 
 const name = fc.string({ unit: fc.constantFrom('a', '.', '_'), minLength: 1, maxLength: 3 })
 
-it('finds a collision exactly if a scan of all names does', () => {
+it('finds a collision exactly if a scan of all names does', async () => {
   const steps = fc.array(fc.record({ add: fc.boolean(), name }), { maxLength: 40 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, name, (all, asked) => {
       const names = new MetricNames([])
       const model = new Set<string>()

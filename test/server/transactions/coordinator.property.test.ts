@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { ProducerIdAndEpoch } from '../../../src/server/transactions/transitions.ts'
 import { isPrepared } from '../../../src/server/transactions/transaction.ts'
@@ -222,8 +222,8 @@ class Run {
   }
 }
 
-it('whatever producers, clocks and crashes do, exactly what was committed is read', () => {
-  fc.assert(
+it('whatever producers, clocks and crashes do, exactly what was committed is read', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), (steps) => {
       const run = new Run()
       try {

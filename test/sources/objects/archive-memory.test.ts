@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { Header } from 'tar/header'
+import { Header } from 'tar'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import Read from '../../../src/commands/read.ts'
 import { StoreMount } from '../../../src/sources/objects/store-mount.ts'

@@ -11,8 +11,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { Header } from 'tar/header'
-import { Pax } from 'tar/pax'
+import { Header, Pax } from 'tar'
 import { describe, expect, it, vi } from 'vitest'
 import DumpIndex from '../../../src/commands/dump-index.ts'
 import Read from '../../../src/commands/read.ts'
@@ -209,7 +208,7 @@ it('verifies a file whose time no date can hold', async () => {
   const header = new Header({ path: 'orders-0/00000000000000000000.log', size: 0, type: 'File' })
   const [block, end] = [Buffer.alloc(512), Buffer.alloc(1024)]
   header.encode(block)
-  const pax = new Pax({ mtime: new Date(1_111_000) }).encode()
+  const pax = Buffer.from(new Pax({ mtime: new Date(1_111_000) }).encode())
   pax.write('mtime=9e99', pax.indexOf('mtime=1111'))
   const run = await runCommand(Verify, [written('late.tar', Buffer.concat([pax, block, end]))])
   expect(run).toMatchObject({ exitStatus: 0, stderr: '' })

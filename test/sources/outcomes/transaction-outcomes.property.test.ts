@@ -1,6 +1,6 @@
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import Read from '../../../src/commands/read.ts'
 import Recover from '../../../src/commands/recover.ts'
@@ -74,7 +74,7 @@ async function readAndSalvage(dir: string) {
 
 test('every intact record keeps its outcome while the indexes and snapshots are there', async () => {
   await fc.assert(
-    fc.asyncProperty(history, holes, async (steps, made) => {
+    fc.property(history, holes, async (steps, made) => {
       const dir = written(steps)
       const offsets = makeHoles(dir, made)
       expect(await readAndSalvage(dir)).toEqual({ offsets, doubts: [] })
@@ -94,7 +94,7 @@ test('without those of a lost segment or without snapshots, each changed outcome
     /039\.|snapshot/,
   )
   await fc.assert(
-    fc.asyncProperty(history, hole, removed, async (steps, made, pattern) => {
+    fc.property(history, hole, removed, async (steps, made, pattern) => {
       const dir = written(steps)
       // A segment that leaves no file cannot be told from the damaged end of the one before it.
       const leavesNoFile = ['019', '039'].some((base) => pattern.test(`${base}.index`))

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import Copy from '../../../src/commands/copy.ts'
 import Read from '../../../src/commands/read.ts'
@@ -47,7 +47,7 @@ function withZeroedPage(): string {
 const problemsIn = (path: string) =>
   verified([path]).findings.filter(({ severity }) => severity !== 'info')
 
-test.each(part(fc.sample(hole, { seed: SEED, numRuns: 40 }), 14))(
+test.each(part(await fc.sample(hole, { seed: SEED, numRuns: 40 }), 14))(
   'read, copy and both repairs give the committed records that survived %j',
   async (made) => {
     const dir = copyFixture(PAYMENTS)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ChosenOffsets } from '../../../src/sources/read/chosen-offsets.ts'
 import { indexFrom, offsetAt, offsetListOf } from '../../../src/sources/read/offset-list.ts'
@@ -6,8 +6,8 @@ import { indexFrom, offsetAt, offsetListOf } from '../../../src/sources/read/off
 const steps = fc.array(fc.constantFrom(1n, 2n, 65_534n, 65_535n, 65_536n, 2n ** 53n))
 const first = fc.constantFrom(0n, 2n ** 53n - 70_000n, 2n ** 62n)
 
-test('a list has the offsets that it was made of, and so has each part of it', () => {
-  fc.assert(
+test('a list has the offsets that it was made of, and so has each part of it', async () => {
+  await fc.assert(
     fc.property(first, steps, fc.nat(3), fc.nat(3), (offset, all, head, tail) => {
       const offsets = all.map((step) => (offset += step))
       const whole = offsetListOf(BigInt64Array.from(offsets))

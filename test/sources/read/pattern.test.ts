@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { RE2JS } from 're2js'
 import { expect, test } from 'vitest'
 import { literalsOf, parsePattern } from '../../../src/sources/read/pattern.ts'
@@ -43,7 +43,7 @@ test.each([
   expect(literalsOf(parsePattern(text))).toEqual(literals)
 })
 
-test('no text matches without one of the literals', () => {
+test('no text matches without one of the literals', async () => {
   const atoms = [
     ...'aab.{]/😀\n',
     '\\.',
@@ -65,7 +65,7 @@ test('no text matches without one of the literals', () => {
   const texts = fc.array(fc.string({ unit: fc.constantFrom(...'aabbA1.-{]/😀\n') }), {
     minLength: 20,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.string({ unit: part, maxLength: 5 }),
       fc.boolean(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { TextBuffer } from '../../../src/base/text/text-buffer.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../../src/records/batch-builder.ts'

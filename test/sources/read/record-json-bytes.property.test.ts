@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isUtf8 } from 'node:buffer'
 import { expect, test } from 'vitest'
 import { bytesToText } from '../../../src/render/record-text.ts'
@@ -43,8 +43,8 @@ const jsonOf = (value: Buffer): string =>
     ? JSON.stringify(value.toString())
     : JSON.stringify({ base64: value.toString('base64') })
 
-test('keys and values are written as JSON.stringify writes them', () => {
-  fc.assert(
+test('keys and values are written as JSON.stringify writes them', async () => {
+  await fc.assert(
     fc.property(bytes, bytes, (key, value) => {
       expect(recordToJsonLine(record(key, value), context, encodings)).toBe(
         `{"offset":1,"timestamp":2,"timestampType":"CreateTime","key":${jsonOf(key)}` +
@@ -62,8 +62,8 @@ test('a value of many chunks keeps its escapes', () => {
   })
 })
 
-test('text is the same whichever way it is written', () => {
-  fc.assert(
+test('text is the same whichever way it is written', async () => {
+  await fc.assert(
     fc.property(bytes, bytes, (key, value) => {
       expect(recordToText(record(key, value), context, encodings)).toBe(
         `1  1970-01-01T00:00:00.002Z  ${bytesToText(key, 'utf8')}  ${bytesToText(value, 'utf8')}`,

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { consume } from '../../../src/sources/read/consume.ts'
 import { NO_FILTER, RecordFilter } from '../../../src/sources/read/filter.ts'
@@ -52,7 +52,7 @@ test('windows have the records and notes of a walk that decodes each batch', asy
     return lines
   }
   await fc.assert(
-    fc.asyncProperty(mixedLog, async (write) => {
+    fc.property(mixedLog, async (write) => {
       const dir = join(temporaryFolder(), 'mixed-0')
       write(dir)
       for (const selection of SELECTIONS)

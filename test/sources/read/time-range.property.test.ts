@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { openSelected } from '../../../src/sources/read/last-matches.ts'
@@ -13,7 +13,7 @@ const bound = fc.option(fc.bigInt({ min: -1n, max: 62n }), { nil: undefined })
 
 test('a range of time has exactly the records in it, in whatever order their times are', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.array(time, { minLength: 1, maxLength: 6 }), { minLength: 1, maxLength: 12 }),
       fc.constantFrom('none' as const, 'gzip' as const),
       fc.array(fc.record({ from: bound, to: bound, last: fc.constantFrom(undefined, 0, 3) }), {

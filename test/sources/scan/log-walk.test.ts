@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
@@ -143,7 +143,7 @@ describe('a walk over a damaged log', () => {
   })
 })
 
-it('covers every byte once, and returns every batch that was left alone', () => {
+it('covers every byte once, and returns every batch that was left alone', async () => {
   const harm = fc.record({
     batch: fc.nat(7),
     // After the base offset, which no checksum covers.
@@ -151,7 +151,7 @@ it('covers every byte once, and returns every batch that was left alone', () => 
     length: fc.integer({ min: 1, max: 40 }),
     fill: fc.nat(255),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1, maxLength: 8 }),
       fc.array(harm, { maxLength: 4 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { BatchBuilder, batchAt, RecordBatch } from '../../../src/index.ts'
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
@@ -60,7 +60,7 @@ test.each(CODECS)(
   },
 )
 
-test('a built batch fares as its copy does, whatever its owner has changed', () => {
+test('a built batch fares as its copy does, whatever its owner has changed', async () => {
   const config = fc.constantFrom(
     {},
     { 'cleanup.policy': 'compact' },
@@ -75,7 +75,7 @@ test('a built batch fares as its copy does, whatever its owner has changed', () 
     'limit',
     'bounds',
   )
-  fc.assert(
+  await fc.assert(
     fc.property(
       records,
       fc.constantFrom(...CODECS),
@@ -107,8 +107,8 @@ test('a built batch fares as its copy does, whatever its owner has changed', () 
   )
 })
 
-test('the summary of a damaged batch is what its records say', () => {
-  fc.assert(
+test('the summary of a damaged batch is what its records say', async () => {
+  await fc.assert(
     fc.property(records, fc.nat(500), fc.nat(8), (all, at, bit) => {
       const builder = new BatchBuilder()
       for (const record of all) builder.append(record.time, record)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
@@ -64,9 +64,9 @@ const plainAppends = fc
   })
   .map((append) => ({ ...append, damage: null, config: parseLogConfig({}), isPlain: true }))
 
-test('a plain append is planned as any other, or left to that', () => {
+test('a plain append is planned as any other, or left to that', async () => {
   const any = appends.map((append) => ({ ...append, isPlain: false }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(any, plainAppends), (append) => {
       const { records, hasProducer, damage, config, logEndOffset, isPlain } = append
       const builder = new BatchBuilder(
@@ -102,8 +102,8 @@ test('a plain append is planned as any other, or left to that', () => {
   )
 })
 
-test("a coordinator's trusted records are planned as if they had been checked", () => {
-  fc.assert(
+test("a coordinator's trusted records are planned as if they had been checked", async () => {
+  await fc.assert(
     fc.property(plainAppends, ({ records, hasProducer, logEndOffset }) => {
       const producer = { producerId: 7n, producerEpoch: 0, isTransactional: true }
       const builder = new BatchBuilder({ baseSequence: 0, ...(hasProducer && producer) })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LeaderEpochs } from '../../../src/storage/checkpoints/leader-epochs.ts'
 
@@ -8,8 +8,8 @@ const step = fc.oneof(
   fc.record({ do: fc.constantFrom('end' as const, 'start' as const), offset }),
 )
 
-test('epochs and starts rise, changes are written, and the epoch of an offset is that of the last start', () => {
-  fc.assert(
+test('epochs and starts rise, changes are written, and the epoch of an offset is that of the last start', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       let written = ''
       const text = (epochs: LeaderEpochs): string =>

@@ -1,6 +1,6 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { KafkatsError } from '../../../src/base/errors.ts'
@@ -20,7 +20,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 const int64 = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
 
-test('snapshots: read(write(x)) is x', () => {
+test('snapshots: read(write(x)) is x', async () => {
   const entry = fc.record({
     producerId: int64,
     producerEpoch: fc.integer({ min: -32768, max: 32767 }),
@@ -31,14 +31,14 @@ test('snapshots: read(write(x)) is x', () => {
     coordinatorEpoch: int32,
     currentTxnFirstOffset: int64,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { maxLength: 40 }), (entries) => {
       expect(readProducerSnapshot(encodeProducerSnapshot(entries))).toEqual(entries)
     }),
   )
 })
 
-test('offset checkpoints and transaction indexes: read(write(x)) is x', () => {
+test('offset checkpoints and transaction indexes: read(write(x)) is x', async () => {
   const folder = temporaryFolder()
   const partition = fc
     .tuple(fc.stringMatching(/^[a-zA-Z0-9._-]{1,20}$/), fc.nat(2 ** 31 - 1))
@@ -50,7 +50,7 @@ test('offset checkpoints and transaction indexes: read(write(x)) is x', () => {
     lastStableOffset: int64,
   })
   let run = 0
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(partition, int64), { maxLength: 10 }),
       fc.uniqueArray(txn, { maxLength: 10, selector: ({ lastOffset }) => lastOffset }),
@@ -75,7 +75,7 @@ test('offset checkpoints and transaction indexes: read(write(x)) is x', () => {
   )
 })
 
-test('any bytes end with a value or a KafkatsError', () => {
+test('any bytes end with a value or a KafkatsError', async () => {
   const path = join(temporaryFolder(), 'any')
   const readers = [
     () =>
@@ -99,7 +99,7 @@ test('any bytes end with a value or a KafkatsError', () => {
       maxLength: 30,
     })
     .map((parts) => Buffer.from(parts.join('')))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 200 }), withCrc, text), (bytes) => {
       fs.writeFileSync(path, bytes)
       for (const read of readers) {

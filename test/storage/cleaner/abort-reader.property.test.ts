@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { AbortReader } from '../../../src/storage/cleaner/abort-reader.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
@@ -17,9 +17,9 @@ function abortsOf(producers: readonly bigint[]): AbortedTxn[] {
   })
 }
 
-it('each aborted transaction is given once, in time, and few ahead of it', () => {
+it('each aborted transaction is given once, in time, and few ahead of it', async () => {
   const logs = fc.array(fc.bigInt(0n, 6n), { maxLength: 100, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(
       logs,
       fc.bigInt(0n, 30n),

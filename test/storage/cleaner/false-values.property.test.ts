@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { MAX_INT64 } from '../../../src/base/bytes/limits.ts'
@@ -63,7 +63,7 @@ const allOf = (log: Log, slotCount: number): Parameters<Log['clean']>[0] => ({
   dedupeBufferBytes: slotCount * SLOT_BYTES,
 })
 
-it('whatever a producer claims, compaction keeps the records of others, and the log takes more', () => {
+it('whatever a producer claims, compaction keeps the records of others, and the log takes more', async () => {
   const claims = fc.record({
     keys: fc.array(fc.constantFrom('a', 'b', 'c', 'd', 'e'), { minLength: 1, maxLength: 4 }),
     firstDelta: fc.constantFrom(0n, 1n, 7n, 1_000_000_000n),
@@ -74,7 +74,7 @@ it('whatever a producer claims, compaction keeps the records of others, and the 
   const batches = fc.array(claims, { minLength: 1, maxLength: 4 })
   const retention = fc.constantFrom(0n, MAX_INT64 - NOW, MAX_INT64)
   const slots = fc.integer({ min: 2, max: 9 })
-  fc.assert(
+  await fc.assert(
     fc.property(batches, retention, slots, (claimed, retentionMs, slotCount) => {
       const honest = ['<first>', '<last>']
       const log = logOf([{ keys: ['<first>'] }, ...claimed, { keys: ['<last>'] }], retentionMs)

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker, Log } from '../../../src/index.ts'
 import { SLOT_BYTES } from '../../../src/storage/cleaner/offset-map.ts'
@@ -50,10 +50,10 @@ function compacted(events: readonly Event[], slotCount: number): bigint[] {
   return offsets
 }
 
-it('passes with a small map keep the records that one pass keeps', () => {
+it('passes with a small map keep the records that one pass keeps', async () => {
   const what = fc.constantFrom('ABORT', 'COMMIT', 'ROLL', 'a', 'a', 'b', 'b', 'c')
   const events = fc.array(fc.tuple(fc.bigInt(0n, 1n), what), { maxLength: 20, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(events, fc.integer({ min: 2, max: 3 }), (played, slotCount) => {
       expect(compacted(played, slotCount)).toEqual(compacted(played, 100))
     }),

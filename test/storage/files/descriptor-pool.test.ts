@@ -9,7 +9,7 @@ import {
 } from 'node:fs'
 import { basename, join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, type MockInstance, vi } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
@@ -40,8 +40,8 @@ const STEP = fc.oneof(
   fc.record({ kind: fc.constant('reopen' as const), file: FILE }),
 )
 
-it('files behave as if each had its own descriptor, and few are open', () => {
-  fc.assert(
+it('files behave as if each had its own descriptor, and few are open', async () => {
+  await fc.assert(
     fc.property(fc.array(STEP, { minLength: 20, maxLength: 80 }), (steps) => {
       const dir = temporaryFolder()
       const pool = new DescriptorPool(diskFileSystem, MAX_OPEN)

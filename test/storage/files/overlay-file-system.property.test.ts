@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -69,8 +69,8 @@ function contents(fs: FileSystem, dir: string): Record<string, string> {
   )
 }
 
-it('behaves as the disk does, leaves the disk alone, and knows what would be different', () => {
-  fc.assert(
+it('behaves as the disk does, leaves the disk alone, and knows what would be different', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 14 }), (steps) => {
       const root = temporaryFolder()
       const real = join(root, 'real')

@@ -4,7 +4,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type { Worker } from 'node:worker_threads'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
 import { workerFiles } from '../../../src/base/platform/worker-entry.ts'
@@ -32,7 +32,7 @@ it('writes what was not stopped in time, and holds few descriptors', async () =>
     length: fc.oneof(fc.integer({ min: 4 * KIB, max: 2048 * KIB }), fc.constant(1024 * KIB)),
     isStopped: fc.boolean(),
   })
-  const property = fc.asyncProperty(fc.array(write, { maxLength: 16 }), async (writes) => {
+  const property = fc.property(fc.array(write, { maxLength: 16 }), async (writes) => {
     const { path, fd } = opened()
     let [held, mostHeld, end] = [0, 0, 0]
     const hold = () => {

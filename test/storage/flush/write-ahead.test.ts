@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { OutOfOrderSequenceError, StorageIoError } from '../../../src/base/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -179,7 +179,7 @@ it('whatever happens to a log during a write, its files are those of a log that 
     disturbances: fc.array(fc.constantFrom(...Object.keys(DISTURBANCES)), { maxLength: 2 }),
   })
   await fc.assert(
-    fc.asyncProperty(fc.array(round, { minLength: 1, maxLength: 4 }), async (rounds) => {
+    fc.property(fc.array(round, { minLength: 1, maxLength: 4 }), async (rounds) => {
       const [held, plain] = [start(), start()]
       plain.thread.isUsed = false
       for (const { outcome, disturbances } of rounds) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
@@ -129,11 +129,11 @@ function memoryOf(log: Log): unknown {
   }
 }
 
-test('appends that are gathered end as they do one by one: answers, memory, and every file', () => {
+test('appends that are gathered end as they do one by one: answers, memory, and every file', async () => {
   const anything = fc.array(fc.array(step, { minLength: 1, maxLength: 12 }), { maxLength: 6 })
   // Two that are certain to leave with one write come first; into an empty segment an append goes alone.
   const groups = anything.map((others) => [[ACCEPTED], [ACCEPTED, ACCEPTED], ...others])
-  fc.assert(
+  await fc.assert(
     fc.property(groups, fc.boolean(), (groups, stopAtRefusal) => {
       const [fs, oneByOne] = [new FaultFileSystem(), new FaultFileSystem()]
       const log = openLog(fs, {})

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
@@ -172,7 +172,7 @@ const reopen = (end: 'close' | 'abandon'): Command =>
 
 const share = fc.double({ min: 0, max: 1, noNaN: true })
 
-test('a log does what a list does, whatever the order of calls', () => {
+test('a log does what a list does, whatever the order of calls', async () => {
   const commands: fc.Arbitrary<Command>[] = [
     ...Array.from({ length: 4 }, () =>
       fc
@@ -192,7 +192,7 @@ test('a log does what a list does, whatever the order of calls', () => {
     ),
     fc.constantFrom('close' as const, 'abandon' as const).map(reopen),
   ]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.commands(commands, { maxCommands: 60, size: 'max' }), (calls) => {
       fc.modelRun(
         () => ({ model: { batches: [], start: 0n, end: 0n, values: 0 }, real: new Real() }),

@@ -1,6 +1,6 @@
 import { cpSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
@@ -94,7 +94,7 @@ function expectSame(each: Case): void {
   expect(outcomeOf(each, true)).toEqual(outcomeOf(each, false))
 }
 
-it('a truncation leaves the same files and producers whether or not it was prepared', () => {
+it('a truncation leaves the same files and producers whether or not it was prepared', async () => {
   const cases = fc.record<Case>({
     steps: fc.array(STEP, { minLength: 5, maxLength: 30, size: 'max' }),
     lost: fc.constantFrom('nothing', 'nothing', 'snapshots', 'time indexes'),
@@ -102,7 +102,7 @@ it('a truncation leaves the same files and producers whether or not it was prepa
     logStart: fc.oneof(fc.constant(0n), fc.bigInt(1n, 10n)),
     stride: fc.constantFrom(SHORT, SHORT, undefined),
   })
-  fc.assert(fc.property(cases, expectSame), { numRuns: 100 })
+  await fc.assert(fc.property(cases, expectSame), { numRuns: 100 })
 })
 
 const BATCH: Step = { kind: 'batch', producerId: 0n, time: 0n, count: 1 }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { JavaLongHashMap } from '../../../src/storage/producers/java-long-hash-map.ts'
 
@@ -15,8 +15,8 @@ const key = fc.oneof(
 )
 const step = fc.record({ key, value: fc.option(fc.nat(), { nil: undefined }) })
 
-test('it holds what a Map holds', () => {
-  fc.assert(
+test('it holds what a Map holds', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const map = new JavaLongHashMap<number>()
       const model = new Map<bigint, number>()

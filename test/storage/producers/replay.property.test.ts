@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
@@ -11,10 +11,10 @@ function stateOf({ lastStableOffset, producerState }: Log): unknown[] {
   return [lastStableOffset, producerState.ongoingCount]
 }
 
-it('a read-only replay finds the open transactions, and notes none that has ended below the high watermark', () => {
+it('a read-only replay finds the open transactions, and notes none that has ended below the high watermark', async () => {
   const completeTxn = vi.spyOn(ProducerState.prototype, 'completeTxn')
   onTestFinished(() => completeTxn.mockRestore())
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(stepOf, { minLength: 10, maxLength: 30 }), (steps) => {
       const dir = `${temporaryFolder()}/orders-0`
       const written = Log.open(dir)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { JavaLongHashMap } from '../../../src/storage/producers/java-long-hash-map.ts'
 import { SnapshotDraft } from '../../../src/storage/producers/snapshot-draft.ts'
@@ -10,7 +10,7 @@ import { runs } from '../../support/part.ts'
 const COUNT = 6143
 const change = fc.tuple(fc.constantFrom('put', 'delete', 'step', 'begin'), fc.nat(2 * COUNT))
 
-it('a draft has the producers as they are now, whatever changed in its pauses', () => {
+it('a draft has the producers as they are now, whatever changed in its pauses', async () => {
   const property = fc.property(
     fc.boolean(),
     fc.array(change, { minLength: 8 }),
@@ -39,7 +39,7 @@ it('a draft has the producers as they are now, whatever changed in its pauses', 
       expect(draft.isComplete).toBe(true)
     },
   )
-  fc.assert(property, { numRuns: runs(40) })
+  await fc.assert(property, { numRuns: runs(40) })
 })
 
 it('producers that expire do not undo a draft that a roll awaits, and the next lacks them', () => {

@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { UnreplicatedTxns } from '../../../src/storage/producers/unreplicated.ts'
 
 const OFFSET = fc.bigInt(0n, 20n)
 const TXN = fc.record({ firstOffset: OFFSET, lastOffset: OFFSET })
 
-it('names the oldest as a list of all does, in any order of offsets', () => {
-  fc.assert(
+it('names the oldest as a list of all does, in any order of offsets', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(TXN, TXN, OFFSET), { maxLength: 30, size: 'max' }), (events) => {
       const txns = new UnreplicatedTxns()
       let all: { firstOffset: bigint; lastOffset: bigint }[] = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker, type Log } from '../../../src/index.ts'
 import { LogManager } from '../../../src/storage/index.ts'
@@ -112,7 +112,7 @@ it('a kill after compaction changes the outcome of no transaction', async () => 
     ),
   )
   const events = fc.array(some, { maxLength: 15, size: 'max' }).map((all) => all.flat())
-  await fc.assert(fc.asyncProperty(events, play), { numRuns: 15 })
+  await fc.assert(fc.property(events, play), { numRuns: 15 })
 })
 
 it('a transaction whose marker has expired stays committed', () =>

@@ -1,6 +1,6 @@
 import { readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type ConfigProperties, type Log, LogManager } from '../../../src/storage/index.ts'
@@ -156,7 +156,7 @@ it('whatever was noted of a log, only appends, deletions and truncations change 
   )
   const letters = fc.string({ unit: fc.constantFrom(...'abAB'), minLength: 1, maxLength: 4 })
   const events = fc.array(fc.tuple(event, letters), { minLength: 30, maxLength: 40 })
-  const property = fc.asyncProperty(events, async (all) => {
+  const property = fc.property(events, async (all) => {
     const root = temporaryFolder()
     const open = opener(root, { ...COMPACTED, 'cleanup.policy': 'compact,delete' })
     let logs = open()

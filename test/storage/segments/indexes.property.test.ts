@@ -1,6 +1,6 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, expect, test } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
@@ -34,9 +34,9 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 )
 
 // Thousands of entries, so that a search meets the file, the window and the tail that is not written yet.
-test('both indexes answer like a list, whatever was appended, cut, flushed and opened again', () => {
+test('both indexes answer like a list, whatever was appended, cut, flushed and opened again', async () => {
   let run = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 3, maxLength: 20 }), fc.nat(), (steps, seed) => {
       run++
       const options = { baseOffset: BASE, writable: true, maxIndexBytes: MAX_INDEX_BYTES }
@@ -131,9 +131,9 @@ test('both indexes answer like a list, whatever was appended, cut, flushed and o
   )
 })
 
-test('any bytes open, answer, and at worst are called corrupt', () => {
+test('any bytes open, answer, and at worst are called corrupt', async () => {
   const path = join(dir, 'any')
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 200 }),
       fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n),

@@ -1,13 +1,13 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parseLogConfig } from '../../../src/storage/config/log-config.ts'
 import { LogSegment } from '../../../src/storage/segments/segment.ts'
 import { LogSegments } from '../../../src/storage/segments/segments.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 
-test('every lookup equals a search from the first segment to the last', () => {
+test('every lookup equals a search from the first segment to the last', async () => {
   const base = fc.bigInt({ min: 0n, max: 40n })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(base, { maxLength: 15 }), base, base, (bases, from, to) => {
       const context = {
         fs: new FaultFileSystem(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
@@ -27,11 +27,11 @@ function txnsOf(lengths: readonly number[], held: number): AbortedTxn[] {
 
 const lengths = fc.array(fc.integer({ min: 1, max: 900 }), { minLength: 300, maxLength: 1000 })
 
-it('a search that passes over chunks finds what one that reads every entry finds', () => {
+it('a search that passes over chunks finds what one that reads every entry finds', async () => {
   const ranges = fc.array(fc.tuple(fc.nat(3000), fc.integer({ min: 1, max: 500 })), {
     minLength: 5,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(lengths, fc.nat(1000), fc.nat(1000), ranges, (drawn, held, kept, asked) => {
       const path = `${temporaryFolder()}/0.txnindex`
       const index = TransactionIndex.open(diskFileSystem, path, { baseOffset: 0n, writable: true })
@@ -59,8 +59,8 @@ it('a search that passes over chunks finds what one that reads every entry finds
   )
 })
 
-it('the cleaner knows of each aborted transaction from its first offset on, in whatever order they come', () => {
-  fc.assert(
+it('the cleaner knows of each aborted transaction from its first offset on, in whatever order they come', async () => {
+  await fc.assert(
     fc.property(lengths, (drawn) => {
       const txns = txnsOf(drawn, 0)
       const transactions = new CleanedTransactions()

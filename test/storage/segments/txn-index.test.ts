@@ -1,6 +1,6 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import {
   CorruptIndexError,
@@ -289,10 +289,10 @@ describe('a cut of a long index', () => {
     index.close()
   })
 
-  test('ends before the first marker at or above it, and searches find what a new opening finds', () => {
+  test('ends before the first marker at or above it, and searches find what a new opening finds', async () => {
     const offset = fc.bigInt(4n, 4100n)
     const strays = fc.array(fc.tuple(fc.nat(1999), offset), { maxLength: 2 })
-    fc.assert(
+    await fc.assert(
       fc.property(strays, offset, offset, offset, (entries, cut, from, to) => {
         const kept = written(2000, new Map(entries)).findIndex((each) => each.lastOffset >= cut)
         const index = open()

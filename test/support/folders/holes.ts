@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Batch } from '../../../src/records/batch.ts'
 import { batchAt } from '../../../src/records/batches.ts'
 import { Log } from '../../../src/storage/index.ts'

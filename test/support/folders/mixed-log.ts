@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'

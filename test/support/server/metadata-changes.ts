@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { MetadataChange, MetadataImage } from '../../../src/internal-topics/metadata/image.ts'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 

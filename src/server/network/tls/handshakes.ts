@@ -79,8 +79,6 @@ export class Handshakes {
       (socket) => {
         // As in Kafka. The option spares the signature, and this reports the attempt as an error.
         socket.disableRenegotiation()
-        // TLS continues with what it has received even if the client is refused. Older versions of Node do not listen for its errors.
-        socket.on('error', () => undefined)
         accept(EncryptedStream.secured(socket))
       },
     )

@@ -1,6 +1,5 @@
 import { Consumer, MessagesStreamModes, Producer, type MessagesStream } from '@platformatic/kafka'
 import { inspect } from 'node:util'
-import zlib from 'node:zlib'
 import {
   base64,
   bytes,
@@ -15,19 +14,11 @@ import {
 } from '../matrix-client.ts'
 
 const ACKS = { '0': 0, '1': 1, all: -1 }
-/** Its zstd is Node's own, which Node 20 does not have. */
-const HAS_ZSTD = 'zstdCompressSync' in zlib
 
 /** @platformatic/kafka: headers are a map. */
 export class PlatformaticClient implements MatrixClient {
   readonly name = 'platformatic'
-  readonly codecs = [
-    'none',
-    'gzip',
-    'snappy',
-    'lz4',
-    ...(HAS_ZSTD ? (['zstd'] as const) : []),
-  ] as const
+  readonly codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
   readonly magics = [2]
   readonly headersWritten = { twice: false, null: false }
   readonly readsFramedSnappy = false

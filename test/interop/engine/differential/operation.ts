@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 /** What an append does to itself to be refused. */
 export type Damage = 'none' | 'crc' | 'base-offset' | 'count' | 'cut' | 'control' | 'append-time'

@@ -1,5 +1,5 @@
 import avro from 'avsc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parquetMetadata, parquetReadObjects } from 'hyparquet'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -111,7 +111,7 @@ const anyLine = fc
 test('logs with gaps, transactions and damage give the same in pieces', async () => {
   const lines = fc.array(fc.noBias(anyLine), { minLength: 4, maxLength: 4 })
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(),
       fc.nat(3),
       fc.integer({ min: 3000, max: 60_000 }),
@@ -128,7 +128,7 @@ test('logs with gaps, transactions and damage give the same in pieces', async ()
 
 test('so do logs whose damage the checksums hide', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       mixedLog,
       anyLine,
       fc.integer({ min: 300, max: 2500 }),
@@ -145,7 +145,7 @@ test('so do logs whose damage the checksums hide', async () => {
 test("so do Kafka's own logs", async () => {
   const dirs = [...PARTITIONS.map(({ folder }) => folder), ...DAMAGES.map(({ before }) => before)]
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.constantFrom(...dirs),
       anyLine,
       fc.constantFrom(4096, 20_000),
@@ -255,7 +255,7 @@ test.each([
 test('a slow reader gets what one thread gives it, while the log changes', async () => {
   const change = fc.constantFrom('append', 'roll and append', 'compact')
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(),
       fc.constantFrom('read', 'read --format ndjson', 'export --format csv'),
       fc.constantFrom('--latest-per-key', '--latest-per-key --isolation read_uncommitted', ''),
