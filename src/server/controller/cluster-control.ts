@@ -1,10 +1,10 @@
 import type { ErrorName } from '../../base/error-codes.ts'
 import { performance } from '../../base/platform/timers.ts'
 import type { BrokerHeartbeatRequest } from '../../protocol/messages/broker-heartbeat-request.ts'
-import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
 import type { BrokerRegistrationRequest } from '../../protocol/messages/broker-registration-request.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
+import { registrationChange } from '../metadata/change-records.ts'
 import type { ControllerLog } from './metadata-log.ts'
 import type { ReplicationControl } from './replication-control.ts'
 
@@ -137,7 +137,7 @@ export class ClusterControl {
       shouldShutDown = !this.#leadsAny(brokerId) && this.#haveAllSeen(shutdownOffset)
     } else if (wantShutDown && !wantFence && this.#leadsAny(brokerId)) {
       this.#say(`broker ${brokerId} begins a controlled shutdown`)
-      const begun = changeOf(broker, { inControlledShutdown: 1 })
+      const begun = registrationChange(broker, { inControlledShutdown: 1 })
       this.#log.write([begun, ...this.#replication.removeBroker(brokerId)])
       shutdownOffset = this.#log.endOffset - 1n
     } else if (wantShutDown) shouldShutDown = true
@@ -190,13 +190,13 @@ export class ClusterControl {
     if (broker.fenced) return
     this.#say(`broker ${broker.brokerId} is fenced, because ${reason}`)
     const elections = this.#replication.removeBroker(broker.brokerId)
-    this.#log.write([...elections, changeOf(broker, { fenced: 1 })])
+    this.#log.write([...elections, registrationChange(broker, { fenced: 1 })])
   }
 
   #unfence(broker: RegisterBrokerRecord): void {
     this.#say(`broker ${broker.brokerId} is unfenced`)
     const elections = this.#replication.electMissingLeaders(broker.brokerId)
-    this.#log.write([changeOf(broker, { fenced: -1 }), ...elections])
+    this.#log.write([registrationChange(broker, { fenced: -1 }), ...elections])
   }
 
   #failDirectories(broker: RegisterBrokerRecord, offline: readonly string[]): void {
@@ -205,7 +205,7 @@ export class ClusterControl {
     this.#say(`broker ${broker.brokerId} has lost the log directory ${directories.join(', ')}`)
     this.#log.write([
       ...this.#replication.removeBroker(broker.brokerId, { directories }),
-      changeOf(broker, { logDirs: broker.logDirs.filter((id) => !offline.includes(id)) }),
+      registrationChange(broker, { logDirs: broker.logDirs.filter((id) => !offline.includes(id)) }),
     ])
   }
 
@@ -219,14 +219,4 @@ export class ClusterControl {
       ([id, { metadataOffset }]) => !this.#replication.isActive(id) || metadataOffset >= offset,
     )
   }
-}
-
-/** In this record 1 sets a flag, −1 clears it, and 0 leaves it as it is. */
-function changeOf(
-  { brokerId, brokerEpoch }: RegisterBrokerRecord,
-  change: Partial<BrokerRegistrationChangeRecord>,
-): MetadataRecord {
-  const unchanged = { fenced: 0, inControlledShutdown: 0, logDirs: [], cordonedLogDirs: null }
-  const value = { brokerId, brokerEpoch, ...unchanged, ...change }
-  return { type: 'BrokerRegistrationChangeRecord', value }
 }

@@ -1,5 +1,5 @@
+import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
-import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type {
   ConfigValues,
@@ -10,8 +10,7 @@ import {
   encodeMetadataRecord,
   hasDirectories,
 } from '../../internal-topics/metadata/record-version.ts'
-import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
-import { RESOURCE_TYPES, type MetadataState } from '../../internal-topics/metadata/state.ts'
+import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 
 /** The node that records are about: the only one, which holds every replica. */
 export interface OwnNode {
@@ -23,8 +22,6 @@ export interface OwnNode {
   /** Of metadata.version. */
   readonly level: number
 }
-
-const NO_RECOVERY_CHANGE = -1
 
 /** What a controller writes for a change. @param image before the change */
 export function recordsOfChange(
@@ -141,7 +138,7 @@ function partitionRecord(
 }
 
 /** After the frame's version, and the type and version of the record. */
-const PARTITION_ID_POSITION = 3
+export const PARTITION_ID_POSITION = 3
 
 /** The bytes of records that were made here. New partitions differ only in their numbers: thousands are copies of the first. */
 export function encodeOwnRecords(records: readonly MetadataRecord[], level: number): Buffer[] {
@@ -169,38 +166,12 @@ export function configRecords(
   }))
 }
 
-/** What each partition needs for `node` to lead it in a new epoch, as after a broker was unfenced. */
-export function* electionRecords(
-  topics: MetadataState['topics'],
-  node: OwnNode,
-): Generator<MetadataRecord, void, void> {
-  for (const { topicId, partitions } of topics.values()) {
-    for (const [id, partition] of partitions) {
-      yield { type: 'PartitionChangeRecord', value: electionRecord(topicId, id, partition, node) }
-    }
-  }
-}
-
-function electionRecord(
-  topicId: string,
-  partitionId: number,
-  partition: PartitionState,
-  { nodeId, directoryId, level }: OwnNode,
-): PartitionChangeRecord {
-  const { isr, directories } = partition
-  const isInIsr = isr.length === 1 && isr[0] === nodeId
-  const isPlaced = directories.length === 1 && directories[0] === directoryId
-  return {
-    partitionId,
-    topicId,
-    isr: isInIsr ? null : [nodeId],
-    leader: nodeId, // naming it raises the epoch, even if it led before
-    replicas: null,
-    removingReplicas: null,
-    addingReplicas: null,
-    leaderRecoveryState: partition.leaderRecoveryState === 0 ? NO_RECOVERY_CHANGE : 0,
-    directories: isPlaced || !hasDirectories(level) ? null : [directoryId],
-    eligibleLeaderReplicas: partition.eligibleLeaderReplicas.length > 0 ? [] : null,
-    lastKnownElr: partition.lastKnownElr.length > 0 ? [] : null,
-  }
+/** In this record 1 sets a flag, −1 clears it, and 0 leaves it as it is. */
+export function registrationChange(
+  { brokerId, brokerEpoch }: Pick<BrokerRegistrationChangeRecord, 'brokerEpoch' | 'brokerId'>,
+  change: Partial<BrokerRegistrationChangeRecord>,
+): MetadataRecord {
+  const unchanged = { fenced: 0, inControlledShutdown: 0, logDirs: [], cordonedLogDirs: null }
+  const value = { brokerId, brokerEpoch, ...unchanged, ...change }
+  return { type: 'BrokerRegistrationChangeRecord', value }
 }

@@ -1,7 +1,8 @@
 import { strict as assert } from 'node:assert'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { wallClockMs } from '../../base/platform/timers.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
+import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
 import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { StorageIoError } from '../../base/errors.ts'
@@ -21,9 +22,9 @@ import { applyChange, Copies, emptyImage } from './apply-change.ts'
 import { writeBootstrap } from '../../internal-topics/metadata/bootstrap.ts'
 import {
   configRecords,
-  electionRecords,
   encodeOwnRecords,
   recordsOfChange,
+  registrationChange,
   topicRecords,
   type OwnNode,
 } from './change-records.ts'
@@ -38,6 +39,7 @@ import {
   type MetadataLog,
 } from '../../internal-topics/metadata/log.ts'
 import { MetadataState, RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
+import { elections, lateResignations, shutdownResignations } from './leadership.ts'
 import { nextEpoch, openMetadataLog } from './open-log.ts'
 import { BOOTSTRAP_TRANSACTION, RECORDS_PER_STEP, writeOf } from './write.ts'
 import type { FallibleStore } from './reopening-metadata-store.ts'
@@ -76,8 +78,8 @@ type Syncs = 'at once' | 'aside'
 
 /**
  * Keeps the metadata of a cluster of one node in a KRaft metadata log: a Kafka of the same node id that is started on the
- * directory afterwards has the same topics, and the other way round. Each opening starts a new epoch of the log and gives
- * every partition a new leader epoch. The caller has the log directory's lock.
+ * directory afterwards has the same topics, and the other way round. Each opening starts a new epoch of the log and leads
+ * every partition in a new leader epoch, and closing gives them up. The caller has the log directory's lock.
  *
  * Kafka: raft/KafkaRaftClient.java, controller/QuorumController.java
  */
@@ -95,6 +97,8 @@ export class KraftMetadataStore implements FallibleStore {
   /** Where a batch begins whose sync has failed, until it is cut off. */
   #refused: { readonly path: string; readonly size: number } | undefined
   #refusedBytes = 0
+  /** Changes whose write is under way or has failed. The log may have records of them, and the image has none. */
+  #unfinishedChanges = 0
   #isClosed = false
 
   private constructor(params: {
@@ -171,8 +175,8 @@ export class KraftMetadataStore implements FallibleStore {
         )
       }
       const former = options.keepsListeners === true ? state.brokers.get(nodeId) : undefined
-      yield* store.#lead(state, bootstrap !== undefined, former?.endPoints ?? [])
-      if (found === undefined || bootstrap !== undefined) store.#readBack(fs, root)
+      yield* store.#lead(state, former?.endPoints ?? [])
+      if (found === undefined || bootstrap !== undefined) store.#readBack()
       else {
         if (options.isTrial !== true) yield* replayAppended(fs, found)
         store.#take(found)
@@ -247,8 +251,10 @@ export class KraftMetadataStore implements FallibleStore {
       yield
     }
     this.#lastOffset = this.lastOffset
+    this.#unfinishedChanges++
     try {
       yield* this.#writeInSteps(values, OWN_TRANSACTION, syncs)
+      this.#unfinishedChanges--
     } finally {
       this.#lastOffset = undefined
     }
@@ -257,14 +263,14 @@ export class KraftMetadataStore implements FallibleStore {
     this.#image = next
   }
 
-  /** Records that the node is gone, as a broker does when it stops, and closes the log. A change that is under way counts if all of it is written. */
+  /** Records a controlled shutdown and closes the log. A change that is under way counts if all of it is written. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
     try {
       this.cutRefused()
       this.#endWrite()
-      this.#write([this.#fenced(1)], OWN_TRANSACTION)
+      this.#shutDown()
       this.#log.close()
     } catch (error) {
       this.#log.abandon()
@@ -308,14 +314,10 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   /**
-   * Registers the node and makes it lead every partition in a new epoch.
-   * @param isNew the partitions' first records name it in a new epoch already
+   * Registers the node and makes it lead every partition of `state` in a new epoch. A registration is fenced at first, so the node
+   * gives up before it what it still leads.
    */
-  *#lead(
-    state: MetadataState,
-    isNew: boolean,
-    endPoints: RegisterBrokerRecord['endPoints'],
-  ): Steps<void> {
+  *#lead(state: MetadataState, endPoints: RegisterBrokerRecord['endPoints']): Steps<void> {
     const { nodeId: brokerId, level, directoryId } = this.#node
     const brokerEpoch = this.#log.logEndOffset
     this.#node = { ...this.#node, brokerEpoch }
@@ -339,31 +341,32 @@ export class KraftMetadataStore implements FallibleStore {
         cordonedLogDirs: null,
       },
     }
-    this.#append([encodeMetadataRecord(registration, level)])
-    const values = [this.#fenced(-1)]
-    for (const record of isNew ? [] : electionRecords(state.topics, this.#node)) {
-      if (values.push(encodeMetadataRecord(record, level)) % RECORDS_PER_STEP === 0) yield
-    }
-    yield* this.#writeInSteps(values, OWN_TRANSACTION, 'at once')
+    yield* this.#writeEach(lateResignations(state, this.#node), [
+      encodeMetadataRecord(registration, level),
+    ])
+    yield* this.#writeEach([this.#registrationChange({ fenced: -1 })], elections(state, this.#node))
   }
 
-  /** @param fenced 1 fences the node, −1 ends that */
-  #fenced(fenced: 1 | -1): Buffer {
+  /**
+   * Gives up every partition, and then fences the node. If Kafka 4.2 or 4.4 finds a fenced leader at its start, it may load its
+   * coordinators twice, and give groups wrong offsets in between.
+   */
+  #shutDown(): void {
+    // A record for a topic that the log has deleted would make the log unreadable.
+    if (this.#unfinishedChanges > 0) {
+      this.#log.ensureInPlace()
+      this.#readBack()
+    }
+    if (this.#image.topics.size > 0) {
+      const begun = this.#registrationChange({ inControlledShutdown: 1 })
+      runToCompletion(this.#writeEach([begun], shutdownResignations(this.#image)))
+    }
+    this.#append([this.#registrationChange({ fenced: 1 })])
+  }
+
+  #registrationChange(change: Partial<BrokerRegistrationChangeRecord>): Buffer {
     const { nodeId: brokerId, brokerEpoch, level } = this.#node
-    return encodeMetadataRecord(
-      {
-        type: 'BrokerRegistrationChangeRecord',
-        value: {
-          brokerId,
-          brokerEpoch,
-          fenced,
-          inControlledShutdown: 0,
-          logDirs: [],
-          cordonedLogDirs: null,
-        },
-      },
-      level,
-    )
+    return encodeMetadataRecord(registrationChange({ brokerId, brokerEpoch }, change), level)
   }
 
   #producerIds(nextProducerId: bigint): MetadataRecord {
@@ -372,8 +375,9 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   /** What was written is read back: the image of this opening is that of the next one. */
-  #readBack(fs: FileSystem, root: string): void {
-    const written = readMetadataLog(fs, root)
+  #readBack(): void {
+    const root = dirname(this.#log.dir)
+    const written = readMetadataLog(this.#fs, root)
     if (written === undefined) throw new Error(`the metadata log in ${root} is gone`)
     this.#take(written)
   }
@@ -388,7 +392,20 @@ export class KraftMetadataStore implements FallibleStore {
     runToCompletion(this.#writeInSteps(values, transaction, 'at once'))
   }
 
-  *#writeInSteps(values: readonly Buffer[], transaction: string, syncs: Syncs): Steps<void> {
+  /** Appends records of which each may count without the later ones, so that they need no transaction. */
+  *#writeEach(...parts: readonly Iterable<Buffer>[]): Steps<void> {
+    const values: Buffer[] = []
+    for (const part of parts) {
+      for (const value of part) if (values.push(value) % RECORDS_PER_STEP === 0) yield
+    }
+    yield* this.#writeInSteps(values, undefined, 'at once')
+  }
+
+  *#writeInSteps(
+    values: readonly Buffer[],
+    transaction: string | undefined,
+    syncs: Syncs,
+  ): Steps<void> {
     const options = { transaction, level: this.#node.level, epoch: this.#epoch }
     const { batches, isTransaction } = yield* writeOf(values, {
       ...options,

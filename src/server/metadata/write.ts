@@ -14,7 +14,7 @@ const MAX_RECORDS_PER_BATCH = 10_000
 /** Space for a record's own fields. */
 const RECORD_OVERHEAD_BYTES = 32
 
-/** Records of the metadata log that count all or not at all: one batch, or a transaction of several. */
+/** Records of the metadata log in batches. One batch, or a transaction of several, counts whole or not at all. */
 export interface MetadataWrite {
   /** Each has the base offset 0, which no checksum covers. */
   readonly batches: readonly Buffer[]
@@ -25,7 +25,8 @@ export interface MetadataWrite {
 export function* writeOf(
   values: readonly Buffer[],
   options: {
-    readonly transaction: string
+    /** Its name; undefined if each batch may count by itself. */
+    readonly transaction: string | undefined
     readonly level: number
     readonly epoch: number
     readonly timestamp: bigint
@@ -34,7 +35,9 @@ export function* writeOf(
   const { transaction: name, level, epoch, timestamp } = options
   let groups = [...batched(values)]
   const isTransaction =
-    (groups.length > 1 || name === BOOTSTRAP_TRANSACTION) && hasMetadataTransactions(level)
+    name !== undefined &&
+    (groups.length > 1 || name === BOOTSTRAP_TRANSACTION) &&
+    hasMetadataTransactions(level)
   if (isTransaction) {
     const begin = encodeMetadataRecord({ type: 'BeginTransactionRecord', value: { name } }, level)
     const end = encodeMetadataRecord({ type: 'EndTransactionRecord', value: {} }, level)

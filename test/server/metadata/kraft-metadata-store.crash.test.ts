@@ -3,6 +3,7 @@ import { StorageIoError } from '../../../src/base/errors.ts'
 import { applyChange } from '../../../src/server/metadata/apply-change.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import { writeSnapshot } from '../../../src/server/metadata/write-snapshot.ts'
+import { readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
 import { snapshotsIn } from '../../../src/internal-topics/metadata/snapshot-files.ts'
 import type { MetadataChange, MetadataImage } from '../../../src/internal-topics/metadata/image.ts'
 import { randomUuid } from '../../../src/base/bytes/uuid.ts'
@@ -115,7 +116,16 @@ class Session {
   }
 }
 
+/** Kafka never writes that state, and may give groups wrong offsets if it starts from it. */
+function expectNoFencedLeader(fs: FaultFileSystem): void {
+  const state = readMetadataLog(fs, ROOT)?.state
+  if (state?.brokers.get(1)?.fenced !== true) return
+  const partitions = [...state.topics.values()].flatMap((topic) => [...topic.partitions.values()])
+  expect(partitions.filter(({ leader }) => leader !== -1)).toEqual([])
+}
+
 function check(fs: FaultFileSystem, { acknowledged, next }: Session): void {
+  expectNoFencedLeader(fs)
   const store = open(fs)
   const found = content(store.image)
   const allowed = [acknowledged, next].filter((image) => image !== undefined).map(content)

@@ -24,8 +24,9 @@ it('returns after any changes, and any stops, what it returned before', () => {
         let store = open(fs)
         for (const step of steps) {
           if (typeof step === 'string') {
-            const before = plainImage(store.image)
-            const raised = plainImage(store.image, 1)
+            // One epoch without a leader, which after a kill the next opening writes, and one with it.
+            const before = plainImage(store.image, step === 'stop' ? 1 : 0)
+            const raised = plainImage(store.image, 2)
             if (step === 'stop') store.close()
             else store.abandon()
             const found = readMetadataImage(ROOT, fs)

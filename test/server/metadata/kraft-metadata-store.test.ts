@@ -197,7 +197,7 @@ describe('transactions', () => {
     store.apply([
       { kind: 'create-topic', name: 'wide', topicId, partitionCount: 25_000, configs: NONE },
     ])
-    store.close()
+    store.abandon()
     const counts = [...batchesIn(readFileSync(logOf(root)))].map(({ count }) => count ?? 0)
     expect(Math.max(...counts)).toBe(10_000)
     expect(counts.filter((count) => count > 1000)).toEqual([10_000, 10_000, 5003])
@@ -216,10 +216,10 @@ describe('transactions', () => {
     const fs = new OverlayFileSystem(diskFileSystem)
     KraftMetadataStore.open(root, { fs, known, isTrial: true }).abandon()
     const store = KraftMetadataStore.open(root, { known })
-    store.close()
     const partitions = store.image.topics.get('wide')?.partitions ?? []
-    expect(new Set(partitions.map(({ leaderEpoch }) => leaderEpoch))).toEqual(new Set([1]))
+    expect(new Set(partitions.map(({ leaderEpoch }) => leaderEpoch))).toEqual(new Set([2]))
     expect(store.image).toEqual(readMetadataImage(root))
+    store.close()
   })
 })
 
@@ -244,8 +244,8 @@ describe('snapshots', () => {
     expect(readMetadataImage(root)).toEqual(image)
     const store = KraftMetadataStore.open(root)
     expect([...store.image.topics.keys()]).toEqual([...(image?.topics.keys() ?? [])])
-    store.close()
     expect(readMetadataImage(root)).toEqual(store.image)
+    store.close()
 
     const [header, middle] = [...batchesIn(bytes)].map(({ sizeInBytes }) => sizeInBytes)
     writeFileSync(join(dir, name), bytes.subarray(0, (header ?? 0) + (middle ?? 0)))

@@ -127,7 +127,7 @@ describe('what a real broker of 4.1 left', () => {
     expect(store.image.topicConfigs).toEqual(before?.topicConfigs)
     const state = join(root, '__cluster_metadata-0/quorum-state')
     expect(readQuorumState(diskFileSystem, state).leaderEpoch).toBe(4)
-    store.close()
     expect(readMetadataImage(root)).toEqual(store.image)
+    store.close()
   })
 })

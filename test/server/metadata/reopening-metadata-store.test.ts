@@ -299,6 +299,6 @@ it('a log is opened again in steps; meanwhile its metadata is served, and a chan
   await turn
   for (const step of change) await step
   expect([...store.image.topics.keys()]).toEqual(['wide', 'next'])
-  expect(store.image.topics.get('wide')?.partitions.at(-1)?.leaderEpoch).toBe(1)
+  expect(store.image.topics.get('wide')?.partitions.at(-1)?.leaderEpoch).toBe(2)
   store.close()
 })

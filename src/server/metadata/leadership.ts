@@ -1,0 +1,111 @@
+/**
+ * The records with which the only node of a cluster gives up its partitions and leads them again.
+ *
+ * Kafka: controller/ReplicationControlManager.java, PartitionChangeBuilder.java
+ */
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import {
+  mergePartition,
+  type PartitionState,
+} from '../../internal-topics/metadata/partition-state.ts'
+import {
+  encodeMetadataRecord,
+  hasDirectories,
+} from '../../internal-topics/metadata/record-version.ts'
+import { ELR_FEATURE, metadataLevel } from '../../internal-topics/metadata/releases.ts'
+import type { MetadataState } from '../../internal-topics/metadata/state.ts'
+import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
+import { type OwnNode, PARTITION_ID_POSITION } from './change-records.ts'
+
+const NO_LEADER = -1
+const NO_RECOVERY_CHANGE = -1
+
+/** The encoded records that leave every partition of a running node without a leader. */
+export function* shutdownResignations(image: MetadataImage): Generator<Buffer, void, void> {
+  const { nodeId, features } = image
+  for (const { topicId, partitions } of image.topics.values()) {
+    const first = encoded(resignation(topicId, 0, nodeId, features), metadataLevel(features))
+    // Copying takes a fraction of the time of encoding.
+    for (const partitionId of partitions.keys()) {
+      const bytes = Buffer.from(first)
+      bytes.writeInt32BE(partitionId, PARTITION_ID_POSITION)
+      yield bytes
+    }
+  }
+}
+
+/** The encoded records that take the partitions from a node that has ended without giving them up. */
+export function* lateResignations(
+  state: MetadataState,
+  { nodeId, level }: OwnNode,
+): Generator<Buffer, void, void> {
+  for (const { topicId, partitions } of state.topics.values()) {
+    for (const [id, { leader }] of partitions) {
+      if (leader === nodeId) yield encoded(resignation(topicId, id, nodeId, state.features), level)
+    }
+  }
+}
+
+/** The encoded records that make the node lead every partition. @param state before its {@link lateResignations} */
+export function* elections(state: MetadataState, node: OwnNode): Generator<Buffer, void, void> {
+  for (const { topicId, partitions } of state.topics.values()) {
+    for (const [id, found] of partitions) {
+      const partition =
+        found.leader === node.nodeId
+          ? mergePartition(found, resignation(topicId, id, node.nodeId, state.features))
+          : found
+      yield encoded(election(topicId, id, partition, node), node.level)
+    }
+  }
+}
+
+/** Without eligible leader replicas the node stays in the ISR, because nothing else remembers that it may lead again. */
+function resignation(
+  topicId: string,
+  partitionId: number,
+  nodeId: number,
+  features: ReadonlyMap<string, number>,
+): PartitionChangeRecord {
+  const hasElr = features.has(ELR_FEATURE)
+  return {
+    partitionId,
+    topicId,
+    isr: hasElr ? [] : null,
+    leader: NO_LEADER,
+    replicas: null,
+    removingReplicas: null,
+    addingReplicas: null,
+    leaderRecoveryState: NO_RECOVERY_CHANGE,
+    directories: null,
+    eligibleLeaderReplicas: hasElr ? [nodeId] : null,
+    lastKnownElr: hasElr ? [nodeId] : null,
+  }
+}
+
+function election(
+  topicId: string,
+  partitionId: number,
+  partition: PartitionState,
+  { nodeId, directoryId, level }: OwnNode,
+): PartitionChangeRecord {
+  const { isr, directories } = partition
+  const isInIsr = isr.length === 1 && isr[0] === nodeId
+  const isPlaced = directories.length === 1 && directories[0] === directoryId
+  return {
+    partitionId,
+    topicId,
+    isr: isInIsr ? null : [nodeId],
+    leader: nodeId,
+    replicas: null,
+    removingReplicas: null,
+    addingReplicas: null,
+    leaderRecoveryState: partition.leaderRecoveryState === 0 ? NO_RECOVERY_CHANGE : 0,
+    directories: isPlaced || !hasDirectories(level) ? null : [directoryId],
+    eligibleLeaderReplicas: partition.eligibleLeaderReplicas.length > 0 ? [] : null,
+    lastKnownElr: partition.lastKnownElr.length > 0 ? [] : null,
+  }
+}
+
+function encoded(value: PartitionChangeRecord, level: number): Buffer {
+  return encodeMetadataRecord({ type: 'PartitionChangeRecord', value }, level)
+}
