@@ -3,6 +3,7 @@
  *
  * Kafka: controller/ReplicationControlManager.java, PartitionChangeBuilder.java
  */
+import { UUID_BYTES, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
   mergePartition,
@@ -19,15 +20,17 @@ import { type OwnNode, PARTITION_ID_POSITION } from './change-records.ts'
 
 const NO_LEADER = -1
 const NO_RECOVERY_CHANGE = -1
+const TOPIC_ID_POSITION = PARTITION_ID_POSITION + 4
 
 /** The encoded records that leave every partition of a running node without a leader. */
 export function* shutdownResignations(image: MetadataImage): Generator<Buffer, void, void> {
   const { nodeId, features } = image
+  // The records differ only in their ids, and copying takes a fraction of the time of encoding.
+  const model = encoded(resignation(ZERO_UUID, 0, nodeId, features), metadataLevel(features))
   for (const { topicId, partitions } of image.topics.values()) {
-    const first = encoded(resignation(topicId, 0, nodeId, features), metadataLevel(features))
-    // Copying takes a fraction of the time of encoding.
-    for (const partitionId of partitions.keys()) {
-      const bytes = Buffer.from(first)
+    model.write(topicId, TOPIC_ID_POSITION, UUID_BYTES, 'base64url')
+    for (let partitionId = 0; partitionId < partitions.length; partitionId++) {
+      const bytes = Buffer.from(model)
       bytes.writeInt32BE(partitionId, PARTITION_ID_POSITION)
       yield bytes
     }
