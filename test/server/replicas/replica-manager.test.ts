@@ -159,7 +159,7 @@ it('a batch that waits for the thread does not follow one of a later leader epoc
   if (typeof slowly !== 'function' || !(metadata instanceof ReopeningMetadataStore)) expect.fail()
   metadata.log?.abandon()
   runToCompletion(metadata.retry())
-  expect(current().leaderEpoch).toBe(before.leaderEpoch + 1)
+  expect(current().leaderEpoch).toBe(before.leaderEpoch + 2)
   expect(replicas.append(current(), batchOf(1)).errorCode).toBe(0)
   expect((await slowly()).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
   expect(before.log.logEndOffset).toBe(1n)
