@@ -314,8 +314,8 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   /**
-   * Registers the node and makes it lead every partition of `state` in a new epoch. A registration is fenced at first, so the node
-   * gives up before it what it still leads.
+   * Registers the node and makes it lead every partition of `state` in a new epoch. A new registration is fenced, so the node
+   * first gives up the partitions that it still leads.
    */
   *#lead(state: MetadataState, endPoints: RegisterBrokerRecord['endPoints']): Steps<void> {
     const { nodeId: brokerId, level, directoryId } = this.#node
