@@ -57,14 +57,17 @@ describe('Parquet', () => {
     }
   })
 
-  test('has each type of a VARIANT, shredded or not', async () => {
+  test.each([
+    [[], '47100250000'],
+    [['--time-of-day', 'text'], '"13:05:00.250000"'],
+  ])('has each type of a VARIANT, shredded or not, with %j', async (flags, clock) => {
     const fields =
       '"small":19.99,"round":100,"large":-12345678901234567890.0123456789,"day":"2026-01-02",' +
-      '"clock":47100250000,"us":"1969-12-31T23:59:59.999999","utc":"2026-01-02T03:04:05.678901",' +
+      `"clock":${clock},"us":"1969-12-31T23:59:59.999999","utc":"2026-01-02T03:04:05.678901Z",` +
       '"ns":"2026-01-02T03:04:05.678901234","id":"00112233-4455-6677-8899-aabbccddeeff",' +
       '"tiny":-5,"short":-300,"float":0.5,"bytes":{"base64":"/w=="},"value":"abc","__proto__":1'
     for (const column of ['shredded', 'encoded']) {
-      const argv = [parquet('duckdb-variant-types'), '--value-column', column]
+      const argv = [parquet('duckdb-variant-types'), '--value-column', column, ...flags]
       const value = String((await written(Import, argv)).records[0]?.[2])
       expect(value.slice(1, -1).split(',').sort()).toEqual(fields.split(',').sort())
     }

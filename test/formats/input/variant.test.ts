@@ -61,6 +61,16 @@ test('a VARIANT may lie in a struct and in a list', async () => {
   )
 })
 
+test.each([
+  ['30', '"1970-01-01T00:00:00.000001Z"'],
+  ['34', '"1970-01-01T00:00:00.000001"'],
+  ['48', '"1970-01-01T00:00:00.000000001Z"'],
+  ['4c', '"1970-01-01T00:00:00.000000001"'],
+])('a VARIANT with the header %s is the timestamp %s', async (header, json) => {
+  const value = hex(`${header} 01 00 00 00 00 00 00 00`)
+  expect(await imported(ENCODED, { metadata: NO_NAMES, value })).toBe(`{"v":${json}}`)
+})
+
 /** Arrays of one item, with offsets of four bytes. */
 function nested(levels: number) {
   const bytes = Buffer.alloc(10 * levels + 1)

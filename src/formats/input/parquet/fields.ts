@@ -3,7 +3,7 @@ import { isListLike, isMapLike } from 'hyparquet/src/schema.js'
 import { distinctNames } from '../names.ts'
 import type { ColumnCursor } from './column.ts'
 import type { Exported } from './exported.ts'
-import { Entries, isVariant, Items } from './values.ts'
+import { Entries, isVariant, Items, type ValueOptions } from './values.ts'
 import { variantReaderOf } from './variant.ts'
 
 /** A field of the schema, which may be a list, a map or a struct. */
@@ -12,6 +12,12 @@ export interface Field {
   readonly take: () => unknown
   /** The physical columns below it. */
   readonly cursors: readonly ColumnCursor[]
+}
+
+/** What all fields of one column of the table share. */
+interface FieldContext extends Pick<Exported, 'absent'> {
+  readonly cursorOf: (path: SchemaTree[]) => ColumnCursor
+  readonly options: ValueOptions
 }
 
 /**
@@ -25,20 +31,20 @@ export interface Field {
 export function fieldOf(
   node: SchemaTree,
   path: readonly SchemaTree[],
-  cursorOf: (path: SchemaTree[]) => ColumnCursor,
-  absent: Exported['absent'],
+  context: FieldContext,
 ): Field {
+  const { cursorOf } = context
   const own = [...path, node]
   const repetition = node.element.repetition_type
   if (node.children.length === 0 && repetition !== 'REPEATED') {
     const cursor = cursorOf(own)
     return { take: () => cursor.take(), cursors: [cursor] }
   }
-  const children = node.children.map((child) => fieldOf(child, own, cursorOf, absent))
+  const children = node.children.map((child) => fieldOf(child, own, context))
   const cursors =
     children.length === 0 ? [cursorOf(own)] : children.flatMap((child) => child.cursors)
   const [first] = cursors
-  const content = contentOf(node, path.at(-1), children, absent) ?? (() => first?.take())
+  const content = contentOf(node, path.at(-1), children, context) ?? (() => first?.take())
   const kinds = own.slice(1).map(({ element }) => element.repetition_type)
   const definitionLevel = kinds.filter((kind) => kind !== 'REQUIRED').length
   const repetitionLevel = kinds.filter((kind) => kind === 'REPEATED').length
@@ -68,7 +74,7 @@ function contentOf(
   node: SchemaTree,
   parent: SchemaTree | undefined,
   children: readonly Field[],
-  absent: Exported['absent'],
+  { absent, options }: FieldContext,
 ): (() => unknown) | undefined {
   const [first, second] = children
   if (first === undefined) return undefined
@@ -89,6 +95,6 @@ function contentOf(
     return Object.fromEntries(entries)
   }
   if (!isVariant(node)) return struct
-  const read = variantReaderOf(node)
+  const read = variantReaderOf(node, options)
   return () => read(struct())
 }

@@ -146,19 +146,20 @@ class ParquetRows implements Row {
 
   beginGroup(group: RowGroup, read: ReadBytes): void {
     const chunks = group.chunks.values()
-    const cursorOf = (path: SchemaTree[]): ColumnCursor => {
+    const cursorOf = (path: SchemaTree[], options: ValueOptions): ColumnCursor => {
       const chunk = chunks.next().value
       if (chunk !== undefined && String(chunk.path) === String(path.at(-1)?.path))
-        return new ColumnCursor(read, chunk, path, {
-          timeOfDay: this.#options.timeOfDay,
-          hasSchema: this.#hasSchema(path[1]),
-          isDecoded: this.#exported.decoded.size > 0,
-        })
+        return new ColumnCursor(read, chunk, path, options)
       throw new Error(`a row group lacks the column ${path.at(-1)?.path.join('.')}`)
     }
     this.left = group.rowCount
     this.#fields = this.#schema.children.map((node) => {
-      const { take } = fieldOf(node, [this.#schema], cursorOf, this.#exported.absent)
+      const options = this.#valueOptionsOf(node)
+      const { take } = fieldOf(node, [this.#schema], {
+        cursorOf: (path) => cursorOf(path, options),
+        absent: this.#exported.absent,
+        options,
+      })
       const isNested =
         node.element.repetition_type === 'REPEATED' ||
         (node.children.length > 0 && !isVariant(node))
@@ -170,9 +171,13 @@ class ParquetRows implements Row {
     })
   }
 
-  #hasSchema(column: SchemaTree | undefined): boolean {
+  #valueOptionsOf(column: SchemaTree): ValueOptions {
     const isKey = column === this.#schema.children[this.#table.layout.key]
-    return this.#options.schemas?.[isKey ? 'key' : 'value'] === true
+    return {
+      timeOfDay: this.#options.timeOfDay,
+      hasSchema: this.#options.schemas?.[isKey ? 'key' : 'value'] === true,
+      isDecoded: this.#exported.decoded.size > 0,
+    }
   }
 
   take(filler: TableFiller): RecordGroup {

@@ -65,9 +65,8 @@ export function isVariant({ element }: SchemaTree): boolean {
 /** A double has every decimal with so many digits, and prints it with the same. */
 const DOUBLE_DIGITS = 15
 
-/** Inside a VARIANT a decimal has no trailing zeros, and a timestamp has no zone. */
+/** Inside a VARIANT a decimal has no trailing zeros. */
 export function inVariant(value: unknown): unknown {
-  if (value instanceof FineTime) return value.toString().replace(/Z$/, '')
   if (!(value instanceof Decimal)) return value
   const text = value.text.includes('.') ? value.text.replace(/\.?0*$/, '') : value.text
   const digits = text.replaceAll(/[-.]/g, '').replace(/^0+/, '').length
@@ -90,6 +89,10 @@ export interface ValueOptions {
   readonly hasSchema?: boolean | undefined
 }
 
+export function hasTimesOfDayAsText({ timeOfDay, hasSchema }: ValueOptions): boolean {
+  return timeOfDay === undefined ? hasSchema === true : timeOfDay === 'text'
+}
+
 const DIGITS_OF_UNITS: Readonly<Record<string, number>> = { MILLIS: 3, MICROS: 6, NANOS: 9 }
 
 type Conversion = (stored: unknown) => unknown
@@ -102,7 +105,7 @@ export function conversionOf(
   const { element, schemaPath } = decoder
   const isInVariant = schemaPath.some(isVariant)
   if (isInVariant && isText(element)) return variantText as Conversion
-  const own = ownConversionOf(element, isInVariant ? {} : options) as Conversion | undefined
+  const own = ownConversionOf(element, options) as Conversion | undefined
   if (own !== undefined) return isInVariant ? (stored): unknown => inVariant(own(stored)) : own
   const types = [element.converted_type, element.logical_type?.type]
   const isOfLibrary = types.some((type) => LIBRARY_TYPES.includes(type ?? ''))
@@ -147,8 +150,7 @@ function ownConversionOf(
     return (stored: bigint) => new FineTime(nanoseconds(stored), 9, true)
   }
   const digits = DIGITS_OF_UNITS[unitOf('TIME', element) ?? '']
-  const { timeOfDay = options.hasSchema === true ? 'text' : 'number' } = options
-  if (digits !== undefined && timeOfDay === 'text')
+  if (digits !== undefined && hasTimesOfDayAsText(options))
     return (count: bigint | number) => timeOfDayText(Number(count), digits)
   if (type === 'FLOAT' && options.isDecoded === true) return shortestFloat
   if (is('DATE')) return dateText

@@ -19,8 +19,14 @@
  * Parquet: parquet-format, VariantEncoding.md
  */
 import { DEFAULT_PARSERS } from 'hyparquet/src/convert.js'
-import { dateText, FineTime } from './times.ts'
-import { Decimal, inVariant, variantText } from './values.ts'
+import { dateText, FineTime, timeOfDayText } from './times.ts'
+import {
+  Decimal,
+  hasTimesOfDayAsText,
+  inVariant,
+  type ValueOptions,
+  variantText,
+} from './values.ts'
 
 const VERSION = 1
 const [PRIMITIVE, SHORT_STRING, OBJECT] = [0, 1, 2]
@@ -37,17 +43,19 @@ Object.setPrototypeOf(VariantObject.prototype, null)
  */
 export class VariantDecoder {
   readonly metadata: Buffer
+  readonly #options: ValueOptions
   readonly #numberBytes: number
   readonly #nameCount: number
   readonly #names = new Map<number, string>()
   /** Each value has a byte of its own. Offsets that share bytes could describe far more. */
   #valuesLeft = 0
 
-  constructor(metadata: Buffer) {
+  constructor(metadata: Buffer, options: ValueOptions) {
     const header = metadata.readUInt8(0)
     if ((header & 0x0f) !== VERSION)
       throw new Error(`a VARIANT has the version ${header & 0x0f}, which is not supported`)
     this.metadata = metadata
+    this.#options = options
     this.#numberBytes = (header >> 6) + 1
     this.#nameCount = metadata.readUIntLE(1, this.#numberBytes)
   }
@@ -62,7 +70,7 @@ export class VariantDecoder {
     if (--this.#valuesLeft < 0) throw new RangeError('the values of a VARIANT overlap')
     const basicType = header & 3
     const bits = header >> 2
-    if (basicType === PRIMITIVE) return primitiveAt(bytes, position + 1, bits)
+    if (basicType === PRIMITIVE) return primitiveAt(bytes, position + 1, bits, this.#options)
     if (basicType === SHORT_STRING) return variantText(rangeOf(bytes, position + 1, bits))
     const isObject = basicType === OBJECT
     const offsetBytes = (bits & 3) + 1
@@ -96,7 +104,7 @@ export class VariantDecoder {
   }
 }
 
-function primitiveAt(bytes: Buffer, at: number, type: number): unknown {
+function primitiveAt(bytes: Buffer, at: number, type: number, options: ValueOptions): unknown {
   switch (type) {
     case 0:
       return null
@@ -110,7 +118,6 @@ function primitiveAt(bytes: Buffer, at: number, type: number): unknown {
     case 5:
       return bytes.readInt32LE(at)
     case 6:
-    case 17: // A time of day, in microseconds.
       return bytes.readBigInt64LE(at)
     case 7:
       return bytes.readDoubleLE(at)
@@ -126,16 +133,20 @@ function primitiveAt(bytes: Buffer, at: number, type: number): unknown {
       return dateText(bytes.readInt32LE(at))
     case 12:
     case 13:
-      return inVariant(new FineTime(bytes.readBigInt64LE(at), 6, type === 12))
+      return new FineTime(bytes.readBigInt64LE(at), 6, type === 12)
     case 14:
       return bytes.readFloatLE(at)
     case 15:
       return rangeOf(bytes, at + 4, bytes.readUInt32LE(at))
     case 16:
       return variantText(rangeOf(bytes, at + 4, bytes.readUInt32LE(at)))
+    case 17: {
+      const microseconds = bytes.readBigInt64LE(at)
+      return hasTimesOfDayAsText(options) ? timeOfDayText(Number(microseconds), 6) : microseconds
+    }
     case 18:
     case 19:
-      return inVariant(new FineTime(bytes.readBigInt64LE(at), 9, type === 18))
+      return new FineTime(bytes.readBigInt64LE(at), 9, type === 18)
     case 20:
       return DEFAULT_PARSERS.uuidFromBytes(rangeOf(bytes, at, 16))
     default:

@@ -10,7 +10,7 @@ import type { SchemaTree } from 'hyparquet'
 import { isListLike } from 'hyparquet/src/schema.js'
 import { asBuffer } from '../../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import { isText } from './values.ts'
+import { isText, type ValueOptions } from './values.ts'
 import { VariantDecoder, VariantObject } from './variant-encoding.ts'
 
 /** A group as a plain struct. It lacks what the schema lacks. */
@@ -24,7 +24,10 @@ interface Group {
 type Reading<Stored> = (stored: Stored, decoder: VariantDecoder) => unknown
 
 /** @returns what turns the struct of a VARIANT into its value. Both throw for a shape that is not supported. */
-export function variantReaderOf(node: SchemaTree): (struct: unknown) => unknown {
+export function variantReaderOf(
+  node: SchemaTree,
+  options: ValueOptions,
+): (struct: unknown) => unknown {
   const metadata = node.children.find(({ element }) => element.name === 'metadata')
   if (metadata === undefined || !isBinary(metadata))
     throw unsupported(node, 'has no binary metadata')
@@ -41,7 +44,7 @@ export function variantReaderOf(node: SchemaTree): (struct: unknown) => unknown 
     }
     // Most rows have the names of the row before.
     if (decoder?.metadata.equals(group.metadata) !== true)
-      decoder = new VariantDecoder(Buffer.from(group.metadata))
+      decoder = new VariantDecoder(Buffer.from(group.metadata), options)
     return read(group, decoder) ?? null
   }
 }
