@@ -44,6 +44,19 @@ async function imported(column: SchemaElement[], cell: unknown) {
   return (await runCommand(Read, [dir, '--template', '%s'])).stdout
 }
 
+test.each([
+  ['array', '[{"a":1}]'],
+  ['s_tuple', '[{"a":1}]'],
+  ['list', '[1]'],
+])('a list that repeats a group %s with one field is %s', async (name, json) => {
+  const column: SchemaElement[] = [
+    { name: 's', num_children: 1, repetition_type: 'OPTIONAL', converted_type: 'LIST' },
+    { name, num_children: 1, repetition_type: 'REPEATED' },
+    ...leaf('a', 'INT32'),
+  ]
+  expect(await imported(column, [1])).toBe(`{"s":${json}}`)
+})
+
 test('a VARIANT may lie in a struct and in a list', async () => {
   const list: SchemaElement[] = [
     { name: 'value', num_children: 1, repetition_type: 'OPTIONAL', converted_type: 'LIST' },

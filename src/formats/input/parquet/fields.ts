@@ -1,8 +1,9 @@
 import type { SchemaTree } from 'hyparquet'
-import { isListLike, isMapLike } from 'hyparquet/src/schema.js'
+import { isMapLike } from 'hyparquet/src/schema.js'
 import { distinctNames } from '../names.ts'
 import type { ColumnCursor } from './column.ts'
 import type { Exported } from './exported.ts'
+import { findListElement } from './lists.ts'
 import { Entries, isVariant, Items, type ValueOptions } from './values.ts'
 import { variantReaderOf } from './variant.ts'
 
@@ -78,11 +79,10 @@ function contentOf(
 ): (() => unknown) | undefined {
   const [first, second] = children
   if (first === undefined) return undefined
-  const isInside = (test: (node: SchemaTree) => boolean): boolean =>
-    parent !== undefined && test(parent)
   if (isMapLike(node)) return () => new Entries(first.take() as Entries['entries'])
-  if (isInside(isMapLike)) return () => [first.take(), second?.take()]
-  if (isInside(isListLike) || (node.element.converted_type === 'LIST' && second === undefined))
+  if (parent !== undefined && isMapLike(parent)) return () => [first.take(), second?.take()]
+  const isAroundElement = parent !== undefined && findListElement(parent) === node.children[0]
+  if (isAroundElement || (node.element.converted_type === 'LIST' && second === undefined))
     return first.take
   const names = distinctNames(node.children.map(({ element }) => element.name))
   const mayBeAbsent = node.children.map((child) => absent.has(child))

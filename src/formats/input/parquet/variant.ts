@@ -7,9 +7,9 @@
  * Parquet: parquet-format, VariantShredding.md
  */
 import type { SchemaTree } from 'hyparquet'
-import { isListLike } from 'hyparquet/src/schema.js'
 import { asBuffer } from '../../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
+import { findListElement, isRepeated } from './lists.ts'
 import { isText, type ValueOptions } from './values.ts'
 import { VariantDecoder, VariantObject } from './variant-encoding.ts'
 
@@ -73,14 +73,11 @@ function groupReading(node: SchemaTree): Reading<Group | null> {
 }
 
 function typedReading(node: SchemaTree): Reading<never> {
-  const [first] = node.children
   if (isRepeated(node)) throw unsupported(node, 'is repeated')
-  if (first === undefined) return (stored) => stored
+  if (node.children.length === 0) return (stored) => stored
   if (node.element.converted_type !== 'LIST') return objectReading(node)
-  if (node.children.length > 1 || !isRepeated(first)) throw unsupported(node, 'is not a list')
-  // Old writers repeat the element itself.
-  const element = isListLike(node) ? (first.children[0] ?? first) : first
-  if (element !== first && isRepeated(element)) throw unsupported(element, 'is repeated')
+  const element = findListElement(node)
+  if (element === undefined) throw unsupported(node, 'is not a list')
   const read = groupReading(element)
   return (items: (Group | null)[], decoder) => items.map((item) => read(item, decoder) ?? null)
 }
@@ -99,10 +96,6 @@ function objectReading(node: SchemaTree): Reading<Record<string, Group | null>> 
     }
     return object
   }
-}
-
-function isRepeated({ element }: SchemaTree): boolean {
-  return element.repetition_type === 'REPEATED'
 }
 
 function isBinary(node: SchemaTree): boolean {
