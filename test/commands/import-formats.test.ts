@@ -73,6 +73,27 @@ describe('Parquet', () => {
     }
   })
 
+  test.each(['spark-4.0-variant', 'spark-4.0-variant-legacy'])(
+    "has each VARIANT that only Spark's schema names in %s",
+    async (name) => {
+      const v = { price: 19.99, tags: ['a'] }
+      const { records, stderr } = await written(Import, [parquet(name)])
+      expect(stderr).toBe('')
+      expect(JSON.parse(String(records[0]?.[2]))).toEqual({
+        top: v,
+        in_struct: { 'a.b': v, n: 1 },
+        in_list: [v],
+        with_null: [v, null],
+        in_map: { k: v },
+        in_items: [{ only: v }],
+        deep: { k: [[v]] },
+        absent: null,
+        lookalike: { value: 'abc', metadata: 'm' },
+        times: { utc: '2026-03-01T01:00:00.000000Z', local: '2026-03-01T01:00:00.000000' },
+      })
+    },
+  )
+
   test('is recognised without its name, and may have a map of headers and encoded text', async () => {
     const file = join(temporaryFolder(), 'part-00000')
     copyFileSync(parquet('pyarrow-records'), file)

@@ -25,13 +25,17 @@ const ENCODED = group('v', leaf('metadata'), leaf('value'))
 const shredded = (typed: SchemaElement[]) => group('v', leaf('metadata'), leaf('value'), typed)
 
 /** Imports one row. Its group `v` is written as a struct, and then marked as a VARIANT. */
-async function imported(column: SchemaElement[], cell: unknown) {
+async function imported(column: SchemaElement[], cell: unknown, sparkSchema?: string) {
   const schema = [{ name: 'root', num_children: 1 }, ...column]
   const columnData = [{ name: column[0]?.name ?? '', data: [cell] }]
   const plain = parquetWriteBuffer({ schema, columnData, statistics: false })
   const metadata = parquetMetadata(plain)
   for (const element of metadata.schema)
     if (element.name === 'v') element.logical_type = { type: 'VARIANT' }
+  if (sparkSchema !== undefined)
+    metadata.key_value_metadata = [
+      { key: 'org.apache.spark.sql.parquet.row.metadata', value: sparkSchema },
+    ]
   const footer = new ByteWriter()
   writeMetadata(footer, metadata)
   const [file, dir] = [join(temporaryFolder(), 'in.parquet'), join(temporaryFolder(), 'new-0')]
@@ -82,6 +86,26 @@ test.each([
 ])('a VARIANT with the header %s is the timestamp %s', async (header, json) => {
   const value = hex(`${header} 01 00 00 00 00 00 00 00`)
   expect(await imported(ENCODED, { metadata: NO_NAMES, value })).toBe(`{"v":${json}}`)
+})
+
+const sparkSchemaOf = (type: unknown) =>
+  JSON.stringify({ type: 'struct', fields: [{ name: 's', type }] })
+
+test.each([
+  ['"variant"', leaf('s', 'INT32'), 1, '1'],
+  ['"variant"', group('s', leaf('a', 'INT32')), { a: 1 }, '{"a":1}'],
+  ['{"type":"array","elementType":"variant"}', leaf('s', 'INT32'), 1, '1'],
+  ['{"type":"map","keyType":"string","valueType":"variant"}', leaf('s', 'INT32'), 1, '1'],
+])("a column of another shape than Spark's %s stays as it is", async (type, column, cell, json) => {
+  expect(await imported(column, cell, sparkSchemaOf(JSON.parse(type)))).toBe(`{"s":${json}}`)
+})
+
+test("a user-defined type of Spark's may be stored as a VARIANT", async () => {
+  const column = group('s', leaf('value'), leaf('metadata'))
+  const cell = { metadata: NO_NAMES, value: SEVEN }
+  const schema = sparkSchemaOf({ type: 'udt', sqlType: 'variant' })
+  expect(await imported(column, cell, schema)).toBe('{"s":7}')
+  expect(await imported(column, cell, schema.slice(0, -1))).toMatch(/^status 1: .*is not JSON/s)
 })
 
 /** Arrays of one item, with offsets of four bytes. */

@@ -18,6 +18,7 @@ import { ColumnCursor } from './column.ts'
 import { applyDescription, type Exported } from './exported.ts'
 import { type Field, fieldOf } from './fields.ts'
 import { type ReadBytes, readFooter, type RowGroup } from './footer.ts'
+import { markSparkVariants } from './spark.ts'
 import { FineTime } from './times.ts'
 import { isText, isVariant, type ValueOptions, writeJson, WrittenJson } from './values.ts'
 
@@ -120,6 +121,7 @@ class ParquetRows implements Row {
     if (this.#schema.children.length === 0) throw new Error('it has rows, but no columns')
     if (this.#schema.children.length > MAX_COLUMNS)
       throw new Error(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
+    markSparkVariants(metadata, this.#schema)
     this.#options = options
     this.#exported = applyDescription(metadata, this.#schema, options)
     this.#otherKinds = this.#schema.children.map((node) =>

@@ -28,9 +28,8 @@ export function variantReaderOf(
   node: SchemaTree,
   options: ValueOptions,
 ): (struct: unknown) => unknown {
-  const metadata = node.children.find(({ element }) => element.name === 'metadata')
-  if (metadata === undefined || !isBinary(metadata))
-    throw unsupported(node, 'has no binary metadata')
+  const metadata = findVariantMetadata(node)
+  if (metadata === undefined) throw unsupported(node, 'has no binary metadata')
   const read = groupReading({
     ...node,
     children: node.children.filter((each) => each !== metadata),
@@ -47,6 +46,10 @@ export function variantReaderOf(
       decoder = new VariantDecoder(Buffer.from(group.metadata), options)
     return read(group, decoder) ?? null
   }
+}
+
+export function findVariantMetadata({ children }: SchemaTree): SchemaTree | undefined {
+  return children.find((child) => child.element.name === 'metadata' && isBinary(child))
 }
 
 function groupReading(node: SchemaTree): Reading<Group | null> {
