@@ -1,9 +1,16 @@
 /** The active segment of a topic with `preallocate` ends in zeros for as long as its broker runs. */
 import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
-import { Log, logFileName, snapshotFileName } from '../../src/storage/index.ts'
+import { usedSizesOf } from '../../src/sources/locate/used-sizes.ts'
+import {
+  diskFileSystem,
+  Log,
+  logFileName,
+  type OpenFile,
+  snapshotFileName,
+} from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { commandNamed } from '../support/readers.ts'
@@ -72,6 +79,89 @@ test.each(Object.entries({ ...READERS, ...OTHERS }))(
     expect(exitStatus).toBe(0)
   },
 )
+
+describe('the size of a preallocated log', () => {
+  /** Two log directories with the same batches; only in the second does the active segment have unused space. */
+  function pair(): readonly [trimmed: string, preallocated: string] {
+    const [trimmed, preallocated] = [out('data'), out('data')]
+    cpSync(liveLog(), join(preallocated, 'orders-0'), {
+      recursive: true,
+      filter: (path) => !path.endsWith('.lock'),
+    })
+    cpSync(join(preallocated, 'orders-0'), join(preallocated, STRAY), { recursive: true })
+    cpSync(preallocated, trimmed, { recursive: true })
+    for (const name of ['orders-0', STRAY]) {
+      const path = join(trimmed, name, ACTIVE)
+      truncateSync(path, 10 * (12 + readFileSync(path).readInt32BE(8)))
+    }
+    return [trimmed, preallocated]
+  }
+  const STRAY = `orders-0.${'a'.repeat(32)}-stray`
+  const SIZES =
+    /"(?:bytes|size|logBytes|excessBytes)": ?\d+|[\d.,]+ (?:B|KiB|MiB)\b|log +[\d,]+ bytes/g
+  const LIMIT = ['--config', 'retention.bytes=1000', '--config', 'retention.ms=-1', '--dry-run']
+
+  test.each([
+    ['stats', '', '--json'],
+    ['stats', '', '--by', 'topic'],
+    ['segments', '', '--json'],
+    ['segments', `orders-0/${ACTIVE}`, '--json'],
+    ['info', '', '--json'],
+    ['info', 'orders-0', '--json'],
+    ['info', `orders-0/${ACTIVE}`, '--json'],
+    ['topics', '', '--json'],
+    ['topics', '', '--by', 'broker', '--json'],
+    ['verify', '', '--json'],
+    ['verify', `orders-0/${ACTIVE}`, '--json'],
+    ['dump-index', 'orders-0'],
+    ['retain', '', ...LIMIT, '--topic', 'orders', '--json'],
+    ['retain', '', ...LIMIT, '--topic', 'orders'],
+  ])('is that of its batches in %s %s %s', async (name, path, ...flags) => {
+    const sizesIn = async (root: string) =>
+      (await run([name, join(root, path), ...flags])).output.replace(/\s+/g, ' ').match(SIZES)
+    const [trimmed, preallocated] = pair()
+    const expected = await sizesIn(trimmed)
+    expect(expected).not.toBeNull()
+    expect(await sizesIn(preallocated)).toEqual(expected)
+  })
+
+  test('is that of its batches in a report', async () => {
+    const file = out('report.html')
+    await run(['report', pair()[1], '--output', file])
+    expect(readFileSync(file, 'utf8')).toContain('2 segments with 1.5 KiB')
+    expect(readFileSync(file, 'utf8')).not.toMatch(/1[67]\.\d KiB/)
+  })
+
+  test.each([
+    ['a record', 70],
+    ['a size', 8],
+  ])('is that of its batches after damage to %s', async (_, position) => {
+    const sizes = []
+    for (const root of pair()) {
+      const path = join(root, 'orders-0', ACTIVE)
+      writeFileSync(path, readFileSync(path).fill(0xff, position, position + 1))
+      const { stdout, exitStatus } = await run(['stats', join(root, 'orders-0'), '--json'])
+      sizes.push([exitStatus, /"bytes": ?(\d+)/.exec(stdout)?.[1]])
+    }
+    expect(sizes).toEqual([
+      [3, '1530'],
+      [3, '1530'],
+    ])
+  })
+
+  test('is found without reading the unused space', () => {
+    const dir = join(pair()[1], 'orders-0')
+    truncateSync(join(dir, ACTIVE), 2 ** 30)
+    const file = diskFileSystem.open(join(dir, ACTIVE), 'read')
+    const read = vi.spyOn(Object.getPrototypeOf(file) as OpenFile, 'read')
+    file.close()
+    onTestFinished(() => read.mockRestore())
+    expect(usedSizesOf({ fs: diskFileSystem, dir }, [ACTIVE, logFileName(0n)])).toEqual([770, 760])
+    const bytes = read.mock.calls.reduce((sum, [, , length]) => sum + length, 0)
+    expect(bytes).toBeGreaterThan(0)
+    expect(bytes).toBeLessThan(4 * 2 ** 20)
+  })
+})
 
 test('a read of a copy has all records, and says what it takes the zeros for', async () => {
   const { stdout, stderr } = await run(['read', copyOfLive(), '--count'])

@@ -1,4 +1,4 @@
-import { basename } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import {
@@ -20,12 +20,13 @@ import { type IndexRow, indexRows } from './index-rows.ts'
 import { type Dumped, type DumpItem, dumpWhileChanging, orFailure } from './changing-files.ts'
 import { type ResolvedPath, resolvePath, shownOn } from '../../sources/locate/resolve-path.ts'
 import type { ListedPartition } from '../../sources/locate/live-partition.ts'
+import { usedSizeOf } from '../../sources/locate/used-sizes.ts'
 import { namedFormat, namedTarget } from './named-files.ts'
 
 /** The indexes of one segment. Each call of a function reads the files again, entry by entry. */
 export interface IndexDump {
   readonly kind: 'indexes'
-  /** The path of the log, and its size; undefined if it is absent. */
+  /** The path of the log, and its size without preallocated space; undefined if it is absent. */
   readonly log: string
   readonly logBytes: number | undefined
   readonly indexes: readonly SegmentIndex[]
@@ -133,11 +134,13 @@ export function indexDumpOf(
   { types, check }: IndexDumpOptions,
 ): IndexDump {
   const indexes = segmentIndexes(fs, segment, types)
+  const usedBytes = (): number =>
+    usedSizeOf({ fs, dir: dirname(segment.log) }, basename(segment.log))
   return {
     kind: 'indexes',
     log: segment.log,
     get logBytes() {
-      return fs.stat(segment.log)?.size
+      return fs.exists(segment.log) ? usedBytes() : undefined
     },
     indexes,
     check: check ? checkIndexes(fs, segment, indexes) : undefined,
@@ -147,7 +150,7 @@ export function indexDumpOf(
         ? []
         : (ifReadable(() => segmentIndexes(fs, segment, ['offset'])) ?? [])
       const mapped = {
-        logBytes: fs.stat(segment.log)?.size ?? 0,
+        logBytes: usedBytes(),
         rows: () => indexRows(segmentEntries(fs, [...indexes, ...hidden])),
         headers: () => believedHeaders(fs, segment.log),
       }

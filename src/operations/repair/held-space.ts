@@ -2,7 +2,8 @@
 import { join } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { backupsIn } from '../../sources/locate/backup-manifests.ts'
-import { logBytesOf, type PartitionPath, rootStateOf } from '../../sources/locate/resolve-path.ts'
+import { type PartitionPath, rootStateOf } from '../../sources/locate/resolve-path.ts'
+import { usedBytesOf, usedSizeOf } from '../../sources/locate/used-sizes.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   type ConfigProperties,
@@ -15,16 +16,15 @@ import {
 /** By how many bytes the segments exceed `retention.bytes`. */
 export function excessOf(partition: PartitionPath, settings: ConfigProperties): number {
   const { retentionBytes } = parseLogConfig(settings)
-  return retentionBytes < 0n ? 0 : Math.max(0, logBytesOf(partition) - Number(retentionBytes))
+  return retentionBytes < 0n ? 0 : Math.max(0, usedBytesOf(partition) - Number(retentionBytes))
 }
 
 /** The size of the files that a broker or a killed command has renamed, and not yet removed. */
-export function deletedBytesOf(partition: PartitionPath): number {
-  const names = ifReadable(() => partition.fs.list(partition.dir)) ?? []
-  return bytesOf(
-    partition,
-    names.filter((name) => name.endsWith(DELETED_SUFFIX)),
-  )
+export function deletedBytesOf({ fs, dir }: PartitionPath): number {
+  const names = ifReadable(() => fs.list(dir)) ?? []
+  return names
+    .filter((name) => name.endsWith(DELETED_SUFFIX))
+    .reduce((sum, name) => sum + (fs.stat(join(dir, name))?.size ?? 0), 0)
 }
 
 /** The size of the segments that the backups of repairs keep in the directory. */
@@ -41,14 +41,11 @@ export function oldestSegmentOf(partition: PartitionPath): {
   readonly isCommitted: boolean
 } {
   const { fs, dir, logNames } = partition
+  const [oldest] = logNames
   const [base = 0n, next] = logNames.slice(0, 2).map(offsetOfFileName)
   const end = next ?? segmentEndOf(fs, dir, base)?.nextOffset ?? base
   return {
-    bytes: bytesOf(partition, logNames.slice(0, 1)),
+    bytes: oldest === undefined ? 0 : usedSizeOf(partition, oldest),
     isCommitted: end <= (rootStateOf(partition)?.highWatermark ?? end),
   }
-}
-
-function bytesOf({ fs, dir }: PartitionPath, names: readonly string[]): number {
-  return names.reduce((sum, name) => sum + (fs.stat(join(dir, name))?.size ?? 0), 0)
 }

@@ -2,7 +2,8 @@
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { backupBytesOf, deletedBytesOf, oldestSegmentOf } from './held-space.ts'
 import type { RetentionOutcome, RetentionTarget } from './retain-all.ts'
@@ -69,7 +70,7 @@ export function retentionOutlook(
     ),
     backupBytes: sizesOf(idle, backupBytesOf),
     largestLogs: idle
-      .map((each) => ({ each, bytes: logBytesOf(each.target) }))
+      .map((each) => ({ each, bytes: usedBytesOf(each.target) }))
       .filter(({ bytes }) => bytes > 0)
       .sort((a, b) => b.bytes - a.bytes)
       .slice(0, MAX_LARGEST_LOGS)

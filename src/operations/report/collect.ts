@@ -1,7 +1,8 @@
 import { resolve } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { KafkatsError, NotAPartitionError } from '../../base/errors.ts'
-import { logBytesOf, needLog, type PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { needLog, type PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import { byTopicAndNumber, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { OpenedSource } from '../../sources/mount/open-source.ts'
 import { type OperationOptions, walkToEnd } from '../../sources/operation.ts'
@@ -187,7 +188,7 @@ function toDraw(partitions: readonly PartitionPath[], found: FindingList): Parti
     .map((partition) => {
       const { fatal, error, warning } = found.of(partition.name)
       const isWrong = fatal + error + warning > 0
-      const bytes = logBytesOf(partition)
+      const bytes = usedBytesOf(partition)
       return {
         partition,
         rank: isWrong ? 2 : isKafkasOwn(partition.topic) ? 0 : 1,

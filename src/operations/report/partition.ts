@@ -4,6 +4,7 @@ import { segmentEntries, segmentIndexes } from '../dump/index-entries.ts'
 import { inspectLog } from '../../sources/locate/partition-log.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { findSegments, type SegmentFiles } from '../../sources/locate/segment-files.ts'
+import { usedSizesOf } from '../../sources/locate/used-sizes.ts'
 import { countedAfter } from '../../sources/operation.ts'
 import { attempt } from '../../sources/attempt.ts'
 import { type EpochRange, epochsOf } from '../summary/epoch-ends.ts'
@@ -15,7 +16,7 @@ import type { SeverityCounts } from '../../sources/finding-list.ts'
 import { PictureSums, type TransactionSpans } from './picture-sums.ts'
 import type { SampleRecord } from './samples.ts'
 import type { Finding } from '../../sources/finding.ts'
-import { resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 
 /** A picture has at most this many segments, or groups of neighbouring ones, and leader epochs. */
 const MAX_BLOCKS = 150
@@ -103,7 +104,10 @@ export function* partitionPicture(
     attempt(errors, () =>
       inspectLog(partition, epochsOf, { usesUntrimmedIndexes: watched !== undefined }),
     ) ?? []
-  const sizes = files.map((segment) => fs.stat(segment.log)?.size ?? 0)
+  const sizes = usedSizesOf(
+    partition,
+    files.map((segment) => basename(segment.log)),
+  )
   const bytes = sizes.reduce((sum, size) => sum + size, 0)
   const density = new DensitySums(bytes)
   // A running broker may have added or deleted segments since.
@@ -122,7 +126,7 @@ export function* partitionPicture(
     if (error !== undefined) errors.push(error)
     const next = files[i + 1]?.baseOffset
     const last = stats.lastOffset === null ? segment.baseOffset : stats.lastOffset + 1n
-    blocks.add(stats, next ?? log?.logEndOffset ?? last)
+    blocks.add({ ...stats, size: sizes[i] ?? 0 }, next ?? log?.logEndOffset ?? last)
     attempt(errors, () => {
       density.add(fs, segment, sizes[i] ?? 0)
     })

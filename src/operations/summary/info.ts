@@ -17,7 +17,8 @@ import { dumpEntries } from '../dump/entries.ts'
 import { EXPIRY_HINT } from '../../sources/hints.ts'
 import { dumpTarget, type DumpKind } from '../../sources/locate/file-target.ts'
 import { inspectLog } from '../../sources/locate/partition-log.ts'
-import { type FilePath, logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { FilePath, PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import type { Source, TopicChoice } from '../../sources/locate/source.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import { segmentFiles } from '../../sources/locate/segment-files.ts'
@@ -247,7 +248,7 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
       internalTopics: new Set(own.map(({ topic }) => topic)).size,
       partitions: partitions.length,
       internalPartitions: own.length,
-      bytes: readable.reduce((sum, partition) => sum + logBytesOf(partition), 0),
+      bytes: readable.reduce((sum, partition) => sum + usedBytesOf(partition), 0),
       beingDeletedOrStray: others.map(({ name }) => name),
     },
     problems,
@@ -375,7 +376,15 @@ function fileInfo(file: FilePath, source: Source, words: string): PathInfo {
       const { stats, error } = resultOf(segmentStats(fs, segmentFiles(dirname(shown), baseOffset)))
       const { batches, records, lastOffset, firstTimestamp, lastTimestamp, compression } = stats
       const codecs = Object.keys(compression)
-      Object.assign(facts, { batches, records, lastOffset, firstTimestamp, lastTimestamp, codecs })
+      Object.assign(facts, {
+        bytes: stats.size,
+        batches,
+        records,
+        lastOffset,
+        firstTimestamp,
+        lastTimestamp,
+        codecs,
+      })
       if (error !== undefined) errors.push(error)
     })
   } else if (kind !== 'log' && kind !== 'kraft-snapshot') {

@@ -17,7 +17,7 @@ import {
 } from '../../storage/index.ts'
 import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
 import type { LogWalk } from '../../sources/scan/log-walk.ts'
-import { walkSegmentAt } from '../../sources/scan/segment-walk.ts'
+import { walkSegmentAt } from './segment-batches.ts'
 import { IndexEntries } from '../verify/entry-reader.ts'
 import { firstTimestampOf } from './record-count.ts'
 
@@ -40,7 +40,7 @@ export interface SegmentStats {
   readonly lastOffset: bigint | null
   /** Name of the log file. */
   readonly file: string
-  /** Of the log in bytes. */
+  /** Of the log in bytes, without preallocated space. */
   readonly size: number
   readonly batches: number
   readonly records: number

@@ -1,5 +1,5 @@
 import { ifReadable } from '../../base/machine-failure.ts'
-import { logBytesOf } from '../../sources/locate/resolve-path.ts'
+import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import { isChosen, type Source } from '../../sources/locate/source.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
 
@@ -19,7 +19,7 @@ export function setAsideLogs(source: Source): SetAsideLog[] {
       const suffix = parsePartitionFolder(each.name)?.suffix
       if (suffix === undefined || !isChosen(source, each)) return []
       // A broker may have removed it meanwhile.
-      const bytes = ifReadable(() => logBytesOf(each))
+      const bytes = ifReadable(() => usedBytesOf(each))
       return bytes === undefined ? [] : { path: each.shown, suffix, bytes }
     })
     .sort((a, b) => b.bytes - a.bytes)

@@ -12,7 +12,7 @@ import {
 import { RecordCursor } from '../../records/record.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { walkSegmentAt } from '../../sources/scan/segment-walk.ts'
+import { walkSegmentAt } from './segment-batches.ts'
 import { DistinctCounter, type DistinctCount, type DistinctState } from './stats-distinct.ts'
 import { FrequentKeys, type FrequentKey, type FrequentKeyCounts } from './stats-frequent.ts'
 import {
@@ -51,7 +51,7 @@ export interface CodecShare {
 /** A partition, as `stats --json` prints it. */
 export interface PartitionStats extends RowName {
   readonly segments: number
-  /** Of the logs. */
+  /** Of the logs, without preallocated space. */
   readonly bytes: number
   readonly batches: number
   /** Without control records, which are counted by themselves. */

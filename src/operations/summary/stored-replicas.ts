@@ -7,7 +7,6 @@ import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { isPreallocatedSize } from '../../sources/locate/losses/preallocated.ts'
 import type { NodePaths } from '../../sources/locate/nodes.ts'
 import {
   type DataRootPath,
@@ -16,14 +15,12 @@ import {
 } from '../../sources/locate/resolve-path.ts'
 import type { Replica } from '../../sources/locate/replicas.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
+import { usedSizesOf } from '../../sources/locate/used-sizes.ts'
 import {
   LOG_SUFFIX,
   MIRROR_NAME,
   offsetOfFileName,
   parsePartitionFolder,
-  pathIn,
-  readingContext,
   topicIdIn,
   type TopicPartition,
 } from '../../storage/index.ts'
@@ -128,29 +125,12 @@ export function* measureReplicas(
 
 /** The bytes of the local segments, without the unused space of a preallocated one. */
 export function replicaBytesOf(path: PartitionPath, node: NodeLayout): number {
-  const { fs, dir, topic, logNames } = path
+  const { fs, dir, logNames } = path
   const localStart = fs.mounts?.remotePartOf(dir)?.localLogStartOffset ?? 0n
-  const segments = logNames
-    .filter((name) => name.endsWith(LOG_SUFFIX))
-    .map((name) => ({ name, base: offsetOfFileName(name) ?? 0n }))
-    .filter(({ base }) => base >= localStart)
-    .sort((a, b) => (a.base < b.base ? -1 : 1))
-  const sizes = segments.map(({ name }) => fs.stat(pathIn(dir, name))?.size ?? 0)
-  const [active, size = 0] = [segments.at(-1), sizes.pop()]
-  const closed = sizes.reduce((sum, each) => sum + each, 0)
-  if (active === undefined || size === 0) return closed
-  if (!isPreallocatedSize(size, node.effectiveConfigsOf(topic), () => sizes.at(-1) ?? 0))
-    return closed + size
-  return closed + (ifReadable(() => writtenBytesOf(path, active.base)) ?? size)
-}
-
-function writtenBytesOf({ fs, dir }: PartitionPath, base: bigint): number {
-  let endPosition = 0
-  endOfSegmentAt(readingContext(fs, dir), base, {
-    read: 'headers',
-    visit: (batch, position) => (endPosition = position + batch.sizeInBytes),
-  })
-  return endPosition
+  const names = logNames.filter(
+    (name) => name.endsWith(LOG_SUFFIX) && (offsetOfFileName(name) ?? 0n) >= localStart,
+  )
+  return usedSizesOf({ fs, dir, node }, names).reduce((sum, size) => sum + size, 0)
 }
 
 /** Sorts the named directories into brokers, each with the metadata of `layout`. */

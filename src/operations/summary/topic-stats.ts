@@ -1,6 +1,7 @@
 import { groupBy } from '../../base/collections/group-by.ts'
 import { COMPRESSION_TYPES, type CompressionType } from '../../records/compression.ts'
-import { logBytesOf, type ResolvedPath } from '../../sources/locate/resolve-path.ts'
+import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
+import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
 import { segmentsOfSource, type SegmentSummaries } from './named-segments.ts'
@@ -49,7 +50,7 @@ function oneReplicaEach(source: Source): ResolvedPath[] {
   const replicas = groupBy(named, ({ fs, dir, name }) => `${name} ${topicIdIn(fs, dir) ?? ''}`)
   const smaller = new Set<ResolvedPath>(
     [...replicas.values()].flatMap((same) =>
-      same.toSorted((a, b) => logBytesOf(b) - logBytesOf(a)).slice(1),
+      same.toSorted((a, b) => usedBytesOf(b) - usedBytesOf(a)).slice(1),
     ),
   )
   if (smaller.size > 0)

@@ -117,6 +117,8 @@ export interface LogTotals {
   readonly isDamaged: boolean
   /** Byte position after the last batch. */
   readonly end: number
+  /** The zeros that end the log, such as preallocated space. */
+  readonly zeroTailBytes: number
 }
 
 /**
@@ -152,6 +154,7 @@ class LogCheck {
   #lastMagic: number | undefined
   #isDamaged = false
   #end = 0
+  #zeroTailBytes = 0
   /** The false leader epoch of the batch before; undefined if it has the right one. */
   #falseEpoch: number | undefined
   /** After the last intact batch. */
@@ -192,6 +195,7 @@ class LogCheck {
       lastMagic: this.#lastMagic,
       isDamaged: this.#isDamaged,
       end: this.#end,
+      zeroTailBytes: this.#zeroTailBytes,
     }
   }
 
@@ -372,6 +376,7 @@ class LogCheck {
         `${range(position, end)} at the end are zeros, and another segment follows${this.#lostOffsets(undefined)}`,
       )
     } else if (next === 'zeros') {
+      this.#zeroTailBytes = end - position
       this.#say('L1-zero-tail', position, undefined, `${end - position} zero bytes end the file`)
     } else if (!this.#hasWrongLength(lost)) {
       const code = PROBLEM_CODES[problem.kind]

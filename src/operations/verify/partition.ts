@@ -81,6 +81,8 @@ export interface PartitionReport {
   readonly isEndDamaged: boolean
   /** Bytes after the last whole batch of the last segment. */
   readonly tailBytes: number
+  /** The part of `logBytes` in the zeros that end the log. */
+  readonly zeroTailBytes: number
   readonly hasSnapshotAtEnd: boolean
   /** As brokers before 0.11 left it, without snapshots. */
   readonly isBeforeProducers: boolean
@@ -199,6 +201,7 @@ class PartitionVerification {
       batches: 0,
       records: 0,
       tailBytes: 0,
+      zeroTailBytes: 0,
       maxTimestamp: -1n,
       lastMagic: undefined as number | undefined,
     }
@@ -253,6 +256,7 @@ class PartitionVerification {
         this.#hasDamage ||= isUnreadable
         if (report !== undefined) {
           sums.bytes += report.size
+          sums.zeroTailBytes += report.zeroTailBytes
           sums.batches += report.batches
           sums.records += report.records
           sums.maxTimestamp = highest(sums.maxTimestamp, report.maxTimestamp)
@@ -301,6 +305,7 @@ class PartitionVerification {
       gaps,
       isEndDamaged: this.#hasDamage || sums.tailBytes > 0,
       tailBytes: sums.tailBytes,
+      zeroTailBytes: sums.zeroTailBytes,
       hasSnapshotAtEnd: this.#files.snapshots.includes(logEndOffset),
       isBeforeProducers: isBefore,
       topicId,

@@ -69,7 +69,7 @@ import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoc
 export interface VerifyTotals {
   readonly partitions: number
   readonly segments: number
-  /** Of the logs, or of the one file. */
+  /** Of the logs, or of the one file, without the zeros that end a log. */
   readonly bytes: number
   readonly batches: number
   /** Without control records. */
@@ -285,10 +285,10 @@ class VerifyRun {
     this.#reporter.flush()
   }
 
-  #count({ segments, logBytes, batches, records }: PartitionReport): void {
+  #count({ segments, logBytes, zeroTailBytes, batches, records }: PartitionReport): void {
     this.#totals.partitions++
     this.#totals.segments += segments
-    this.#totals.bytes += logBytes
+    this.#totals.bytes += logBytes - zeroTailBytes
     this.#totals.batches += batches
     this.#totals.records += records
   }
@@ -487,6 +487,7 @@ class VerifyRun {
         },
       })
       this.#totals.segments++
+      this.#totals.bytes -= totals.zeroTailBytes
       this.#totals.batches += totals.batches
       this.#totals.records += totals.records
     } finally {

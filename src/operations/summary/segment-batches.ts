@@ -1,0 +1,33 @@
+import { basename, dirname } from 'node:path'
+import type { KafkatsError } from '../../base/errors.ts'
+import { usedSizeOf } from '../../sources/locate/used-sizes.ts'
+import { type LogWalkOptions, ZerosError } from '../../sources/scan/log-walk.ts'
+import { isLastSegment, walkSegment } from '../../sources/scan/segment-walk.ts'
+import type { FileSystem } from '../../storage/index.ts'
+
+interface WalkedSegment {
+  /** In bytes, without the zeros that end a log. */
+  readonly size: number
+  readonly damage: KafkatsError | undefined
+}
+
+/** {@link walkSegment} of the file at a path. */
+export function* walkSegmentAt(
+  fs: FileSystem,
+  path: string,
+  read: LogWalkOptions['read'],
+  visit: Parameters<typeof walkSegment>[2],
+): Generator<number, WalkedSegment, void> {
+  const file = fs.open(path, 'read')
+  try {
+    const size = file.size()
+    const isFollowed = (): boolean => !isLastSegment(fs, path)
+    const end = yield* walkSegment(file, { read, end: size, isFollowed }, visit)
+    if (end?.kind === 'damage')
+      return { size: usedSizeOf({ fs, dir: dirname(path) }, basename(path)), damage: end.error }
+    const zerosStart = end?.error instanceof ZerosError ? end.error.position : undefined
+    return { size: zerosStart ?? size, damage: undefined }
+  } finally {
+    file.close()
+  }
+}

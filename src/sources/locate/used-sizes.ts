@@ -1,0 +1,92 @@
+/**
+ * The sizes of logs as Kafka reports them. With `preallocate`, the file of an active segment has its
+ * full length from the start, and its unused space is a hole that takes nothing on the disk.
+ */
+import { ifReadable } from '../../base/machine-failure.ts'
+import {
+  type FileSystem,
+  isZero,
+  LOG_SUFFIX,
+  LogSegment,
+  offsetOfFileName,
+  pathIn,
+  readingContext,
+} from '../../storage/index.ts'
+import { believedHeaders } from '../scan/believed-headers.ts'
+import { findSegmentEnd } from '../scan/segment-end.ts'
+import type { LogPlace } from './former-log.ts'
+import { isPreallocated, isPreallocatedSize } from './losses/preallocated.ts'
+import { topicOf } from './losses/replica-facts.ts'
+import { nodeAround, type PartitionPath } from './resolve-path.ts'
+
+/** So many zeros are taken for the unused space. Reading all of it would take a GiB for each log. */
+const PROBED_BYTES = 4096
+/** Less unused space than this is not looked for. */
+const MIN_UNUSED_BYTES = 16
+
+/** Of the logs that a partition had when it was first listed, and that are still there. */
+export function usedBytesOf(partition: PartitionPath): number {
+  return usedSizesOf(partition, partition.logNames).reduce((sum, size) => sum + size, 0)
+}
+
+/** @param names files with batches, of which the last `.log` by offset is the active segment */
+export function usedSizesOf(log: LogPlace, names: readonly string[]): number[] {
+  const { fs, dir } = log
+  const sizes = new Map(names.map((name) => [name, fileSizeOf(log, name)]))
+  const [active = '', before = ''] = names
+    .filter((name) => name.endsWith(LOG_SUFFIX))
+    .sort()
+    .reverse()
+  const size = sizes.get(active) ?? 0
+  if (size > 0) {
+    const configs = (log.node ?? nodeAround(fs, dir))?.effectiveConfigsOf(topicOf(log))
+    if (isPreallocatedSize(size, configs, () => sizes.get(before) ?? 0))
+      sizes.set(active, findZerosStart(log, active) ?? size)
+  }
+  return names.map((name) => sizes.get(name) ?? 0)
+}
+
+/** Of one `.log` file, which need not be the active segment. */
+export function usedSizeOf(log: LogPlace, name: string): number {
+  const start = findZerosStart(log, name)
+  return start !== undefined && isPreallocated(log, name) ? start : fileSizeOf(log, name)
+}
+
+function fileSizeOf({ fs, dir }: LogPlace, name: string): number {
+  return fs.stat(pathIn(dir, name))?.size ?? 0
+}
+
+/** The byte position after the last batch of a segment that ends in zeros. */
+function findZerosStart({ fs, dir }: LogPlace, name: string): number | undefined {
+  const base = offsetOfFileName(name)
+  if (base === undefined) return undefined
+  return ifReadable(() => {
+    const segment = LogSegment.open(
+      { ...readingContext(fs, dir), usesUntrimmedIndexes: true },
+      base,
+    )
+    try {
+      const { file, size, offsetIndex: index } = segment
+      if (!isZero(file, Math.max(0, size - MIN_UNUSED_BYTES), size)) return undefined
+      const end = endOfBatches(fs, segment)
+      // Zeros where a trimmed index names a batch have replaced that batch.
+      const indexed = index.entries === 0 ? 0 : index.entry(index.entries - 1).position
+      return indexed > 0 && indexed >= end ? undefined : end
+    } finally {
+      segment.closeHandles()
+    }
+  })
+}
+
+function endOfBatches(fs: FileSystem, segment: LogSegment): number {
+  const { file, size } = segment
+  let end = segment.untrimmedEnd?.position ?? 0
+  for (const batch of believedHeaders(fs, file.path, () => end)) end += batch.sizeInBytes
+  if (isZero(file, end, Math.min(end + PROBED_BYTES, size))) return end
+  // Only a walk that reads all the zeros gets past damage.
+  findSegmentEnd(segment, {
+    read: 'headers',
+    visit: (batch, position) => (end = position + batch.sizeInBytes),
+  })
+  return end
+}
