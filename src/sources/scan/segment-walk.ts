@@ -66,24 +66,6 @@ export function* walkSegment(
   }
 }
 
-/** {@link walkSegment} of the file at a path. */
-export function* walkSegmentAt(
-  fs: FileSystem,
-  path: string,
-  read: LogWalkOptions['read'],
-  visit: Parameters<typeof walkSegment>[2],
-): Generator<number, { readonly size: number; readonly damage: KafkatsError | undefined }, void> {
-  const file = fs.open(path, 'read')
-  try {
-    const size = file.size()
-    const isFollowed = (): boolean => !isLastSegment(fs, path)
-    const end = yield* walkSegment(file, { read, end: size, isFollowed }, visit)
-    return { size, damage: end?.kind === 'damage' ? end.error : undefined }
-  } finally {
-    file.close()
-  }
-}
-
 /** Whether no segment in the directory of a log begins above it. */
 export function isLastSegment(fs: FileSystem, path: string): boolean {
   const own = offsetOfFileName(basename(path))
