@@ -8,10 +8,14 @@
  * Kafka: core/server/ReplicaManager.scala, describeLogDirs
  */
 import { groupBy } from '../../base/collections/group-by.ts'
-import type { KafkatsError } from '../../base/errors.ts'
-import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
-import { namesText } from '../../internal-topics/placement/notes.ts'
 import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
+import {
+  brokerOmissions,
+  type ObstructedBroker,
+  type Omission,
+  topicNotes,
+  type Unmeasured,
+} from './omissions.ts'
 
 /** What a topic takes with all its replicas. */
 export interface ReplicatedSize {
@@ -84,22 +88,8 @@ export interface SizedLogDir extends DiskSpace, Pick<LogDirSummary, 'path' | 'er
   readonly replicas: readonly SizedReplica[]
 }
 
-/** Why all or a part of a broker was not measured. */
-export interface Obstacle {
-  /** Such as `the log directory /data/2`; absent for the whole broker. */
-  readonly part?: string
-  /** Follows the name of the broker in a sentence. */
-  readonly reason: string
-  /** Takes the place of `reason` if that has another form for several brokers. */
-  readonly pluralReason?: string
-  /** Set if something has failed. */
-  readonly cause?: KafkatsError
-}
-
-export interface SizedBroker {
-  readonly id: number | null
+export interface SizedBroker extends ObstructedBroker {
   readonly logDirs: readonly SizedLogDir[]
-  readonly obstacles: readonly Obstacle[]
 }
 
 export interface Assignment extends TopicPartition {
@@ -114,12 +104,6 @@ export interface ReplicaSizes {
   readonly brokers: readonly SizedBroker[]
   /** Undefined if no metadata says where replicas belong. */
   readonly assignments: readonly Assignment[] | undefined
-}
-
-/** A sentence on what the sums lack. */
-export interface Omission {
-  readonly text: string
-  readonly cause: KafkatsError | undefined
 }
 
 /** The size of each topic, and sentences on the replicas that were not measured. */
@@ -143,9 +127,8 @@ export function sumByTopic(sizes: ReplicaSizes): {
     ),
   })
   const ids = new Set<number | null>(unmeasured.map(({ broker }) => broker))
-  const concerned = brokers.filter(({ id }) => ids.has(id))
-  const omissions = omissionsOf(concerned, unmeasured)
-  return { sizeOf, notes: omissions.map(({ text }) => `the replicated bytes lack ${text}`) }
+  const concerned = brokers.filter(({ id }) => ids.has(id)).sort(byId)
+  return { sizeOf, notes: topicNotes(concerned, unmeasured) }
 }
 
 /**
@@ -163,7 +146,8 @@ export function sumByBroker(
   const led = groupBy(assignments ?? [], ({ leader }): number | null => leader)
   const isShort = ({ id, obstacles }: SizedBroker): boolean =>
     lacking.has(id) || (obstacles.length > 0 && (isAll || assignments === undefined))
-  const brokers = sizes.brokers.toSorted(byId).map((broker): BrokerSummary => {
+  const sorted = sizes.brokers.toSorted(byId)
+  const brokers = sorted.map((broker): BrokerSummary => {
     const { id, logDirs } = broker
     const held = replicasOn(broker)
     const unmeasuredReplicas = lacking.get(id)?.length ?? 0
@@ -179,22 +163,8 @@ export function sumByBroker(
       logDirs: logDirs.map(summaryOf),
     }
   })
-  const [short, others] = [sizes.brokers.filter(isShort), sizes.brokers.filter((b) => !isShort(b))]
-  const omissions = [
-    ...omissionsOf(short, unmeasured).map(({ text, cause }) => ({
-      text: `the sums lack ${text}`,
-      cause,
-    })),
-    ...omissionsOf(others, []).map(({ text }) => ({
-      text: `none of the chosen replicas belongs on ${text}`,
-      cause: undefined,
-    })),
-  ]
-  return { brokers, omissions }
-}
-
-interface Unmeasured extends TopicPartition {
-  readonly broker: number
+  const [short, others] = [sorted.filter(isShort), sorted.filter((each) => !isShort(each))]
+  return { brokers, omissions: brokerOmissions({ short, others }, unmeasured) }
 }
 
 /** The assigned replicas that their brokers do not show. */
@@ -223,36 +193,6 @@ function withoutAnonymous(
   return [...groupBy(unmeasured, nameOf)].flatMap(([name, own]) =>
     own.length > (held.get(name)?.length ?? 0) ? own : [],
   )
-}
-
-/** Each text begins with what was not measured. Brokers with the same obstacle share one. */
-function omissionsOf(
-  brokers: readonly SizedBroker[],
-  unmeasured: readonly Unmeasured[],
-): readonly Omission[] {
-  const all = brokers.toSorted(byId).flatMap(({ id, obstacles }) => {
-    const absent = unmeasured.filter(({ broker }) => broker === id)
-    const own = obstacles.length > 0 || absent.length === 0 ? obstacles : [absenceOf(absent)]
-    return own.map((obstacle) => ({ id, obstacle }))
-  })
-  const groups = groupBy(all, ({ obstacle }) => `${obstacle.part ?? ''} ${obstacle.reason}`)
-  return [...groups.values()].flatMap((group) =>
-    group.slice(0, 1).map(({ obstacle: { part, reason, pluralReason = reason, cause } }) => {
-      const ids = group.flatMap(({ id }) => (id === null ? [] : String(id)))
-      const owners = ids.length === 0 ? [] : `broker${ids.length > 1 ? 's' : ''} ${namesText(ids)}`
-      const what = [part ?? [], owners].flat().join(' of ')
-      return { text: `${what}: ${ids.length > 1 ? pluralReason : reason}`, cause }
-    }),
-  )
-}
-
-function absenceOf(absent: readonly Unmeasured[]): Obstacle {
-  const them = absent.length === 1 ? 'it' : 'them'
-  return {
-    part: namesText(absent.toSorted(byTopicAndNumber).map(nameOf)),
-    reason: `no log directory of that broker has ${them}`,
-    pluralReason: `no log directory of those brokers has ${them}`,
-  }
 }
 
 function summaryOf({ path, error, replicas, totalBytes, usableBytes }: SizedLogDir): LogDirSummary {

@@ -24,9 +24,9 @@ import {
   topicIdIn,
   type TopicPartition,
 } from '../../storage/index.ts'
+import type { Obstacle } from './omissions.ts'
 import type {
   Assignment,
-  Obstacle,
   ReplicaSizes,
   SizedBroker,
   SizedLogDir,
