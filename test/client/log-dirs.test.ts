@@ -67,6 +67,10 @@ const logDirOf = (logDir: string, name: string, partitionSize: bigint, isFutureK
   ],
 })
 
+const blank = (...paths: readonly string[]) => ({
+  results: paths.map((logDir) => ({ errorCode: 0, logDir, topics: [] })),
+})
+
 it('has a row for each broker, also without replicas', async () => {
   expect(size).toBeGreaterThan(0)
   expect(await byTopic()).toMatchObject({
@@ -92,6 +96,8 @@ it.each<[string, () => void, RegExp]>([
   ['hangs', () => intercept(follower, { delayMs: 3_600_000 }), /no response within 3 s/],
   ['refuses', () => intercept(follower, { error: 'CLUSTER_AUTHORIZATION_FAILED' }), /authorized/],
   ['refuses as an old one', () => respond(follower, () => ({ results: [] })), /authorized/],
+  ['refuses as Redpanda', () => respond(follower, () => blank('/a', 'remote://')), /authorized/],
+  ['refuses as an old Redpanda', () => respond(follower, () => blank('/a')), /authorized/],
   ['lacks the API', () => respond(follower, UNSUPPORTED), /DescribeLogDirs/],
   ['has lost its disk', () => intercept(follower, { error: 'KAFKA_STORAGE_ERROR' }), /offline/],
 ])('names a follower that %s', { timeout: 30_000 }, async (_, harm, reason) => {
@@ -115,6 +121,35 @@ it.each<[string, () => void, RegExp]>([
     expect(text).toContain(`broker ${follower}:`)
     expect(text).toMatch(reason)
   }
+})
+
+it('takes an empty bucket for a refusal, even if no replica is known to be assigned', async () => {
+  respond(empty, () => blank('/a', 'remote://archive'))
+  const { of, stderr, exitStatus } = await byBroker()
+  expect([exitStatus, of(empty)]).toMatchObject([1, { bytes: null, isComplete: false }])
+  expect(stderr).toContain('DESCRIBE the cluster')
+})
+
+it('takes the replicas of other topics for no refusal', async () => {
+  respond(follower, () => ({ results: [logDirOf('/a', 'other', 0n)] }))
+  const { stderr, exitStatus } = await byBroker([...flags, '--topic', 't'])
+  expect(exitStatus).toBe(0)
+  expect(stderr).toContain('no log directory of that broker has it')
+})
+
+it.each([
+  [7n, undefined],
+  [2n ** 40n, true],
+])('takes a bucket of %i bytes for no disk', async (remoteBytes, isEstimated) => {
+  respond(leader, () => ({
+    results: [logDirOf('/a', 't', 100n), logDirOf('remote://archive', 't', remoteBytes)],
+  }))
+  const { rows } = await byTopic()
+  expect(rows).toMatchObject([{ records: 1, bytes: 100, replicatedBytes: 100 + size }])
+  expect(rows[0]?.recordsAreEstimated).toBe(isEstimated)
+  const { of, ...run } = await byBroker()
+  expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+  expect(of(leader)).toMatchObject({ replicas: 1, bytes: 100, logDirs: [{ path: '/a' }] })
 })
 
 it('says once that no broker tells its sizes', async () => {

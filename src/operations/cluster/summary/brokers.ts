@@ -16,12 +16,13 @@ export function brokersOfCluster(
   options: SummaryOptions & TopicChoice,
 ): Promise<readonly BrokerSummary[]> {
   return withCluster(connection, async (cluster) => {
-    const { brokers: running, topics } = await readTopics(cluster)
+    const metadata = await readTopics(cluster)
+    const { brokers: running, topics } = metadata
     const all = topics.flatMap(assignmentsOf)
     requireChosen(options, all, connection.bootstrap)
     const assignments = all.filter((each) => isChosen(options, each))
     const ids = [...running.map(({ nodeId }) => nodeId), ...all.flatMap((each) => each.replicas)]
-    const sizes = new LogDirSizes(cluster, running, (each) => isChosen(options, each))
+    const sizes = new LogDirSizes(cluster, metadata, (each) => isChosen(options, each))
     const sized = await sizes.ofAll(
       ids,
       Math.max(FOLLOWER_WAIT_MS, cluster.settings.retryTimeoutMs),

@@ -9,29 +9,47 @@ import { refusal } from '../../../client/refusal.ts'
 import type { DescribeLogDirsResult } from '../../../protocol/messages/describe-log-dirs-response.ts'
 import type { TopicPartition } from '../../../storage/index.ts'
 import type { Obstacle } from '../../summary/omissions.ts'
-import type { Assignment, SizedBroker, SizedLogDir } from '../../summary/replica-sizes.ts'
+import type {
+  Assignment,
+  SizedBroker,
+  SizedLogDir,
+  SizedReplica,
+} from '../../summary/replica-sizes.ts'
 import { DESCRIBE_LOG_DIRS } from './exchanges.ts'
-import type { NamedTopic } from './partitions.ts'
+import type { NamedTopic, readTopics } from './partitions.ts'
 
 /** A list of topics needs no follower, so it does not wait for one as long as for a leader. */
 export const FOLLOWER_WAIT_MS = 3000
+
+/** Redpanda lists its bucket under this prefix as a further log directory, with the same partitions. */
+const BUCKET_PREFIX = 'remote://'
+
+export interface DescribedBroker extends SizedBroker {
+  /** What it has in a bucket, which is not among its log directories. */
+  readonly remote: readonly SizedReplica[]
+}
 
 /**
  * Asks each broker at most once. A failure is not repeated, and becomes an obstacle in the result.
  */
 export class LogDirSizes {
   /** Waits for the broker until the request times out. */
-  readonly of: (id: number) => Promise<SizedBroker>
+  readonly of: (id: number) => Promise<DescribedBroker>
   readonly #running: ReadonlySet<number>
 
-  /** @param running the brokers in a response to Metadata, which leaves out those that are down */
+  /** @param metadata has all topics, and leaves out the brokers that are down */
   constructor(
     cluster: Cluster,
-    running: readonly { readonly nodeId: number }[],
+    metadata: Awaited<ReturnType<typeof readTopics>>,
     isWanted: (partition: TopicPartition) => boolean,
   ) {
-    this.#running = new Set(running.map(({ nodeId }) => nodeId))
-    this.of = memoized((id: number) => describe(cluster, id, isWanted))
+    this.#running = new Set(metadata.brokers.map(({ nodeId }) => nodeId))
+    const holders = new Set(
+      metadata.topics.flatMap(assignmentsOf).flatMap(({ replicas }) => replicas),
+    )
+    this.of = memoized((id: number) =>
+      describe(cluster, { id, isAssigned: holders.has(id) }, isWanted),
+    )
   }
 
   /** Asks brokers together, and does without those that have not responded after `waitMs`. */
@@ -66,9 +84,9 @@ const DOWN: Obstacle = {
 
 async function describe(
   cluster: Cluster,
-  id: number,
+  { id, isAssigned }: { readonly id: number; readonly isAssigned: boolean },
   isWanted: (partition: TopicPartition) => boolean,
-): Promise<SizedBroker> {
+): Promise<DescribedBroker> {
   let response
   try {
     response = await cluster.send(id, DESCRIBE_LOG_DIRS, { topics: null })
@@ -81,18 +99,42 @@ async function describe(
   }
   const { errorCode = ERROR_CODES.NONE, results } = response
   if (errorCode !== ERROR_CODES.NONE) return without(id, refused(errorName(errorCode)))
-  // Before version 3 the response has no error code of its own, and a refusal is an empty list.
-  if (results.length === 0) {
-    const reason = 'the response lists no log directory, so the user is probably not authorized'
+  const missing = refusalIn(results, isAssigned)
+  if (missing !== undefined) {
+    const reason = `the response lists no ${missing}, so the user is probably not authorized`
     return without(id, { ...refused('CLUSTER_AUTHORIZATION_FAILED'), reason })
   }
+  const remote = results.filter(isBucket).flatMap((each) => logDirOf(each, isWanted).replicas)
   const logDirs = results
+    .filter((result) => !isBucket(result))
     .map((result) => logDirOf(result, isWanted))
     .sort((a, b) => (a.path < b.path ? -1 : 1))
   const obstacles = logDirs.flatMap(({ path, error }) =>
     error === null ? [] : { ...refused(error), part: `the log directory ${escapeLine(path)}` },
   )
-  return { id, logDirs, obstacles }
+  return { id, logDirs, obstacles, remote }
+}
+
+function isBucket({ logDir }: DescribeLogDirsResult): boolean {
+  return logDir.startsWith(BUCKET_PREFIX)
+}
+
+/**
+ * What a response without an error lacks if it is a refusal. Before version 3, Kafka refuses with an
+ * empty list. Redpanda lists its directories without topics, and only then does it list an empty bucket.
+ *
+ * Redpanda: kafka/server/handlers/describe_log_dirs.cc
+ */
+function refusalIn(
+  results: readonly DescribeLogDirsResult[],
+  isAssigned: boolean,
+): 'log directory' | 'replica' | undefined {
+  if (results.length === 0) return 'log directory'
+  const isBlank = results.every(
+    ({ errorCode, topics }) =>
+      errorCode === ERROR_CODES.NONE && topics.every(({ partitions }) => partitions.length === 0),
+  )
+  return isBlank && (isAssigned || results.some(isBucket)) ? 'replica' : undefined
 }
 
 function logDirOf(
@@ -124,6 +166,6 @@ function refused(name: string): Obstacle {
   return { reason, cause: refusal(name, reason) }
 }
 
-function without(id: number, obstacle: Obstacle): SizedBroker {
-  return { id, logDirs: [], obstacles: [obstacle] }
+function without(id: number, obstacle: Obstacle): DescribedBroker {
+  return { id, logDirs: [], obstacles: [obstacle], remote: [] }
 }

@@ -16,8 +16,13 @@ import { type Cluster, type ClusterOptions, withCluster } from '../../../client/
 import { TopicFetcher } from '../../../client/topic-fetcher.ts'
 import { topicLeadersIn } from '../../../client/topic-leaders.ts'
 import { TopicPartition } from '../../../client/topic-partition.ts'
-import { replicasOn, type ReplicatedSize, sumByTopic } from '../../summary/replica-sizes.ts'
-import { assignmentsOf, FOLLOWER_WAIT_MS, LogDirSizes } from './log-dirs.ts'
+import {
+  replicasOn,
+  type ReplicatedSize,
+  type SizedReplica,
+  sumByTopic,
+} from '../../summary/replica-sizes.ts'
+import { assignmentsOf, type DescribedBroker, FOLLOWER_WAIT_MS, LogDirSizes } from './log-dirs.ts'
 import {
   HIGH_WATERMARK,
   type ListedOffsets,
@@ -56,7 +61,8 @@ export function topicsOfCluster(
 ): Promise<{ readonly topics: readonly ListedTopic[]; readonly leftOut: number }> {
   const { fast = false, internal = false } = options
   return withCluster(connection, async (cluster) => {
-    const { topics: all, brokers: running } = await readTopics(cluster)
+    const metadata = await readTopics(cluster)
+    const all = metadata.topics
     requireChosen(options, all.flatMap(placesOf), connection.bootstrap)
     const isAll = options.topics === undefined
     const shown = all
@@ -74,9 +80,16 @@ export function topicsOfCluster(
     const names = shown.map(({ name }) => name)
     const settings = await readSettings(cluster, names)
     const wanted = new Set(shown.flatMap(placesOf).map(nameOf))
-    const logDirs = new LogDirSizes(cluster, running, (each) => wanted.has(nameOf(each)))
-    const sizes = await sizesOf(logDirs, shown)
-    const counted = smallest(sizes)
+    const logDirs = new LogDirSizes(cluster, metadata, (each) => wanted.has(nameOf(each)))
+    const assignments = shown.flatMap(assignmentsOf)
+    const leaderIds = new Set(assignments.map(({ leader }) => leader))
+    leaderIds.delete(-1)
+    const leading = await Promise.all(Array.from(leaderIds, (id) => logDirs.of(id)))
+    const sizes = sizesOf(shown, leading, replicasOn)
+    // Counting may fetch what is in a bucket too.
+    const counted = smallest(
+      sizesOf(shown, leading, (each) => [...replicasOn(each), ...each.remote]),
+    )
     const rows: Omit<ListedTopic, keyof ReplicatedSize>[] = []
     for (const { name: topic, topicId = ZERO_UUID, partitions, leaders } of shown) {
       const known = partitions.flatMap(({ partitionIndex: partition }) => {
@@ -108,7 +121,6 @@ export function topicsOfCluster(
     }
     // The followers are asked last, because a request that hangs holds up the others on its
     // connection.
-    const assignments = shown.flatMap(assignmentsOf)
     const holders = assignments.flatMap(({ replicas }) => replicas)
     const brokers = await logDirs.ofAll(holders, FOLLOWER_WAIT_MS)
     const { sizeOf, notes } = sumByTopic({ brokers, assignments })
@@ -132,18 +144,17 @@ function localStartOf(at: ListedOffsets): bigint {
 }
 
 /** The bytes of each topic at the leaders of its partitions. A topic is missing if a leader does not tell, as without the right to DESCRIBE the cluster. */
-async function sizesOf(
-  logDirs: LogDirSizes,
+function sizesOf(
   topics: readonly NamedTopic[],
-): Promise<Map<string, number>> {
-  const leaders = new Set(
-    topics.flatMap(({ partitions }) => partitions.map(({ leaderId }) => leaderId)),
-  )
-  leaders.delete(-1)
+  leaders: readonly DescribedBroker[],
+  replicasOf: (leader: DescribedBroker) => readonly SizedReplica[],
+): Map<string, number> {
   const ofReplica = new Map<string, number>()
-  for (const leader of await Promise.all(Array.from(leaders, (id) => logDirs.of(id)))) {
-    for (const replica of replicasOn(leader))
-      if (!replica.isFuture) ofReplica.set(`${nameOf(replica)} ${leader.id}`, replica.bytes)
+  for (const leader of leaders) {
+    for (const replica of replicasOf(leader).filter(({ isFuture }) => !isFuture)) {
+      const key = `${nameOf(replica)} ${leader.id}`
+      ofReplica.set(key, (ofReplica.get(key) ?? 0) + replica.bytes)
+    }
   }
   const sizes = topics.map(({ name, partitions }) => {
     const bytes = partitions
