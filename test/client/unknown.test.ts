@@ -2,17 +2,19 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import kafkajs from 'kafkajs'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { readCatalog } from '../../src/client/catalog.ts'
 import { metadataRequest, withCluster } from '../../src/client/cluster.ts'
-import { METADATA } from '../../src/client/exchanges.ts'
+import { DESCRIBE_CONFIGS, METADATA } from '../../src/client/exchanges.ts'
+import { NodeConnection } from '../../src/client/node-connection.ts'
+import { refusal } from '../../src/client/refusal.ts'
 import { readGroupCommits } from '../../src/client/group-offsets.ts'
 import Groups from '../../src/commands/groups.ts'
 import Metadata from '../../src/commands/metadata.ts'
 import Offsets from '../../src/commands/offsets.ts'
 import Topics from '../../src/commands/topics.ts'
 import { ERROR_CODES } from '../../src/base/error-codes.ts'
-import { failNext } from '../../src/server/index.ts'
+import { type Broker, failNext, type Intervention } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf, numbered, put } from '../support/follower.ts'
 import { newTarget } from '../support/restore.ts'
@@ -102,6 +104,35 @@ test.each([
   broker.intercept(api, () => (++count === nth ? { error: 'REQUEST_TIMED_OUT' } : 'pass'))
   expect(await run()).toMatchObject({ stdout, exitStatus: 0 })
   expect(count).toBeGreaterThan(nth)
+})
+
+function withoutDescribeConfigs(): void {
+  const send = Reflect.get(NodeConnection.prototype, 'send')
+  const spy = vi.spyOn(NodeConnection.prototype, 'send')
+  spy.mockImplementation(function (this: NodeConnection, ...request) {
+    if ((request[0] as unknown) !== DESCRIBE_CONFIGS) return send.apply(this, request)
+    return Promise.reject(refusal('UNSUPPORTED_VERSION', 'it does not serve them'))
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
+const answering = (intervention: Intervention) => (broker: Broker) =>
+  broker.intercept('DescribeConfigs', () => intervention)
+
+test.each<[string, (broker: Broker) => unknown, RegExp]>([
+  ['does not serve them', withoutDescribeConfigs, /configs: it does not serve them/],
+  ['closes the connection', answering('close'), /configs: .*closed/s],
+  ['hides them', answering({ error: 'TOPIC_AUTHORIZATION_FAILED' }), /^$/],
+  ['keeps timing out', answering({ error: 'REQUEST_TIMED_OUT' }), /^$/],
+])('topics does without configs if the cluster %s', { timeout: 30_000 }, async (_, harm, note) => {
+  const { broker, flags } = await running()
+  const [row] = JSON.parse((await runCommand(Topics, [...flags, '--json'])).stdout) as object[]
+  harm(broker)
+  const { stdout, stderr, exitStatus } = await runCommand(Topics, [...flags, '--json'])
+  expect([exitStatus, JSON.parse(stdout)]).toEqual([0, [{ ...row, settings: null }]])
+  expect(stderr).toMatch(note)
+  const text = await runCommand(Topics, [...flags, '--retry-timeout', '0'])
+  expect(text.stdout).toContain('The configs are not known')
 })
 
 test('a failed response to Metadata is no empty catalog', async () => {

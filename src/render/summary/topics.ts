@@ -1,3 +1,5 @@
+import { escapeLine } from '../../base/text/escape.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { ListedTopic } from '../../operations/summary/topics.ts'
 import { formatBytes, formatCount, formatMinute, renderTable, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'
@@ -59,13 +61,9 @@ export function topicsText(
     parts.push(
       renderTable({ head: ['topic', 'configs'], rows: settings, omitsRepeats: true, ...options }),
     )
-  } else if (topics.every((topic) => topic.settings === null)) {
-    // Only a running cluster leaves out the segments.
-    const reason = topics.every(({ segments }) => segments === null)
-      ? 'the user is not authorized to describe them'
-      : 'there is no metadata log that can be read'
-    parts.push(`The configs are not known, because ${reason}.`)
   }
+  const unknown = unknownConfigsText(topics)
+  if (unknown !== undefined) parts.push(wrap(unknown, textWidth(options.width)))
   const hasRemote = topics.some(({ remoteOffsets = 0n }) => remoteOffsets > 0n)
   const notes = [
     ...hidden,
@@ -79,6 +77,20 @@ export function topicsText(
   ]
   if (notes.length > 0) parts.push(notes.join('\n'))
   return `${parts.join('\n\n')}\n`
+}
+
+function unknownConfigsText(topics: readonly ListedTopic[]): string | undefined {
+  const unknown = topics.filter(({ settings }) => settings === null)
+  if (unknown.length === 0) return undefined
+  const which =
+    unknown.length === topics.length
+      ? ''
+      : ` of ${escapeLine(namesText(unknown.map(({ topic }) => topic)))}`
+  // Only a running cluster leaves out the segments.
+  const reason = unknown.every(({ segments }) => segments === null)
+    ? 'the user is not authorized to describe them, or the cluster does not tell them'
+    : 'there is no metadata log that can be read'
+  return `The configs${which} are not known, because ${reason}.`
 }
 
 const REPLICATED_NOTE = '"replicated" is the size of a topic with all its replicas.'

@@ -1,5 +1,6 @@
 import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
 import { KafkatsError } from '../../../base/errors.ts'
+import { performance } from '../../../base/platform/timers.ts'
 import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import { isTiered } from '../../../internal-topics/placement/tiering.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../../sources/locate/source.ts'
@@ -11,7 +12,7 @@ import {
   type ListTopicsOptions,
 } from '../../summary/topics.ts'
 import { BatchFetcher } from '../../../client/batch-fetcher.ts'
-import { readSettings } from '../../../client/catalog.ts'
+import { readSettings, type TopicSetting } from '../../../client/catalog.ts'
 import { type Cluster, type ClusterOptions, withCluster } from '../../../client/cluster.ts'
 import { TopicFetcher } from '../../../client/topic-fetcher.ts'
 import { topicLeadersIn } from '../../../client/topic-leaders.ts'
@@ -34,10 +35,12 @@ import {
   NEWEST,
 } from '../../../client/list-offsets.ts'
 import { type NamedTopic, placesOf, readTopics } from './partitions.ts'
-import { unlessRefused } from '../../../client/refusal.ts'
+import { clusterError, unlessRefused } from '../../../client/refusal.ts'
 
 /** A broker does not know how many records it has, so they are fetched to be counted. All topics together may cost so much. */
 const MAX_COUNTED_BYTES = 64 * 1024 * 1024
+/** Some services close the connection in place of refusing a request, which no retry changes. */
+const CONFIGS_RETRY_MS = 3000
 const OLDEST: OffsetTarget = { timestamp: 0n, isOptional: true }
 
 /** A partition whose leader has answered. */
@@ -78,7 +81,7 @@ export function topicsOfCluster(
     const targets = [LOG_START, LOCAL_LOG_START, HIGH_WATERMARK, ...(fast ? [] : [OLDEST, NEWEST])]
     const listed = await listOffsets(cluster, shown.flatMap(placesOf), targets)
     const names = shown.map(({ name }) => name)
-    const settings = await readSettings(cluster, names)
+    const settings = await settingsIfTold(cluster, names, options)
     const wanted = new Set(shown.flatMap(placesOf).map(nameOf))
     const logDirs = new LogDirSizes(cluster, metadata, (each) => wanted.has(nameOf(each)))
     const assignments = shown.flatMap(assignmentsOf)
@@ -133,6 +136,21 @@ export function topicsOfCluster(
 }
 
 const NOT_COUNTED: Count = { records: null, firstTimestamp: null, lastTimestamp: null }
+
+/** The list is of use without the configs, so a cluster that does not tell them gets only a note. */
+async function settingsIfTold(
+  cluster: Cluster,
+  topics: readonly string[],
+  { onNote }: ListTopicsOptions,
+): Promise<ReadonlyMap<string, readonly TopicSetting[] | undefined>> {
+  const endMs = performance.now() + CONFIGS_RETRY_MS
+  try {
+    return await readSettings(cluster, topics, () => performance.now() < endMs)
+  } catch (error) {
+    onNote?.(`the cluster does not describe the configs: ${clusterError(error).message}`)
+    return new Map()
+  }
+}
 
 function sum(values: readonly bigint[]): bigint {
   return values.reduce((total, each) => total + each, 0n)
