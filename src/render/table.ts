@@ -31,7 +31,7 @@ export interface TableInput {
   readonly color?: boolean
 }
 
-const GAP = '  '
+export const GAP = '  '
 const NARROWEST = 8
 /** Room for the longest name of a partition. One huge cell must not pad all other rows. */
 const WIDEST_PADDING = 255
@@ -220,7 +220,7 @@ function widestWord(text: string): number {
 }
 
 /** Lines of at most `width`. A wider text is broken at blanks, and inside a word that is longer, and loses its colours. */
-function cellLines(text: string, width: number): string[] {
+export function cellLines(text: string, width: number): string[] {
   if (widthOf(text) <= width) return text.split('\n')
   return withoutStyles(text)
     .split('\n')
@@ -238,7 +238,7 @@ function cellLines(text: string, width: number): string[] {
 }
 
 /** It measures with the package that cli-table3 uses, which cuts off a cell that it finds wider than its column. */
-function widthOf(text: string): number {
+export function widthOf(text: string): number {
   if (isPlain(text)) return text.length
   return largestOf(
     withoutStyles(text)
@@ -248,6 +248,6 @@ function widthOf(text: string): number {
 }
 
 /** Of a long table they are more than `Math.max` takes. */
-function largestOf(widths: readonly number[]): number {
+export function largestOf(widths: readonly number[]): number {
   return widths.reduce((largest, width) => Math.max(largest, width), 0)
 }
