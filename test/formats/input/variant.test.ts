@@ -25,13 +25,17 @@ const ENCODED = group('v', leaf('metadata'), leaf('value'))
 const shredded = (typed: SchemaElement[]) => group('v', leaf('metadata'), leaf('value'), typed)
 
 /** Imports one row. Its group `v` is written as a struct, and then marked as a VARIANT. */
-async function imported(column: SchemaElement[], cell: unknown) {
+async function imported(column: SchemaElement[], cell: unknown, sparkSchema?: string) {
   const schema = [{ name: 'root', num_children: 1 }, ...column]
   const columnData = [{ name: column[0]?.name ?? '', data: [cell] }]
   const plain = parquetWriteBuffer({ schema, columnData, statistics: false })
   const metadata = parquetMetadata(plain)
   for (const element of metadata.schema)
     if (element.name === 'v') element.logical_type = { type: 'VARIANT' }
+  if (sparkSchema !== undefined)
+    metadata.key_value_metadata = [
+      { key: 'org.apache.spark.sql.parquet.row.metadata', value: sparkSchema },
+    ]
   const footer = new ByteWriter()
   writeMetadata(footer, metadata)
   const [file, dir] = [join(temporaryFolder(), 'in.parquet'), join(temporaryFolder(), 'new-0')]
@@ -43,6 +47,19 @@ async function imported(column: SchemaElement[], cell: unknown) {
   if (run.exitStatus !== 0) return `status ${run.exitStatus}: ${run.stderr}`
   return (await runCommand(Read, [dir, '--template', '%s'])).stdout
 }
+
+test.each([
+  ['array', '[{"a":1}]'],
+  ['s_tuple', '[{"a":1}]'],
+  ['list', '[1]'],
+])('a list that repeats a group %s with one field is %s', async (name, json) => {
+  const column: SchemaElement[] = [
+    { name: 's', num_children: 1, repetition_type: 'OPTIONAL', converted_type: 'LIST' },
+    { name, num_children: 1, repetition_type: 'REPEATED' },
+    ...leaf('a', 'INT32'),
+  ]
+  expect(await imported(column, [1])).toBe(`{"s":${json}}`)
+})
 
 test('a VARIANT may lie in a struct and in a list', async () => {
   const list: SchemaElement[] = [
@@ -59,6 +76,36 @@ test('a VARIANT may lie in a struct and in a list', async () => {
   expect(await imported(group('s', list), { value: items })).toBe(
     '{"s":{"value":[{"value":1},{},7,null]}}',
   )
+})
+
+test.each([
+  ['30', '"1970-01-01T00:00:00.000001Z"'],
+  ['34', '"1970-01-01T00:00:00.000001"'],
+  ['48', '"1970-01-01T00:00:00.000000001Z"'],
+  ['4c', '"1970-01-01T00:00:00.000000001"'],
+])('a VARIANT with the header %s is the timestamp %s', async (header, json) => {
+  const value = hex(`${header} 01 00 00 00 00 00 00 00`)
+  expect(await imported(ENCODED, { metadata: NO_NAMES, value })).toBe(`{"v":${json}}`)
+})
+
+const sparkSchemaOf = (type: unknown) =>
+  JSON.stringify({ type: 'struct', fields: [{ name: 's', type }] })
+
+test.each([
+  ['"variant"', leaf('s', 'INT32'), 1, '1'],
+  ['"variant"', group('s', leaf('a', 'INT32')), { a: 1 }, '{"a":1}'],
+  ['{"type":"array","elementType":"variant"}', leaf('s', 'INT32'), 1, '1'],
+  ['{"type":"map","keyType":"string","valueType":"variant"}', leaf('s', 'INT32'), 1, '1'],
+])("a column of another shape than Spark's %s stays as it is", async (type, column, cell, json) => {
+  expect(await imported(column, cell, sparkSchemaOf(JSON.parse(type)))).toBe(`{"s":${json}}`)
+})
+
+test("a user-defined type of Spark's may be stored as a VARIANT", async () => {
+  const column = group('s', leaf('value'), leaf('metadata'))
+  const cell = { metadata: NO_NAMES, value: SEVEN }
+  const schema = sparkSchemaOf({ type: 'udt', sqlType: 'variant' })
+  expect(await imported(column, cell, schema)).toBe('{"s":7}')
+  expect(await imported(column, cell, schema.slice(0, -1))).toMatch(/^status 1: .*is not JSON/s)
 })
 
 /** Arrays of one item, with offsets of four bytes. */

@@ -7,10 +7,10 @@
  * Parquet: parquet-format, VariantShredding.md
  */
 import type { SchemaTree } from 'hyparquet'
-import { isListLike } from 'hyparquet/src/schema.js'
 import { asBuffer } from '../../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import { isText } from './values.ts'
+import { findListElement, isRepeated } from './lists.ts'
+import { isText, type ValueOptions } from './values.ts'
 import { VariantDecoder, VariantObject } from './variant-encoding.ts'
 
 /** A group as a plain struct. It lacks what the schema lacks. */
@@ -24,10 +24,12 @@ interface Group {
 type Reading<Stored> = (stored: Stored, decoder: VariantDecoder) => unknown
 
 /** @returns what turns the struct of a VARIANT into its value. Both throw for a shape that is not supported. */
-export function variantReaderOf(node: SchemaTree): (struct: unknown) => unknown {
-  const metadata = node.children.find(({ element }) => element.name === 'metadata')
-  if (metadata === undefined || !isBinary(metadata))
-    throw unsupported(node, 'has no binary metadata')
+export function variantReaderOf(
+  node: SchemaTree,
+  options: ValueOptions,
+): (struct: unknown) => unknown {
+  const metadata = findVariantMetadata(node)
+  if (metadata === undefined) throw unsupported(node, 'has no binary metadata')
   const read = groupReading({
     ...node,
     children: node.children.filter((each) => each !== metadata),
@@ -41,9 +43,13 @@ export function variantReaderOf(node: SchemaTree): (struct: unknown) => unknown 
     }
     // Most rows have the names of the row before.
     if (decoder?.metadata.equals(group.metadata) !== true)
-      decoder = new VariantDecoder(Buffer.from(group.metadata))
+      decoder = new VariantDecoder(Buffer.from(group.metadata), options)
     return read(group, decoder) ?? null
   }
+}
+
+export function findVariantMetadata({ children }: SchemaTree): SchemaTree | undefined {
+  return children.find((child) => child.element.name === 'metadata' && isBinary(child))
 }
 
 function groupReading(node: SchemaTree): Reading<Group | null> {
@@ -70,14 +76,11 @@ function groupReading(node: SchemaTree): Reading<Group | null> {
 }
 
 function typedReading(node: SchemaTree): Reading<never> {
-  const [first] = node.children
   if (isRepeated(node)) throw unsupported(node, 'is repeated')
-  if (first === undefined) return (stored) => stored
+  if (node.children.length === 0) return (stored) => stored
   if (node.element.converted_type !== 'LIST') return objectReading(node)
-  if (node.children.length > 1 || !isRepeated(first)) throw unsupported(node, 'is not a list')
-  // Old writers repeat the element itself.
-  const element = isListLike(node) ? (first.children[0] ?? first) : first
-  if (element !== first && isRepeated(element)) throw unsupported(element, 'is repeated')
+  const element = findListElement(node)
+  if (element === undefined) throw unsupported(node, 'is not a list')
   const read = groupReading(element)
   return (items: (Group | null)[], decoder) => items.map((item) => read(item, decoder) ?? null)
 }
@@ -96,10 +99,6 @@ function objectReading(node: SchemaTree): Reading<Record<string, Group | null>> 
     }
     return object
   }
-}
-
-function isRepeated({ element }: SchemaTree): boolean {
-  return element.repetition_type === 'REPEATED'
 }
 
 function isBinary(node: SchemaTree): boolean {
