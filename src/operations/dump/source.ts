@@ -11,6 +11,7 @@ import {
   type PartitionPath,
   type ResolvedPath,
   resolvePath,
+  withTopicId,
 } from '../../sources/locate/resolve-path.ts'
 import { type ListedPartition, PartitionDeletedError } from '../../sources/locate/live-partition.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
@@ -38,13 +39,20 @@ export interface SourceDumpOptions extends Omit<
 type PartOptions = Pick<FileDumpOptions, 'fromOffset' | 'onBatch' | 'range' | 'recordDecoder'>
 type FilePieces = (target: DumpTarget, part?: PartOptions) => Generator<Dumped, void, void>
 
+function withTopicIds(path: string | ResolvedPath): string | ResolvedPath {
+  if (typeof path === 'string' || path.kind === 'file') return path
+  if (path.kind === 'partition') return withTopicId(path)
+  return { ...path, partitions: path.partitions.map(withTopicId) }
+}
+
 /** All files of a source in a format. */
 export function* dumpSource(
   source: Source,
   format: DumpFormat,
   { decoder, decodersOf, range, separator, ...options }: SourceDumpOptions,
 ): Generator<Dumped, void, void> {
-  const { fs, logTargets } = source
+  const { fs } = source
+  const logTargets = source.logTargets.map(withTopicIds)
   let count = 0
   /** `maxBytes` has ended a file that has more batches of the range. */
   let isLimited = false

@@ -13,12 +13,15 @@ import {
   logFileName,
   offsetOfFileName,
   osErrorCode,
+  PARTITION_METADATA_NAME,
   SegmentsChanged,
+  topicIdIn,
 } from '../../storage/index.ts'
 import { resultOf } from '../operation.ts'
 import { PartitionListing, unlisted } from '../scan/partition-listing.ts'
 import {
   type DataRootPath,
+  logBytesOf,
   type PartitionPath,
   partitionPath,
   type ResolvedPath,
@@ -58,12 +61,30 @@ export class LivePartition {
     if (path.fs instanceof PartitionListing) this.#listed = path as ListedPartition
   }
 
-  /** Throws PartitionDeletedError, and StorageIoError for a directory that cannot be listed. */
+  /** Throws PartitionDeletedError, and StorageIoError for a replaced topic or a directory that cannot be listed. */
   get listed(): ListedPartition {
     if (this.#listed !== undefined) return this.#listed
     const listed = listedAt(this.#path) ?? listedElsewhere(this.#path)
     if (listed === undefined) throw new PartitionDeletedError(this.#path)
-    return (this.#path = this.#listed = listed)
+    this.#path = listed
+    this.requireSameTopic()
+    if (isCreatedAgain(listed)) throw new PartitionDeletedError(listed)
+    return (this.#listed = listed)
+  }
+
+  /** Throws StorageIoError if the path has a topic id, and the directory has another one by now. */
+  requireSameTopic(): void {
+    const { fs, dir, shown, topic, topicId } = this.#path
+    if (topicId === undefined || (topicIdIn(unlisted(fs), dir) ?? topicId) === topicId) return
+    throw new StorageIoError(`the topic ${topic} was deleted and created again meanwhile`, {
+      file: shown,
+      hint: 'run the command again to read the new topic',
+    })
+  }
+
+  /** For a reader that continues in a topic which is created again. */
+  acceptAnyTopic(): void {
+    this.#path = { ...this.#path, topicId: undefined }
   }
 
   /** Makes the next reader list the directory, and read the checkpoints, again. */
@@ -146,7 +167,9 @@ export function* walkOnListings<T>(
     }
     const fault = faultOf?.(result)
     const repeated = attempt.filter(({ live, listed }) => live.mustRepeat(listed, fault))
-    if (repeated.length === 0) return result
+    if (repeated.length > 0) continue
+    for (const live of all) live.requireSameTopic()
+    return result
   }
 }
 
@@ -182,7 +205,9 @@ export async function waitOnListing<T>(
     const { listed } = live
     try {
       const result = await work(listed)
-      if (!live.mustRepeat(listed, faultOf?.(result))) return result
+      if (live.mustRepeat(listed, faultOf?.(result))) continue
+      live.requireSameTopic()
+      return result
     } catch (error) {
       if (!live.mustRepeatAfter(listed, error)) throw error
     }
@@ -230,9 +255,16 @@ function listedAt(partition: PartitionPath): ListedPartition | undefined {
   }
 }
 
+/** A broker writes the id of a new topic after it has created the empty log. */
+function isCreatedAgain(listed: ListedPartition): boolean {
+  const { fs, topicId } = listed
+  if (topicId === undefined || fs.names.includes(PARTITION_METADATA_NAME)) return false
+  return logBytesOf({ ...listed, fs: fs.current, logNames: fs.logNames }) === 0
+}
+
 /** A broker moves a replica between its log directories by giving the copy the name of the partition. */
 function listedElsewhere(partition: PartitionPath): ListedPartition | undefined {
-  const { name, root, node, namedPaths } = partition
+  const { name, root, node, namedPaths, topicId } = partition
   if (root === undefined) return undefined
   const fs = unlisted(partition.fs)
   const own = logDirectoryAt(fs, root)
@@ -241,7 +273,8 @@ function listedElsewhere(partition: PartitionPath): ListedPartition | undefined 
     if (dir === partition.dir || !isFolder(fs, dir)) continue
     const other = logDirectoryAt(fs, resolve(shown))
     if (!areDisksOfOneNode(own, other)) continue
-    return listedAt(partitionPath(fs, dir, join(shown, name), undefined, { namedPaths }))
+    const moved = partitionPath(fs, dir, join(shown, name), undefined, { namedPaths })
+    return listedAt({ ...moved, topicId })
   }
   return undefined
 }

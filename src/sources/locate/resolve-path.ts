@@ -66,6 +66,8 @@ export interface PartitionPath {
   readonly denial: StorageIoError | undefined
   /** Replaces the checkpointed log start, because other replicas show a later one, or because a deleted segment is read. */
   readonly keptStartOffset?: bigint
+  /** @internal See {@link withTopicId}. */
+  readonly topicId?: string | undefined
   /** @internal See `LogPlace`. */
   readonly isCleaned?: boolean
   /** @internal See `LogPlace`. */
@@ -211,6 +213,16 @@ export function logBytesOf({ fs, dir, logNames }: PartitionPath): number {
 /** The small files beside the log. In a log directory they are read once. */
 export function sideFilesOf({ fs, dir, node }: PartitionPath): SideFiles {
   return node?.sideFilesOf(dir) ?? readSideFiles(fs, dir)
+}
+
+/**
+ * The partition of the topic that it belongs to now. Listing it fails once another topic has taken
+ * that name, so that a reader never delivers records of both.
+ */
+export function withTopicId(partition: PartitionPath): PartitionPath {
+  const { fs, dir, denial } = partition
+  if (denial !== undefined || fs.mounts?.isOverNetwork(dir) === true) return partition
+  return { ...partition, topicId: sideFilesOf(partition).topicId }
 }
 
 /** What the metadata log says of the log directory that a partition directory is in, or would be in; undefined outside of one. */

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
+import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -22,6 +23,7 @@ import {
   resolvePath,
   segmentOf,
   shownOn,
+  withTopicId,
 } from './resolve-path.ts'
 import { LossReport, lostLogErrors } from './losses/loss-report.ts'
 import { ClusterPaths } from './cluster-paths.ts'
@@ -262,7 +264,8 @@ export class Source implements TopicChoice {
 
   /**
    * The chosen logs, those of each path in the order of topics and numbers. Several chosen topics
-   * come one after the other. A file must be the `.log` or `.log.deleted` of a segment.
+   * come one after the other. A file must be the `.log` or `.log.deleted` of a segment. Reading a log
+   * fails if its topic is replaced after this call.
    */
   logs(): readonly NamedLog[] {
     const logs = this.best().flatMap((found): NamedLog[] =>
@@ -274,8 +277,11 @@ export class Source implements TopicChoice {
     if (this.#skipsInternal) this.#reportInternal(logs)
     const distinct = logs.map((each) => each.joined?.log.placed[0].file ?? each)
     if (!this.allReplicas) this.#noteOnce(namedReplicaNotes(distinct, this.named))
-    if (this.topics?.isSeveral !== true) return logs
-    return logs.sort((a, b) => byTopic(a.partition.topic, b.partition.topic))
+    if (this.topics?.isSeveral === true)
+      logs.sort((a, b) => byTopic(a.partition.topic, b.partition.topic))
+    // The files of one directory keep sharing its path, and thus its listing.
+    const identified = memoized(withTopicId)
+    return logs.map((each) => ({ ...each, partition: identified(each.partition) }))
   }
 
   /** {@link logs} for those who write or send a log in one piece: the files of one log are a partition that has only them. */

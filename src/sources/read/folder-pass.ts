@@ -70,6 +70,7 @@ export class FolderPass implements SourcePass {
     this.#partition = partition
     this.#open = open
     this.#followed = follow ? new FollowedBatches() : undefined
+    if (follow) partition.acceptAnyTopic()
     this.#reopen()
   }
 

@@ -57,6 +57,8 @@ export class FolderReader {
       const names = isOneOfMany ? [logFileName(segment)] : listed.fs.logNames
       if (listed.fs.mounts === undefined)
         for (const name of names) listed.fs.stat(join(listed.dir, name))
+      // The listing may be that of an earlier pass, and the segments of a new topic may have the same names.
+      this.#live.requireSameTopic()
       return from === undefined
         ? this.#begin(listed, selection)
         : this.#continue(listed, selection, from)
