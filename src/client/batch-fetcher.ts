@@ -176,14 +176,22 @@ export class BatchFetcher {
     this.#fetcher.readers.add(this)
     this.fetchAhead()
     const response = this.#ahead?.response
-    const fetched = await (this.#isEarly
-      ? response
-          ?.then((early) => (this.#holdsAll(early) ? early : undefined))
-          .catch(() => undefined)
-      : response)
-    this.#isEarly = false
-    this.#ahead = undefined
-    this.#isRefreshed = false
+    let fetched: Fetched | undefined
+    try {
+      fetched = await (this.#isEarly
+        ? response
+            ?.then((early) => (this.#holdsAll(early) ? early : undefined))
+            .catch(() => undefined)
+        : response)
+    } catch (error) {
+      // The reader may try again later, and needs no share of the responses until then.
+      this.close()
+      throw error
+    } finally {
+      this.#isEarly = false
+      this.#ahead = undefined
+      this.#isRefreshed = false
+    }
     if (fetched !== undefined) this.#ready = this.#eventsOf(fetched)[Symbol.iterator]()
     // A partition that has just caught up does not poll yet: its fetch would wait at the broker, and delay those that are behind.
     if (isPolling || this.#isBehind) this.fetchAhead()

@@ -14,7 +14,7 @@ import type { ClientSettings, GivenSettings } from './client-settings.ts'
 import { type Exchange, FETCH, METADATA } from './exchanges.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
 import { protocolMismatch } from './protocol-mismatch.ts'
-import { isOfCluster, LoginDeferredError, refusal } from './refusal.ts'
+import { isOfCluster, LoginDeferredError, refusal, TopicGoneError } from './refusal.ts'
 import { resolveSettings } from './resolve-settings.ts'
 import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 import { isCertificateProblem } from './unreachable.ts'
@@ -24,6 +24,12 @@ export interface ClusterOptions extends GivenSettings {
   readonly bootstrap: string
   /** Called when requests have failed for some seconds and are still repeated. */
   readonly onNote?: ((text: string) => void) | undefined
+  /**
+   * The caller continues without a topic that is deleted, and with one that is created again. A request for the old topic then
+   * throws TopicGoneError at once.
+   * @internal
+   */
+  readonly outlivesTopics?: boolean | undefined
 }
 
 /** The brokers of a cluster, by their ids. */
@@ -48,6 +54,7 @@ interface Link {
 export class Cluster {
   readonly bootstrap: string
   readonly settings: ClientSettings
+  readonly outlivesTopics: boolean
   readonly #onNote: ClusterOptions['onNote']
   readonly #closing = new AbortController()
   /** By `host:port`, with a suffix for the connection that fetches. */
@@ -64,7 +71,11 @@ export class Cluster {
   #gathered: { readonly names: Set<string>; readonly topics: Promise<TopicsByName> } | undefined
   #notedAtMs = -Infinity
 
-  private constructor({ bootstrap, onNote }: ClusterOptions, settings: ClientSettings) {
+  private constructor(
+    { bootstrap, onNote, outlivesTopics = false }: ClusterOptions,
+    settings: ClientSettings,
+  ) {
+    this.outlivesTopics = outlivesTopics
     this.bootstrap = bootstrap
     this.settings = settings
     this.#onNote = onNote
@@ -233,10 +244,11 @@ export class Cluster {
     const { errorCode, topicId = ZERO_UUID } = found
     if (errorCode !== ERROR_CODES.NONE) {
       const isMissing = errorCode === ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION
+      if (isMissing && this.outlivesTopics) throw new TopicGoneError(this.bootstrap, topic)
       const problem = isMissing ? 'has no topic' : 'does not describe the topic'
       throw refusal(errorName(errorCode), `${this.bootstrap} ${problem} ${topic}`)
     }
-    if (topicId !== ZERO_UUID) {
+    if (topicId !== ZERO_UUID && !this.outlivesTopics) {
       if ((this.#topicIds.get(topic) ?? topicId) !== topicId) {
         throw new BrokerRefusedError(`the topic ${topic} was deleted and created again meanwhile`)
       }
@@ -389,7 +401,7 @@ export function metadataRequest(topics: readonly string[] | null, create = false
 export function isRetriable(error: KafkatsError): boolean {
   if (error instanceof BrokerUnreachableError) return !isCertificateProblem(error)
   if (!(error instanceof BrokerRefusedError) || error.kafkaError === undefined) return false
-  return RETRIABLE_ERRORS.has(error.kafkaError)
+  return RETRIABLE_ERRORS.has(error.kafkaError) && !(error instanceof TopicGoneError)
 }
 
 function isUnknownTopic(error: unknown): boolean {

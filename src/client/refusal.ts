@@ -16,6 +16,15 @@ export class LoginDeferredError extends BrokerUnreachableError {
   override readonly name = 'BrokerUnreachableError'
 }
 
+/** A topic is missing or has another id, and the client does not wait for it. See `ClusterOptions.outlivesTopics`. */
+export class TopicGoneError extends BrokerRefusedError {
+  override readonly name = 'BrokerRefusedError'
+
+  constructor(bootstrap: string, topic: string | null) {
+    super(`${bootstrap} has no topic ${topic}`, { kafkaError: 'UNKNOWN_TOPIC_OR_PARTITION' })
+  }
+}
+
 /**
  * What a broker answered, as an error.
  *

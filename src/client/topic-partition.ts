@@ -1,7 +1,8 @@
+import { ZERO_UUID } from '../base/bytes/uuid.ts'
 import { errorName } from '../base/error-codes.ts'
 import type { BrokerRefusedError } from '../base/errors.ts'
 import type { Cluster } from './cluster.ts'
-import { refusal } from './refusal.ts'
+import { refusal, TopicGoneError } from './refusal.ts'
 import { type LedPartition, NO_LEADER, type TopicLeaders } from './topic-leaders.ts'
 
 /** One partition of a topic in a cluster, which keeps track of its leader. */
@@ -22,16 +23,21 @@ export class TopicPartition {
     this.#led = leaders.partitions[partition] ?? NO_LEADER
   }
 
+  /** Looks the leader up, in one attempt. That fails if another topic has taken the name. */
+  async currentLeader(): Promise<LedPartition> {
+    const { topicId, partitions } = await this.#cluster.currentLeadersOf(this.topic)
+    if (topicId !== this.topicId && ![topicId, this.topicId].includes(ZERO_UUID))
+      throw new TopicGoneError(this.#cluster.bootstrap, this.topic)
+    return partitions[this.partition] ?? NO_LEADER
+  }
+
   /** Makes an attempt at the leader, and after a retriable failure at whichever broker leads then. */
   atLeader<T>(
     attempt: (led: LedPartition) => Promise<T>,
     mayRepeat: () => boolean = () => true,
   ): Promise<T> {
     const once = async (): Promise<T> => {
-      if (this.#led.leader < 0) {
-        const { partitions } = await this.#cluster.currentLeadersOf(this.topic)
-        this.#led = partitions[this.partition] ?? NO_LEADER
-      }
+      if (this.#led.leader < 0) this.#led = await this.currentLeader()
       if (this.#led.leader < 0) throw refusal('LEADER_NOT_AVAILABLE', `${this.name} has no leader`)
       try {
         return await attempt(this.#led)

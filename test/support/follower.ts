@@ -8,8 +8,12 @@ import { BIN } from './run-bin.ts'
 
 /** Runs `read --follow` of the topic `t` in a process of its own, which prints a value on each line. */
 export function follow(bootstrap: string, ...argv: string[]) {
-  const words = ['read', '--bootstrap-server', bootstrap, '--topic', 't', '--follow']
-  const child = spawn(process.execPath, [BIN, ...words, '--template', '%s\\n', ...argv], {
+  return followWith(['--bootstrap-server', bootstrap, '--topic', 't', ...argv])
+}
+
+/** {@link follow} of any source. */
+export function followWith(argv: readonly string[]) {
+  const child = spawn(process.execPath, [BIN, 'read', '--follow', '--template', '%s\\n', ...argv], {
     env: { ...process.env, OCLIF_COLUMNS: '1000' },
   })
   onTestFinished(() => void child.kill('SIGKILL'))

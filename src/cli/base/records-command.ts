@@ -127,7 +127,7 @@ export abstract class RecordsCommand<T = void> extends ReadingCommand<T> {
       records = await (mayBePart ? open() : openWhole(source, { ...options, isResumed }, open))
     } else {
       const { openTopics } = await import('../../operations/cluster/topic-sources.ts')
-      records = await search.open(await openTopics(target))
+      records = await search.open(await openTopics(target, flags.follow))
     }
     return {
       ...records,

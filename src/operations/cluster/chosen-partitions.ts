@@ -1,7 +1,7 @@
 import { readAllMetadata } from '../../client/catalog.ts'
 import { type Cluster, isRetriable } from '../../client/cluster.ts'
 import type { Place } from '../../client/list-offsets.ts'
-import { isOfCluster, refusal } from '../../client/refusal.ts'
+import { isOfCluster, refusal, TopicGoneError } from '../../client/refusal.ts'
 import { partitionsOfTopic, TopicPartition } from '../../client/topic-partition.ts'
 import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
 
@@ -11,11 +11,10 @@ export interface TopicsChoice {
   readonly partition: number | undefined
 }
 
-/** Finds the chosen partitions of a cluster, each once. It creates no topic. */
+/** Finds the chosen partitions of a cluster. It creates no topic. */
 export class ChosenPartitions {
   readonly #cluster: Cluster
   readonly #choice: TopicsChoice
-  readonly #found = new Set<string>()
 
   constructor(cluster: Cluster, choice: TopicsChoice) {
     this.#cluster = cluster
@@ -36,17 +35,19 @@ export class ChosenPartitions {
       const hint = `${unmatched.hint} (a cluster lists only the topics that the user may DESCRIBE)`
       throw refusal('UNKNOWN_TOPIC_OR_PARTITION', unmatched.message, { hint })
     }
-    const all = await Promise.all(
-      this.#topicsOf(listed).map((topic) => partitionsOfTopic(cluster, topic, { partition })),
-    )
-    return this.#newOf(all.flat())
+    const partitionsOf = (topic: string): Promise<TopicPartition[]> =>
+      partitionsOfTopic(cluster, topic, { partition }).catch((error: unknown) => {
+        if (error instanceof TopicGoneError && !topics.isNamed(topic)) return []
+        throw error
+      })
+    return (await Promise.all(this.#topicsOf(listed).map(partitionsOf))).flat()
   }
 
   /**
-   * Those that have appeared since the last call. Throws BrokerRefusedError if a topic was
-   * replaced.
+   * Those that one more lookup finds. Throws BrokerRefusedError if a topic was replaced, unless the
+   * client outlives its topics.
    */
-  async added(): Promise<readonly TopicPartition[]> {
+  async later(): Promise<readonly TopicPartition[]> {
     const cluster = this.#cluster
     const partitionsOf = async (topic: string): Promise<TopicPartition[]> => {
       const leaders = await cluster.currentLeadersOf(topic)
@@ -54,7 +55,7 @@ export class ChosenPartitions {
     }
     const topics = this.#topicsOf(await this.#listed().catch(noneForNow))
     const all = await Promise.all(topics.map((topic) => partitionsOf(topic).catch(noneForNow)))
-    return this.#newOf(all.flat())
+    return all.flat().filter(this.#hasNumber)
   }
 
   /** All partitions that the user may see, if an expression needs them. */
@@ -72,16 +73,10 @@ export class ChosenPartitions {
 
   readonly #hasNumber = ({ partition }: Place): boolean =>
     partition === (this.#choice.partition ?? partition)
-
-  #newOf(all: readonly TopicPartition[]): readonly TopicPartition[] {
-    const added = all.filter((each) => this.#hasNumber(each) && !this.#found.has(each.name))
-    for (const each of added) this.#found.add(each.name)
-    return added
-  }
 }
 
 /** The fetches report a cluster or a topic that stays away. */
 function noneForNow(error: unknown): never[] {
-  if (isOfCluster(error) && isRetriable(error)) return []
+  if (error instanceof TopicGoneError || (isOfCluster(error) && isRetriable(error))) return []
   throw error
 }

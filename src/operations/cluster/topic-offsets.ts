@@ -9,6 +9,7 @@ import {
   NEWEST,
   type OffsetTarget,
 } from '../../client/list-offsets.ts'
+import { TopicGoneError } from '../../client/refusal.ts'
 import type { TopicPartition } from '../../client/topic-partition.ts'
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import { performance } from '../../base/platform/timers.ts'
@@ -116,10 +117,14 @@ export class OffsetListing {
     target: OffsetTarget,
   ): ReturnType<typeof listOffsets> {
     const cluster = this.#cluster
-    const listed = await listOffsets(cluster, partitions, [target])
+    const listed = new Map(await listOffsets(cluster, partitions, [target]))
     // ListOffsets knows no topic ids. The lookup fails if these are the offsets of a topic that has replaced ours.
-    const topics = [...new Set(partitions.map(({ topic }) => topic))]
-    await cluster.retrying(() => Promise.all(topics.map((it) => cluster.currentLeadersOf(it))))
+    const confirm = (each: TopicPartition): Promise<unknown> =>
+      each.currentLeader().catch((error: unknown) => {
+        if (!(error instanceof TopicGoneError)) throw error
+        listed.set(each.name, error)
+      })
+    await cluster.retrying(() => Promise.all(partitions.map(confirm)))
     this.#listedAtMs = performance.now()
     return listed
   }
@@ -131,7 +136,9 @@ export class OffsetListing {
     let attempts = 0
     const attempt = async (): Promise<ListedOffset> => {
       const listing = ++attempts > 1 ? this.#list([from], target) : shared
-      const found = (await listing).get(from.name)
+      let found = (await listing).get(from.name)
+      // The topic may be back since the shared listing was made.
+      if (found instanceof TopicGoneError) found = (await this.#list([from], target)).get(from.name)
       if (typeof found === 'function') return found(target)
       throw found ?? from.refused(undefined, 'returns no offset of')
     }

@@ -4,6 +4,7 @@ import { type Isolation, TopicFetcher } from '../../client/topic-fetcher.ts'
 import { partitionsOfTopic, type TopicPartition } from '../../client/topic-partition.ts'
 import { Condition } from '../../base/concurrency/condition.ts'
 import { performance } from '../../base/platform/timers.ts'
+import type { SourcePass } from '../../sources/read/record-pass.ts'
 import type { TopicChoice } from '../../sources/locate/source.ts'
 import type {
   RecordSource,
@@ -12,6 +13,7 @@ import type {
   OpenedRecords,
 } from '../../sources/read/record-source.ts'
 import { ChosenPartitions, type TopicsChoice } from './chosen-partitions.ts'
+import { FollowedTopics } from './followed-topics.ts'
 import { startOfLast } from './last-records.ts'
 import { fetchIsolationOf, PartitionReader } from './partition-reader.ts'
 import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
@@ -23,12 +25,17 @@ const READ_AHEAD_PARTITIONS = 64
  * Connects to a cluster to read the partitions of some topics.
  *
  * Throws BrokerUnreachableError, and as {@link ChosenPartitions.first}.
+ * @param follow the reader will follow them, so one of several topics may be deleted meanwhile
  */
-export async function openTopics(target: ClusterOptions & TopicsChoice): Promise<OpenedRecords> {
-  const cluster = await Cluster.connect(target)
+export async function openTopics(
+  target: ClusterOptions & TopicsChoice,
+  follow = false,
+): Promise<OpenedRecords> {
+  const outlivesTopics = follow && target.topics.isSeveral
+  const cluster = await Cluster.connect({ ...target, outlivesTopics })
   try {
     const chosen = new ChosenPartitions(cluster, target)
-    const topics = new TopicSources(cluster, () => chosen.added())
+    const topics = new TopicSources(cluster, () => chosen.later())
     const sources = topics.sourcesOf(await chosen.first())
     return { sources, changes: topics, close: () => cluster.close() }
   } catch (error) {
@@ -63,7 +70,8 @@ async function openOffsetOf(
 /** Partitions as sources of records that share their requests. */
 class TopicSources implements TopicChanges {
   readonly #cluster: Cluster
-  readonly #findAdded: () => Promise<readonly TopicPartition[]>
+  readonly #findChosen: () => Promise<readonly TopicPartition[]>
+  readonly #followed = new FollowedTopics()
   readonly #fetchers: Partial<Record<Isolation, TopicFetcher>> = {}
   /** The partitions that nothing has been fetched of, in order. */
   readonly #unread = new Set<TopicPartition>()
@@ -76,27 +84,33 @@ class TopicSources implements TopicChanges {
   #lookedUpAtMs = performance.now()
   #failure: { readonly error: unknown } | undefined
 
-  constructor(cluster: Cluster, findAdded: () => Promise<readonly TopicPartition[]>) {
+  constructor(cluster: Cluster, findChosen: () => Promise<readonly TopicPartition[]>) {
     this.#cluster = cluster
-    this.#findAdded = findAdded
+    this.#findChosen = findChosen
   }
 
-  sourcesOf(partitions: readonly TopicPartition[]): RecordSource[] {
+  /** The sources of those partitions that no earlier call had. */
+  sourcesOf(found: readonly TopicPartition[]): RecordSource[] {
+    const partitions = this.#followed.newOf(found)
     const offsets = new TopicOffsets(this.#cluster, partitions)
     for (const each of partitions) {
       this.#places.set(each, this.#places.size)
       this.#unread.add(each)
     }
+    const open = async (from: TopicPartition, selection: SourceSelection): Promise<SourcePass> => {
+      const listing = offsets.listingFor(from)
+      const fetched = { ...selection, isolation: fetchIsolationOf(selection) }
+      const batches = await this.#batchesOf(from, fetched, listing)
+      return new PartitionReader(batches, selection, await openOffsetOf(from, selection, listing))
+    }
     return partitions.map((each) => ({
       name: each.name,
       topic: each.topic,
       partition: each.partition,
-      open: async (selection) => {
-        const listing = offsets.listingFor(each)
-        const fetched = { ...selection, isolation: fetchIsolationOf(selection) }
-        const batches = await this.#batchesOf(each, fetched, listing)
-        return new PartitionReader(batches, selection, await openOffsetOf(each, selection, listing))
-      },
+      open: (selection) =>
+        this.#cluster.outlivesTopics
+          ? this.#followed.open(each, selection.follow === true, () => open(each, selection))
+          : open(each, selection),
       isBeingWritten: () => false,
       sizeInBytes: undefined,
     }))
@@ -118,7 +132,7 @@ class TopicSources implements TopicChanges {
   async #lookUp(): Promise<void> {
     this.#lookedUpAtMs = Infinity
     try {
-      this.#added.push(...this.sourcesOf(await this.#findAdded()))
+      this.#added.push(...this.sourcesOf(await this.#findChosen()))
     } catch (error) {
       this.#failure = { error }
     }

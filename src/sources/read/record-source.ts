@@ -38,8 +38,8 @@ export type SourcesWrapper = (sources: readonly RecordSource[]) => readonly Reco
 /** What a reader that follows topics is told. */
 export interface TopicChanges {
   /**
-   * The partitions that have appeared since the last call. Throws if a cluster has replaced a
-   * topic.
+   * The partitions that have appeared since the last call. Throws if a cluster has replaced the
+   * only topic that is followed.
    */
   added(): readonly RecordSource[]
   /** Resolves as soon as a response has arrived since the last call, and after `ms` at the latest. */

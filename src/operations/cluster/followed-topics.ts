@@ -1,0 +1,111 @@
+import { ZERO_UUID } from '../../base/bytes/uuid.ts'
+import { groupBy } from '../../base/collections/group-by.ts'
+import { TopicGoneError } from '../../client/refusal.ts'
+import type { TopicPartition } from '../../client/topic-partition.ts'
+import { changeNote } from '../../sources/read/change-notes.ts'
+import type { ReadEvent, SourcePass } from '../../sources/read/record-pass.ts'
+
+/** One topic id, from its first lookup on. */
+interface FollowedTopic {
+  readonly id: string
+  readonly partitions: Set<number>
+  /** How many lookups have found it. */
+  foundCount: number
+  isMissing: boolean
+  isReplaced: boolean
+}
+
+/**
+ * Keeps track of the topics of a reader that follows. The partitions of a missing topic rest. They
+ * continue where they were if the same id is found again, because a broker whose metadata lags also
+ * says that a topic is missing. A topic with another id is a new one.
+ */
+export class FollowedTopics {
+  readonly #byName = new Map<string, FollowedTopic>()
+  readonly #topicOf = new WeakMap<TopicPartition, FollowedTopic>()
+  readonly #notes: ReadEvent[] = []
+
+  /** Takes the result of a lookup, and returns the partitions that no earlier one had. */
+  newOf(found: readonly TopicPartition[]): TopicPartition[] {
+    return [...groupBy(found, ({ topic }) => topic)].flatMap(([name, partitions]) => {
+      const topic = this.#found(name, partitions[0]?.topicId ?? ZERO_UUID)
+      const added = partitions.filter(({ partition }) => !topic.partitions.has(partition))
+      for (const each of added) {
+        topic.partitions.add(each.partition)
+        this.#topicOf.set(each, topic)
+      }
+      return added
+    })
+  }
+
+  #found(name: string, id: string): FollowedTopic {
+    const known = this.#byName.get(name)
+    if (known !== undefined) {
+      // Without ids, only its absence shows that a topic was replaced.
+      known.isReplaced = [id, known.id].includes(ZERO_UUID) ? known.isMissing : id !== known.id
+      if (known.isReplaced)
+        this.#note(`the topic ${name} was created again, and is read from its start`)
+      else {
+        if (known.isMissing) this.#note(`the topic ${name} is back; reading continues`)
+        known.isMissing = false
+        known.foundCount++
+        return known
+      }
+    }
+    const topic = {
+      id,
+      partitions: new Set<number>(),
+      foundCount: 1,
+      isMissing: false,
+      isReplaced: false,
+    }
+    this.#byName.set(name, topic)
+    return topic
+  }
+
+  /**
+   * Opens a pass that rests when it meets TopicGoneError, also while it is opened.
+   * @param follow false for a search before the pass that follows, which then ends without a note
+   */
+  async open(
+    from: TopicPartition,
+    follow: boolean,
+    open: () => Promise<SourcePass>,
+  ): Promise<SourcePass> {
+    const topic = this.#topicOf.get(from)
+    if (topic === undefined) return open()
+    let pass: SourcePass | undefined
+    let missedAtCount = 0
+    const isResting = (): boolean => topic.isReplaced || missedAtCount === topic.foundCount
+    const rest = (error: unknown): void => {
+      if (!(error instanceof TopicGoneError)) throw error
+      missedAtCount = topic.foundCount
+      if (!topic.isMissing && !topic.isReplaced)
+        this.#note(`the topic ${from.topic} was deleted; waiting until it exists again`)
+      topic.isMissing = true
+    }
+    const begin = (): Promise<void> => open().then((opened) => void (pass = opened), rest)
+    const next: SourcePass['next'] = () => {
+      if (follow && this.#notes.length > 0) return this.#notes.shift()
+      if (topic.isReplaced) pass?.close()
+      if (isResting()) return undefined
+      if (pass === undefined) return begin().then(next)
+      const event = pass.next()
+      return event instanceof Promise ? event.catch((error) => (rest(error), next())) : event
+    }
+    await begin()
+    return {
+      get isDone() {
+        return isResting() ? !follow : pass?.isDone === true
+      },
+      next,
+      nextWindow: () => (isResting() ? undefined : pass?.nextWindow()),
+      refresh: () => (isResting() ? undefined : pass?.refresh()),
+      close: () => pass?.close(),
+    }
+  }
+
+  #note(text: string): void {
+    this.#notes.push(changeNote(text))
+  }
+}
