@@ -1,4 +1,4 @@
-import { dirname, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -7,7 +7,12 @@ import type { FileSystem } from '../../storage/index.ts'
 import { isDeletedTopic } from './known-deletions.ts'
 import { groupByNode, type NodePaths } from './nodes.ts'
 import { type PartitionReplicas, type PlacedPartition, ranked, rankReplicas } from './replicas.ts'
-import { currentPartitions, type DataRootPath, type PartitionPath } from './resolve-path.ts'
+import {
+  currentPartitions,
+  type DataRootPath,
+  type PartitionPath,
+  partitionPath,
+} from './resolve-path.ts'
 import { MetadataChoice } from './metadata-choice.ts'
 
 /** The log directories of several nodes of one cluster. The replicas of a topic are ranked when they are first asked for. */
@@ -71,6 +76,15 @@ export class ClusterPaths {
     return found
   }
 
+  /** The directories that a partition has now. A metadata log of another history is no replica. */
+  placesOf(name: string): readonly PartitionPath[] {
+    const { layout } = this
+    const others = this.#otherHistories
+    return this.roots
+      .filter(({ dir }) => !others.has(join(dir, name)) && layout.fs.exists(join(dir, name)))
+      .map(({ dir, shown }) => partitionPath(layout.fs, join(dir, name), join(shown, name), layout))
+  }
+
   /** Whether even the best replica is left from a topic that is known to be deleted. */
   isDeleted({ best }: PartitionReplicas): boolean {
     if (best?.topicId === undefined || best.path.topic === METADATA_TOPIC) return false
@@ -106,8 +120,12 @@ export class ClusterPaths {
     return own.map(({ path, brokerId }) => ({ path: { ...path, node: this.layout }, brokerId }))
   }
 
+  get #otherHistories(): ReadonlySet<string> {
+    return new Set(Array.from(this.metadataChoice.conflicts.keys(), ({ path }) => path.dir))
+  }
+
   #withChosenHistory(found: PartitionReplicas): PartitionReplicas {
-    const others = new Set(Array.from(this.metadataChoice.conflicts.keys(), ({ path }) => path.dir))
+    const others = this.#otherHistories
     const replicas = ranked(found.replicas, [({ path }) => Number(!others.has(path.dir))])
     return { ...found, replicas, best: found.best && replicas[0] }
   }

@@ -61,6 +61,11 @@ export class LivePartition {
     if (path.fs instanceof PartitionListing) this.#listed = path as ListedPartition
   }
 
+  /** Where it was last found. */
+  get path(): PartitionPath {
+    return this.#path
+  }
+
   /** Throws PartitionDeletedError, and StorageIoError for a replaced topic or a directory that cannot be listed. */
   get listed(): ListedPartition {
     if (this.#listed !== undefined) return this.#listed
@@ -85,6 +90,12 @@ export class LivePartition {
   /** For a reader that continues in a topic which is created again. */
   acceptAnyTopic(): void {
     this.#path = { ...this.#path, topicId: undefined }
+  }
+
+  /** Makes the next reader list another replica. */
+  moveTo(path: PartitionPath): void {
+    this.#path = path
+    this.renew()
   }
 
   /** Makes the next reader list the directory, and read the checkpoints, again. */

@@ -11,7 +11,8 @@ import { claimOf, HeaderCheck, knownEpochs } from '../scan/header-check.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { MissingOffsets } from './losses/missing-offsets.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
-import { endOfSegmentAt } from '../scan/segment-end.ts'
+import { endOfSegmentAt, type SegmentEndOptions } from '../scan/segment-end.ts'
+import type { LogWalkOptions } from '../scan/log-walk.ts'
 import { onListing } from './live-partition.ts'
 
 /** How far the log of a replica reaches. */
@@ -53,24 +54,33 @@ const NO_EXTENT: ReplicaExtent = {
   end: 'damaged',
 }
 
-/** Reads the last batches of a replica. A log that cannot be opened counts as empty and damaged. */
-export function extentOf(partition: PartitionPath): ReplicaExtent {
+type Depth = LogWalkOptions['read']
+
+/**
+ * Reads the last batches of a replica. A log that cannot be opened counts as empty and damaged.
+ * @param read `headers` checks no checksum, and reads only the end of a segment that is not closed
+ */
+export function extentOf(partition: PartitionPath, read: Depth = 'checked'): ReplicaExtent {
   try {
-    return onListing(partition, readExtent, ({ end }) => (end === 'clean' ? undefined : end))
+    return onListing(
+      partition,
+      (listed) => readExtent(listed, read),
+      ({ end }) => (end === 'clean' ? undefined : end),
+    )
   } catch (error) {
     if (isDataError(error)) return NO_EXTENT
     throw error
   }
 }
 
-function readExtent(partition: PartitionPath): ReplicaExtent {
+function readExtent(partition: PartitionPath, read: Depth): ReplicaExtent {
   const context = readOnlyContext(partition.fs, partition.dir)
   const { fs, dir } = context
   const bases = segmentBases(fs, dir)
   if (bases.length === 0) return NO_EXTENT
   const state = rootStateOf(partition, 'last-read')
   const known = highest(0n, bases.at(-1), state?.recoveryPoint, state?.highWatermark)
-  const { last, end } = withoutFalseGap(tailOf(context, bases), known)
+  const { last, end } = withoutFalseGap(tailOf(context, bases, read), known)
   const logEndOffset = highest(0n, last?.nextOffset, bases.at(-1))
   const missing = known > logEndOffset ? new MissingOffsets(partition) : undefined
   const formerEndOffset = missing?.atEnd(logEndOffset, end !== 'clean')?.to ?? logEndOffset
@@ -104,10 +114,10 @@ function withoutFalseGap({ last, end }: Tail, knownEnd: bigint): Tail {
 }
 
 /** Goes back segment by segment until one has an intact batch. */
-function tailOf(context: SegmentContext, bases: readonly bigint[]): Tail {
+function tailOf(context: SegmentContext, bases: readonly bigint[], read: Depth): Tail {
   let end: Tail['end'] = 'clean'
   for (const base of bases.toReversed()) {
-    const tail = tailOfSegment(context, base, base === bases.at(-1))
+    const tail = tailOfSegment(context, base, { read, isLast: base === bases.at(-1) })
     if (end === 'clean') ({ end } = tail)
     if (tail.last !== undefined) return { last: tail.last, end }
   }
@@ -115,7 +125,7 @@ function tailOf(context: SegmentContext, bases: readonly bigint[]): Tail {
 }
 
 /** A batch with false offsets does not count, and a false leader epoch is corrected. */
-function tailOfSegment(context: SegmentContext, segment: bigint, isLast: boolean): Tail {
+function tailOfSegment(context: SegmentContext, segment: bigint, options: SegmentEndOptions): Tail {
   const headers = HeaderCheck.ofPartition(context.fs, context.dir)
   let last: Tail['last']
   let lastEnd = 0
@@ -140,7 +150,7 @@ function tailOfSegment(context: SegmentContext, segment: bigint, isLast: boolean
     }
   }
   try {
-    const { early } = endOfSegmentAt(context, segment, { read: 'checked', isLast, visit })
+    const { early } = endOfSegmentAt(context, segment, { ...options, visit })
     if (hasFalseHeader || early?.kind === 'damage') return { last, end: 'damaged' }
     return { last, end: early === undefined ? 'clean' : 'torn' }
   } finally {

@@ -1,4 +1,4 @@
-import { resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { groupBy } from '../../base/collections/group-by.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
@@ -218,6 +218,13 @@ export class Source implements TopicChoice {
   clusterOf(found: ResolvedPath): ClusterPaths | undefined {
     if (found.kind !== 'data-root') return undefined
     return this.clusters.find(({ roots }) => roots.some(({ dir }) => dir === found.dir))
+  }
+
+  /** The cluster among whose replicas a partition is chosen; undefined if it is taken as it is named. */
+  choosingCluster({ dir }: PartitionPath): ClusterPaths | undefined {
+    if (this.allReplicas || this.named.some((it) => it.kind === 'partition' && it.dir === dir))
+      return undefined
+    return this.clusters.find(({ roots }) => roots.some((each) => each.dir === dirname(dir)))
   }
 
   /** The ranked replicas of each chosen partition of {@link clusters}. It notes nothing. */

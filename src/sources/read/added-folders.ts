@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { performance } from '../../base/platform/timers.ts'
-import { isLivePartitionFolder, parsePartitionFolder } from '../../storage/index.ts'
+import { isLivePartitionFolder, parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
 import { type PartitionPath, partitionPath } from '../locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../locate/source.ts'
 import { folderSource, type RecordSource, type TopicChanges } from './record-source.ts'
@@ -12,15 +12,20 @@ const LISTING_MS = 1000
 
 /**
  * The chosen partitions that appear in the log directories of a source while it is followed. Of a
- * new partition with several replicas, the one that is found first is read.
+ * new partition with several replicas, reading begins in the one that is found first.
+ * @param read the sources that the reader has already
  */
-export function addedFolders(source: Source): TopicChanges {
+export function addedFolders(source: Source, read: readonly RecordSource[]): TopicChanges {
   const { fs, allReplicas } = source
   const keyOf = ({ dir, name }: Pick<PartitionPath, 'dir' | 'name'>): string =>
     allReplicas ? dir : name
   const roots = source.chosen.filter((found) => found.kind === 'data-root')
   const present = source.chosen.flatMap(partitionsAt).filter(({ hasLog }) => hasLog)
-  const known = new Set(present.map(keyOf))
+  const known = new Set(read.flatMap(({ folder }) => (folder ? keyOf(folder) : [])))
+  // What a deleted topic has left on a broker stays unread, but must not hide a new topic of its name.
+  const leftOver = new Map(
+    present.filter((it) => !known.has(keyOf(it))).map(({ dir }) => [dir, topicIdIn(fs, dir)]),
+  )
   let listedAtMs = performance.now()
 
   const addedIn = (root: (typeof roots)[number]): RecordSource[] =>
@@ -29,11 +34,12 @@ export function addedFolders(source: Source): TopicChanges {
       const folder = parsePartitionFolder(name)
       if (known.has(keyOf({ dir, name })) || folder === undefined || !source.chooses(folder))
         return []
+      if (leftOver.has(dir) && leftOver.get(dir) === topicIdIn(fs, dir)) return []
       const path = partitionPath(fs, dir, join(root.shown, name))
       // A broker creates the directory before its first segment.
       if (!path.hasLog) return []
       known.add(keyOf(path))
-      return folderSource(path)
+      return folderSource(path, { findCluster: () => source.choosingCluster(path) })
     })
 
   return {

@@ -7,7 +7,9 @@ import {
   type LivePartition,
   PartitionDeletedError,
 } from '../locate/live-partition.ts'
-import { sideFilesOf } from '../locate/resolve-path.ts'
+import type { FollowedReplicas } from '../locate/followed-replicas.ts'
+import { type PartitionPath, sideFilesOf } from '../locate/resolve-path.ts'
+import { knownEpochs } from '../scan/header-check.ts'
 import { logNamesIn } from '../scan/partition-listing.ts'
 import { FollowedBatches } from './followed-batches.ts'
 import type { Cut } from './pieces/cut.ts'
@@ -41,13 +43,17 @@ export type OpenPass = (listed: ListedPartition, from: Continuation | undefined)
  * the next offset, with a note on the records that are gone.
  *
  * A pass that follows also continues in new segments, after a truncation from the last batch that remains, and after the directory was
- * deleted when it is there again. Any other never returns to an earlier offset, and ends where the log ended when it began.
+ * deleted when it is there again. With the replicas of a cluster, it moves to another one when its own falls behind, is truncated or is
+ * deleted. Any other pass never returns to an earlier offset, and ends where the log ended when it began.
  */
 export class FolderPass implements SourcePass {
   readonly #partition: LivePartition
   readonly #open: OpenPass
   readonly #onRemoved: SourceSelection['onRemoved']
-  readonly #followed: FollowedBatches | undefined
+  #followed: FollowedBatches | undefined
+  readonly #replicas: FollowedReplicas | undefined
+  /** The replica that has the followed batches, until a pass over the next one has begun. */
+  #left: PartitionPath | undefined
   /** Undefined while there is nothing to read. */
   #current: { readonly listed: ListedPartition; readonly pass: ListedPass } | undefined
   /** Undefined before the first pass. */
@@ -65,7 +71,9 @@ export class FolderPass implements SourcePass {
     partition: LivePartition,
     open: OpenPass,
     { follow = false, onRemoved }: SourceSelection,
+    replicas?: FollowedReplicas,
   ) {
+    this.#replicas = replicas
     this.#onRemoved = onRemoved
     this.#partition = partition
     this.#open = open
@@ -90,6 +98,7 @@ export class FolderPass implements SourcePass {
 
   next(): ReadEvent | undefined {
     for (;;) {
+      if (this.#current === undefined) this.#moveIfBehind()
       if (this.#notes.length > 0 || this.#current === undefined) return this.#notes.shift()
       const { listed, pass } = this.#current
       let event: ReadEvent | undefined
@@ -118,8 +127,30 @@ export class FolderPass implements SourcePass {
         this.#partition.renew()
         this.#drop()
         this.#reopen()
-      } else if (!this.#isSaid(event)) return event
+      } else if (isEnd && !pass.isDone && this.#moveIfBehind()) continue
+      else if (!this.#isSaid(event)) return event
     }
+  }
+
+  /** Only a pass at its end asks, so its own replica has given all that it can. */
+  #moveIfBehind(): boolean {
+    if (this.#replicas?.isDue !== true || !this.#move('findAhead')) return false
+    this.#reopen()
+    return true
+  }
+
+  /** Returns whether the next listing is that of another replica. */
+  #move(find: 'findAhead' | 'findSubstitute'): boolean {
+    if (this.#replicas === undefined || this.#followed === undefined) return false
+    const { path } = this.#partition
+    const { lastEpoch: epoch, nextOffset: offset } = this.#followed
+    // A broker writes the id of a new topic after it has created the log.
+    this.#topicId ??= topicIdIn(path.fs, path.dir)
+    const other = this.#replicas[find]({ dir: path.dir, topicId: this.#topicId, epoch, offset })
+    if (other === undefined || other.dir === path.dir) return false
+    this.#left ??= path
+    this.#partition.moveTo(other)
+    return true
   }
 
   /** What keeps a range from being checked is met again when it is read. */
@@ -208,22 +239,26 @@ export class FolderPass implements SourcePass {
       } catch (error) {
         // A directory that is being deleted or created has no segment.
         const isGone = error instanceof NotAPartitionError && this.#nextOffset !== undefined
-        if (isGone || error instanceof PartitionDeletedError) return this.#noteGone(error.file)
-        if (listed === undefined || !this.#partition.mustRepeatAfter(listed, error)) throw error
+        if (isGone || error instanceof PartitionDeletedError) {
+          if (this.#isGone || !this.#move('findSubstitute')) return this.#noteGone(error.file)
+        } else if (listed === undefined || !this.#partition.mustRepeatAfter(listed, error))
+          throw error
       }
     }
   }
 
-  /** @returns false if the listing is outdated already */
+  /** @returns false if the listing is outdated already, or another replica takes its place */
   #begin(listed: ListedPartition, before: ListedPartition | undefined): boolean {
     const expected = this.#nextOffset
     const isOtherTopic = expected !== undefined && this.#isOtherTopic(listed)
     if (isOtherTopic && this.#followed === undefined) throw new PartitionDeletedError(listed)
-    const isNew = this.#isGone || isOtherTopic
+    const left = expected === undefined ? undefined : this.#left
+    const isNew = (this.#isGone && left === undefined) || isOtherTopic
+    const shared = left === undefined || isNew ? undefined : this.#followed?.sharedWith(listed)
     const wanted =
       expected === undefined
         ? undefined
-        : (this.#followed?.continuationIn(listed, isNew) ?? expected)
+        : (shared?.nextOffset ?? this.#followed?.continuationIn(listed, isNew) ?? expected)
     const endOffset = this.#endOffset
     const pass = this.#open(
       listed,
@@ -234,14 +269,26 @@ export class FolderPass implements SourcePass {
       return !this.#partition.mustRepeat(listed)
     }
     const { startOffset } = pass
+    const goesBack = startOffset < (this.#followed?.nextOffset ?? 0n)
+    if (goesBack && left === undefined && !isOtherTopic && this.#move('findSubstitute')) {
+      pass.close()
+      return false
+    }
     this.#current = { listed, pass }
     if (expected === undefined || isNew) {
       this.#endOffset = pass.endOffset
-      this.#topicId = isNew ? topicIdIn(listed.fs, listed.dir) : sideFilesOf(listed).topicId
+      this.#topicId = this.#followed
+        ? topicIdIn(listed.fs, listed.dir)
+        : sideFilesOf(listed).topicId
     }
-    if (isNew) this.#note(`${listed.dir} exists again; reading continues at offset ${startOffset}`)
+    const continues = `reading continues at offset ${startOffset}`
+    if (isNew && left !== undefined)
+      this.#note(`the topic ${listed.topic} was created again in ${listed.shown}; ${continues}`)
+    else if (isNew) this.#note(`${listed.dir} exists again; ${continues}`)
     else if (expected !== undefined) this.#noteChange({ before, listed }, expected, startOffset)
-    this.#followed?.beginAt(startOffset)
+    this.#followed = isOtherTopic ? new FollowedBatches() : (shared ?? this.#followed)
+    this.#followed?.beginAt(startOffset, this.#replicas && knownEpochs(listed.fs, listed.dir))
+    this.#left = undefined
     this.#nextOffset = startOffset
     this.#isGone = false
     if (this.#followed === undefined && startOffset < (expected ?? 0n)) this.#drop()
@@ -262,15 +309,22 @@ export class FolderPass implements SourcePass {
     startOffset: bigint,
   ): void {
     const continues = `reading continues at offset ${startOffset}`
+    const left = this.#left
     const isMoved = before !== undefined && before.dir !== listed.dir
-    if (isMoved) this.#note(`${before.shown} was moved to ${listed.shown}; ${continues}`)
+    if (left !== undefined)
+      this.#note(`the replica ${listed.shown} takes the place of ${left.shown}; ${continues}`)
+    else if (isMoved) this.#note(`${before.shown} was moved to ${listed.shown}; ${continues}`)
     const to = lowest(startOffset, this.#endOffset)
     if (from < to) this.#notes.push(deletedNote(listed, { from, to }))
     const { nextOffset = 0n, forgottenEnd = -1n } = this.#followed ?? {}
     const doubt =
       startOffset <= forgottenEnd ? ', but earlier records may have been replaced too' : ''
-    if (startOffset < nextOffset) this.#note(`${listed.name} was truncated; ${continues}${doubt}`)
-    else if (
+    if (startOffset < nextOffset) {
+      const change = left
+        ? `has diverged, and its records from offset ${startOffset} on are replaced`
+        : `was truncated; ${continues}`
+      this.#note(`${listed.name} ${change}${doubt}`)
+    } else if (
       before !== undefined &&
       !isMoved &&
       hasLostBytes(before, highest(from, startOffset), this.#endOffset)

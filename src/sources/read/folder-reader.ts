@@ -16,6 +16,8 @@ import {
   requireSegment,
 } from '../locate/live-partition.ts'
 import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
+import type { ClusterPaths } from '../locate/cluster-paths.ts'
+import { FollowedReplicas } from '../locate/followed-replicas.ts'
 import { unlisted } from '../scan/partition-listing.ts'
 import { doubtText } from '../outcomes/lost-marker.ts'
 import { mayBePart, type ReadPlace } from './committed-records.ts'
@@ -33,6 +35,8 @@ export interface FolderOptions {
   readonly segment?: bigint | undefined
   readonly joined?: JoinedPart | undefined
   readonly replicaHint?: ReplicaHint | undefined
+  /** The cluster in whose other replicas a pass that follows may continue. */
+  readonly findCluster?: (() => ClusterPaths | undefined) | undefined
 }
 
 /** Opens the passes over a partition directory. They share one listing for as long as it holds. */
@@ -63,7 +67,10 @@ export class FolderReader {
         ? this.#begin(listed, selection)
         : this.#continue(listed, selection, from)
     }
-    return new FolderPass(this.#live, open, selection)
+    const cluster = selection.follow === true ? this.#options.findCluster?.() : undefined
+    const isCommitted = selection.isolation === 'read_committed'
+    const replicas = cluster && new FollowedReplicas(cluster, this.#live.path, isCommitted)
+    return new FolderPass(this.#live, open, selection, replicas)
   }
 
   /** They end early if the log changes, and the search then takes the rest in one pass. */

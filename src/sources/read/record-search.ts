@@ -61,7 +61,7 @@ export class RecordSearch {
       this.#pieces = new Pieces({ ...workers, sources, endOffset, formOf: this.#formOf })
     }
     const mayGrow = this.#options.selection.follow === true && source.topics?.isSeveral === true
-    const changes = mayGrow && source.isList ? addedFolders(source) : undefined
+    const changes = mayGrow && source.isList ? addedFolders(source, sources) : undefined
     return this.open({ sources, changes, close: async () => this.#pieces?.close() })
   }
 

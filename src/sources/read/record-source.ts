@@ -3,8 +3,7 @@ import { hasLiveWriter, logFileName } from '../../storage/index.ts'
 import { logBytesOf, type PartitionPath } from '../locate/resolve-path.ts'
 import type { NamedLog, Source } from '../locate/source.ts'
 import type { PartitionName, SourcePass, SourceSelection } from './record-pass.ts'
-import type { ReplicaHint } from './loss-watch.ts'
-import { FolderReader } from './folder-reader.ts'
+import { type FolderOptions, FolderReader } from './folder-reader.ts'
 import type { ListedPartition } from '../locate/live-partition.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import type { JoinedLog } from '../locate/joined-log.ts'
@@ -91,26 +90,20 @@ export function wholeSourcesOf(source: Source): RecordSource[] {
 
 function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): RecordSource[] {
   const readerOf = memoized((log: JoinedLog) => new JoinedReader(log))
-  const replicaHint: ReplicaHint = (error) => source.replicaHint(error)
   return logs.map(({ partition, segment, joined }) =>
-    folderSource(
-      partition,
+    folderSource(partition, {
       segment,
-      replicaHint,
-      joined && { reader: readerOf(joined.log), file: joined.file },
-    ),
+      joined: joined && { reader: readerOf(joined.log), file: joined.file },
+      replicaHint: (error) => source.replicaHint(error),
+      findCluster: () => (segment === undefined ? source.choosingCluster(partition) : undefined),
+    }),
   )
 }
 
-/** @param segment base offset of the one segment to read */
-export function folderSource(
-  partition: PartitionPath,
-  segment?: bigint,
-  replicaHint?: ReplicaHint,
-  joined?: JoinedPart,
-): RecordSource {
+export function folderSource(partition: PartitionPath, options: FolderOptions = {}): RecordSource {
   const { fs, dir, root } = partition
-  const reader = new FolderReader(partition, { segment, replicaHint, joined })
+  const { segment, joined } = options
+  const reader = new FolderReader(partition, options)
   return {
     name: partition.name,
     topic: partition.topic,
@@ -119,7 +112,7 @@ export function folderSource(
     backwardStarts: (selection) => reader.backwardStarts(selection),
     isBeingWritten: () => hasLiveWriter(fs, dir, root),
     folder: partition,
-    onListing: (listed) => folderSource(listed, segment, replicaHint, joined),
+    onListing: (listed) => folderSource(listed, options),
     segment,
     joined,
     get sizeInBytes() {

@@ -76,7 +76,10 @@ export class ClusterView {
         copy.node?.nodeId !== target.node?.nodeId &&
         topicIdIn(copy.fs, copy.dir) === topic.topicId,
     )
-    const isrOf = isrMembership(topic.partitions.get(target.partition), replicas.map(extentOf))
+    const isrOf = isrMembership(
+      topic.partitions.get(target.partition),
+      replicas.map((each) => extentOf(each)),
+    )
     return (copy) => (replicas.includes(copy) ? isrOf(copy.node?.nodeId) : 'unknown')
   }
 }

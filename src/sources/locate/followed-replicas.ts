@@ -1,0 +1,143 @@
+import { join } from 'node:path'
+import { lowest } from '../../base/collections/highest.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { performance } from '../../base/platform/timers.ts'
+import { topicIdIn } from '../../storage/index.ts'
+import type { ClusterPaths } from './cluster-paths.ts'
+import { extentOf, type ReplicaExtent } from './replica-extent.ts'
+import { ranked } from './replicas.ts'
+import { type PartitionPath, rootStateOf } from './resolve-path.ts'
+
+/** The replicas are compared at this interval. A follower in good health copies a batch in far less time. */
+const COMPARE_MS = 1000
+/** Each broker writes its high watermarks every 5 s, and not at the same moment as the others. */
+const CHECKPOINT_LAG_MS = 10_000
+
+/** How far a log reaches. The epoch counts first, because a leader that was cut off may have the longest log. */
+export interface Reach {
+  readonly epoch: number
+  readonly offset: bigint
+}
+
+/** What a reader has read, and where. */
+export interface ReadSoFar extends Reach {
+  readonly dir: string
+  readonly topicId: string | undefined
+}
+
+interface SeenReplica extends ReplicaExtent {
+  readonly path: PartitionPath
+  readonly topicId: string | undefined
+}
+
+/** Tells a reader that follows one replica of a partition when to continue in another. */
+export class FollowedReplicas {
+  readonly #cluster: ClusterPaths
+  readonly #name: string
+  readonly #isCommitted: boolean
+  /** By directory. A log is read again only if its last segment has changed. */
+  readonly #seen = new Map<string, { readonly state: string; readonly replica: SeenReplica }>()
+  readonly #seenIds = new Set<string | undefined>()
+  /** The ids that were seen when the reader came to its topic. Any other is that of a newer topic. */
+  #formerIds: ReadonlySet<string | undefined> = new Set()
+  #topicId: string | undefined
+  #comparedAtMs = performance.now()
+  /** Where another replica was when it was first found ahead. */
+  #lead: (Reach & { readonly atMs: number }) | undefined
+
+  /** @param isCommitted the reader stops at the high watermark in the checkpoint */
+  constructor(cluster: ClusterPaths, { name, topic }: PartitionPath, isCommitted: boolean) {
+    this.#cluster = cluster
+    this.#name = name
+    this.#isCommitted = isCommitted
+    const found = cluster.replicas(topic).find((each) => each.name === name)
+    for (const { topicId } of found?.replicas ?? []) this.#seenIds.add(topicId)
+  }
+
+  get isDue(): boolean {
+    return performance.now() >= this.#comparedAtMs + COMPARE_MS
+  }
+
+  /** A replica that has stayed ahead of the reader's, or one of a newer topic. */
+  findAhead(read: ReadSoFar): PartitionPath | undefined {
+    const atMs = (this.#comparedAtMs = performance.now())
+    const reachOf = this.#isCommitted ? committedEndOf : logEndOf
+    const { own, best, newer } = this.#compare(read, reachOf)
+    const lead = this.#lead
+    this.#lead = undefined
+    if (newer !== undefined || best === undefined || own === undefined) return (newer ?? best)?.path
+    if (lead === undefined || !isAhead(lead, reachOf(own))) {
+      this.#lead = { ...reachOf(best), atMs }
+      return undefined
+    }
+    const mayLag = this.#isCommitted && lead.epoch === own.lastEpoch
+    if (!mayLag || atMs >= lead.atMs + CHECKPOINT_LAG_MS) return best.path
+    this.#lead = lead
+    return undefined
+  }
+
+  /** For a reader whose replica is gone or truncated: a better one, if that is not behind what was read. */
+  findSubstitute(read: ReadSoFar): PartitionPath | undefined {
+    const { best, newer } = this.#compare(read, logEndOf)
+    return (newer ?? best)?.path
+  }
+
+  #compare(
+    read: ReadSoFar,
+    reachOf: (replica: SeenReplica) => Reach,
+  ): Record<'own' | 'best' | 'newer', SeenReplica | undefined> {
+    if (read.topicId !== this.#topicId) this.#formerIds = new Set(this.#seenIds)
+    this.#topicId = read.topicId
+    const all = this.#cluster
+      .placesOf(this.#name)
+      .flatMap((path) => ifReadable(() => this.#replicaAt(path)) ?? [])
+    const isSame = ({ topicId }: SeenReplica): boolean =>
+      topicId === undefined || topicId === (read.topicId ?? topicId)
+    const own = all.find((each) => each.path.dir === read.dir && isSame(each))
+    const ahead = all.filter(
+      (each) =>
+        isSame(each) &&
+        !isAhead(read, logEndOf(each)) &&
+        (own === undefined || isAhead(reachOf(each), reachOf(own))),
+    )
+    const [best] = ranked(ahead, [
+      // Retention may have removed the next records from some of them.
+      (each) => each.logStartOffset <= read.offset,
+      (each) => each.lastEpoch,
+      (each) => reachOf(each).offset,
+    ])
+    const [newer] = ranked(
+      all.filter((each) => !isSame(each) && !this.#formerIds.has(each.topicId)),
+      [(each) => each.lastTimestamp],
+    )
+    return { own, best, newer }
+  }
+
+  #replicaAt(path: PartitionPath): SeenReplica | undefined {
+    const { fs, dir, logNames } = path
+    const last = logNames.at(-1)
+    const stat = last === undefined ? undefined : fs.stat(join(dir, last))
+    if (stat === undefined) return undefined
+    // The checkpoint is read before the log, so that it is never the newer one.
+    const highWatermark = rootStateOf(path)?.highWatermark
+    const state = [logNames[0], last, stat.inode, stat.size, stat.mtimeMs, highWatermark].join()
+    const seen = this.#seen.get(dir)
+    if (seen?.state === state) return seen.replica
+    const replica = { path, topicId: topicIdIn(fs, dir), ...extentOf(path, 'headers') }
+    this.#seen.set(dir, { state, replica })
+    this.#seenIds.add(replica.topicId)
+    return replica
+  }
+}
+
+function logEndOf({ lastEpoch, logEndOffset }: ReplicaExtent): Reach {
+  return { epoch: lastEpoch, offset: logEndOffset }
+}
+
+function committedEndOf({ lastEpoch, logEndOffset, highWatermark }: ReplicaExtent): Reach {
+  return { epoch: lastEpoch, offset: lowest(logEndOffset, highWatermark) }
+}
+
+function isAhead(a: Reach, b: Reach): boolean {
+  return a.epoch === b.epoch ? a.offset > b.offset : a.epoch > b.epoch
+}
