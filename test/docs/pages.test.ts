@@ -75,7 +75,7 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   expect(commands.length).toBeGreaterThan(0)
   const folder = WITH_EXAMPLE_DATA.includes(page) ? exampleFolder() : new PageFolder()
   if (page === 'docs/library.md')
-    for (const name of ['ledger', 'outbox'])
+    for (const name of ['ledger', 'withdraw', 'outbox'])
       symlinkSync(
         await bundledScript(`docs/examples/${name}.ts`),
         join(folder.folder, `${name}.mjs`),

@@ -25,6 +25,7 @@ import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { warn } from '../../base/platform/warn.ts'
 import type { TruncateGoal } from '../repair/truncate.ts'
 import type {
+  AppendLogOptions,
   DeleteRecordsOptions,
   OpenLogOptions,
   ReadLogOptions,
@@ -69,6 +70,8 @@ const TIME: OptionType = {
   expected: `a valid Date, ${INTEGER.expected}`,
   accepts: (value) => INTEGER.accepts(types.isDate(value) ? value.getTime() : value),
 }
+
+const APPEND_TYPES: OptionTypes<AppendLogOptions> = { expectedOffset: INTEGER }
 
 const READ_TYPES: OptionTypes<ReadLogOptions> = {
   offset: INTEGER,
@@ -132,17 +135,33 @@ export function newStartOf(options: DeleteRecordsOptions): bigint {
   return integerOf(options.beforeOffset, 'the option beforeOffset')
 }
 
-/** Refuses records and options after the first argument of `append`, but not what a caller of callbacks passes. */
-export function refuseFurther(first: unknown, further: readonly unknown[]): void {
+/**
+ * The condition among the arguments of `append` after the first. Records and other options are
+ * refused there, but not what a caller of callbacks passes.
+ */
+export function expectedOffsetOf(first: unknown, further: readonly unknown[]): bigint | undefined {
   const [second, third] = further
-  if (typeof second === 'number' || types.isMap(third) || types.isSet(third)) return
-  if (!further.some((each) => wouldBeDropped(each, first))) return
-  throw new InvalidArgumentError(`append takes one argument, but it got ${further.length + 1}`, {
-    hint: 'pass several records as an array, and options to openLog',
-  })
+  if (typeof second === 'number' || types.isMap(third) || types.isSet(third)) return undefined
+  const hasOptions = isPlain(second) && 'expectedOffset' in second
+  if (further.slice(Number(hasOptions)).some((each) => wouldBeDropped(each, first))) {
+    throw new InvalidArgumentError(
+      'append takes nothing after its first argument but { expectedOffset }',
+      {
+        hint: 'pass several records as an array, and other options to openLog',
+      },
+    )
+  }
+  if (!hasOptions) return undefined
+  const { expectedOffset } = checkedOptions<AppendLogOptions>(second, 'append', APPEND_TYPES)
+  if (expectedOffset === undefined) return undefined
+  if (expectedOffset < 0)
+    throw wrongArgument('the option expectedOffset', 'at least 0', expectedOffset)
+  return BigInt(expectedOffset)
 }
 
 function wouldBeDropped(argument: unknown, first: unknown): boolean {
+  // An offset without its name is meant as a condition.
+  if (typeof argument === 'bigint') return true
   if (typeof argument !== 'object' || argument === null) return false
   if (Array.isArray(argument)) return true
   const prototype: unknown = Object.getPrototypeOf(argument)

@@ -3,7 +3,7 @@ import { damageNotes } from '../../sources/locate/damage-notes.ts'
 import { notesOnPartition } from '../../sources/locate/passed-over-note.ts'
 import { partitionPath } from '../../sources/locate/resolve-path.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
-import { goalOf, integerOf, newStartOf, refuseFurther, settingsOf } from './arguments.ts'
+import { expectedOffsetOf, goalOf, integerOf, newStartOf, settingsOf } from './arguments.ts'
 import { forOpening } from './hints.ts'
 import { RecordIterator } from './iterator.ts'
 import { LogReader, type ReadLog } from './reader.ts'
@@ -78,8 +78,8 @@ class OpenRecordLog implements RecordLog {
   ): Promise<AppendedOffsets> {
     const list = (Array.isArray(records) ? records : [records]) as readonly RecordToAppend[]
     return new Promise((resolve, reject) => {
-      if (further.length > 0) refuseFurther(records, further)
-      this.#writer().append(list, resolve, reject)
+      const expectedOffset = further.length > 0 ? expectedOffsetOf(records, further) : undefined
+      this.#writer().append(list, expectedOffset, resolve, reject)
     })
   }
 

@@ -58,6 +58,11 @@ export interface StoredRecord {
   readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[]
 }
 
+export interface AppendLogOptions {
+  /** The offset that the first record must get. Earlier calls count even if they have not finished. */
+  readonly expectedOffset?: bigint | number | undefined
+}
+
 export interface AppendedOffsets {
   readonly firstOffset: bigint
   /** It is included. For an empty list it is one below `firstOffset`. */
@@ -106,6 +111,11 @@ export interface RecordLog extends AsyncDisposable {
    * fit `max.message.bytes`, they are one batch, which survives a crash whole or not at all.
    */
   append(records: RecordToAppend | readonly RecordToAppend[]): Promise<AppendedOffsets>
+  /** Appends on a condition. If that does not hold, it rejects with OffsetConflictError and writes nothing. */
+  append(
+    records: RecordToAppend | readonly RecordToAppend[],
+    options: AppendLogOptions | undefined,
+  ): Promise<AppendedOffsets>
   /**
    * Yields records in offset order, without transaction markers. At damage it rejects after the
    * records before it, and for lost offsets after the last record.

@@ -1,4 +1,9 @@
-import { KafkatsError, LogClosedError, StorageIoError } from '../../base/errors.ts'
+import {
+  KafkatsError,
+  LogClosedError,
+  OffsetConflictError,
+  StorageIoError,
+} from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { clearTimeout, nextTick, setTimeout } from '../../base/platform/timers.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
@@ -24,10 +29,14 @@ import { Checkpointer } from './checkpointer.ts'
 import { ensureDeletable, deleteSegmentsBelow } from './deletion.ts'
 
 interface AppendCall extends EncodedCall {
+  readonly expectedOffset: bigint | undefined
   readonly resolve: (offsets: AppendedOffsets) => void
   readonly reject: (error: unknown) => void
-  /** It is set once the batches are written. */
-  offsets: AppendedOffsets | undefined
+  /**
+   * It is set at the call's turn, and delivered after the sync. So the caller of a conflict can read
+   * the records that came first, and learns of their failure instead if they are not stored.
+   */
+  result: AppendedOffsets | OffsetConflictError | undefined
 }
 
 /** Appends that follow each other and share a write and a sync, or other work that never rejects. */
@@ -117,11 +126,12 @@ export class LogWriter {
   /** Throws for a record that cannot be encoded. Every other outcome goes to one of the functions. */
   append(
     records: readonly RecordToAppend[],
+    expectedOffset: bigint | undefined,
     resolve: AppendCall['resolve'],
     reject: AppendCall['reject'],
   ): void {
     const { batches, trustsRecords } = this.#encoder.encode(records)
-    const call = { batches, trustsRecords, resolve, reject, offsets: undefined }
+    const call = { batches, trustsRecords, expectedOffset, resolve, reject, result: undefined }
     const last = this.#jobs.at(-1)
     if (Array.isArray(last)) last.push(call)
     else this.#enqueue([call])
@@ -253,7 +263,7 @@ export class LogWriter {
       this.ensureSound()
       const prepared = this.#prepare(bytes)
       if (prepared !== undefined) await prepared
-      this.#write(calls)
+      this.#writeInTurn(calls)
       if (this.#jobs.length === 0) this.#encoder.reuseMemory()
       if (log.pending !== undefined) await this.#settle()
       if (this.#settings.sync) await this.#sync()
@@ -272,7 +282,10 @@ export class LogWriter {
     if (behind !== undefined) await behind
     if (this.#activeSegment !== segment && this.#settings.cleanupIntervalMs === undefined)
       await this.#cleanUp()
-    for (const { offsets, resolve } of calls) if (offsets !== undefined) resolve(offsets)
+    for (const { result, resolve, reject } of calls) {
+      if (result instanceof OffsetConflictError) reject(result)
+      else if (result !== undefined) resolve(result)
+    }
   }
 
   /** Lets other threads sync what a roll or the first batch of an epoch has to wait for. */
@@ -280,6 +293,30 @@ export class LogWriter {
     return this.log
       .prepareAppend({ bytes, leaderEpoch: this.#leaderEpoch, isWanted: () => true })
       ?.then(() => this.#settle())
+  }
+
+  /** The log may refuse any call, so a condition is checked only after all earlier calls are written. */
+  #writeInTurn(calls: readonly AppendCall[]): void {
+    let start = 0
+    for (let at = 0; at < calls.length; at++) {
+      const call = calls[at] as AppendCall
+      const { expectedOffset } = call
+      if (expectedOffset === undefined) continue
+      if (start < at) this.#write(calls.slice(start, at))
+      const { dir, logEndOffset } = this.log
+      start = expectedOffset === logEndOffset ? at : at + 1
+      if (start === at) continue
+      call.result = new OffsetConflictError(
+        `the append expects offset ${expectedOffset}, but the log ends at ${logEndOffset}`,
+        {
+          file: dir,
+          offset: expectedOffset,
+          logEndOffset,
+          hint: 'read what has changed, and decide again',
+        },
+      )
+    }
+    if (start < calls.length) this.#write(start === 0 ? calls : calls.slice(start))
   }
 
   /** Gives the calls their offsets, rejects those that the log refuses, and throws for a failure. */
@@ -306,7 +343,7 @@ export class LogWriter {
       }
       const firstOffset = lastOffset + 1n
       lastOffset = outcome?.info.lastOffset ?? lastOffset
-      call.offsets = { firstOffset, lastOffset }
+      call.result = { firstOffset, lastOffset }
     }
   }
 
