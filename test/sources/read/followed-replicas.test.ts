@@ -5,6 +5,7 @@ import { randomUuid } from '../../../src/base/bytes/uuid.ts'
 import { performance } from '../../../src/base/platform/timers.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Source, type SourceOptions } from '../../../src/sources/locate/source.ts'
+import { TopicSelection } from '../../../src/sources/locate/topic-selection.ts'
 import { addedFolders } from '../../../src/sources/read/added-folders.ts'
 import { consume } from '../../../src/sources/read/consume.ts'
 import { mergedSource } from '../../../src/sources/read/merge.ts'
@@ -19,8 +20,10 @@ import {
   FIRST_TIME,
   type NumberedBatch,
   numberedBatch,
+  writeNumberedLog,
 } from '../../support/folders/numbered-log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { threeNodes } from '../../support/folders/three-nodes.ts'
 import { followWith, put } from '../../support/follower.ts'
 import { clusterOf } from '../../support/kafka/test-cluster.ts'
 
@@ -58,7 +61,6 @@ function threeBrokers() {
     work: (log: Log) => void,
     { name = 't-0', topicId = firstId } = {},
   ): void {
-    // A log outside a log directory leaves the checkpoints alone.
     const log = Log.open(dirOf(id, name))
     work(log)
     log.close()
@@ -321,6 +323,17 @@ describe('a topic that is created again', () => {
     expect(notes).toEqual([
       'the topic t was created again in b2/t-0; reading continues at offset 0',
     ])
+  })
+
+  it('is found although the old one was left out from the start', async () => {
+    const nodes = threeNodes()
+    const topics = await TopicSelection.of(['gone|forked'])
+    const source = new Source(diskFileSystem, [nodes], { topics })
+    const changes = addedFolders(source, sourcesOf(source))
+    const dir = writeNumberedLog(join(nodes, 'node-2', 'gone-0'), [[{ at: 0, times: [0] }]])
+    const metadata = { version: 0, topicId: randomUuid() }
+    writePartitionMetadata(diskFileSystem, join(dir, PARTITION_METADATA_NAME), metadata)
+    await expect.poll(() => changes.added().map(({ folder }) => folder?.dir)).toEqual([dir])
   })
 
   it('is not left for the longer log of the old one', async () => {
