@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { randomUuid } from '../../src/base/bytes/uuid.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { exportRecords, readRecords } from '../../src/operations/index.ts'
+import { startBroker } from '../../src/server/index.ts'
 import {
   diskFileSystem,
   logFileName,
@@ -86,6 +87,14 @@ describe.each([
     const { result } = await withPieces(50, 'ahead', read)
     expect([result.exitStatus, result.stderr]).toEqual([1, expect.stringContaining(REPLACED)])
     expect(result.stdout).not.toMatch(/\bw\d\b/)
+  })
+
+  it('fails a restore', async () => {
+    const broker = await startBroker()
+    onTestFinished(() => broker.close())
+    const { root } = changedAt(partition)
+    const run = await runLine(`restore ${shellQuoted(root)} -b ${broker.bootstrapServers.join()}`)
+    expect([run.exitStatus, run.stderr]).toEqual([1, expect.stringContaining(REPLACED)])
   })
 
   it('rejects readRecords()', async () => {

@@ -25,7 +25,7 @@ import {
   requireOnDisk,
 } from '../../../sources/locate/losses/parts.ts'
 import type { NodePaths } from '../../../sources/locate/nodes.ts'
-import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
+import { type PartitionPath, withTopicId } from '../../../sources/locate/resolve-path.ts'
 import { notedNodeOf, partitionsAt, requireChosen, Source } from '../../../sources/locate/source.ts'
 import { absentLogs } from './source-damage.ts'
 
@@ -239,7 +239,7 @@ function chosenPartitions(source: Source, isWanted: (topic: string) => boolean):
       })
     }
   }
-  return chosen
+  return chosen.map(withTopicId)
 }
 
 function onlyTopicId(partitions: readonly PartitionPath[]): string | undefined {
