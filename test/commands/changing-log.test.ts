@@ -292,9 +292,19 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
             return [
               `status ${run.exitStatus}: ${(run.stderr || run.stdout).replaceAll(home, '').slice(0, 600)}`,
             ]
-          return offsetsOf === undefined
-            ? []
-            : faultsOf(await offsetsOf(run, out), run.stderr, change, selects)
+          if (offsetsOf === undefined) return []
+          const offsets = await offsetsOf(run, out)
+          // Records that are appended before the log end is read make the last ones begin later.
+          const isFull =
+            `${words} `.includes(`--last ${offsets.length} `) &&
+            !RECORDS.some(({ offset }) => offset === offsets.at(-1))
+          const from = isFull ? (offsets[0] ?? 0) : 0
+          return faultsOf(
+            offsets,
+            run.stderr,
+            change,
+            (it) => it.offset >= from && selects?.(it) !== false,
+          )
         }
       })
     },
