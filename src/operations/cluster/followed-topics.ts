@@ -91,7 +91,9 @@ export class FollowedTopics {
       if (isResting()) return undefined
       if (pass === undefined) return begin().then(next)
       const event = pass.next()
-      return event instanceof Promise ? event.catch((error) => (rest(error), next())) : event
+      return event instanceof Promise
+        ? event.catch((error: unknown) => (rest(error), next()))
+        : event
     }
     await begin()
     return {
