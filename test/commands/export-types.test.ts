@@ -7,7 +7,7 @@ import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { SAMPLE_RECORDS } from '../../src/formats/export/parquet-passes.ts'
+import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 

@@ -1,6 +1,8 @@
 import type { DecodingOptions } from '../decode/decoding.ts'
 import type { ColumnKind, ParquetOptions } from './parquet.ts'
 
+export type ColumnKinds = Pick<ParquetOptions, 'key' | 'value' | 'mayKeysBeBytes'>
+
 /** What keys and values are in Parquet: as given, or else typed columns where there is a decoder. */
 export function columnKindsOf(
   { keyDecoder, valueDecoder }: DecodingOptions,

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer'
+import { InvalidInputError } from '../../base/errors.ts'
 import { LETTER_N } from '../../base/text/json-scan.ts'
 import {
   anyColumnTest,
@@ -55,6 +56,28 @@ export function typeWith(known: ColumnType, decoded: unknown): ColumnType {
     : unifiedType(known, typeOfValue(decoded))
 }
 
+/** Returns a test of whether a guessed type takes what a decoder has returned. It looks at the type of each schema once. */
+export function guessTest(guess: ColumnType): (decoded: unknown) => boolean {
+  const fitting = new WeakSet<ColumnType>()
+  return (decoded) => {
+    const type = decoded instanceof TypedValue ? decoded.type : undefined
+    if (type !== undefined && fitting.has(type)) return true
+    if (typeWith(guess, decoded) !== guess) return false
+    if (type !== undefined && !hasVariable(type)) fitting.add(type)
+    return true
+  }
+}
+
+export function otherTypeError({ offset }: RecordView, part: Part): InvalidInputError {
+  return new InvalidInputError(
+    `the ${part} at offset ${offset} has a type that an earlier pass over the records did not find`,
+    {
+      offset: BigInt(offset),
+      hint: 'the log or the result of the decoder has changed meanwhile; run the export again',
+    },
+  )
+}
+
 /** The types that take a record's key or value too. */
 export function typesWith(known: DecodedTypes, view: RecordView, part: Part): DecodedTypes {
   if (view.context.isControl) return known
@@ -76,7 +99,7 @@ export function typesWithStoredKey(known: DecodedTypes, view: RecordView): Decod
 }
 
 /** Whether the values of a schema can differ in their types. */
-export const hasVariable = anyColumnTest(({ isVariable }) => isVariable === true)
+const hasVariable = anyColumnTest(({ isVariable }) => isVariable === true)
 
 /** The type of a value's schema, with room for the digits that the schema leaves open. */
 function widened(type: ColumnType, value: unknown): ColumnType {

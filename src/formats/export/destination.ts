@@ -5,9 +5,11 @@ import type { RecordSource } from '../../sources/read/record-source.ts'
 import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import type { OutputFile, OutputPath } from '../output/output-path.ts'
 import { PartialFile } from '../output/partial-file.ts'
-import { csvHeader, type CsvOptions, type Delimiter } from './csv.ts'
-import { exportParquet } from './parquet-passes.ts'
-import type { ParquetOptions } from './parquet.ts'
+import { columnNotes } from './column-notes.ts'
+import type { Delimiter } from './csv-cells.ts'
+import { csvHeader, type CsvOptions } from './csv.ts'
+import { exportTyped, type TableOutput } from './type-passes.ts'
+import { type ParquetOptions, parquetWriter } from './parquet.ts'
 import { ExportedRows } from './exported-rows.ts'
 import { resumedSources } from './resume.ts'
 import { writerFor } from './text-writers.ts'
@@ -112,9 +114,11 @@ export async function exportToFile(
     writtenBytes += bytes.length
     return true
   }
+  // A pipe cannot take anything back.
+  const restart = file instanceof PartialFile ? () => file.cut(0) : undefined
   try {
     const { partitions, isComplete, uncommittedRecords } = await (format === 'parquet'
-      ? exportParquet(sources, file, options)
+      ? exportParquet(sources, { write, restart }, options)
       : exportText(sources, file, { ...options, format, write, gzip }).finally(() =>
           gzip?.finish(),
         ))
@@ -159,6 +163,24 @@ export async function exportToStream(
   if (format === 'parquet') throw new InvalidArgumentError('--format parquet needs --output FILE')
   const writer = writerFor(format, options)
   return exportRecords(sources, { ...options, writer })
+}
+
+function exportParquet(
+  sources: readonly RecordSource[],
+  output: TableOutput,
+  options: ExportFileOptions,
+): Promise<ExportOutcome> {
+  const { parquet, isLabelled } = options
+  return exportTyped(sources, output, options, {
+    kinds: parquet,
+    notesOf: columnNotes,
+    writerFor: (types) =>
+      parquetWriter(
+        isLabelled,
+        types.hasBinaryKeys ? { ...parquet, key: 'bytes' } : parquet,
+        types,
+      ),
+  })
 }
 
 async function exportText(

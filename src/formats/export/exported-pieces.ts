@@ -2,7 +2,7 @@ import { giveUp } from '../../sources/read/pieces/job.ts'
 import type { MakeOutput } from '../../sources/read/pieces/maker.ts'
 import { GzipBody } from '../output/gzip-output.ts'
 import { type ParquetJob, parquetWriter } from './parquet.ts'
-import { type TypesJob, typesWithRecord } from './parquet-passes.ts'
+import { type TypesJob, typesWithRecord } from './type-passes.ts'
 import type { ExportWriter } from './row.ts'
 import { type ExportFacts, type ExportJob, exportRecords } from './run.ts'
 import { type TextJob, writerFor } from './text-writers.ts'
@@ -51,6 +51,6 @@ async function writerOf({ writer, isLabelled }: ExportJob): Promise<ExportWriter
     flush: nothing,
     end: nothing,
     add: (view) =>
-      typesWithRecord(job.types, view, job.options) === job.types ? undefined : giveUp(),
+      typesWithRecord(job.types, view, job.kinds) === job.types ? undefined : giveUp(),
   }
 }

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
 import { decodeBytes } from '../encoding.ts'
-import type { Delimiter } from './csv.ts'
+import type { Delimiter } from './csv-cells.ts'
 import type { Part } from './decoded-types.ts'
 
 /** A record as a file has it. What serves to compare it is undefined for a very large one. */

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import { ByteRange, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
-import { type DecodedTypes, isUndecoded, NO_TYPES } from './decoded-types.ts'
+import { type DecodedTypes, isUndecoded, NO_TYPES, otherTypeError } from './decoded-types.ts'
 import { writeDescription } from './description.ts'
 import { timestampElement } from './leaf-types.ts'
 import type { LeafColumn } from './parquet-column.ts'
@@ -367,16 +367,6 @@ class TableColumns {
       add: add.bind(undefined, column),
     }
   }
-}
-
-function otherTypeError({ offset }: RecordView, part: Part): InvalidInputError {
-  return new InvalidInputError(
-    `the ${part} at offset ${offset} has a type that an earlier pass over the records did not find`,
-    {
-      offset: BigInt(offset),
-      hint: 'the log or the result of the decoder has changed meanwhile; run the export again',
-    },
-  )
 }
 
 /** Throws InvalidInputError for bytes that could not be decoded. */

@@ -5,7 +5,7 @@ import { type ColumnType, type RecordType, TypedValue } from '../decode/column-t
 import { ABSENT, JsonMembers } from '../decode/json-members.ts'
 import { JsonValue, TypedJson } from '../decode/json-text.ts'
 import { type ColumnLoop, findColumnLoop, type LoopField } from './column-loop.ts'
-import { hasVariable, typeWith } from './decoded-types.ts'
+import { guessTest } from './decoded-types.ts'
 import { type LeafType, leafType } from './leaf-types.ts'
 import type { LeafColumn } from './parquet-column.ts'
 import { type Conversion, findConversion } from './time-conversion.ts'
@@ -37,10 +37,7 @@ export class TypedColumn {
   readonly #type: ColumnType
   /** By the type of a schema; null if its values need none. */
   readonly #conversions = new WeakMap<ColumnType, Conversion | null>()
-  /** The type, if it is that of the first values only. */
-  readonly #guess: ColumnType | undefined
-  /** The types of the schemas that are known to fit it. */
-  readonly #fitting = new Set<ColumnType>()
+  readonly #fits: (decoded: unknown) => boolean
   readonly #loopFields: LoopField[] = []
   #loop: ColumnLoop | undefined
   #hasJson = false
@@ -53,7 +50,7 @@ export class TypedColumn {
   ) {
     this.#newLeaf = newLeaf
     this.#type = type
-    this.#guess = isGuess ? type : undefined
+    this.#fits = isGuess ? guessTest(type) : () => true
     this.#root = this.#field(name, type, [])
   }
 
@@ -82,14 +79,6 @@ export class TypedColumn {
     if (convert === undefined)
       this.#conversions.set(type, (convert = findConversion(type, this.#type) ?? null))
     return convert
-  }
-
-  #fits(decoded: unknown): boolean {
-    const type = decoded instanceof TypedJson ? decoded.type : undefined
-    if (this.#guess === undefined || (type !== undefined && this.#fitting.has(type))) return true
-    if (typeWith(this.#guess, decoded) !== this.#guess) return false
-    if (type !== undefined && !hasVariable(type)) this.#fitting.add(type)
-    return true
   }
 
   #addInLoop(json: JsonValue | undefined, isTyped = false): boolean {

@@ -1,5 +1,5 @@
 /**
- * A Parquet file has its types from its beginning, but those of decoded columns follow from all records. So an export takes them from
+ * A table has its columns and their types from its beginning, but those of decoded columns follow from all records. So an export takes them from
  * the first records, and writes the file on that guess. If a later record does not fit, the pass only learns types from there on, and
  * one more pass writes the file again. However often the types change, only the first records are read more than twice, unless
  * a unit of time changes.
@@ -9,6 +9,7 @@ import { isDamage } from '../../sources/read/damage.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
+import type { ColumnType } from '../decode/column-type.ts'
 import {
   type DecodedTypes,
   NO_TYPES,
@@ -16,9 +17,7 @@ import {
   typesWith,
   typesWithStoredKey,
 } from './decoded-types.ts'
-import type { OutputFile } from '../output/output-path.ts'
-import { PartialFile } from '../output/partial-file.ts'
-import { type ParquetJob, type ParquetOptions, parquetWriter } from './parquet.ts'
+import type { ColumnKinds } from './column-kinds.ts'
 import type { ExportWriter, WriterPieces } from './row.ts'
 import {
   type ExportOptions,
@@ -29,51 +28,59 @@ import {
 import { partitionNameOf } from './partition-name.ts'
 import { SelectionEnds } from './selection-ends.ts'
 import { convertsTimeUnit } from './time-conversion.ts'
-import { columnNotes } from './column-notes.ts'
 
 /** The guess rests on so many records, or on fewer large ones. */
 export const SAMPLE_RECORDS = 5000
 const SAMPLE_BYTES = 8 * 1024 * 1024
 const NOTHING = Buffer.alloc(0)
 
-/** Writes the records to an empty file. Throws what {@link exportRecords} throws. */
-export async function exportParquet(
-  sources: readonly RecordSource[],
-  file: OutputFile,
-  options: ExportSelection & { readonly parquet: ParquetOptions },
-): Promise<ExportOutcome> {
-  const { parquet, isLabelled, onNote } = options
-  const writerFor = (types: DecodedTypes): Promise<ExportWriter> =>
-    parquetWriter(isLabelled, types.hasBinaryKeys ? { ...parquet, key: 'bytes' } : parquet, types)
-  const write = async (bytes: Uint8Array): Promise<boolean> => {
-    await file.write(bytes)
-    return true
-  }
-  const parts = decodedParts(parquet)
-  if (parts.length === 0 && !parquet.mayKeysBeBytes)
-    return exportRecords(sources, { ...options, write, writer: await writerFor(NO_TYPES) })
+/** A format whose columns follow from the types of decoded keys and values. */
+export interface TypedFormat {
+  readonly kinds: ColumnKinds
+  /** The writer throws InvalidInputError for a record that does not fit. */
+  readonly writerFor: (types: DecodedTypes) => ExportWriter | Promise<ExportWriter>
+  readonly notesOf: (type: ColumnType, part: Part) => readonly string[]
+}
 
-  // A pipe cannot take a wrong guess back, so it gets only the last pass.
-  const canRewrite = file instanceof PartialFile
+export interface TableOutput extends Pick<ExportOptions, 'write' | 'gzip'> {
+  /** Takes back all that was written. An output that cannot do so gets only the last pass. */
+  readonly restart?: (() => void) | undefined
+}
+
+/** Writes the records to an empty output. Throws what {@link exportRecords} throws. */
+export async function exportTyped(
+  sources: readonly RecordSource[],
+  { restart, ...output }: TableOutput,
+  options: ExportSelection,
+  { kinds, writerFor, notesOf }: TypedFormat,
+): Promise<ExportOutcome> {
+  const { onNote } = options
+  const parts = decodedParts(kinds)
+  if (parts.length === 0 && !kinds.mayKeysBeBytes)
+    return exportRecords(sources, { ...options, ...output, writer: await writerFor(NO_TYPES) })
+
   const ends = new SelectionEnds(options.selection.endOffset)
   const searched = sources.map((source) => ends.forTypes(source))
-  let pass = new TypePass(parquet, NO_TYPES)
+  let pass = new TypePass(kinds, NO_TYPES)
   // The guess that keys are text needs no sample.
   if (parts.length > 0) await pass.read(searched, { ...options, write: () => false })
   const writeOnGuess = async (): Promise<void> => {
     const { types, shownBytes } = pass
-    pass = new TypePass(parquet, types, await writerFor({ ...types, isGuess: true }))
+    pass = new TypePass(kinds, types, await writerFor({ ...types, isGuess: true }))
     const onProgress = (bytes: number): void => options.onProgress?.(Math.max(bytes, shownBytes))
-    await pass.read(searched, { ...options, write: canRewrite ? write : () => true, onProgress })
+    await pass.read(searched, {
+      ...options,
+      ...(restart ? output : { write: () => true }),
+      onProgress,
+    })
   }
   if (parts.length === 0 || pass.isSampleFull) await writeOnGuess()
   // A time that came before the finer unit may overflow it, as the year 9999 does in nanoseconds.
   if (!pass.hasWritten && parts.some((part) => convertsTimeUnit(pass.types[part]))) {
-    if (canRewrite) file.cut(0)
+    restart?.()
     await writeOnGuess()
   }
-  for (const part of parts)
-    for (const note of columnNotes(pass.types[part], part)) onNote(note, false)
+  for (const part of parts) for (const note of notesOf(pass.types[part], part)) onNote(note, false)
   if (pass.types.hasBinaryKeys)
     onNote(
       'some keys are not UTF-8, so the column key holds bytes; --key-decoder decodes them',
@@ -81,15 +88,15 @@ export async function exportParquet(
     )
   // Decoding comes before filters and limits, so a note may be about a record behind the last selected one, where the last pass ends.
   const mayHaveSeenMore = ends.hasFault || (pass.hasHarmlessNotes && isNarrowed(options))
-  if (canRewrite && pass.hasWritten && !mayHaveSeenMore) return pass.finish(onNote)
+  if (restart && pass.hasWritten && !mayHaveSeenMore) return pass.finish(onNote)
 
-  if (canRewrite) file.cut(0)
+  restart?.()
   const told = new Set<string>()
   const outcome = await exportRecords(
     sources.map((source) => pass.bounded(ends.forLastPass(source))),
     {
       ...options,
-      write,
+      ...output,
       writer: await writerFor(pass.types),
       onProgress: (doneBytes) => options.onProgress?.(pass.progressWith(doneBytes)),
       onNote: (text, isDamage) => {
@@ -106,24 +113,26 @@ export async function exportParquet(
   return outcome
 }
 
-function decodedParts(parquet: ParquetOptions): readonly Part[] {
-  return (['key', 'value'] as const).filter((part) => parquet[part] === 'decoded')
+function decodedParts(kinds: ColumnKinds): readonly Part[] {
+  return (['key', 'value'] as const).filter((part) => kinds[part] === 'decoded')
 }
 
 /** The job of a worker that writes nothing, and only confirms that the records of a piece have these types. */
-export interface TypesJob extends Omit<ParquetJob, 'format'> {
+export interface TypesJob {
   readonly format: 'types'
+  readonly kinds: ColumnKinds
+  readonly types: DecodedTypes
 }
 
 /** The types that take a record too. */
 export function typesWithRecord(
   known: DecodedTypes,
   view: RecordView,
-  options: ParquetOptions,
+  kinds: ColumnKinds,
 ): DecodedTypes {
-  let types = options.mayKeysBeBytes === true ? typesWithStoredKey(known, view) : known
-  if (options.key === 'decoded') types = typesWith(types, view, 'key')
-  return options.value === 'decoded' ? typesWith(types, view, 'value') : types
+  let types = kinds.mayKeysBeBytes === true ? typesWithStoredKey(known, view) : known
+  if (kinds.key === 'decoded') types = typesWith(types, view, 'key')
+  return kinds.value === 'decoded' ? typesWith(types, view, 'value') : types
 }
 
 function isNarrowed({ selection, maxRecords, maxTotal }: ExportSelection): boolean {
@@ -142,7 +151,7 @@ class TypePass implements ExportWriter {
   shownBytes = 0
   /** A sample has none. */
   readonly pieces: WriterPieces | undefined
-  readonly #options: ParquetOptions
+  readonly #kinds: ColumnKinds
   #writer: ExportWriter | undefined
   /** What a sample may still take. */
   readonly #left: { records: number; bytes: number } | undefined
@@ -155,8 +164,8 @@ class TypePass implements ExportWriter {
   #damage: KafkatsError | undefined
 
   /** @param writer gets the records as long as they fit its types; a pass without one reads the sample */
-  constructor(parquet: ParquetOptions, types: DecodedTypes, writer?: ExportWriter) {
-    this.#options = parquet
+  constructor(kinds: ColumnKinds, types: DecodedTypes, writer?: ExportWriter) {
+    this.#kinds = kinds
     this.pieces = writer?.pieces && this.#newPieces(writer.pieces)
     this.types = types
     this.#writer = writer
@@ -171,7 +180,7 @@ class TypePass implements ExportWriter {
       job: () => {
         if (this.#writer !== undefined) return this.#writer.pieces?.job()
         if (job?.types !== this.types)
-          job = { format: 'types', options: this.#options, types: this.types }
+          job = { format: 'types', kinds: this.#kinds, types: this.types }
         return job
       },
       cut: () => this.#writer?.pieces?.cut() ?? NOTHING,
@@ -265,13 +274,13 @@ class TypePass implements ExportWriter {
       // The last pass throws it again, unless wider types take the record.
       if (!(error instanceof InvalidInputError)) throw error
       if (
-        decodedParts(this.#options).length === 0 &&
+        decodedParts(this.#kinds).length === 0 &&
         typesWithStoredKey(this.types, view) === this.types
       )
         throw error
       this.#writer = undefined
     }
-    this.types = typesWithRecord(this.types, view, this.#options)
+    this.types = typesWithRecord(this.types, view, this.#kinds)
     if (this.#left === undefined) return undefined
     this.#left.records--
     this.#left.bytes -= view.key.length + view.value.length
