@@ -1,26 +1,15 @@
 import { asBuffer } from '../../../base/bytes/views.ts'
 import { int64ToNumber } from '../../../base/bytes/int64.ts'
+import { IsoTimeFormat } from '../../../base/text/iso-time.ts'
 import { RowBuffer } from '../row-buffer.ts'
 
-const DAY_SECONDS = 86_400
-/** A Date has no more days before or after 1970. */
-const MAX_DAYS = 100_000_000
-/** A table has far fewer days than rows, so their texts are kept, up to so many. */
-const MAX_KEPT_DATES = 50_000
+export { dateText } from '../../../base/text/iso-time.ts'
 
-const dates = new Map<number, string>()
-const textBuffer = new RowBuffer()
-
-/** ISO 8601 for a day since 1970. DuckDB stores its infinite dates as the largest numbers. */
-export function dateText(days: number): string {
-  if (Math.abs(days) > MAX_DAYS) return days < 0 ? '-infinity' : 'infinity'
-  let text = dates.get(days)
-  if (text === undefined) {
-    text = new Date(days * DAY_SECONDS * 1000).toISOString().slice(0, -'T00:00:00.000Z'.length)
-    if (dates.size < MAX_KEPT_DATES) dates.set(days, text)
-  }
-  return text
+const FORMATS = {
+  6: { local: new IsoTimeFormat(6, false), utc: new IsoTimeFormat(6, true) },
+  9: { local: new IsoTimeFormat(9, false), utc: new IsoTimeFormat(9, true) },
 }
+const textBuffer = new RowBuffer()
 
 /** A time that is finer than milliseconds. Its text is ISO 8601: a number would lose digits in most programs that read JSON. */
 export class FineTime {
@@ -42,22 +31,10 @@ export class FineTime {
 
   write(target: RowBuffer): void {
     const perSecond = this.#digits === 6 ? 1_000_000n : 1_000_000_000n
-    const rest = int64ToNumber(this.#count % perSecond)
-    // Before 1970 the division rounds towards the next second.
-    const seconds = int64ToNumber(this.#count / perSecond) - (rest < 0 ? 1 : 0)
-    const days = Math.floor(seconds / DAY_SECONDS)
-    const second = seconds - days * DAY_SECONDS
-    target.ascii(dateText(days))
-    if (Math.abs(days) > MAX_DAYS) return
-    target.ascii('T')
-    target.digits(second / 3600, 2)
-    target.ascii(':')
-    target.digits((second % 3600) / 60, 2)
-    target.ascii(':')
-    target.digits(second % 60, 2)
-    target.ascii('.')
-    target.digits(rest < 0 ? rest + 10 ** this.#digits : rest, this.#digits)
-    if (this.#isUtc) target.ascii('Z')
+    const seconds = int64ToNumber(this.#count / perSecond)
+    const fraction = int64ToNumber(this.#count % perSecond)
+    const format = FORMATS[this.#digits][this.#isUtc ? 'utc' : 'local']
+    target.bytes(format.dateTime(seconds, fraction))
   }
 
   toString(): string {

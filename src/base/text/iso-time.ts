@@ -1,0 +1,76 @@
+export const DAY_SECONDS = 86_400
+/** A Date has no more days before or after 1970. */
+export const MAX_DAYS = 100_000_000
+/** A table has far fewer days than rows, so their texts are kept, up to so many. */
+const MAX_KEPT_DATES = 50_000
+
+const dates = new Map<number, string>()
+
+/** ISO 8601 for a day since 1970. DuckDB stores its infinite dates as the largest numbers. */
+export function dateText(days: number): string {
+  if (Math.abs(days) > MAX_DAYS) return days < 0 ? '-infinity' : 'infinity'
+  let text = dates.get(days)
+  if (text === undefined) {
+    text = new Date(days * DAY_SECONDS * 1000).toISOString().slice(0, -'T00:00:00.000Z'.length)
+    if (dates.size < MAX_KEPT_DATES) dates.set(days, text)
+  }
+  return text
+}
+
+/** The clock has a fixed place, with room before it for a date such as `+275760-09-13T`. */
+const CLOCK_AT = 14
+const ZERO = 0x30
+
+/**
+ * Makes times in ISO 8601 from whole seconds and a fraction with a fixed number of digits. It changes the digits of one text,
+ * because a Date takes longer than the rest of a row. A result is valid until the next call.
+ */
+export class IsoTimeFormat {
+  readonly #digits: number
+  readonly #bytes: Buffer
+  readonly #clock: Buffer
+  #dateTime: Buffer
+  #days = Number.NaN
+
+  constructor(digits: number, isUtc: boolean) {
+    const clock = `00:00:00.${'0'.repeat(digits)}${isUtc ? 'Z' : ''}`
+    this.#digits = digits
+    this.#dateTime = this.#bytes = Buffer.from('T'.padStart(CLOCK_AT) + clock)
+    this.#clock = this.#bytes.subarray(CLOCK_AT)
+  }
+
+  /** Takes a time since 1970. Its fraction may be negative, as a division leaves it before 1970. */
+  dateTime(seconds: number, fraction: number): Buffer {
+    if (fraction < 0) return this.dateTime(seconds - 1, fraction + 10 ** this.#digits)
+    const days = Math.floor(seconds / DAY_SECONDS)
+    if (Math.abs(days) > MAX_DAYS) return Buffer.from(dateText(days))
+    if (days !== this.#days) this.#setDate(days)
+    this.clock(seconds - days * DAY_SECONDS, fraction)
+    return this.#dateTime
+  }
+
+  /** Takes a time since midnight. */
+  clock(seconds: number, fraction: number): Buffer {
+    const clock = this.#clock
+    setDigits(clock, 0, 2, seconds / 3600)
+    setDigits(clock, 3, 2, (seconds % 3600) / 60)
+    setDigits(clock, 6, 2, seconds % 60)
+    setDigits(clock, 9, this.#digits, fraction)
+    return clock
+  }
+
+  #setDate(days: number): void {
+    const bytes = this.#bytes
+    const date = dateText(days)
+    const start = CLOCK_AT - 1 - date.length
+    for (let i = 0; i < date.length; i++) bytes[start + i] = date.charCodeAt(i)
+    if (this.#dateTime.length !== bytes.length - start) this.#dateTime = bytes.subarray(start)
+    this.#days = days
+  }
+}
+
+/** Takes the whole part of a number below 2^31. */
+function setDigits(bytes: Buffer, start: number, count: number, value: number): void {
+  for (let at = start + count - 1, rest = value | 0; at >= start; at--, rest = (rest / 10) | 0)
+    bytes[at] = ZERO + (rest % 10)
+}
