@@ -53,6 +53,9 @@ partition to a complete one. It exits with 3 if records were deleted meanwhile, 
 In CSV and TSV, a cell such as =1+1 gets an apostrophe, so that a spreadsheet does not take it for a formula. Its \
 encoding is then "escaped", and an import removes the apostrophe.
 
+With --value-as decoded, CSV and TSV have a column for each field, such as value.customer.id, and times in ISO 8601. Such a file \
+is for reading: it cannot be resumed, and an import makes a JSON value of each row.
+
 Records of aborted and open transactions are left out; see --isolation. At a damaged batch the command stops, leaves \
 FILE.partial, and exits with 3. --skip-damaged continues after the damage. Without it, the command also refuses a source \
 whose records are partly in another log directory of the node, or in tiered storage that --remote does not name.`
@@ -137,6 +140,7 @@ whose records are partly in another log directory of the node, or in tiered stor
       ...request.options,
       format,
       parquet: columns.parquet,
+      fieldColumns: columns.fieldColumns,
       escapeFormulas: flags['escape-formulas'],
       isLabelled: source.isList,
       merge: flags.merge,

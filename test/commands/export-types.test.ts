@@ -68,14 +68,35 @@ test.each([
 })
 
 test.each([
-  ['csv', '--value-as', 'decoded', '--value-decoder writes decoded values to any format'],
-  ['ndjson', '--key-as', 'utf8', '--key-decoder writes decoded keys to any format'],
-  ['tsv', '--compression', 'zstd', 'a name that ends with .gz compresses the file'],
-])('%s refuses %s, which is for Parquet', async (format, flag, value, hint) => {
+  [
+    'csv',
+    '--value-as=json',
+    '--value-as json is for Parquet',
+    '--value-as decoded gives each field',
+  ],
+  [
+    'json',
+    '--value-as=decoded',
+    '--value-as decoded is for Parquet, csv and tsv',
+    '--value-decoder writes decoded values to any format',
+  ],
+  [
+    'ndjson',
+    '--key-as=utf8',
+    '--key-as utf8 is for Parquet',
+    '--key-decoder writes decoded keys to any format',
+  ],
+  [
+    'tsv',
+    '--compression=zstd',
+    '--compression is for Parquet',
+    'a name that ends with .gz compresses the file',
+  ],
+])('%s refuses %s', async (format, flag, message, hint) => {
   const dir = await partition('a:{"x": 1}\n')
-  const run = await runCommand(Export, [dir, '--format', format, flag, value])
+  const run = await runCommand(Export, [dir, '--format', format, flag])
   expect([run.exitStatus, run.stdout]).toEqual([2, ''])
-  expect(run.stderr).toContain(`${flag} is for Parquet, and this is ${format}`)
+  expect(run.stderr).toContain(`${message}, and this is ${format}`)
   expect(run.stderr).toContain(hint)
 })
 

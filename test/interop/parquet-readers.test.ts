@@ -5,10 +5,13 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import protobuf from 'protobufjs'
 import { beforeAll, describe, expect, test } from 'vitest'
+import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
+import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { runCommand } from '../support/run-command.ts'
+import { avroRecord, logical, SchemaLog } from '../support/schema-log.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { seededTopic } from '../support/folders/seeded-topic.ts'
 import { SEED } from '../support/part.ts'
@@ -263,3 +266,76 @@ test.each(['snappy', 'zstd'])(
     expect(result).toEqual(await found('1'))
   },
 )
+
+describe.each(['csv', 'tsv.gz'])('DuckDB has the same sums for Parquet and for .%s', (suffix) => {
+  const count = SAMPLE_RECORDS + 1000
+  /** The lines of records for `append`, of which some are tombstones. */
+  const linesOf = (valueAt: (n: number) => string): string =>
+    Array.from({ length: count }, (_, n) => `{"value":${n % 50 === 49 ? null : valueAt(n)}}`).join(
+      '\n',
+    )
+  const fieldsAt = (n: number): string =>
+    `"id":${2n ** 62n + BigInt(n)},"customer":{"debt":${-n},"name":"=A, \\"${n % 3}\\"\\n"},"weight":${n / 4 - 9},"tags":[${n},1]`
+  const SUMS = [
+    'count(*)',
+    'sum(<id>)',
+    'sum(<customer.debt>)',
+    'sum(<weight>)',
+    'count(DISTINCT <customer.name>)',
+    'sum(list_sum(<tags>::BIGINT[]))',
+    'sum(epoch_ms(timestamp))',
+  ]
+
+  /** A field is named as in `<customer.id>`. DuckDB finds the types of the CSV by itself. */
+  async function sumsOf(argv: readonly string[], more: readonly string[]): Promise<string[]> {
+    const select = `SELECT [${[...SUMS, ...more].map((sum) => `${sum}::TEXT`).join()}]`
+    const queries: string[] = []
+    for (const [name, column] of [
+      ['parquet', 'value.$1'],
+      [suffix, '"value.$1"'],
+    ] as const) {
+      const file = join(temporaryFolder(), `orders.${name}`)
+      const run = await runCommand(Export, [...argv, '--value-as', 'decoded', '-o', file])
+      expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+      queries.push(`${select.replaceAll(/<(.+?)>/g, column)} FROM '${file}'`)
+    }
+    const options = { input: JSON.stringify(queries), encoding: 'utf8' } as const
+    const printed = execFileSync(python, [join(folder, 'tables/query.py')], options)
+    const [[ofParquet], [ofCsv]] = JSON.parse(printed) as [[string[]], [string[]]]
+    expect(ofCsv).toEqual(ofParquet)
+    expect(ofCsv).not.toContain(null)
+    return ofCsv
+  }
+
+  test('of JSON', async () => {
+    const dir = join(temporaryFolder(), 'orders-0')
+    const stdin = linesOf((n) =>
+      JSON.stringify(`{${fieldsAt(n)}${n > count - 3 ? ',"late":-0.5' : ''}}`),
+    )
+    await runCommand(Append, [dir, '--input=ndjson'], { stdin })
+    const sums = await sumsOf([dir], ['sum(<late>)'])
+    expect([sums[0], sums.at(-1)]).toEqual([String(count), '-0.5'])
+  })
+
+  test('of Avro', async () => {
+    const log = new SchemaLog(
+      'avro',
+      avroRecord({
+        id: 'long',
+        customer: avroRecord({ debt: 'int', name: 'string' }, 'Customer'),
+        weight: 'double',
+        tags: { type: 'array', items: 'long' },
+        price: logical('bytes', 'decimal', { precision: 9, scale: 2 }),
+        placed: logical('long', 'timestamp-micros'),
+        due: logical('int', 'date'),
+      }),
+    )
+    const stdin = linesOf(
+      (n) =>
+        `{${fieldsAt(n)},"price":"${n - 9000}.01","placed":${1000n * START + BigInt(n)},"due":${n - 9}}`,
+    )
+    await log.append(stdin, '--input=ndjson')
+    const more = ['sum(<price>::DECIMAL(9, 2))', 'sum(epoch_us(<placed>))', 'sum(epoch_ms(<due>))']
+    expect((await sumsOf([log.dir, ...log.decoding], more))[0]).toBe(String(count))
+  })
+})

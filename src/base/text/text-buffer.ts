@@ -142,6 +142,17 @@ export class TextBuffer {
     return at
   }
 
+  /** Copies a few bytes, unless one of them has a 1 in the table. Returns whether it has copied them. */
+  bytesWithout(table: Uint8Array, source: Buffer, start: number, end: number): boolean {
+    const before = this.#reserve(end - start)
+    const buffer = this.#buffer
+    let found = 0
+    for (let from = start, to = before; from < end; from++, to++)
+      found |= table[(buffer[to] = source[from] ?? 0)] ?? 0
+    if (found !== 0) this.#length = before
+    return found === 0
+  }
+
   /**
    * Bytes as they are, but for those that have an escape. Returns whether all of them were ASCII, which saves most callers the
    * check for UTF-8.
@@ -169,8 +180,9 @@ export class TextBuffer {
     return bits < 0x80
   }
 
-  /** Takes back what was written since the buffer had this length. No large text may be among it. */
+  /** Takes back what was written since the buffer had this length. */
   truncate(length: number): void {
+    while ((this.#large.at(-1)?.at ?? -1) > length) this.#large.pop()
     this.#length = length
   }
 
@@ -250,6 +262,11 @@ export class TextBuffer {
   /** A view of what was written since the buffer had this length. It is valid until that is cleared or truncated. */
   since(length: number): Buffer {
     return this.#buffer.subarray(length, this.#length)
+  }
+
+  /** Undefined at the end. */
+  byteAt(position: number): number | undefined {
+    return position < this.#length ? this.#buffer[position] : undefined
   }
 
   /** What was written, as a string. */

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { columnKindsOf } from '../../formats/export/column-kinds.ts'
+import { type ColumnKinds, columnKindsOf } from '../../formats/export/column-kinds.ts'
 import { EXPORT_FORMATS, type ExportFormat } from '../../formats/export/destination.ts'
 import {
   COLUMN_KINDS,
@@ -19,7 +19,7 @@ export const columnFlags = {
   })(),
   'value-as': Flags.option({
     summary:
-      'Store values in Parquet as this type; decoded gives typed columns [default: bytes, or decoded with --value-decoder].',
+      'Store values in Parquet as this type; decoded gives each field a column, in CSV and TSV too [default in Parquet: bytes, or decoded with --value-decoder].',
     helpGroup: 'FORMAT',
     options: COLUMN_KINDS,
   })(),
@@ -49,18 +49,25 @@ interface ColumnFlags extends DecoderFlags {
   readonly compression?: ParquetOptions['codec'] | undefined
 }
 
-/** What only a Parquet file can have, and what other formats have in its place. */
-const PARQUET_FLAGS = {
-  'value-as': '--value-decoder writes decoded values to any format',
-  'key-as': '--key-decoder writes decoded keys to any format',
-  compression: 'a name that ends with .gz compresses the file',
-} as const
-
-function refuseParquetFlags(flags: ColumnFlags, format: ExportFormat): void {
-  for (const [name, hint] of Object.entries(PARQUET_FLAGS)) {
-    if (flags[name as keyof typeof PARQUET_FLAGS] === undefined) continue
-    throw new InvalidArgumentError(`--${name} is for Parquet, and this is ${format}`, { hint })
+/** Throws InvalidArgumentError for what only a Parquet file can have. The hint says what the format has in its place. */
+function refuseParquetFlags(flags: ColumnFlags, format: ExportFormat, isCsv: boolean): void {
+  for (const part of ['value', 'key'] as const) {
+    const kind = flags[`${part}-as`]
+    if (kind === undefined || (kind === 'decoded' && isCsv)) continue
+    const formats = kind === 'decoded' ? 'Parquet, csv and tsv' : 'Parquet'
+    throw new InvalidArgumentError(
+      `--${part}-as ${kind} is for ${formats}, and this is ${format}`,
+      {
+        hint: isCsv
+          ? `--${part}-as decoded gives each field a column; without --${part}-as, a ${part} is one cell`
+          : `--${part}-decoder writes decoded ${part}s to any format`,
+      },
+    )
   }
+  if (flags.compression === undefined) return
+  throw new InvalidArgumentError(`--compression is for Parquet, and this is ${format}`, {
+    hint: 'a name that ends with .gz compresses the file',
+  })
 }
 
 /**
@@ -73,10 +80,13 @@ export function columnsOf(
   format: ExportFormat,
 ): {
   readonly parquet: ParquetOptions
+  /** Present if CSV or TSV has a column for each field. */
+  readonly fieldColumns: ColumnKinds | undefined
   readonly decoders: Readonly<Record<'key-decoder' | 'value-decoder', string | undefined>>
 } {
-  if (format !== 'parquet') refuseParquetFlags(flags, format)
-  if (flags['escape-formulas'] === true && format !== 'csv' && format !== 'tsv') {
+  const isCsv = format === 'csv' || format === 'tsv'
+  if (format !== 'parquet') refuseParquetFlags(flags, format, isCsv)
+  if (flags['escape-formulas'] === true && !isCsv) {
     throw new InvalidArgumentError(`--escape-formulas is for csv and tsv, and this is ${format}`)
   }
   const { keyDecoder, valueDecoder } = decodingOptionsOf(flags)
@@ -86,8 +96,10 @@ export function columnsOf(
   )
   const implied = (kind: ColumnKind): string | undefined =>
     kind === 'json' || kind === 'decoded' ? 'json' : undefined
+  const hasFieldColumns = isCsv && (flags['value-as'] ?? flags['key-as']) !== undefined
   return {
     parquet: { ...kinds, codec: flags.compression ?? 'snappy' },
+    fieldColumns: hasFieldColumns ? { key: kinds.key, value: kinds.value } : undefined,
     decoders: {
       'key-decoder': keyDecoder ?? implied(kinds.key),
       'value-decoder': valueDecoder ?? implied(kinds.value),

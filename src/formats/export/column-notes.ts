@@ -10,12 +10,13 @@ interface Field {
 }
 
 /** What the user should know about the columns of decoded keys or values. */
-export function columnNotes(root: ColumnType, part: 'key' | 'value'): string[] {
+export function columnNotes(root: ColumnType, part: 'key' | 'value', isParquet: boolean): string[] {
   const fields = [...fieldsOf(root, part)]
   const notes = [
-    ...widthNotes(fields, part),
+    ...widthNotes(fields),
+    ...(isParquet ? wideListNotes(fields, part) : []),
     ...fields.flatMap(unitNotes),
-    ...fields.flatMap(durationNotes),
+    ...fields.flatMap((field) => durationNotes(field, isParquet)),
   ]
   const untyped = fields.find(({ type }) => type.needsDebezium)
   if (untyped !== undefined) {
@@ -34,32 +35,33 @@ function unitNotes({ path, type: { units, time } }: Field): string[] {
     : [`${cause}, so all its values are converted to ${unitName(time.unit)}`]
 }
 
-function durationNotes({ path, type: { isDuration, time } }: Field): string[] {
+function durationNotes({ path, type: { isDuration, time } }: Field, isParquet: boolean): string[] {
   if (!isDuration || time === undefined) return []
+  const limited = isParquet ? "Parquet's TIME" : 'ISO 8601'
   return [
-    `the column ${JSON.stringify(path)} has a time outside one day, which Parquet's TIME cannot hold, so it has numbers of ${unitName(time.unit)}`,
+    `the column ${JSON.stringify(path)} has a time outside one day, which ${limited} cannot hold, so it has numbers of ${unitName(time.unit)}`,
   ]
 }
 
-/** Tells of fields that stay JSON because of their width, and of a list whose width makes the export slow. */
-function widthNotes(fields: readonly Field[], part: 'key' | 'value'): string[] {
-  const notes: string[] = []
+/** Tells of fields that stay JSON because of their width. */
+function widthNotes(fields: readonly Field[]): string[] {
   const [first, ...others] = fields.filter(({ type }) => 'isTooWide' in type)
-  if (first !== undefined) {
-    const stay = others.length === 0 ? 'stays' : `and ${others.length} more stay`
-    notes.push(
-      `the column ${JSON.stringify(first.path)} ${stay} JSON text, because an object gets at most ${MAX_FIELDS} fields and ${MAX_COLUMNS} columns`,
-    )
-  }
+  if (first === undefined) return []
+  const stay = others.length === 0 ? 'stays' : `and ${others.length} more stay`
+  return [
+    `the column ${JSON.stringify(first.path)} ${stay} JSON text, because an object gets at most ${MAX_FIELDS} fields and ${MAX_COLUMNS} columns`,
+  ]
+}
+
+/** Tells of a list whose width makes the export slow. */
+function wideListNotes(fields: readonly Field[], part: 'key' | 'value'): string[] {
   const list = fields.find(
     ({ type }) => type.kind === 'list' && columnCount(type) > WIDE_LIST_COLUMNS,
   )
-  if (list !== undefined) {
-    notes.push(
-      `the list ${JSON.stringify(list.path)} has ${columnCount(list.type)} columns, and each item takes time and room in all of them; --${part}-as json avoids that`,
-    )
-  }
-  return notes
+  if (list === undefined) return []
+  return [
+    `the list ${JSON.stringify(list.path)} has ${columnCount(list.type)} columns, and each item takes time and room in all of them; --${part}-as json avoids that`,
+  ]
 }
 
 function* fieldsOf(type: ColumnType, path: string): Generator<Field, void, void> {

@@ -57,6 +57,11 @@ export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWrit
 export class CommonColumns {
   readonly #cells: CsvCells
   readonly #headers = new TextBuffer()
+  readonly #batchText = new TextBuffer()
+  #context: RecordContext | undefined
+  /** The cells after the headers, which all records of a batch share, and the place of the sequence among them. */
+  #ofBatch = this.#batchText.view()
+  #sequenceAt = 0
   #from: PartitionColumns | undefined
   #topic = new ByteRange()
   #partition = new ByteRange()
@@ -75,16 +80,13 @@ export class CommonColumns {
   /** Writes the columns from `headers` to `controlType`. */
   writeRest(out: TextBuffer, view: RecordView): void {
     const { context } = view
-    const { delimiter } = this.#cells
+    if (context !== this.#context) this.#takeContext(context)
     this.#writeHeaders(out, view)
-    out.byte(delimiter)
-    out.number(context.partitionLeaderEpoch)
-    out.byte(delimiter)
-    this.#writeProducer(out, context, view.sequence)
-    out.ascii(context.isControl ? 'true' : 'false')
-    out.byte(delimiter)
-    out.ascii(context.controlType ?? '')
-    out.byte(delimiter)
+    const cells = this.#ofBatch
+    if (context.producerId < 0n) return out.bytes(cells)
+    out.bytes(cells, 0, this.#sequenceAt)
+    out.number(view.sequence)
+    out.bytes(cells, this.#sequenceAt)
   }
 
   #writePartition(out: TextBuffer, from: PartitionColumns): void {
@@ -113,17 +115,28 @@ export class CommonColumns {
     this.#cells.writeJson(out, this.#headers.view())
   }
 
-  /** Four cells, each with its delimiter. They are empty if the batch has no producer id. */
-  #writeProducer(out: TextBuffer, context: RecordContext, sequence: number): void {
+  /** The cells of the producer are empty if the batch has no producer id. */
+  #takeContext(context: RecordContext): void {
+    const out = this.#batchText
     const { delimiter } = this.#cells
     const hasProducer = context.producerId >= 0n
+    out.clear()
+    out.byte(delimiter)
+    out.number(context.partitionLeaderEpoch)
+    out.byte(delimiter)
     if (hasProducer) out.int64(context.producerId)
     out.byte(delimiter)
     if (hasProducer) out.number(context.producerEpoch)
     out.byte(delimiter)
-    if (hasProducer) out.number(sequence)
+    this.#sequenceAt = out.length
     out.byte(delimiter)
     if (hasProducer) out.ascii(context.isTransactional ? 'true' : 'false')
     out.byte(delimiter)
+    out.ascii(context.isControl ? 'true' : 'false')
+    out.byte(delimiter)
+    out.ascii(context.controlType ?? '')
+    out.byte(delimiter)
+    this.#context = context
+    this.#ofBatch = out.view()
   }
 }

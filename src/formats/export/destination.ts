@@ -5,18 +5,19 @@ import type { RecordSource } from '../../sources/read/record-source.ts'
 import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import type { OutputFile, OutputPath } from '../output/output-path.ts'
 import { PartialFile } from '../output/partial-file.ts'
+import type { ColumnKinds } from './column-kinds.ts'
 import { columnNotes } from './column-notes.ts'
 import type { Delimiter } from './csv-cells.ts'
+import { csvTableWriter } from './csv-table.ts'
 import { csvHeader, type CsvOptions } from './csv.ts'
 import { exportTyped, type TableOutput } from './type-passes.ts'
 import { type ParquetOptions, parquetWriter } from './parquet.ts'
 import { ExportedRows } from './exported-rows.ts'
 import { resumedSources } from './resume.ts'
-import { writerFor } from './text-writers.ts'
+import { type TextJob, writerFor } from './text-writers.ts'
 import {
   exportRecords,
   type ExportedPartition,
-  type ExportOptions,
   type ExportOutcome,
   type ExportSelection,
 } from './run.ts'
@@ -26,10 +27,15 @@ export const EXPORT_FORMATS = ['parquet', 'csv', 'tsv', 'json', 'ndjson'] as con
 
 export type ExportFormat = (typeof EXPORT_FORMATS)[number]
 
-export interface ExportFileOptions extends ExportSelection, CsvOptions {
+interface TextOptions extends ExportSelection, CsvOptions {
+  readonly format: ExportFormat
+  /** Gives CSV or TSV a column for each field of the parts that are `decoded`. */
+  readonly fieldColumns?: ColumnKinds | undefined
+}
+
+export interface ExportFileOptions extends TextOptions {
   /** @internal */
   readonly output: OutputPath
-  readonly format: ExportFormat
   readonly resume: boolean
   readonly force: boolean
   readonly parquet: ParquetOptions
@@ -57,6 +63,8 @@ const NOT_RESUMABLE: Partial<Record<ExportFormat, string>> = {
   json: 'a JSON list, which needs its end',
 }
 
+const FIELDS_NOT_RESUMABLE = 'a column for each field, because new records can change the columns'
+
 const GZIP_SUFFIX = '.gz'
 
 /** Whether a file is compressed as a whole, by its name. */
@@ -79,7 +87,7 @@ export function formatOfOutput(path: string | undefined, isStream = false): Expo
 
 /**
  * Exports to a file, which is `FILE.partial` until it is complete. After an error or the signal that stays if records are in
- * it, to continue with `resume`; but the pieces of a Parquet file or a JSON list, which need their end, are removed.
+ * it, to continue with `resume`; but a file that cannot be continued is removed: Parquet, a JSON list, or CSV with a column for each field.
  *
  * Throws InvalidArgumentError for a file that exists and is neither to be resumed nor to be overwritten, and what
  * {@link exportRecords} throws.
@@ -97,10 +105,12 @@ export async function exportToFile(
         : 'a Parquet file is compressed inside, not as .gz',
     )
   }
-  const reason = NOT_RESUMABLE[format]
+  const reason = options.fieldColumns ? FIELDS_NOT_RESUMABLE : NOT_RESUMABLE[format]
   if (resume && reason !== undefined) {
     throw new InvalidArgumentError(`--resume does not work with ${reason}`, {
-      hint: '--force starts again; csv, tsv and ndjson can be resumed',
+      hint: options.fieldColumns
+        ? '--force exports all records again'
+        : '--force starts again; csv, tsv and ndjson can be resumed',
     })
   }
   const delimiter = DELIMITERS[format]
@@ -114,12 +124,16 @@ export async function exportToFile(
     writtenBytes += bytes.length
     return true
   }
+  const restartOf = (partial: PartialFile) => (): void => {
+    gzip?.restart()
+    partial.cut(0)
+  }
   // A pipe cannot take anything back.
-  const restart = file instanceof PartialFile ? () => file.cut(0) : undefined
+  const restart = file instanceof PartialFile ? restartOf(file) : undefined
   try {
     const { partitions, isComplete, uncommittedRecords } = await (format === 'parquet'
       ? exportParquet(sources, { write, restart }, options)
-      : exportText(sources, file, { ...options, format, write, gzip }).finally(() =>
+      : exportText(sources, file, { ...options, format }, { write, gzip, restart }).finally(() =>
           gzip?.finish(),
         ))
     const records = partitions.reduce((sum, each) => sum + each.records, 0)
@@ -152,17 +166,32 @@ function keptText({ partialPath }: PartialFile, isResumable: boolean): string {
 /** Exports to a stream. Throws InvalidArgumentError for Parquet, whose file is written in pieces. */
 export async function exportToStream(
   sources: readonly RecordSource[],
-  options: ExportSelection &
-    CsvOptions & {
-      readonly format: ExportFormat
-      /** Takes the bytes; false if the reader has gone. */
-      readonly write: (bytes: Uint8Array) => boolean | Promise<boolean>
-    },
+  options: TextOptions & {
+    /** Takes the bytes; false if the reader has gone. */
+    readonly write: (bytes: Uint8Array) => boolean | Promise<boolean>
+  },
 ): Promise<ExportOutcome> {
   const { format } = options
   if (format === 'parquet') throw new InvalidArgumentError('--format parquet needs --output FILE')
-  const writer = writerFor(format, options)
-  return exportRecords(sources, { ...options, writer })
+  const { write, ...rest } = options
+  return exportNewText(sources, { write }, { ...rest, format })
+}
+
+function exportNewText(
+  sources: readonly RecordSource[],
+  output: TableOutput,
+  options: TextOptions & Pick<TextJob, 'format'>,
+): Promise<ExportOutcome> {
+  const { format, fieldColumns: kinds, encodings, isLabelled, escapeFormulas } = options
+  const delimiter = DELIMITERS[format]
+  if (kinds === undefined || delimiter === undefined)
+    return exportRecords(sources, { ...options, ...output, writer: writerFor(format, options) })
+  const job = { delimiter, kinds, encodings, isLabelled, escapeFormulas }
+  return exportTyped(sources, output, options, {
+    kinds,
+    notesOf: (type, part) => columnNotes(type, part, false),
+    writerFor: (types) => csvTableWriter({ ...job, format: 'csv table', types }),
+  })
 }
 
 function exportParquet(
@@ -173,7 +202,7 @@ function exportParquet(
   const { parquet, isLabelled } = options
   return exportTyped(sources, output, options, {
     kinds: parquet,
-    notesOf: columnNotes,
+    notesOf: (type, part) => columnNotes(type, part, true),
     writerFor: (types) =>
       parquetWriter(
         isLabelled,
@@ -186,13 +215,13 @@ function exportParquet(
 async function exportText(
   sources: readonly RecordSource[],
   file: OutputFile,
-  options: ExportFileOptions &
-    Pick<ExportOptions, 'write' | 'gzip'> & { readonly format: Exclude<ExportFormat, 'parquet'> },
+  options: ExportFileOptions & Pick<TextJob, 'format'>,
+  output: TableOutput,
 ): Promise<ExportOutcome> {
+  if (!options.resume || !(file instanceof PartialFile))
+    return exportNewText(sources, output, options)
   const { format, isLabelled, encodings, signal } = options
   const writer = writerFor(format, options)
-  if (!options.resume || !(file instanceof PartialFile))
-    return exportRecords(sources, { ...options, writer })
   const { keyDecoder, valueDecoder } = options.parquet
   const isDecoded = { key: keyDecoder !== undefined, value: valueDecoder !== undefined }
   const layout = { delimiter: DELIMITERS[format], isLabelled, encodings, isDecoded }
@@ -208,6 +237,6 @@ async function exportText(
   // After the signal the export ends before its first record, whatever its sources are.
   const from = (await unlessAborted(resuming, signal)) ?? sources
   const { hasFirstLayout } = rows
-  const continued = { ...options, writer, isContinued: file.size > 0, hasFirstLayout }
+  const continued = { ...options, ...output, writer, isContinued: file.size > 0, hasFirstLayout }
   return exportRecords(from, continued)
 }

@@ -1,6 +1,7 @@
 import { giveUp } from '../../sources/read/pieces/job.ts'
 import type { MakeOutput } from '../../sources/read/pieces/maker.ts'
 import { GzipBody } from '../output/gzip-output.ts'
+import { type CsvTableJob, csvTableWriter } from './csv-table.ts'
 import { type ParquetJob, parquetWriter } from './parquet.ts'
 import { type TypesJob, typesWithRecord } from './type-passes.ts'
 import type { ExportWriter } from './row.ts'
@@ -43,8 +44,9 @@ export async function exportMaker(job: ExportJob): Promise<MakeOutput> {
 }
 
 async function writerOf({ writer, isLabelled }: ExportJob): Promise<ExportWriter> {
-  const job = writer as ParquetJob | TypesJob | TextJob
+  const job = writer as ParquetJob | CsvTableJob | TypesJob | TextJob
   if (job.format === 'parquet') return parquetWriter(isLabelled, job.options, job.types)
+  if (job.format === 'csv table') return csvTableWriter(job)
   if (job.format !== 'types') return writerFor(job.format, job)
   return {
     begin: nothing,

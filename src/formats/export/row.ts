@@ -1,4 +1,4 @@
-import type { PieceOutput } from '../../sources/read/pieces/cut.ts'
+import { type PieceOutput, TEXT_SCALE } from '../../sources/read/pieces/cut.ts'
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
@@ -23,8 +23,14 @@ export const COLUMNS = [
   'controlType',
 ] as const
 
-/** The further columns of Parquet for what could not be decoded. */
+/** The further columns for what could not be decoded. */
 export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
+
+/**
+ * Only CSV with a column for each field has it, where empty cells do not tell a null from an object without those fields. An import
+ * knows such a table by it.
+ */
+export const TOMBSTONE_COLUMN = 'isTombstone'
 
 export type Column = (typeof COLUMNS)[number]
 
@@ -118,4 +124,10 @@ export function textWriter(format: {
     },
     end: () => Buffer.from(format.end ?? ''),
   }
+}
+
+/** Lets workers make parts of a text whose rows do not depend on each other. */
+export function withTextPieces(writer: ExportWriter, job: WriterJob): ExportWriter {
+  const pieces = { sizing: { scale: TEXT_SCALE }, job: () => job, cut: () => writer.flush() }
+  return { ...writer, pieces }
 }

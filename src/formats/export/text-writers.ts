@@ -1,7 +1,6 @@
-import { TEXT_SCALE } from '../../sources/read/pieces/cut.ts'
 import { type CsvOptions, csvWriter } from './csv.ts'
 import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
-import type { ExportWriter } from './row.ts'
+import { type ExportWriter, withTextPieces } from './row.ts'
 
 export interface TextJob extends CsvOptions {
   readonly format: 'csv' | 'tsv' | 'json' | 'ndjson'
@@ -16,12 +15,5 @@ export function writerFor(format: TextJob['format'], options: CsvOptions): Expor
       ? ndjsonWriter(encodings)
       : csvWriter(format === 'csv' ? ',' : '\t', options)
   const job: TextJob = { format, encodings, isLabelled, escapeFormulas }
-  return {
-    ...writer,
-    pieces: {
-      sizing: { scale: TEXT_SCALE },
-      job: () => job,
-      cut: () => writer.flush(),
-    },
-  }
+  return withTextPieces(writer, job)
 }

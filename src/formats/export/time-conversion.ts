@@ -8,6 +8,10 @@ import {
 import { anyColumnTest, type ColumnType, type RecordType } from '../decode/column-type.ts'
 import { doesNotFit } from './leaf-types.ts'
 
+/** DuckDB takes the largest number and its negative for infinite times. */
+export const INFINITE_COUNT = 2n ** 63n - 1n
+export const INFINITE_DAYS = 2 ** 31 - 1
+
 /** Takes a value that is not null, and returns a copy. Throws InvalidInputError. */
 export type Conversion = (value: unknown) => unknown
 
@@ -59,9 +63,8 @@ function findCount(value: unknown, from: TimeType, { kind, unit }: TimeType): bi
   const nanos =
     typeof stored === 'string' ? parseNanos(stored, from.kind) : nanosOfCount(BigInt(stored), from)
   if (nanos === undefined) return undefined
-  // DuckDB takes the largest number and its negative for infinite times.
   if (nanos === INFINITE_NANOS || nanos === -INFINITE_NANOS)
-    return (nanos / INFINITE_NANOS) * (kind === 'date' ? 2n ** 31n - 1n : 2n ** 63n - 1n)
+    return (nanos / INFINITE_NANOS) * (kind === 'date' ? BigInt(INFINITE_DAYS) : INFINITE_COUNT)
   const count = nanos / UNIT_NANOS[unit]
   return count === BigInt.asIntN(64, count) ? count : undefined
 }

@@ -1,19 +1,20 @@
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { DecodingOptions } from '../decode/decoding.ts'
-import type { ExportFormat } from '../export/destination.ts'
+import type { ExportFileOptions } from '../export/destination.ts'
 import { formatOfName } from './format-names.ts'
 
 /**
- * The note that names the command which imports an export; undefined if that needs no flags. JSON does not say that it is
+ * The note that names the command which imports an export; undefined if that needs no flags, or if no import gives the records back. JSON does not say that it is
  * decoded.
  *
  * @param path undefined for stdout
  */
 export function importCommandNote(
   path: string | undefined,
-  { format }: { readonly format: ExportFormat },
+  { format, fieldColumns }: Pick<ExportFileOptions, 'format' | 'fieldColumns'>,
   { keyDecoder, valueDecoder, headerDecoders }: DecodingOptions,
 ): string | undefined {
+  if (fieldColumns !== undefined) return undefined
   if (headerDecoders !== undefined)
     return 'an import cannot restore the bytes of decoded headers; for that, export without --header-decoder'
   if (format === 'parquet') return undefined

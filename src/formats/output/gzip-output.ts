@@ -67,6 +67,13 @@ export class GzipOutput {
     return this.#writeWaiting()
   }
 
+  /** Begins the member again, for a file that is emptied. */
+  restart(): void {
+    this.body.flush()
+    this.body.sum = { crc: 0, size: 0 }
+    this.#waiting.splice(0, Infinity, GZIP_HEADER)
+  }
+
   finish(): Promise<void> {
     this.body.flush()
     this.#waiting.push(writeGzipEnd(this.body.sum))

@@ -92,6 +92,10 @@ async function expectSame(log: SchemaLog, decoding: string[]): Promise<void> {
       expect(exitStatus, stderr).toBe(stderr.includes('the filter may miss it') ? 3 : 0)
       all.push(stdout, stderr)
     }
+    const fields = ['--value-as=decoded', '--key-as=decoded', '--format=csv']
+    const table = await runCommand(Export, [log.dir, ...decoding, ...fields])
+    if (table.exitStatus !== 0) expect(table.stderr).toContain('does not fit its column')
+    all.push(table.stdout, table.stderr)
     const file = log.file('out.parquet', '')
     const flags = ['--value-as=decoded', '--key-as=decoded', '--force', '-o', file]
     const { stderr, exitStatus } = await runCommand(Export, [log.dir, ...decoding, ...flags])

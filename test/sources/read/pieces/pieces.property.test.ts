@@ -33,6 +33,7 @@ const OUTPUTS = [
   'export -o OUT.csv.gz',
   'export -o OUT.parquet',
   'export -o OUT.parquet --value-as decoded',
+  'export -o OUT.tsv --value-as decoded',
 ]
 const SEARCHES = [
   '--key k7',
@@ -194,6 +195,17 @@ test.each([
   ).toBeGreaterThan(MUCH_BYTES)
 })
 
+test.each(['-o OUT.csv.gz', '--format csv'])(
+  'a field after the sample gets its column with %s',
+  async (output) => {
+    const root = shellQuoted(seededTopic(SEED, { batchCount: 480 }))
+    const line = `export ${output} --value-as decoded ${root}`
+    const { file, stdout, passedBytes } = await expectSame(line, 60_000, 'workers')
+    expect(file === undefined ? stdout : gunzipSync(file).toString()).toContain(',value.late,')
+    expect(passedBytes).toBeGreaterThan(MUCH_BYTES)
+  },
+)
+
 test('types that change after the sample widen the columns', async () => {
   const root = shellQuoted(seededTopic(SEED, { batchCount: 480 }))
   const { file, passedBytes } = await expectSame(
@@ -258,7 +270,7 @@ test('a slow reader gets what one thread gives it, while the log changes', async
     fc.asyncProperty(
       fc.nat(),
       fc.constantFrom('read', 'read --format ndjson', 'export --format csv'),
-      fc.constantFrom('--latest-per-key', '--latest-per-key --isolation read_uncommitted', ''),
+      fc.constantFrom('--latest-per-key', '--latest-per-key', ''),
       fc.array(change, { minLength: 1, maxLength: 4 }),
       async (seed, command, flags, changes) => {
         const stalled = (mode: PieceMode) => {

@@ -1,0 +1,201 @@
+import {
+  LETTER_F,
+  LETTER_N,
+  LETTER_T,
+  OPEN_LIST,
+  OPEN_OBJECT,
+  QUOTE,
+} from '../../base/text/json-scan.ts'
+import type { TextBuffer } from '../../base/text/text-buffer.ts'
+import { ByteRange, type RecordView } from '../../sources/read/record-view.ts'
+import { type ColumnType, TypedValue } from '../decode/column-type.ts'
+import { ABSENT, JsonMembers } from '../decode/json-members.ts'
+import { findJsonRange, JsonValue } from '../decode/json-text.ts'
+import { typeWithJson } from '../decode/json-type.ts'
+import type { CsvCells } from './csv-cells.ts'
+import { fieldTypeOf, findTimeWriter, hasTimes, jsonWriter, type TimesWriter } from './csv-times.ts'
+import {
+  type DecodedTypes,
+  guessTest,
+  isUndecoded,
+  otherTypeError,
+  type Part,
+} from './decoded-types.ts'
+
+/** After a dot, such a name could be taken for another path, or be changed by a program that reads it. */
+const UNCLEAR_NAME = /^$|^\s|\s$|[.[\p{Cc}\p{Surrogate}]/u
+const NUMBER_KINDS: readonly ColumnType['kind'][] = ['int', 'integer', 'long', 'float', 'double']
+
+const range = new ByteRange()
+
+/** The columns of decoded keys or values. Each decoder gives a text or JSON, from which the cells are copied, so numbers keep their digits. */
+export class CsvFields {
+  readonly names: readonly string[]
+  readonly #part: Part
+  readonly #cells: CsvCells
+  readonly #root: Field
+  readonly #isText: boolean
+  readonly #takesUndecoded: boolean
+  readonly #fits: (decoded: unknown) => boolean
+
+  constructor(part: Part, types: DecodedTypes, cells: CsvCells) {
+    const { [part]: type, undecoded, isGuess } = types
+    this.names = namesOf(type, part)
+    this.#part = part
+    this.#cells = cells
+    this.#root = new Field(part, type, cells)
+    this.#isText = type.kind === 'string'
+    this.#takesUndecoded = undecoded.includes(part)
+    this.#fits = isGuess === true ? guessTest(type) : () => true
+  }
+
+  /** Writes each cell with its delimiter. Throws InvalidInputError for a record that does not fit the columns. */
+  write(out: TextBuffer, view: RecordView): void {
+    if (!this.#write(out, view)) throw otherTypeError(view, this.#part)
+  }
+
+  #write(out: TextBuffer, view: RecordView): boolean {
+    const part = this.#part
+    const { record, context } = view
+    const isNull = context.isControl || view[part].length < 0
+    if (isNull || isUndecoded(view, part)) {
+      this.#root.writeEmpty(out)
+      return isNull || this.#takesUndecoded
+    }
+    const decoded = record?.decoded?.[part]
+    const isUntyped = decoded instanceof JsonValue
+    if (!isUntyped && !this.#fits(decoded)) return false
+    let json = findJsonRange(decoded)
+    if (json === undefined) {
+      const made = record?.[`${part}Json`]
+      if (made === 'text' && this.#isText) {
+        this.#cells.write(out, view[part])
+        out.byte(this.#cells.delimiter)
+        return true
+      }
+      const text = (): string => JSON.stringify(view[part].toBuffer()?.toString())
+      json = new JsonValue(made instanceof Buffer ? made : Buffer.from(text()))
+    }
+    const from = decoded instanceof TypedValue ? decoded.type : undefined
+    return this.#root.write(out, json.source, json.start, json.end, from, isUntyped)
+  }
+}
+
+/** The names are paths as in a condition, so no two are equal. */
+function namesOf(type: ColumnType, path: string): string[] {
+  if (type.kind !== 'record' || type.fields.size === 0) return [path]
+  return [...type.fields].flatMap(([name, each]) =>
+    namesOf(each, path + (UNCLEAR_NAME.test(name) ? `[${JSON.stringify(name)}]` : `.${name}`)),
+  )
+}
+
+/** A record with fields has their cells, and anything else has one cell. */
+class Field {
+  readonly #name: string
+  readonly #type: ColumnType
+  readonly #kind: ColumnType['kind']
+  readonly #cells: CsvCells
+  readonly #fields: readonly Field[]
+  readonly #members: JsonMembers | undefined
+  /** The delimiters of its cells. */
+  readonly #empty: Buffer
+  readonly #takesNumbers: boolean
+  readonly #hasTimes: boolean
+  /** Makes the text of a cell that has times. */
+  readonly #writeTimes: TimesWriter | undefined
+
+  constructor(name: string, type: ColumnType, cells: CsvCells) {
+    const fields = type.kind === 'record' ? [...type.fields] : []
+    this.#name = name
+    this.#type = type
+    this.#kind = type.kind
+    this.#cells = cells
+    this.#fields = fields.map(([each, itsType]) => new Field(each, itsType, cells))
+    this.#members = fields.length > 0 ? new JsonMembers(fields.map(([each]) => each)) : undefined
+    const width = this.#fields.reduce((sum, field) => sum + field.#empty.length, 0)
+    this.#empty = Buffer.alloc(Math.max(width, 1), cells.delimiter)
+    this.#hasTimes = hasTimes(type)
+    this.#takesNumbers = NUMBER_KINDS.includes(type.kind) && !this.#hasTimes
+    this.#writeTimes =
+      this.#hasTimes && type.kind === 'list' ? jsonWriter(type) : findTimeWriter(type)
+  }
+
+  writeEmpty(out: TextBuffer): void {
+    out.bytes(this.#empty)
+  }
+
+  /**
+   * Takes a range of checked JSON without blanks. Returns false if it does not fit.
+   * @param from its type in the schema of its record
+   * @param isUntyped no type of it has been compared with the column's
+   */
+  write(
+    out: TextBuffer,
+    bytes: Buffer,
+    start: number,
+    end: number,
+    from: ColumnType | undefined,
+    isUntyped: boolean,
+  ): boolean {
+    const first = start === ABSENT ? LETTER_N : (bytes[start] ?? 0)
+    const members = this.#members
+    if (first === LETTER_N) this.writeEmpty(out)
+    else if (members === undefined) {
+      const fits =
+        !isUntyped ||
+        this.#takesAll(first) ||
+        typeWithJson(this.#type, bytes, start, end) === this.#type
+      if (!fits) return false
+      this.#writeCell(out, bytes, start, end, from)
+      out.byte(this.#cells.delimiter)
+    } else {
+      if (first !== OPEN_OBJECT || !members.find(bytes, start, end)) return false
+      const { starts, ends } = members
+      let index = 0
+      for (const field of this.#fields) {
+        const type = field.#hasTimes ? fieldTypeOf(from, field.#name) : undefined
+        if (!field.write(out, bytes, starts[index] ?? ABSENT, ends[index++] ?? 0, type, isUntyped))
+          return false
+      }
+    }
+    return true
+  }
+
+  /** Whether it takes all JSON that begins so. A cell is the same for all types of numbers and of items, so a new one needs no further pass. */
+  #takesAll(first: number): boolean {
+    const kind = this.#kind
+    if (kind === 'json') return true
+    switch (first) {
+      case QUOTE:
+        return kind === 'string'
+      case OPEN_LIST:
+        return kind === 'list' && !this.#hasTimes
+      case OPEN_OBJECT:
+        return false
+      case LETTER_T:
+      case LETTER_F:
+        return kind === 'boolean'
+      default:
+        return this.#takesNumbers
+    }
+  }
+
+  #writeCell(
+    out: TextBuffer,
+    bytes: Buffer,
+    start: number,
+    end: number,
+    from: ColumnType | undefined,
+  ): void {
+    const cells = this.#cells
+    const first = bytes[start]
+    if (this.#writeTimes !== undefined) {
+      const before = out.length
+      this.#writeTimes(out, bytes, start, end, from)
+      cells.finish(out, before)
+    } else if (first === QUOTE && this.#kind !== 'json') cells.writeString(out, bytes, start, end)
+    else if (first === QUOTE || first === OPEN_LIST || first === OPEN_OBJECT)
+      cells.write(out, range.set(bytes, start, end - start))
+    else out.bytes(bytes, start, end)
+  }
+}

@@ -1,0 +1,123 @@
+import { TextBuffer } from '../../base/text/text-buffer.ts'
+import type { PartitionColumns } from '../../sources/read/record-json.ts'
+import { ByteRange, type RecordView } from '../../sources/read/record-view.ts'
+import type { ColumnKinds } from './column-kinds.ts'
+import { CsvCells, type Delimiter } from './csv-cells.ts'
+import { CsvFields } from './csv-fields.ts'
+import { TimeFormat } from './csv-times.ts'
+import { CommonColumns, type CsvOptions } from './csv.ts'
+import { type DecodedTypes, isUndecoded, type Part } from './decoded-types.ts'
+import {
+  columnsOf,
+  type ExportWriter,
+  textWriter,
+  TOMBSTONE_COLUMN,
+  UNDECODED,
+  withTextPieces,
+} from './row.ts'
+
+export interface CsvTableJob extends CsvOptions {
+  readonly format: 'csv table'
+  readonly delimiter: Delimiter
+  readonly kinds: ColumnKinds
+  readonly types: DecodedTypes
+}
+
+const PARTS = ['key', 'value'] as const
+const RECORD_TIME = new TimeFormat({ kind: 'timestamp', unit: 'MILLIS', isUtc: true })
+
+/**
+ * CSV with a column for each field of decoded keys or values. A part that is not decoded has its column and that of its encoding, as
+ * in any CSV. The writer throws InvalidInputError for a record that does not fit the columns, and leaves its row out.
+ */
+export function csvTableWriter(job: CsvTableJob): ExportWriter {
+  const table = new CsvTable(job)
+  const writer = textWriter({
+    begin: table.header(),
+    write: (out, view, from) => {
+      const before = out.length
+      try {
+        table.write(out, view, from)
+      } catch (error) {
+        out.truncate(before)
+        throw error
+      }
+    },
+  })
+  return withTextPieces(writer, job)
+}
+
+class CsvTable {
+  readonly #job: CsvTableJob
+  readonly #cells: CsvCells
+  readonly #common: CommonColumns
+  readonly #fields: Readonly<Record<Part, CsvFields | undefined>>
+
+  constructor(job: CsvTableJob) {
+    const cells = new CsvCells(job.delimiter, job.escapeFormulas)
+    const fieldsOf = (part: Part): CsvFields | undefined =>
+      job.kinds[part] === 'decoded' ? new CsvFields(part, job.types, cells) : undefined
+    this.#job = job
+    this.#cells = cells
+    this.#common = new CommonColumns(cells)
+    this.#fields = { key: fieldsOf('key'), value: fieldsOf('value') }
+  }
+
+  header(): string {
+    const { isLabelled, types, delimiter } = this.#job
+    const names = [
+      ...columnsOf(isLabelled).flatMap(
+        (name) =>
+          (name === 'key' || name === 'value' ? this.#fields[name]?.names : undefined) ?? name,
+      ),
+      TOMBSTONE_COLUMN,
+      ...PARTS.flatMap((part) => (this.#fields[part] === undefined ? `${part}Encoding` : [])),
+      ...types.undecoded.flatMap((part) => [UNDECODED[part], `${UNDECODED[part]}Encoding`]),
+    ]
+    const out = new TextBuffer()
+    for (const name of names) {
+      if (out.length > 0) out.ascii(delimiter)
+      this.#cells.write(out, ByteRange.of(Buffer.from(name)))
+    }
+    return `${out.toString()}\n`
+  }
+
+  write(out: TextBuffer, view: RecordView, from: PartitionColumns | undefined): void {
+    const cells = this.#cells
+    const { delimiter } = cells
+    this.#common.writePlace(out, view, from)
+    const before = out.length
+    if (view.timestamp !== -1 && view.timestamp !== -1n) RECORD_TIME.write(out, view.timestamp)
+    cells.finish(out, before)
+    out.byte(delimiter)
+    out.ascii(view.context.timestampType)
+    out.byte(delimiter)
+    const keyEncoding = this.#writePart(out, view, 'key')
+    const valueEncoding = this.#writePart(out, view, 'value')
+    this.#common.writeRest(out, view)
+    out.ascii(view.value.length < 0 ? 'true' : 'false')
+    this.#appendWord(out, keyEncoding)
+    this.#appendWord(out, valueEncoding)
+    for (const part of this.#job.types.undecoded) {
+      out.byte(delimiter)
+      const isThere = !view.context.isControl && isUndecoded(view, part)
+      this.#appendWord(out, isThere ? cells.write(out, view[part], this.#job.encodings[part]) : '')
+    }
+    out.ascii('\n')
+  }
+
+  /** Returns the encoding of a part that is not decoded. */
+  #writePart(out: TextBuffer, view: RecordView, part: Part): string | undefined {
+    const fields = this.#fields[part]
+    if (fields !== undefined) return void fields.write(out, view)
+    const encoding = this.#cells.write(out, view[part], this.#job.encodings[part])
+    out.byte(this.#cells.delimiter)
+    return encoding
+  }
+
+  #appendWord(out: TextBuffer, word: string | undefined): void {
+    if (word === undefined) return
+    out.byte(this.#cells.delimiter)
+    out.ascii(word)
+  }
+}
