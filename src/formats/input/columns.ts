@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { COLUMNS, UNDECODED } from '../export/row.ts'
+import { COLUMNS, TOMBSTONE_COLUMN, UNDECODED } from '../export/row.ts'
 import { listed, quoted } from './record.ts'
 
 /** The fields of a record that a column can fill. */
@@ -171,14 +171,19 @@ export function layoutOf(
       ? areFields
       : isField('value') &&
         (foreign.some((name) => isField(name) && !isType(name)) || (areFields && has('timestamp'))))
-  const isCertain = choice !== undefined && (choice.isWholeRow === true || fillsFields)
+  // An export with a column for each field has lost the bytes of its records, even if one of its columns is `value`.
+  const hasFieldColumns =
+    isPrinted && names.includes(TOMBSTONE_COLUMN) && !has('keyencoding', 'valueencoding')
+  const isCertain =
+    choice !== undefined &&
+    (choice.isWholeRow === true || fillsFields || (hasFieldColumns && choice.value === undefined))
   if (isCertain || (lacksValues && (isChosen || hasData))) {
     if (!isChosen && !isCertain && foreign.length === 1) refuseMisspelt(foreign, ['value'], true)
     const { key, timestamp, keyEncoding, undecodedKey } = columns
     const kept = {
       key,
       keyEncoding,
-      undecodedKey,
+      undecodedKey: hasFieldColumns ? -1 : undecodedKey,
       ...(choice.timestamp !== undefined && { timestamp }),
     }
     return { ...WHOLE_ROW, ...kept, plainJson, hasOtherColumns, isFromLog }
