@@ -109,7 +109,10 @@ class CsvTable {
   /** Returns the encoding of a part that is not decoded. */
   #writePart(out: TextBuffer, view: RecordView, part: Part): string | undefined {
     const fields = this.#fields[part]
-    if (fields !== undefined) return void fields.write(out, view)
+    if (fields !== undefined) {
+      fields.write(out, view)
+      return undefined
+    }
     const encoding = this.#cells.write(out, view[part], this.#job.encodings[part])
     out.byte(this.#cells.delimiter)
     return encoding
