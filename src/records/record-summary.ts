@@ -45,7 +45,7 @@ export function rememberBuilt(batch: Buffer, payload: Buffer, count: number): vo
 
 /**
  * Reads the records of a batch, and throws what its cursor throws.
- * @param batch has records, and a checksum that is verified: that is how a change to a built batch shows
+ * @param batch has records, and a checksum that is verified or trusted: that is how a change to a built batch shows
  */
 export function summaryOf(batch: RecordBatch, options: ReadRecordsOptions): RecordSummary {
   const { buffer, count } = batch

@@ -4,6 +4,7 @@ import type { CompressionType } from '../../records/compression.ts'
 import {
   type AppendTotals,
   BatchAppender,
+  EarlySyncs,
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
   type LockProbe,
@@ -77,31 +78,38 @@ export async function appendToFolder(
   feed: FolderFeed,
 ): Promise<AppendOutcome<AppendTotals>> {
   const folder = FolderAppender.open(dir, options)
+  let failure: unknown
   try {
     await feed(folder.appender, folder.log)
-  } catch (failure) {
-    return folder.end(failure)
+  } catch (error) {
+    failure = error
   }
-  return folder.end()
+  await folder.earlySyncs.ended
+  return folder.end(failure)
 }
 
-/** A partition directory that is being appended to. End it. */
+/** A partition directory that is being appended to. End it, when its early syncs have ended. */
 export class FolderAppender {
   readonly log: Log
   readonly appender: BatchAppender
+  readonly earlySyncs: EarlySyncs
   readonly #writer: PartitionWriter
   readonly #options: FolderAppendOptions
   readonly #isOnlyReplica: boolean
 
   private constructor(
     writer: PartitionWriter,
-    appender: BatchAppender,
+    latestEpoch: number,
     options: FolderAppendOptions,
     isOnlyReplica: boolean,
   ) {
     this.#isOnlyReplica = isOnlyReplica
     this.log = writer.log
-    this.appender = appender
+    this.earlySyncs = new EarlySyncs(this.log)
+    this.appender = new BatchAppender(this.log, {
+      ...appenderOptions(this.log, latestEpoch, options),
+      earlySyncs: options.fsync === 'end' ? this.earlySyncs : undefined,
+    })
     this.#writer = writer
     this.#options = options
   }
@@ -137,10 +145,10 @@ export class FolderAppender {
       if (!isDryRun(options)) options.onNote(`a backup of what was truncated is in ${backup}`)
     }
     try {
-      const appender = new BatchAppender(log, appenderOptions(log, latestEpoch, options))
+      const folder = new FolderAppender(writer, latestEpoch, options, isOnlyReplica)
       const above = findEpochAboveMetadata(place, options.leaderEpoch ?? 0)
       if (above !== undefined) options.onNote(`${above.message}; ${above.hint}`)
-      return new FolderAppender(writer, appender, options, isOnlyReplica)
+      return folder
     } catch (error) {
       writer.discard()
       throw error
@@ -151,7 +159,8 @@ export class FolderAppender {
   end(failure?: unknown): AppendOutcome<AppendTotals> {
     const { fsync } = this.#options
     const writer = this.#writer
-    let problem = failure
+    const lostWrite = this.earlySyncs.failure
+    let problem = lostWrite ?? failure
     try {
       if (problem === undefined) endTransaction(this.appender, this.log, this.#options)
     } catch (error) {
@@ -161,7 +170,9 @@ export class FolderAppender {
     try {
       if (problem !== undefined && this.#options.takesBack?.(problem) === true)
         totals = takeBack(this.log, totals)
-      if (problem !== undefined && totals.firstOffset === null) writer.discard()
+      // The sync of a close could succeed, and would then mark the lost bytes as durable.
+      if (lostWrite !== undefined) writer.abandon()
+      else if (problem !== undefined && totals.firstOffset === null) writer.discard()
       else writer.close({ flush: fsync !== 'never', isOnlyReplica: this.#isOnlyReplica })
     } catch (error) {
       problem ??= error

@@ -68,9 +68,9 @@ export async function appendToRoot(
       if (!isExported) sink.create(destination.topic, partitions)
       await feed(sink)
     } catch (failure) {
-      return sink.end(failure)
+      return await sink.end(failure)
     }
-    return sink.end()
+    return await sink.end()
   } finally {
     session?.end()
   }
@@ -262,7 +262,8 @@ class RootSink implements RecordSink {
   }
 
   /** Closes all partitions, whatever happens to one of them. */
-  end(failure?: unknown): AppendOutcome<readonly PartitionTotals[]> {
+  async end(failure?: unknown): Promise<AppendOutcome<readonly PartitionTotals[]>> {
+    for (const { earlySyncs } of this.#folders.values()) await earlySyncs.ended
     let problem = failure
     const totals: PartitionTotals[] = []
     const opened = [...this.#folders]

@@ -62,6 +62,8 @@ export interface AnalyzeParams {
   /** Undefined: any size. */
   readonly maxMessageBytes: number | undefined
   readonly requireOffsetsMonotonic: boolean
+  /** See `LogAppend.trustsChecksum`. */
+  readonly trustsChecksum?: boolean | undefined
 }
 
 /**
@@ -104,7 +106,7 @@ export function analyzeRecords(bytes: Buffer, params: AnalyzeParams): AnalyzedRe
     if (maxMessageBytes !== undefined && sizeInBytes > maxMessageBytes) {
       throw recordTooLarge(sizeInBytes, maxMessageBytes, batch)
     }
-    batch.ensureValid()
+    if (params.trustsChecksum !== true) batch.ensureValid()
     const batchMaxTimestamp = batch.maxTimestamp
     if (batchMaxTimestamp > maxTimestamp) maxTimestamp = batchMaxTimestamp
     validBytes += sizeInBytes

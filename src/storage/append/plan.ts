@@ -60,6 +60,7 @@ export function planLeaderAppend(
     leaderEpoch,
     maxMessageBytes,
     requireOffsetsMonotonic: false,
+    trustsChecksum: params.trustsChecksum,
   })
   const { validBytes, sourceCompression } = analyzed
   if (validBytes === 0) return undefined

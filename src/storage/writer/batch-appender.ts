@@ -9,6 +9,7 @@ import type { AppendInfo } from '../append/info.ts'
 import type { LogAppend } from '../opening/options.ts'
 import type { Log } from '../log/log.ts'
 import { codecPool, isSlowCodec } from '../../records/codec-pool.ts'
+import type { EarlySyncs } from './early-syncs.ts'
 
 /** What a series of appends has done so far. */
 export interface AppendTotals {
@@ -42,6 +43,7 @@ export interface BatchAppenderOptions {
     | undefined
   /** Called after every append. */
   readonly afterAppend?: (() => void) | undefined
+  readonly earlySyncs?: EarlySyncs | undefined
 }
 
 /** The most that may wait to be written together. More would only take the batches out of the processor's caches. */
@@ -169,7 +171,9 @@ export class BatchAppender {
     const first = this.#first
     const explain = (error: unknown): unknown => namingInput(error, first, count)
     this.#nextSequence = incrementSequence(this.#nextSequence, count)
-    builder.buildInPool((bytes) => this.#push({ bytes, count, memory, explain }))
+    builder.buildInPool((bytes) =>
+      this.#push({ bytes, count, memory, explain, trustsChecksum: true }),
+    )
     this.#gather(builder.uncompressedSize)
   }
 
@@ -190,6 +194,7 @@ export class BatchAppender {
     } catch (error) {
       throw explain?.(error) ?? error
     }
+    this.#options.earlySyncs?.beginIfDue()
   }
 
   /** Ends the producer's transaction, as its coordinator does. */
@@ -218,6 +223,7 @@ export class BatchAppender {
     origin = 'client',
     memory,
     explain,
+    trustsChecksum = false,
   }: Omit<ReadyBatch, 'leaderEpoch'>): void {
     // The log reads the options of a literal much faster than those of a spread object.
     this.#ready.push({
@@ -226,6 +232,7 @@ export class BatchAppender {
       origin,
       memory,
       explain,
+      trustsChecksum,
       leaderEpoch: this.#options.leaderEpoch,
     })
   }
@@ -257,6 +264,7 @@ export class BatchAppender {
       this.#appended(outcome.info, ready[index]?.count)
     }
     for (const { memory } of ready) if (memory !== undefined) this.#spare.push(memory)
+    this.#options.earlySyncs?.beginIfDue()
   }
 
   #appended(info: AppendInfo, count: number | undefined): void {

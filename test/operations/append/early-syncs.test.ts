@@ -1,0 +1,158 @@
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
+import { StorageIoError } from '../../../src/base/errors.ts'
+import { appendToFolder, type FolderAppendOptions } from '../../../src/operations/append/folder.ts'
+import { defaultPartitioner } from '../../../src/operations/append/partitioner.ts'
+import { appendToRoot } from '../../../src/operations/append/root.ts'
+import type { RecordSink } from '../../../src/operations/append/sink.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { CRC_POSITION } from '../../../src/records/layout.ts'
+import {
+  CLEAN_SHUTDOWN_NAME,
+  diskFileSystem,
+  type FileSystem,
+  Log,
+  readRootState,
+} from '../../../src/storage/index.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { rowOf } from '../../support/input.ts'
+import { needLinux } from '../../support/linux.ts'
+
+const NOW = 1_767_225_600_000n
+const OPTIONS: FolderAppendOptions = {
+  command: 'append',
+  config: {},
+  now: () => NOW,
+  brokerIsStopped: true,
+  compressionType: 'none',
+  fsync: 'end',
+  onNote: () => undefined,
+}
+const LOG = '00000000000000000000.log'
+
+/** Adds so many records of a million bytes. */
+function feedOf(count: number) {
+  const rows = rowOf({ timestamp: NOW, key: null, value: Buffer.alloc(1_000_000, 'v') })
+  return async (sink: RecordSink): Promise<void> => {
+    for (let n = 0; n < count; n++) sink.add(rows)
+    await sink.flush()
+  }
+}
+
+/** The disk, which notes the syncs of segments. @param early takes the place of a sync in the background */
+function watchedDisk(early: () => Promise<void> = () => Promise.resolve()) {
+  const syncs: string[] = []
+  const fs: FileSystem = {
+    ...diskFileSystem,
+    open(path, mode) {
+      const file = diskFileSystem.open(path, mode)
+      if (!path.endsWith(LOG)) return file
+      const sync = file.sync.bind(file)
+      return Object.assign(file, {
+        sync: () => (syncs.push(`final, ${mode === 'read' ? 'other' : 'own'} descriptor`), sync()),
+        syncAhead: () => (
+          syncs.push(`early, ${mode === 'read' ? 'other' : 'own'} descriptor`),
+          early()
+        ),
+      })
+    },
+  }
+  return { fs, syncs }
+}
+
+function spoilChecksum(batch: Buffer): void {
+  batch.writeUInt8(batch.readUInt8(CRC_POSITION) ^ 1, CRC_POSITION)
+}
+
+function cleanRoot(): string {
+  const root = temporaryFolder()
+  writeFileSync(join(root, 'meta.properties'), 'version=1\nnode.id=1\n')
+  writeFileSync(join(root, CLEAN_SHUTDOWN_NAME), '')
+  return root
+}
+
+describe('early syncs', () => {
+  beforeEach(needLinux)
+
+  test('change no byte, and do not replace the sync at the end', async () => {
+    const [synced, unsynced] = [watchedDisk(), watchedDisk()]
+    const [a, b] = [join(temporaryFolder(), 't-0'), join(temporaryFolder(), 't-0')]
+    await appendToFolder(a, { ...OPTIONS, fs: synced.fs }, feedOf(9))
+    await appendToFolder(b, { ...OPTIONS, fs: unsynced.fs, fsync: 'never' }, feedOf(9))
+    expect(synced.syncs.slice(-2)).toEqual(['early, other descriptor', 'final, own descriptor'])
+    expect(unsynced.syncs).not.toContain('early, other descriptor')
+    expect(readFileSync(join(a, LOG)).equals(readFileSync(join(b, LOG)))).toBe(true)
+  })
+
+  test.each([
+    [
+      'partition',
+      (root: string, options: FolderAppendOptions) =>
+        appendToFolder(join(root, 't-0'), options, feedOf(9)),
+    ],
+    [
+      'topic',
+      (root: string, options: FolderAppendOptions) =>
+        appendToRoot(
+          root,
+          { topic: 't', partitions: 1, partitioner: defaultPartitioner },
+          options,
+          feedOf(9),
+        ),
+    ],
+  ])(
+    'that fail after the last record fail the append to a %s, and a broker recovers',
+    async (_, append) => {
+      const error = new StorageIoError('cannot sync')
+      const { fs } = watchedDisk(
+        () => new Promise((_resolve, reject) => setImmediate(reject, error)),
+      )
+      const root = cleanRoot()
+      expect((await append(root, { ...OPTIONS, fs })).failure).toBe(error)
+      expect(existsSync(join(root, CLEAN_SHUTDOWN_NAME))).toBe(false)
+      expect(readRootState(diskFileSystem, join(root, 't-0'))?.recoveryPoint ?? 0n).toBe(0n)
+    },
+  )
+
+  test('that have failed end the input', async () => {
+    const error = new StorageIoError('cannot sync')
+    const { fs } = watchedDisk(() => Promise.reject(error))
+    const dir = join(temporaryFolder(), 't-0')
+    const outcome = await appendToFolder(dir, { ...OPTIONS, fs }, async (appender) => {
+      await feedOf(9)(appender)
+      await new Promise(setImmediate)
+      await feedOf(5)(appender)
+    })
+    expect(outcome).toMatchObject({ failure: error, totals: { records: 10 } })
+  })
+})
+
+describe.each(['none', 'lz4'] as const)('with the codec %s', (compressionType) => {
+  test('the checksum of a built batch is computed once', async () => {
+    const append = Reflect.get(Log.prototype, 'appendAllAsLeader')
+    // A second computation would find the wrong checksum.
+    using spy = vi.spyOn(Log.prototype, 'appendAllAsLeader')
+    spy.mockImplementation(function (this: Log, appends, options) {
+      for (const { bytes } of appends) spoilChecksum(bytes)
+      return append.call(this, appends, options)
+    })
+    const dir = join(temporaryFolder(), 't-0')
+    const outcome = await appendToFolder(dir, { ...OPTIONS, compressionType }, feedOf(3))
+    expect(spy).toHaveBeenCalled()
+    expect(outcome).toMatchObject({ totals: { records: 3 } })
+  })
+
+  test('a batch that was built elsewhere is still checked', async () => {
+    const builder = new BatchBuilder({ compressionType })
+    builder.append(NOW, { value: Buffer.from('value') })
+    const bytes = builder.build() ?? Buffer.of()
+    spoilChecksum(bytes)
+    const dir = join(temporaryFolder(), 't-0')
+    const { failure } = await appendToFolder(dir, OPTIONS, (appender) => {
+      appender.appendBatch(bytes, 'leader')
+      return Promise.resolve(appender.flush())
+    })
+    expect(failure).toMatchObject({ code: 'KAFKATS_CORRUPT_BATCH' })
+  })
+})
