@@ -41,8 +41,6 @@ export interface Exchange<Q, A> {
   readonly firstVersion?: number
   /** Not above it: later versions name topics by their ids. */
   readonly lastVersion: number
-  /** About how many bytes the request has, if it is large. */
-  readonly capacity?: number
 }
 
 /** The versions of each api that a node serves, by its key; both ends are included. */

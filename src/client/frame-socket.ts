@@ -71,9 +71,15 @@ export class FrameSocket {
    * @param timeoutMs counts from when the responses before this one have arrived, because a node handles one request at a time
    * @returns the bytes that follow the size of the response
    */
-  exchange(request: Buffer, timeoutMs: number, maxBytes = MAX_RESPONSE_BYTES): Promise<Buffer> {
+  exchange(
+    request: readonly Buffer[],
+    timeoutMs: number,
+    maxBytes = MAX_RESPONSE_BYTES,
+  ): Promise<Buffer> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
-    this.#socket.write(request)
+    this.#socket.cork()
+    for (const chunk of request) this.#socket.write(chunk)
+    this.#socket.uncork()
     return this.#expect(timeoutMs, maxBytes)
   }
 

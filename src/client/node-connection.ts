@@ -2,7 +2,7 @@ import { SerialQueue } from '../base/concurrency/serial-queue.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import { BrokerRefusedError } from '../base/errors.ts'
 import { nextTurn, performance } from '../base/platform/timers.ts'
-import { readResponse, readResponseInSteps, writeRequest } from '../protocol/frame.ts'
+import { readResponse, readResponseInSteps, writeRequestChunks } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { formatHostPort, type HostPort } from '../base/text/host-port.ts'
 import { withAcceptedCertificate } from './certificate-choice.ts'
@@ -196,18 +196,18 @@ export class NodeConnection {
 
   /** Sends a request, and returns the bytes of its response. */
   async #frameFor<Q, A>(
-    { request, capacity }: Exchange<Q, A>,
+    { request }: Exchange<Q, A>,
     apiVersion: number,
     value: Q,
     maxBytes?: number,
   ): Promise<Buffer> {
     const correlationId = (this.#correlationId = (this.#correlationId + 1) | 0)
-    const bytes = writeRequest(
+    const chunks = writeRequestChunks(
       request,
-      { apiVersion, correlationId, clientId: this.#credentials.clientId ?? CLIENT_ID, capacity },
+      { apiVersion, correlationId, clientId: this.#credentials.clientId ?? CLIENT_ID },
       value,
     )
-    const frame = await this.#socket.exchange(bytes, this.#timeoutMs, maxBytes)
+    const frame = await this.#socket.exchange(chunks, this.#timeoutMs, maxBytes)
     if (frame.readInt32BE() === correlationId) return frame
     throw new MalformedMessageError(
       `it is for request ${frame.readInt32BE()}, not ${correlationId}`,

@@ -12,8 +12,6 @@ import type { TopicPartition } from './topic-partition.ts'
 const MAX_REQUEST_BYTES = 1024 * 1024
 /** The part of the time for a response in which a leader waits for its replicas, so that it answers before the client gives up. */
 const REPLICATION_SHARE = 0.8
-/** More than a request needs around one batch, with the longest name of a topic. */
-const FRAMING_BYTES = 320
 const ALL_REPLICAS = -1
 
 /** After these errors a batch may be in the log all the same. */
@@ -162,15 +160,11 @@ export class TopicProducer {
       timeoutMs: Math.floor(REPLICATION_SHARE * cluster.settings.requestTimeoutMs),
       topicData: [{ name: batches[0]?.to.topic ?? '', topicId: ZERO_UUID, partitionData }],
     }
-    const capacity = batches.reduce((sum, { bytes }) => sum + bytes.length + FRAMING_BYTES, 0)
     await cluster.reach(leader, PRODUCE)
-    const { responses } = await cluster
-      .send(leader, { ...PRODUCE, capacity }, request)
-      .catch((error: unknown) => {
-        for (const batch of batches)
-          batch.mayHaveArrived ||= error instanceof BrokerUnreachableError
-        throw error
-      })
+    const { responses } = await cluster.send(leader, PRODUCE, request).catch((error: unknown) => {
+      for (const batch of batches) batch.mayHaveArrived ||= error instanceof BrokerUnreachableError
+      throw error
+    })
     const outcome = new Map(responses[0]?.partitionResponses.map((each) => [each.index, each]))
     for (const batch of batches) {
       const code = outcome.get(batch.to.partition)?.errorCode

@@ -1,3 +1,4 @@
+import { runToCompletion } from '../base/concurrency/steps.ts'
 import { apiByKey, APIS, type Api } from './api-keys.ts'
 import { MalformedMessageError } from './malformed-message-error.ts'
 import type { MessageShape } from './message-shape.ts'
@@ -26,6 +27,8 @@ export const FRAME_SIZE_BYTES = 4
 
 /** As much of a response is written in one step, and data that is as long is not copied: both can be hundreds of MB. */
 const PIECE_BYTES = 65_536
+/** Shorter data in a request is copied, because that costs less than a chunk of its own. */
+const UNCOPIED_BYTES = 4096
 
 export type { RequestHeader }
 
@@ -136,15 +139,25 @@ export function writeRequest<T>(
     readonly apiVersion: number
     readonly correlationId: number
     readonly clientId: string | null
-    /** The bytes to set aside, for a large request that would be copied several times while it grows. */
-    readonly capacity?: number | undefined
   },
   value: T,
 ): Buffer {
-  const writer = new ProtocolWriter(request.capacity)
+  const writer = new ProtocolWriter()
   writeUnsizedRequest(writer, message, request, value)
   writer.view().writeInt32BE(writer.length - FRAME_SIZE_BYTES)
   return writer.view()
+}
+
+/**
+ * {@link writeRequest} without a copy of large data, which must not change until it is sent. A new buffer for each Produce
+ * would cause full garbage collections.
+ */
+export function writeRequestChunks<T>(
+  ...request: Parameters<typeof writeRequest<T>>
+): readonly Buffer[] {
+  const writer = new ProtocolWriter(undefined, UNCOPIED_BYTES)
+  writeUnsizedRequest(writer, ...request)
+  return runToCompletion(rest(writer)).chunks as readonly Buffer[]
 }
 
 /** {@link writeRequest} in steps of some 64 KiB, for a request without slices of files. */

@@ -135,7 +135,7 @@ test('responses go to their requests in order, however they are cut', async () =
   })
   const socket = new FrameSocket(address, {}, 600_000)
   await socket.connected
-  const frames = await Promise.all([1, 2, 3].map(() => socket.exchange(Buffer.of(0), 600_000)))
+  const frames = await Promise.all([1, 2, 3].map(() => socket.exchange([Buffer.of(0)], 600_000)))
   socket.close()
   expect(frames.map(String)).toEqual(['abcde', 'fghi', 'fghi'])
 })
