@@ -119,6 +119,7 @@ async function loadFunction(path: string): Promise<(record: RecordToPartition) =
 
 export function builtIn(name: PartitionerName, options: PartitionerOptions): Partitioner {
   const { partitions } = options
+  if (partitions === 1 && name !== 'exported') return { partitionFor: () => 0 }
   const sticky = new StickyPartitioner(options)
   const keyed = (
     leastKeyBytes: number,
