@@ -69,7 +69,8 @@ and group offsets.`
       options: COMPRESSION_TYPES,
     })(),
     'batch-size': sizeFlag({
-      summary: 'With --topic: fill batches up to SIZE before compression [default: 16KiB].',
+      summary:
+        'With --topic: fill batches up to SIZE before compression [default: 16KiB; for a cluster up to 256KiB while input waits].',
       helpGroup: 'BATCHES',
     }),
     'skip-damaged': rangeFlags['skip-damaged'],
