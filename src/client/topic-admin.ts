@@ -11,7 +11,7 @@ import {
   INCREMENTAL_ALTER_CONFIGS,
   METADATA,
 } from './exchanges.ts'
-import { refusal } from './refusal.ts'
+import { clusterError, refusal } from './refusal.ts'
 
 export interface NewTopic {
   readonly name: string
@@ -126,6 +126,14 @@ export function configsIfDescribed(
     if (error instanceof BrokerRefusedError && !isRetriable(error)) return undefined
     throw error
   })
+}
+
+/** One attempt, for a caller that can do without the configs. Undefined after any failure of the cluster. */
+export function configsIfAtHand(
+  cluster: Cluster,
+  topic: string,
+): Promise<TopicConfigs | undefined> {
+  return describeOnce(cluster, topic).catch((error: unknown) => void clusterError(error))
 }
 
 /**

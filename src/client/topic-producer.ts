@@ -3,13 +3,14 @@ import { ERROR_CODES, errorName, type ErrorName } from '../base/error-codes.ts'
 import { BrokerUnreachableError, KafkatsError } from '../base/errors.ts'
 import { nextTurn } from '../base/platform/timers.ts'
 import type { PartitionProduceResponse } from '../protocol/messages/produce-response.ts'
+import { isTooLarge } from '../records/input-place.ts'
 import { type Cluster, MAX_IN_FLIGHT, reworded } from './cluster.ts'
 import { PRODUCE } from './exchanges.ts'
 import { RequestBatcher } from './request-batcher.ts'
 import type { TopicPartition } from './topic-partition.ts'
 
-/** `max.request.size` */
-const MAX_REQUEST_BYTES = 1024 * 1024
+/** `max.request.size`, as in librdkafka. Services such as Event Hubs advise it, because they take no request of 1 MiB. */
+const MAX_REQUEST_BYTES = 1_000_000
 /** The part of the time for a response in which a leader waits for its replicas, so that it answers before the client gives up. */
 const REPLICATION_SHARE = 0.8
 const ALL_REPLICAS = -1
@@ -22,28 +23,28 @@ const IN_DOUBT: readonly ErrorName[] = [
   'KAFKA_STORAGE_ERROR',
 ]
 
+export interface OutgoingBatch {
+  /** They are sent without a copy, and must not change before {@link onAppended}. */
+  readonly bytes: Buffer
+  /** Gets the offset of its first record when all in-sync replicas have it. */
+  readonly onAppended: (baseOffset: bigint) => void
+  /** Adds to the error of a refusal where the batch came from. */
+  readonly explain?: ((error: unknown) => unknown) | undefined
+  /** Returns the batches that take its place if the leader finds it too large, or undefined if the refusal stands. */
+  readonly split: () => readonly OutgoingBatch[] | undefined
+}
+
 export interface PartitionProducer {
   readonly name: string
-  /**
-   * Queues a batch.
-   * @param onAppended gets the offset of its first record when all in-sync replicas have it
-   * @param explain adds to the error of a refusal where the batch came from
-   */
-  readonly send: (
-    batch: Buffer,
-    onAppended: (baseOffset: bigint) => void,
-    explain?: QueuedBatch['explain'],
-  ) => void
+  /** Queues a batch. */
+  readonly send: (batch: OutgoingBatch) => void
 }
 
 /** The responses of a request by partition, or why it has none. */
 type Outcome = Map<number, PartitionProduceResponse> | Error
 
-interface QueuedBatch {
+interface QueuedBatch extends OutgoingBatch {
   readonly to: TopicPartition
-  readonly bytes: Buffer
-  readonly onAppended: (baseOffset: bigint) => void
-  readonly explain: ((error: unknown) => unknown) | undefined
   /** Of the request that it is in; undefined while it is in none. */
   outcome?: Promise<Outcome | undefined> | undefined
   mayHaveArrived: boolean
@@ -89,13 +90,17 @@ export class TopicProducer {
     const queue: QueuedBatch[] = []
     return {
       name: to.name,
-      send: (bytes, onAppended, explain) => {
+      send: (batch) => {
         if (this.#failure !== undefined) return
-        this.#queuedBytes += bytes.length
-        if (queue.push({ to, bytes, onAppended, explain, mayHaveArrived: false }) === 1)
-          void this.#sendAll(to, queue)
+        if (queue.push(this.#queued(batch, to, false)) === 1) void this.#sendAll(to, queue)
       },
     }
+  }
+
+  #queued(batch: OutgoingBatch, to: TopicPartition, mayHaveArrived: boolean): QueuedBatch {
+    const { bytes, onAppended, explain, split } = batch
+    this.#queuedBytes += bytes.length
+    return { to, bytes, onAppended, explain, split, mayHaveArrived }
   }
 
   /**
@@ -135,9 +140,16 @@ export class TopicProducer {
       while (queue[0] !== undefined) {
         const first = queue[0]
         const mayRepeat = (): boolean => this.#isIdempotent || !first.mayHaveArrived
-        first.onAppended(await to.atLeader(({ leader }) => attempt(leader, first), mayRepeat))
-        this.#release(queue.splice(0, 1))
-        if (this.#isIdempotent) window = MAX_IN_FLIGHT
+        try {
+          first.onAppended(await to.atLeader(({ leader }) => attempt(leader, first), mayRepeat))
+          this.#release(queue.splice(0, 1))
+          if (this.#isIdempotent) window = MAX_IN_FLIGHT
+        } catch (error) {
+          const parts = isTooLarge(error) ? first.split() : undefined
+          if (parts === undefined) throw error
+          const queued = parts.map((part) => this.#queued(part, to, first.mayHaveArrived))
+          this.#release(queue.splice(0, 1, ...queued))
+        }
       }
     } catch (error) {
       this.#inDoubt.push(...queue.filter((batch) => batch.mayHaveArrived).map(() => to.name))

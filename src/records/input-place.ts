@@ -28,7 +28,7 @@ const HINTS_FOR_ONE: Partial<Record<KafkatsError['code'], string>> = {
 }
 
 /** Whether a log or a broker has refused a batch for its size. */
-function isTooLarge(error: unknown): error is KafkatsError {
+export function isTooLarge(error: unknown): error is KafkatsError {
   return (
     error instanceof KafkatsError &&
     (error.kafkaError === 'MESSAGE_TOO_LARGE' ||

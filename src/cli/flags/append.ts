@@ -38,7 +38,8 @@ export const batchFlags = {
     default: 'none' as const,
   })(),
   'batch-size': sizeFlag({
-    summary: 'Fill batches up to SIZE before compression [default: 16KiB].',
+    summary:
+      'Fill batches up to SIZE before compression [default: 16KiB; for a cluster up to 256KiB while input waits].',
     helpGroup: 'BATCHES',
   }),
 }

@@ -80,6 +80,7 @@ export async function checkInput<Options extends TopicAppenderOptions>(
       }
     })
   }
+  if (given.batchBytes === undefined) return options
   return { ...options, batchBytes: Math.min(batchBytes, safeBytes) }
 }
 

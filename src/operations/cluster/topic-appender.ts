@@ -5,11 +5,11 @@ import {
   type Partitioner,
   type PartitionerFactory,
 } from '../append/partitioner.ts'
-import { DEFAULT_BATCH_BYTES, type PartitionTotals, type RecordSink } from '../append/sink.ts'
+import type { PartitionTotals, RecordSink } from '../append/sink.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { type EncodeLoop, findEncodeLoop } from '../../records/encode-loop.ts'
-import { type InputPlace, namingInput } from '../../records/input-place.ts'
+import { namingInput } from '../../records/input-place.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { batchAt } from '../../records/batches.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
@@ -18,15 +18,23 @@ import { rewriteBatch } from '../../records/rewrite.ts'
 import type { Cluster } from '../../client/cluster.ts'
 import { newProducer, type Producer } from '../../client/producer-id.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
-import { type PartitionProducer, TopicProducer } from '../../client/topic-producer.ts'
-import { codecPool } from '../../records/codec-pool.ts'
+import {
+  type OutgoingBatch,
+  type PartitionProducer,
+  TopicProducer,
+} from '../../client/topic-producer.ts'
+import { configsIfAtHand } from '../../client/topic-admin.ts'
+import { codecPool, isSlowCodec } from '../../records/codec-pool.ts'
+import { setImmediate } from '../../base/platform/timers.ts'
+import { BatchPlaces } from './batch-places.ts'
+import { BatchSize } from './batch-size.ts'
 
 export interface TopicAppenderOptions {
   /** All records go there; by default the partitioner decides. */
   readonly partition?: number | undefined
   /** That of Kafka's own producer by default. */
   readonly partitioner?: PartitionerFactory | undefined
-  /** How large a batch may become before compression, {@link DEFAULT_BATCH_BYTES} by default; a larger record has its own. */
+  /** How large a batch may become before compression; a larger record has its own. By default {@link BatchSize} decides. */
   readonly batchBytes?: number | undefined
   readonly compressionType: CompressionType
   /** A record whose batch is larger is compressed, if that makes it fit. */
@@ -38,6 +46,24 @@ export interface TopicAppenderOptions {
 /** The input is not read while more than this waits to be acknowledged. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
+/** A batch that is being filled. */
+interface OpenBatch {
+  readonly builder: BatchBuilder
+  /** What the builder was given to build in. */
+  readonly memory: Buffer
+  readonly places: BatchPlaces
+}
+
+interface BuiltBatch {
+  readonly bytes: Buffer
+  readonly count: number
+  readonly places: BatchPlaces
+  /** The index of its first record in {@link places}. */
+  readonly start: number
+  /** Can be used again when the batch is acknowledged. */
+  readonly memory?: Buffer | undefined
+}
+
 /** A partition while it is appended to. */
 interface Lane {
   readonly partition: PartitionProducer
@@ -46,11 +72,9 @@ interface Lane {
   nextSequence: number
   /** The rows that were chosen for it, and are not encoded yet. */
   rows: number[]
-  builder: BatchBuilder | undefined
-  /** What the builder was given to build in. */
-  memory?: Buffer
-  /** Where the builder's first record was read. */
-  first?: InputPlace
+  open: OpenBatch | undefined
+  /** The records of its finished batches that are not acknowledged. */
+  unacknowledged: number
   totals: PartitionTotals | undefined
 }
 
@@ -66,20 +90,26 @@ export class TopicAppender implements RecordSink {
   /** By partition, or only the one that was chosen. */
   readonly #lanes: readonly Lane[]
   readonly #options: TopicAppenderOptions
+  readonly #size: BatchSize
   readonly #partitioner: Partitioner
   /** The memory of acknowledged batches. New buffers that wait for a response would cause full garbage collections. */
   readonly #spare: Buffer[] = []
+  #willSendDue = false
 
   private constructor(
     topic: string,
     sender: TopicProducer,
     lanes: readonly Lane[],
+    size: BatchSize,
     options: TopicAppenderOptions,
   ) {
     this.#sender = sender
     this.#lanes = lanes
     this.#options = options
-    const { partitioner = defaultPartitioner, batchBytes = DEFAULT_BATCH_BYTES } = options
+    this.#size = size
+    const { partitioner = defaultPartitioner } = options
+    // Records without a key are spread as finely as if batches did not grow.
+    const batchBytes = size.enoughBytes
     this.#partitioner = partitioner({ topic, partitions: lanes.length, batchBytes })
   }
 
@@ -89,8 +119,16 @@ export class TopicAppender implements RecordSink {
     topic: string,
     options: TopicAppenderOptions,
   ): Promise<TopicAppender> {
-    const { partition } = options
+    const { partition, batchBytes } = options
     const partitions = await partitionsOfTopic(cluster, topic, { partition, create: true })
+    const size =
+      batchBytes === undefined
+        ? BatchSize.within({
+            configs: (await configsIfAtHand(cluster, topic))?.effective ?? {},
+            partitions: partitions.length,
+            usesPool: isSlowCodec(options.compressionType),
+          })
+        : BatchSize.fixed(batchBytes)
     const producer = await newProducer(cluster)
     const sender = new TopicProducer(cluster, producer !== undefined)
     const lanes = partitions.map((each) => ({
@@ -98,10 +136,11 @@ export class TopicAppender implements RecordSink {
       producer,
       nextSequence: 0,
       rows: [],
-      builder: undefined,
+      open: undefined,
+      unacknowledged: 0,
       totals: undefined,
     }))
-    return new TopicAppender(topic, sender, lanes, options)
+    return new TopicAppender(topic, sender, lanes, size, options)
   }
 
   /** Of each partition that something was appended to. */
@@ -113,18 +152,18 @@ export class TopicAppender implements RecordSink {
     return (
       codecPool.hasWaiting ||
       this.#sender.hasPending ||
-      this.#lanes.some(({ builder }) => builder !== undefined)
+      this.#lanes.some(({ open }) => open !== undefined)
     )
   }
 
   add(rows: InputRows): void {
     const { table, start, end } = rows
-    const { partition, batchBytes = DEFAULT_BATCH_BYTES, onRecord } = this.#options
+    const { partition, onRecord } = this.#options
     const loop = findEncodeLoop(rows)
     const hasRoom: HasRoom = (each, row) => {
       const lane = this.#lane(each)
       this.#encode(lane, table, loop)
-      return (lane.builder?.sizeWithRow(table, row) ?? Infinity) <= batchBytes
+      return (lane.open?.builder.sizeWithRow(table, row) ?? Infinity) <= this.#size.enoughBytes
     }
     const chosen: Lane[] = []
     try {
@@ -143,30 +182,92 @@ export class TopicAppender implements RecordSink {
 
   /** Moves the rows that were chosen for a partition into its batches. */
   #encode(lane: Lane, table: InputTable, loop: EncodeLoop | undefined): void {
-    const { batchBytes = DEFAULT_BATCH_BYTES } = this.#options
+    const { maxBytes } = this.#size
     const rows = { table, order: lane.rows, end: lane.rows.length, loop }
     lane.rows = []
     for (let index = 0; index < rows.end;) {
-      const builder = (lane.builder ??= this.#newBuilder(lane))
-      if (builder.count === 0) lane.first = table.placeOf(rows.order[index] ?? 0)
-      index = builder.appendRows(batchBytes, rows, index)
-      if (index < rows.end || builder.uncompressedSize >= batchBytes)
-        finishBatch(lane, this.#spare, this.#options)
+      const { builder, places } = (lane.open ??= this.#newBatch(lane))
+      const start = index
+      index = builder.appendRows(maxBytes, rows, start)
+      places.add(table, rows.order, start, index)
+      if (index < rows.end || builder.uncompressedSize >= maxBytes) this.#finishBatch(lane)
     }
   }
 
-  #newBuilder(lane: Lane): BatchBuilder {
-    const { batchBytes = DEFAULT_BATCH_BYTES, compressionType } = this.#options
+  #newBatch(lane: Lane): OpenBatch {
     const { producer } = lane
-    lane.memory =
-      this.#spare.pop() ?? Buffer.allocUnsafeSlow(Math.min(batchBytes, DEFAULT_BATCH_BYTES))
-    return new BatchBuilder({
-      memory: lane.memory,
-      compressionType,
+    const memory = this.#spare.pop() ?? Buffer.allocUnsafeSlow(this.#size.memoryBytes)
+    const builder = new BatchBuilder({
+      memory,
+      compressionType: this.#options.compressionType,
       allowsBefore1970: true,
       producerId: producer?.producerId,
       producerEpoch: producer?.producerEpoch,
       baseSequence: producer && lane.nextSequence,
+    })
+    return { builder, memory, places: new BatchPlaces() }
+  }
+
+  #finishBatch(lane: Lane): void {
+    if (lane.open === undefined) return
+    const { builder, memory, places } = lane.open
+    const { count } = builder
+    lane.open = undefined
+    lane.nextSequence = incrementSequence(lane.nextSequence, count)
+    lane.unacknowledged += count
+    builder.buildInPool((bytes) => {
+      // A batch that is compressed, or larger than the memory, has a buffer of its own.
+      const isInMemory = bytes.buffer === memory.buffer
+      if (!isInMemory) this.#spare.push(memory)
+      const built = { bytes, count, places, start: 0, memory: isInMemory ? memory : undefined }
+      lane.partition.send(this.#outgoing(lane, built))
+    })
+  }
+
+  #outgoing(lane: Lane, built: BuiltBatch): OutgoingBatch {
+    const { count, places, start, memory } = built
+    const { compressAboveBytes = Infinity } = this.#options
+    const bytes = count === 1 ? fitted(built.bytes, compressAboveBytes) : built.bytes
+    return {
+      bytes,
+      explain: (error) => namingInput(error, places.at(start), count),
+      split: () =>
+        this.#size
+          .split(bytes)
+          ?.map((part) => this.#outgoing(lane, { ...part, places, start: start + part.start })),
+      onAppended: (firstOffset) => {
+        if (memory !== undefined) this.#spare.push(memory)
+        const { totals } = lane
+        lane.totals = {
+          partition: lane.partition.name,
+          firstOffset: totals?.firstOffset ?? firstOffset,
+          lastOffset: firstOffset + BigInt(count - 1),
+          records: (totals?.records ?? 0) + count,
+          batches: (totals?.batches ?? 0) + 1,
+          bytes: (totals?.bytes ?? 0) + bytes.length,
+        }
+        lane.unacknowledged -= count
+        if (this.#isDue(lane)) this.#sendDueSoon()
+      },
+    }
+  }
+
+  #isDue({ open, unacknowledged }: Lane): boolean {
+    return unacknowledged === 0 && (open?.builder.uncompressedSize ?? 0) >= this.#size.enoughBytes
+  }
+
+  #sendDue(): void {
+    for (const lane of this.#lanes) if (this.#isDue(lane)) this.#finishBatch(lane)
+    codecPool.finish()
+  }
+
+  /** The input may have stalled, and then nothing else would send them. One call serves all partitions of a response. */
+  #sendDueSoon(): void {
+    if (this.#willSendDue) return
+    this.#willSendDue = true
+    setImmediate(() => {
+      this.#willSendDue = false
+      this.#sendDue()
     })
   }
 
@@ -182,16 +283,16 @@ export class TopicAppender implements RecordSink {
   }
 
   flush(): Promise<void> {
-    for (const lane of this.#lanes) finishBatch(lane, this.#spare, this.#options)
+    for (const lane of this.#lanes) this.#finishBatch(lane)
     return this.#sendDownTo(0)
   }
 
   async #sendDownTo(bytes: number): Promise<void> {
     try {
-      codecPool.finish()
+      this.#sendDue()
       await this.#sender.drain(bytes)
     } catch (error) {
-      for (const lane of this.#lanes) lane.builder = undefined
+      for (const lane of this.#lanes) lane.open = undefined
       throw error
     }
   }
@@ -207,46 +308,4 @@ export function fitted(bytes: Buffer, maxBytes: number): Buffer {
     if (compressed.length <= maxBytes) return Buffer.from(compressed)
   }
   return bytes
-}
-
-function finishBatch(
-  lane: Lane,
-  spare: Buffer[],
-  { compressAboveBytes = Infinity }: TopicAppenderOptions,
-): void {
-  const { builder, memory, first } = lane
-  lane.builder = undefined
-  if (builder === undefined || memory === undefined || first === undefined) return
-  const { count } = builder
-  lane.nextSequence = incrementSequence(lane.nextSequence, count)
-  builder.buildInPool((built) => {
-    const bytes = count === 1 ? fitted(built, compressAboveBytes) : built
-    send(lane, { bytes, count, memory, first }, spare)
-  })
-}
-
-interface BuiltBatch {
-  readonly bytes: Buffer
-  readonly count: number
-  readonly memory: Buffer
-  readonly first: InputPlace
-}
-
-function send(lane: Lane, { bytes, count, memory, first }: BuiltBatch, spare: Buffer[]): void {
-  // A batch that is compressed, or larger than the memory, has a buffer of its own.
-  const isInMemory = bytes.buffer === memory.buffer
-  if (!isInMemory) spare.push(memory)
-  const onAppended = (firstOffset: bigint): void => {
-    if (isInMemory) spare.push(memory)
-    const { totals } = lane
-    lane.totals = {
-      partition: lane.partition.name,
-      firstOffset: totals?.firstOffset ?? firstOffset,
-      lastOffset: firstOffset + BigInt(count - 1),
-      records: (totals?.records ?? 0) + count,
-      batches: (totals?.batches ?? 0) + 1,
-      bytes: (totals?.bytes ?? 0) + bytes.length,
-    }
-  }
-  lane.partition.send(bytes, onAppended, (error) => namingInput(error, first, count))
 }

@@ -1,5 +1,5 @@
 import type { Producer } from '../../../client/producer-id.ts'
-import type { PartitionProducer } from '../../../client/topic-producer.ts'
+import type { OutgoingBatch, PartitionProducer } from '../../../client/topic-producer.ts'
 import { BrokerRefusedError } from '../../../base/errors.ts'
 import { BatchBuilder, writeRecordBatchHeader } from '../../../records/batch-builder.ts'
 import {
@@ -11,12 +11,11 @@ import {
 import type { CompressionType } from '../../../records/compression.ts'
 import { type RecordBatch } from '../../../records/record-batch.ts'
 import { incrementSequence } from '../../../records/sequences.ts'
+import type { BatchSize } from '../batch-size.ts'
 import type { SourceBatch } from './source-batch.ts'
-import { uncompressedLimit } from './topic-needs.ts'
 
 /** Smaller batches are joined, because a request can have only one batch of a partition. */
 const JOINED_BELOW_BYTES = 4 * 1024
-const BUILT_BATCH_BYTES = 128 * 1024
 const NO_PRODUCER = {
   producerId: NO_PRODUCER_ID,
   producerEpoch: NO_PRODUCER_EPOCH,
@@ -27,6 +26,10 @@ export interface SenderOptions {
   readonly producer: Producer | undefined
   /** Larger batches are split. */
   readonly maxBatchBytes: number
+  /** Of the batches that are built anew. */
+  readonly size: BatchSize
+  /** How many partitions are sent at the same time. */
+  readonly openCount: number
   /** False if the cluster takes no compressed batches. */
   readonly compresses: boolean
   readonly onAppended: (records: number) => void
@@ -38,28 +41,27 @@ export interface SenderOptions {
 export class PartitionSender {
   readonly #partition: PartitionProducer
   readonly #options: SenderOptions
-  readonly #builtBytes: number
   #nextOffset: bigint
   #sequence = 0
+  #unacknowledged = 0
   #builder: BatchBuilder | undefined
   #codec: CompressionType = 'none'
 
   constructor(partition: PartitionProducer, options: SenderOptions) {
     this.#partition = partition
     this.#options = options
-    this.#builtBytes = Math.min(BUILT_BATCH_BYTES, uncompressedLimit(options.maxBatchBytes))
     this.#nextOffset = options.firstOffset
   }
 
   add({ batch, whole, records }: SourceBatch): void {
-    const { compresses, maxBatchBytes } = this.#options
+    const { compresses, maxBatchBytes, size } = this.#options
     const compressionType = compresses ? batch.compressionType : 'none'
     const fits = whole?.compressionType === compressionType && whole.sizeInBytes <= maxBatchBytes
     if (fits && !this.#isWorthJoining(whole)) return this.#sendWhole(whole)
     if (compressionType !== this.#codec) this.flush()
     this.#codec = compressionType
     for (const record of records()) {
-      if (this.#builder?.appendWithin(this.#builtBytes, record.timestamp, record) === true) continue
+      if (this.#builder?.appendWithin(size.maxBytes, record.timestamp, record) === true) continue
       this.flush()
       this.#builder = new BatchBuilder({
         ...this.#producerFields(),
@@ -76,9 +78,14 @@ export class PartitionSender {
     this.#builder = undefined
   }
 
-  /** A record that fits the topic only when it is compressed has to stay in the bytes that did fit. */
   #isWorthJoining(whole: RecordBatch): boolean {
-    return whole.sizeInBytes < JOINED_BELOW_BYTES && whole.payload().length < this.#builtBytes / 2
+    const { size, openCount } = this.#options
+    const halfBytes = size.maxBytes / 2
+    // A record that fits the topic only when it is compressed has to stay in the bytes that did fit.
+    if (whole.sizeInBytes < JOINED_BELOW_BYTES) return whole.payload().length < halfBytes
+    // Compressing again takes longer than a request, and many partitions fill the requests as they are.
+    const isCheap = whole.compressionType === 'none' && whole.sizeInBytes * openCount < halfBytes
+    return isCheap && this.#unacknowledged > 0
   }
 
   #sendWhole(whole: RecordBatch): void {
@@ -109,10 +116,23 @@ export class PartitionSender {
     const planned = this.#nextOffset
     this.#nextOffset += BigInt(count)
     this.#sequence = incrementSequence(this.#sequence, count)
-    this.#partition.send(bytes, (baseOffset) => {
-      if (baseOffset !== planned) throw new TargetChangedError(this.#partition.name, planned)
-      this.#options.onAppended(count)
-    })
+    this.#unacknowledged += count
+    this.#partition.send(this.#outgoing(bytes, count, planned))
+  }
+
+  #outgoing(bytes: Buffer, count: number, planned: bigint): OutgoingBatch {
+    return {
+      bytes,
+      split: () =>
+        this.#options.size
+          .split(bytes)
+          ?.map((part) => this.#outgoing(part.bytes, part.count, planned + BigInt(part.start))),
+      onAppended: (baseOffset) => {
+        if (baseOffset !== planned) throw new TargetChangedError(this.#partition.name, planned)
+        this.#unacknowledged -= count
+        this.#options.onAppended(count)
+      },
+    }
   }
 }
 

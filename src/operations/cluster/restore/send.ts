@@ -2,10 +2,10 @@ import { newProducer } from '../../../client/producer-id.ts'
 import { TopicPartition } from '../../../client/topic-partition.ts'
 import { TopicProducer } from '../../../client/topic-producer.ts'
 import { BrokerRefusedError } from '../../../base/errors.ts'
+import { BatchSize, maxBatchBytes } from '../batch-size.ts'
 import { PartitionSender, TargetChangedError } from './partition-sender.ts'
 import type { SourceBatch } from './source-batch.ts'
 import type { OnRead } from './source-log.ts'
-import { maxBatchBytes } from './temporary-configs.ts'
 import type { TopicPlan } from './topic-plan.ts'
 
 /** So many partitions are read in turn, which fills the requests and keeps all leaders busy. */
@@ -53,6 +53,11 @@ async function sendRest(
   // The plan may be old by now: it has waited for consent, and for the earlier topics.
   const ranges = await target.ranges()
   const leaders = await cluster.retrying(() => cluster.currentLeadersOf(name))
+  // An archive or a bucket is quick only when it is read in order.
+  const isMounted = partitions.some(({ log }) => log.path.fs.mounts !== undefined)
+  const openCount = Math.min(partitions.length, isMounted ? 1 : OPEN_PARTITIONS)
+  const configs = target.configs.effective
+  const size = BatchSize.within({ configs, partitions: openCount, usesPool: false })
   const waiting = partitions.flatMap((each, index): Transfer[] => {
     const before = appended[index] ?? 0
     if (before === each.records) return []
@@ -64,14 +69,14 @@ async function sendRest(
       producer,
       firstOffset,
       compresses,
-      maxBatchBytes: maxBatchBytes(target.configs.effective),
+      maxBatchBytes: maxBatchBytes(configs),
+      size,
+      openCount,
       onAppended: (records) => (appended[index] = (appended[index] ?? 0) + records),
     })
     return [{ sender, batches: each.log.batches(before, onRead) }]
   })
-  // An archive or a bucket is quick only when it is read in order.
-  const isMounted = partitions.some(({ log }) => log.path.fs.mounts !== undefined)
-  const open = new Set(waiting.splice(0, isMounted ? 1 : OPEN_PARTITIONS))
+  const open = new Set(waiting.splice(0, openCount))
   try {
     while (open.size > 0) {
       for (const each of [...open]) {

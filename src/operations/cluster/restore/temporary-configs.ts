@@ -6,12 +6,12 @@ import {
   RETENTION,
 } from '../../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
+import { SIZE_LIMITS } from '../batch-size.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 import type { TopicNote } from './topic-notes.ts'
 
 /** This lag keeps the cleaner away. Nobody else sets it, so it also tells a run without the journal that a restore was interrupted. */
 export const MARKER = { name: 'min.compaction.lag.ms', value: String(MAX_INT64 - 1n) } as const
-export const SIZE_LIMITS = ['max.message.bytes', 'segment.bytes', 'internal.segment.bytes']
 /** Redpanda counts in nanoseconds, and lowers any longer time to this. */
 export const CLAMPED_MS = 9_223_372_036_854
 const AGE_LIMITS = ['message.timestamp.before.max.ms', 'message.timestamp.difference.max.ms']
@@ -52,10 +52,6 @@ export function temporaryConfigs(needs: TopicNeeds): Temporary[] {
 
 export function mayCompact(values: ConfigProperties): boolean {
   return hasPolicy(values, 'compact') && Number(values[MARKER.name] ?? 0) < CLAMPED_MS
-}
-
-export function maxBatchBytes(values: ConfigProperties): number {
-  return Math.min(...SIZE_LIMITS.map((name) => Number(values[name] ?? Infinity)))
 }
 
 /** The config with which the records cannot arrive as they are, and what it would do to them. */

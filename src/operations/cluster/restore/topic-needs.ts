@@ -1,16 +1,8 @@
 import type { CompressionType } from '../../../records/compression.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../records/layout.ts'
 import { sizeOfRecord, sizeOfRecordBody } from '../../../records/record.ts'
+import { compressedLimit } from '../batch-size.ts'
 import type { SourceBatch } from './source-batch.ts'
-
-/** A codec makes data larger that it cannot compress. These bound that for all codecs; snappy adds the most. */
-const CODEC_GROWTH = 1.2
-const CODEC_FRAMING_BYTES = 64
-
-/** How large a batch may be before compression, so that it has at most so many bytes afterwards. */
-export function uncompressedLimit(maxBytes: number): number {
-  return Math.floor((maxBytes - CODEC_FRAMING_BYTES) / CODEC_GROWTH)
-}
 
 /** What a topic has to accept in order to take the records of the source unchanged. */
 export class TopicNeeds {
@@ -43,8 +35,7 @@ export class TopicNeeds {
     for (const record of records()) {
       this.hasNullKeys ||= record.key === null
       const alone = RECORD_BATCH_OVERHEAD + sizeOfRecord(sizeOfRecordBody(0, 0, record))
-      const bytes =
-        compressionType === 'none' ? alone : Math.ceil(alone * CODEC_GROWTH) + CODEC_FRAMING_BYTES
+      const bytes = compressionType === 'none' ? alone : compressedLimit(alone)
       this.batchBytes = Math.max(this.batchBytes, bytes)
     }
   }

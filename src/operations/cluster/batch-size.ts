@@ -1,0 +1,118 @@
+import assert from 'node:assert/strict'
+import { BatchBuilder } from '../../records/batch-builder.ts'
+import { batchAt } from '../../records/batches.ts'
+import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
+import type { ConfigProperties } from '../../storage/index.ts'
+import { DEFAULT_BATCH_BYTES } from '../append/sink.ts'
+
+export const SIZE_LIMITS = ['max.message.bytes', 'segment.bytes', 'internal.segment.bytes']
+
+/** A request has only one batch of a partition, so small batches limit its speed. Larger ones than these gain nothing. */
+const LARGE_BATCH_BYTES = 256 * 1024
+/** The threads of the codec pool need several batches from each piece of the input. */
+const POOLED_BATCH_BYTES = 64 * 1024
+/** The open batches of all partitions share so much, but each has at least the default size. */
+const OPEN_BYTES = 4 * 1024 * 1024
+/** A codec makes data larger that it cannot compress. These bound that for all codecs; snappy adds the most. */
+const CODEC_GROWTH = 1.2
+const CODEC_FRAMING_BYTES = 64
+
+/** The largest batch that a topic accepts; Infinity if the configs do not tell. */
+export function maxBatchBytes(configs: ConfigProperties): number {
+  return Math.min(...SIZE_LIMITS.map((name) => Number(configs[name] ?? Infinity)))
+}
+
+/** How large a batch of so many bytes can become by compression. */
+export function compressedLimit(bytes: number): number {
+  return Math.ceil(bytes * CODEC_GROWTH) + CODEC_FRAMING_BYTES
+}
+
+/** Some records of a batch that was split. */
+export interface BatchPart {
+  readonly bytes: Buffer
+  /** The index of its first record in that batch. */
+  readonly start: number
+  readonly count: number
+}
+
+/** The size to which the batches for a topic of a cluster are filled. All sizes count before compression. */
+export class BatchSize {
+  #maxBytes: number
+  readonly #isFixed: boolean
+
+  private constructor(maxBytes: number, isFixed: boolean) {
+    this.#maxBytes = maxBytes
+    this.#isFixed = isFixed
+  }
+
+  /** The size that the user has given. Batches neither grow beyond it, nor are they split. */
+  static fixed(bytes: number): BatchSize {
+    return new BatchSize(bytes, true)
+  }
+
+  /**
+   * @param topic.configs are empty if they are unknown; a refusal then shows the limit
+   * @param topic.partitions how many are written to at the same time
+   */
+  static within(topic: {
+    readonly configs: ConfigProperties
+    readonly partitions: number
+    readonly usesPool: boolean
+  }): BatchSize {
+    const wanted = topic.usesPool ? POOLED_BATCH_BYTES : LARGE_BATCH_BYTES
+    const share = Math.max(DEFAULT_BATCH_BYTES, OPEN_BYTES / topic.partitions)
+    // The broker may compress a batch even if the client does not.
+    const accepted = (maxBatchBytes(topic.configs) - CODEC_FRAMING_BYTES) / CODEC_GROWTH
+    return new BatchSize(Math.max(1, Math.floor(Math.min(wanted, share, accepted))), false)
+  }
+
+  /** A batch grows to this size while earlier ones of its partition are not acknowledged. A larger record has its own batch. */
+  get maxBytes(): number {
+    return this.#maxBytes
+  }
+
+  /** A batch of this size waits for no more input if its partition is idle, so slow input is not delayed by large batches. */
+  get enoughBytes(): number {
+    return this.#isFixed ? this.#maxBytes : Math.min(this.#maxBytes, DEFAULT_BATCH_BYTES)
+  }
+
+  /** The memory in which a batch begins. A size that the user gives may be far more than each partition gets. */
+  get memoryBytes(): number {
+    return this.#isFixed ? Math.min(this.#maxBytes, DEFAULT_BATCH_BYTES) : this.#maxBytes
+  }
+
+  /**
+   * Divides a batch that the leader has found too large, and makes later ones smaller too. Each record keeps its sequence number,
+   * so the batches that follow stay valid.
+   *
+   * Kafka: clients/producer/internals/ProducerBatch.java, split
+   *
+   * @returns undefined for a fixed size, and for a single record
+   */
+  split(bytes: Buffer): BatchPart[] | undefined {
+    const batch = batchAt(bytes)
+    assert(batch instanceof RecordBatch)
+    if (this.#isFixed || batch.count < 2) return undefined
+    const size = RECORD_BATCH_OVERHEAD + batch.payload().length
+    // A batch that was built under an earlier limit says nothing about the present one.
+    if (size <= this.#maxBytes) this.#maxBytes = size >> 1
+    const { compressionType, producerId, producerEpoch } = batch
+    const maxBytes = Math.min(this.#maxBytes, size >> 1)
+    const builders: BatchBuilder[] = []
+    for (const record of batch.records()) {
+      const { timestamp, sequence: baseSequence } = record
+      if (builders.at(-1)?.appendWithin(maxBytes, timestamp, record) === true) continue
+      const options = { compressionType, producerId, producerEpoch, baseSequence }
+      const builder = new BatchBuilder({ ...options, allowsBefore1970: true })
+      builder.append(timestamp, record)
+      builders.push(builder)
+    }
+    let end = 0
+    return builders.map((builder) => {
+      const { count } = builder
+      end += count
+      return { bytes: builder.build() ?? assert.fail('a part is empty'), start: end - count, count }
+    })
+  }
+}
