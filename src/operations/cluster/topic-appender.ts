@@ -41,6 +41,8 @@ export interface TopicAppenderOptions {
   readonly compressAboveBytes?: number | undefined
   /** Called for each record, with the partition that the partitioner chose. */
   readonly onRecord?: (from: string | undefined, to: number | undefined) => void
+  /** Called when the next records of a partition are acknowledged. With {@link partition}, the number is 0. */
+  readonly onAcknowledged?: (partition: number, count: number) => void
 }
 
 /** The input is not read while more than this waits to be acknowledged. */
@@ -69,6 +71,7 @@ interface Lane {
   readonly partition: PartitionProducer
   /** Undefined if the cluster gives out no producer id. */
   readonly producer: Producer | undefined
+  readonly onAcknowledged: (count: number) => void
   nextSequence: number
   /** The rows that were chosen for it, and are not encoded yet. */
   rows: number[]
@@ -131,9 +134,10 @@ export class TopicAppender implements RecordSink {
         : BatchSize.fixed(batchBytes)
     const producer = await newProducer(cluster)
     const sender = new TopicProducer(cluster, producer !== undefined)
-    const lanes = partitions.map((each) => ({
+    const lanes = partitions.map((each, index) => ({
       partition: sender.to(each),
       producer,
+      onAcknowledged: (count: number) => options.onAcknowledged?.(index, count),
       nextSequence: 0,
       rows: [],
       open: undefined,
@@ -237,6 +241,7 @@ export class TopicAppender implements RecordSink {
           ?.map((part) => this.#outgoing(lane, { ...part, places, start: start + part.start })),
       onAppended: (firstOffset) => {
         if (memory !== undefined) this.#spare.push(memory)
+        lane.onAcknowledged(count)
         const { totals } = lane
         lane.totals = {
           partition: lane.partition.name,
