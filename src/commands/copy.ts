@@ -70,7 +70,7 @@ and group offsets.`
     })(),
     'batch-size': sizeFlag({
       summary:
-        'With --topic: fill batches up to SIZE before compression [default: 16KiB; for a cluster up to 256KiB while input waits].',
+        'With --topic: fill batches up to SIZE before compression [default: 16KiB; for a cluster up to 480KiB while input waits].',
       helpGroup: 'BATCHES',
     }),
     'skip-damaged': rangeFlags['skip-damaged'],

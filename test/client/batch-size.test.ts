@@ -187,13 +187,13 @@ it('spreads records without a key in runs of about 16 KiB', async () => {
   const runs = (await target.records()).filter(
     ({ value }, n, all) => parseInt(String(value)) !== parseInt(String(all[n - 1]?.value)) + 1,
   )
-  // Some 90 draws change the partition 60 times on average, and large runs would give at most 6.
+  // Some 90 draws change the partition 60 times on average, and large runs would give at most 3.
   expect(runs.length).toBeGreaterThan(15)
 })
 
 it('neither grows nor splits the batches of --batch-size', async () => {
   const target = await start({ 'max.message.bytes': '60000' })
-  const counts: number[] = []
+  const counts: (number | undefined)[] = []
   target.broker.intercept('Produce', ({ body }) => {
     counts.push(batchAt(body.topicData[0]?.partitionData[0]?.records ?? Buffer.of()).count)
   })
@@ -205,7 +205,7 @@ it('neither grows nor splits the batches of --batch-size', async () => {
 })
 
 it.each([
-  [{}, 1, 256 * KIB],
+  [{}, 1, 480 * KIB],
   [{}, 64, 64 * KIB],
   [{}, 5000, 16 * KIB],
   [{ 'max.message.bytes': '1048588', 'segment.bytes': '12064' }, 1, 10_000],

@@ -39,7 +39,7 @@ export const batchFlags = {
   })(),
   'batch-size': sizeFlag({
     summary:
-      'Fill batches up to SIZE before compression [default: 16KiB; for a cluster up to 256KiB while input waits].',
+      'Fill batches up to SIZE before compression [default: 16KiB; for a cluster up to 480KiB while input waits].',
     helpGroup: 'BATCHES',
   }),
 }

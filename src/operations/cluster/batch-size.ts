@@ -8,8 +8,8 @@ import { DEFAULT_BATCH_BYTES } from '../append/sink.ts'
 
 export const SIZE_LIMITS = ['max.message.bytes', 'segment.bytes', 'internal.segment.bytes']
 
-/** A request has only one batch of a partition, so small batches limit its speed. Larger ones than these gain nothing. */
-const LARGE_BATCH_BYTES = 256 * 1024
+/** A request has only one batch of a partition, so small batches limit its speed. Two of these still fit one request. */
+const LARGE_BATCH_BYTES = 480 * 1024
 /** The threads of the codec pool need several batches from each piece of the input. */
 const POOLED_BATCH_BYTES = 64 * 1024
 /** The open batches of all partitions share so much, but each has at least the default size. */

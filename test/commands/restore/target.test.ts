@@ -22,7 +22,7 @@ import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
 /** No two of them fit into one batch of a restore. */
-const VALUES = numbered(6, 'v', 140_000)
+const VALUES = numbered(6, 'v', 250_000)
 const EMPTY_TOPIC = { topics: { t: {} } }
 
 /** A log directory with the values in the topic `t`, of which the group `g` has read four. */

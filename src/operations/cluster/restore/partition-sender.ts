@@ -16,6 +16,8 @@ import type { SourceBatch } from './source-batch.ts'
 
 /** Smaller batches are joined, because a request can have only one batch of a partition. */
 const JOINED_BELOW_BYTES = 4 * 1024
+/** If a batch of each open partition adds up to less, the requests cost more than encoding the records again. */
+const SMALL_REQUEST_BYTES = 64 * 1024
 const NO_PRODUCER = {
   producerId: NO_PRODUCER_ID,
   producerEpoch: NO_PRODUCER_EPOCH,
@@ -80,12 +82,14 @@ export class PartitionSender {
 
   #isWorthJoining(whole: RecordBatch): boolean {
     const { size, openCount } = this.#options
-    const halfBytes = size.maxBytes / 2
+    // Compressing again takes longer than a request, and a partition that is idle needs no larger batch.
+    const savesRequests =
+      whole.compressionType === 'none' &&
+      whole.sizeInBytes * openCount < SMALL_REQUEST_BYTES &&
+      this.#unacknowledged > 0
+    if (whole.sizeInBytes >= JOINED_BELOW_BYTES && !savesRequests) return false
     // A record that fits the topic only when it is compressed has to stay in the bytes that did fit.
-    if (whole.sizeInBytes < JOINED_BELOW_BYTES) return whole.payload().length < halfBytes
-    // Compressing again takes longer than a request, and many partitions fill the requests as they are.
-    const isCheap = whole.compressionType === 'none' && whole.sizeInBytes * openCount < halfBytes
-    return isCheap && this.#unacknowledged > 0
+    return whole.payload().length < size.maxBytes / 2
   }
 
   #sendWhole(whole: RecordBatch): void {
