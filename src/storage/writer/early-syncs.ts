@@ -1,7 +1,8 @@
 import { tryOpen } from '../files/file-operations.ts'
 import type { Log } from '../log/log.ts'
+import type { LogSegment } from '../segments/segment.ts'
 
-/** A log is synced again when it has grown by so much. */
+/** A segment is synced again when it has grown by so much. */
 const EARLY_SYNC_BYTES = 8 * 1024 * 1024
 
 /** Node has four threads for files, and the input needs one. One sync is too few, because its end shows only between turns. */
@@ -19,22 +20,26 @@ export class EarlySyncs {
   ended: Promise<unknown> = Promise.resolve()
   failure: Error | undefined
   readonly #log: Log
-  #sizeAtLastSync: number
+  /** The active segment, and its size at the last sync. A roll syncs the one before. */
+  #last: { readonly segment: LogSegment | undefined; readonly size: number }
 
   constructor(log: Log) {
     this.#log = log
-    this.#sizeAtLastSync = log.sizeInBytes
+    const segment = log.segments.at(-1)
+    this.#last = { segment, size: segment?.size ?? 0 }
   }
 
   /** Call it after appends. Throws the failure of an earlier sync. */
   beginIfDue(): void {
     if (this.failure !== undefined) throw this.failure
-    const { fs, segments, sizeInBytes } = this.#log
-    if (running >= MAX_RUNNING || sizeInBytes < this.#sizeAtLastSync + EARLY_SYNC_BYTES) return
-    this.#sizeAtLastSync = sizeInBytes
-    const path = segments.at(-1)?.file.path
+    const { fs, segments } = this.#log
+    const segment = segments.at(-1)
+    if (segment === undefined || running >= MAX_RUNNING) return
+    const syncedBytes = segment === this.#last.segment ? this.#last.size : 0
+    if (segment.size < syncedBytes + EARLY_SYNC_BYTES) return
+    this.#last = { segment, size: segment.size }
     // Linux reports a failed write once to each descriptor, so this sync must not use that of the log.
-    const file = path !== undefined && process.platform === 'linux' ? tryOpen(fs, path) : undefined
+    const file = process.platform === 'linux' ? tryOpen(fs, segment.file.path) : undefined
     if (file?.syncAhead === undefined) return file?.close()
     running++
     const synced = file
