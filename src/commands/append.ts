@@ -23,7 +23,7 @@ import { batchFeed } from '../operations/append/batch-feed.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { refuseOwnInput } from '../operations/append/own-input.ts'
 import type { RecordFeed } from '../operations/append/sink.ts'
-import { ThroughputLimit } from '../operations/append/throughput.ts'
+import { limitOf } from '../operations/append/throughput.ts'
 import { Inputs } from '../sources/locate/inputs.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { decodeText } from '../formats/encoding.ts'
@@ -148,9 +148,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
     const isTyped = inputs.some((path) => this.announceTerminalInput(path))
     const reading = { encodings, hasLargeRows, schemas: bySchema?.schemas, onNote }
     const { files, groups } = await openAppendInput(paths, flags, this.otherTools, reading)
-    const { throughput = -1 } = flags
-    const limit =
-      throughput > 0 ? new ThroughputLimit(throughput, this.interruption.signal) : undefined
+    const limit = limitOf(flags.throughput, this.interruption.signal)
     // Under a limit, the bytes that have been read say little about what has been appended.
     const isHidden = isTyped || limit !== undefined
     const mayWait = files?.sizeInBytes === undefined || limit !== undefined

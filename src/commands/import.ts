@@ -2,6 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { AppendCommand, type AppendResult, isNoSignal } from '../cli/base/append-command.ts'
 import type { ErrorJson } from '../sources/error-json.ts'
 import {
+  appendFlags,
   appendTargetOf,
   batchFlags,
   folderOptionsOf,
@@ -17,8 +18,10 @@ import { printText } from '../cli/terminal.ts'
 import { countRecords, dryRunDisk } from '../operations/append/dry-run.ts'
 import { ExportedRows } from '../operations/append/exported-rows.ts'
 import { type FeedOptions, recordFeed } from '../operations/append/feed.ts'
+import { pacedFeed } from '../operations/append/paced-feed.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import type { FeedPreview } from '../operations/append/sink.ts'
+import { limitOf } from '../operations/append/throughput.ts'
 import { type ImportOptions, openImport } from '../formats/input/import.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
 import { type PreviewRecord, withPreview } from '../formats/input/preview.ts'
@@ -94,6 +97,7 @@ batches are kept and reported.`
     ...importFlags,
     ...schemaFlags,
     ...batchFlags,
+    throughput: appendFlags.throughput,
     ...writeFlags,
     'dry-run': Flags.boolean({
       summary: 'Check everything and show the first records, but append nothing.',
@@ -134,6 +138,7 @@ batches are kept and reported.`
     if (files === 1 && format !== 'console') this.noteUnused(['tabs-in-values'], `on ${format}`)
     const firstRecords: PreviewRecord[] = []
     const groups = flags['dry-run'] ? withPreview(input.groups, firstRecords) : input.groups
+    const limit = flags['dry-run'] ? undefined : limitOf(flags.throughput, feeding.signal)
     const options = { text: 'Importing', totalBytes: input.sizeInBytes, isHidden: isTyped }
     const outcome = await withProgress(options, async (onProgress) => {
       const records = await recordFeed(groups, {
@@ -141,7 +146,7 @@ batches are kept and reported.`
         onProgress: () => onProgress(input.doneBytes()),
         onNote,
       })
-      const feed = rows.holding(records, preview)
+      const feed = pacedFeed(rows.holding(records, preview), limit, feeding.now)
       if (target.kind !== 'cluster') {
         const disk = flags['dry-run'] ? dryRunDisk() : undefined
         const log = input.isWithoutTopic ? newLogOf(target) : undefined

@@ -11,6 +11,7 @@ import { canAsk } from '../cli/question.ts'
 import { repairFlags } from '../cli/flags/repair.ts'
 import { RepairCommand } from '../cli/base/repair-command.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
+import { limitOf } from '../operations/append/throughput.ts'
 import type { ClusterRestore } from '../operations/cluster/restore/result.ts'
 import { newestBackup } from '../sources/locate/backup-manifests.ts'
 import { TopicSelection } from '../sources/locate/topic-selection.ts'
@@ -124,6 +125,7 @@ undo several repairs, restore the newest backup first; a refusal names it.`
       dryRun,
       skipDamaged,
       compares: !flags['no-compare'],
+      limit: limitOf(flags.throughput),
       runPass: withOperationProgress,
       onError: (error) => this.reportError(error),
       onPlan: (plan) => {

@@ -2,7 +2,7 @@ import { Flags, type Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { PlanOptions } from '../../operations/cluster/restore/plan.ts'
 import { connectionFlags } from './cluster.ts'
-import { timeFlag } from './common.ts'
+import { throughputFlag, timeFlag } from './common.ts'
 import { parseConfig } from './parse.ts'
 import { remoteFlags } from './remote.ts'
 
@@ -54,6 +54,10 @@ const choiceFlags = {
     summary:
       'Restore what a damaged or incomplete source has, and topics that may lack tombstones.',
     helpGroup: 'RANGE',
+  }),
+  throughput: throughputFlag({
+    summary: 'Send at most N records per second, of all topics together; -1 is no limit.',
+    helpGroup: 'CLUSTER',
   }),
   'no-compare': Flags.boolean({
     summary: 'Do not read the restored records back.',

@@ -57,6 +57,11 @@ export class ThroughputLimit {
   }
 }
 
+/** The limit of `--throughput`, where a negative rate means none. */
+export function limitOf(rate = -1, signal?: AbortSignal): ThroughputLimit | undefined {
+  return rate > 0 ? new ThroughputLimit(rate, signal) : undefined
+}
+
 /** The same records, in groups that each come when they are due. */
 export async function* whenDue(groups: RecordGroups, limit: ThroughputLimit): RecordGroups {
   for await (const group of groups) {

@@ -16,6 +16,7 @@ import { tombstonesText } from '../../../internal-topics/placement/mirror-state.
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import type { Source } from '../../../sources/locate/source.ts'
 import type { OperationOptions } from '../../../sources/operation.ts'
+import type { ThroughputLimit } from '../../append/throughput.ts'
 import { commitToCluster } from '../commit-offsets.ts'
 import { decideOffsets } from './group-offsets.ts'
 import { type PlanOptions, planRestore, type RestorePlan, summaryOf } from './plan.ts'
@@ -34,6 +35,7 @@ export interface RestoreOptions extends PlanOptions {
   /** Restores what can be read of a damaged source. */
   readonly skipDamaged: boolean
   readonly compares: boolean
+  readonly limit?: ThroughputLimit | undefined
   readonly onPlan: (plan: ClusterRestore) => void
   /** Is asked before the first write. */
   readonly confirms: (plan: ClusterRestore) => Promise<boolean>
@@ -147,7 +149,8 @@ async function restoreTopics(
   }
   await configure((topic) => topic.begin())
   await configure((topic) => topic.suspend())
-  await forEach('Restoring', (topic, onRead) => sendRecords(topic, onRead, onNote))
+  const { limit } = options
+  await forEach('Restoring', (topic, onRead) => sendRecords(topic, { onRead, onNote, limit }))
   if (options.compares)
     await forEach('Comparing', (topic, onRead) => readBack(topic, { onRead, onNote, onLoss }))
   await configure((topic) => topic.finish())

@@ -2,6 +2,8 @@ import { newProducer } from '../../../client/producer-id.ts'
 import { TopicPartition } from '../../../client/topic-partition.ts'
 import { TopicProducer } from '../../../client/topic-producer.ts'
 import { BrokerRefusedError } from '../../../base/errors.ts'
+import type { LogRecord } from '../../../records/record.ts'
+import type { ThroughputLimit } from '../../append/throughput.ts'
 import { BatchSize, maxBatchBytes } from '../batch-size.ts'
 import { PartitionSender, TargetChangedError } from './partition-sender.ts'
 import type { SourceBatch } from './source-batch.ts'
@@ -21,15 +23,22 @@ interface Transfer {
   readonly sender: PartitionSender
 }
 
+interface Sending {
+  readonly onRead: OnRead
+  readonly limit: ThroughputLimit | undefined
+}
+
+/** Gives a batch to the sender of its partition. */
+type AddBatch = (sender: PartitionSender, batch: SourceBatch) => void | Promise<void>
+
 /** Sends the records that a topic lacks. Throws BrokerRefusedError, BrokerUnreachableError. */
 export async function sendRecords(
   plan: TopicPlan,
-  onRead: OnRead,
-  onNote: (text: string) => void,
+  { onNote, ...sending }: Sending & { readonly onNote: (text: string) => void },
 ): Promise<void> {
   const appended = plan.partitions.map(({ recordsBefore }) => recordsBefore)
   try {
-    await sendRest(plan, appended, { compresses: true, onRead })
+    await sendRest(plan, appended, { compresses: true, ...sending })
   } catch (error) {
     if (!(error instanceof BrokerRefusedError) || !CODEC_ERRORS.includes(error.kafkaError ?? ''))
       throw error
@@ -37,7 +46,7 @@ export async function sendRecords(
     onNote(
       `the records of ${plan.target.name} are sent without compression, because the cluster refuses their codec`,
     )
-    await sendRest(plan, appended, { compresses: false, onRead })
+    await sendRest(plan, appended, { compresses: false, ...sending })
   }
 }
 
@@ -45,7 +54,7 @@ export async function sendRecords(
 async function sendRest(
   { target, partitions }: TopicPlan,
   appended: number[],
-  { compresses, onRead }: { readonly compresses: boolean; readonly onRead: OnRead },
+  { compresses, onRead, limit }: Sending & { readonly compresses: boolean },
 ): Promise<void> {
   const { cluster, name } = target
   const producer = await newProducer(cluster)
@@ -77,10 +86,17 @@ async function sendRest(
     return [{ sender, batches: each.log.batches(before, onRead) }]
   })
   const open = new Set(waiting.splice(0, openCount))
+  const add: AddBatch =
+    limit === undefined
+      ? (sender, batch) => sender.add(batch)
+      : addWhenDue(limit, () => {
+          for (const { sender } of open) sender.flush()
+          return topic.drain(0)
+        })
   try {
     while (open.size > 0) {
       for (const each of [...open]) {
-        if (await takeTurn(each)) continue
+        if (await takeTurn(each, add)) continue
         open.delete(each)
         const next = waiting.shift()
         if (next !== undefined) open.add(next)
@@ -94,15 +110,40 @@ async function sendRest(
 }
 
 /** @returns whether the partition may have more */
-async function takeTurn({ batches, sender }: Transfer): Promise<boolean> {
+async function takeTurn({ batches, sender }: Transfer, add: AddBatch): Promise<boolean> {
   for (let bytes = 0; bytes < TURN_BYTES;) {
     const next = await batches.next()
     if (next.done === true) {
       sender.flush()
       return false
     }
-    sender.add(next.value)
+    await add(sender, next.value)
     bytes += next.value.batch.sizeInBytes
   }
   return true
+}
+
+/**
+ * Divides a batch whose records are not due together, because it may hold those of many seconds.
+ * @param flush sends the records that are due, before it waits for the next ones
+ */
+function addWhenDue(limit: ThroughputLimit, flush: () => Promise<void>): AddBatch {
+  let due = 0
+  return async (sender, batch) => {
+    let records: LogRecord[] | undefined
+    for (let at = 0; at < batch.count;) {
+      if (due === 0) {
+        await flush()
+        due = await limit.take(1, Infinity)
+      }
+      const count = Math.min(due, batch.count - at)
+      if (count === batch.count) sender.add(batch)
+      else {
+        const part = (records ??= [...batch.records()]).slice(at, at + count)
+        sender.add({ ...batch, count, whole: undefined, records: () => part })
+      }
+      at += count
+      due -= count
+    }
+  }
 }
