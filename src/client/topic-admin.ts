@@ -30,6 +30,7 @@ export interface TopicConfigs {
 
 /** A Kafka before 2.4 tells none of this, nor does any to a user who may not describe configs. */
 export interface CreatedTopic extends TopicConfigs {
+  readonly partitions: number | null
   readonly replicationFactor: number | null
 }
 
@@ -71,7 +72,12 @@ export async function createTopic(
     if (result?.errorCode === ERROR_CODES.TOPIC_ALREADY_EXISTS) return undefined
     ensureAccepted(result, `${cluster.bootstrap} refuses to create the topic ${name}`, 'CREATE')
     const factor = result?.replicationFactor ?? replicationFactor
-    return { replicationFactor: factor > 0 ? factor : null, ...configsIn(result?.configs ?? []) }
+    const count = Math.max(result?.numPartitions ?? partitions, partitions)
+    return {
+      partitions: count > 0 ? count : null,
+      replicationFactor: factor > 0 ? factor : null,
+      ...configsIn(result?.configs ?? []),
+    }
   })
   if (!validateOnly) await cluster.retrying(() => cluster.currentLeadersOf(name))
   return created

@@ -26,6 +26,8 @@ export interface ClusterCopyOptions
   readonly preview: FeedPreview | undefined
   /** The records before a bad one are sent, as by a producer, so the preview only shows how old they are. */
   readonly keepsEarlier?: boolean
+  /** The records are sent again, and not restored, so nobody expects them to keep their partitions. */
+  readonly isReplay?: boolean
 }
 
 /** Connects to a cluster and appends records to a topic. Throws BrokerUnreachableError, BrokerRefusedError. */
@@ -58,16 +60,23 @@ export function copyToCluster(
     const moved = new MovedRecords()
     let watched: TopicAppenderOptions = {
       ...options,
-      onRecord: (from, to) => moved.add(from, to),
+      onRecord: (from, to) => {
+        if (options.isReplay !== true) moved.add(from, to)
+        options.onRecord?.(from, to)
+      },
     }
     let rejection: unknown
-    const check = async (configs: ConfigProperties | undefined): Promise<void> => {
-      const maxBytes = options.mayCompress ? configs?.['max.message.bytes'] : undefined
-      const given = { ...watched, compressAboveBytes: Number(maxBytes ?? Infinity) }
+    const check: DestinationOptions['check'] = async (configs, plannedPartitions) => {
       watched = await checkInput(
         cluster,
-        { topic, configs, nowMs: options.now(), input: keepsEarlier ? undefined : input },
-        given,
+        {
+          topic,
+          configs,
+          plannedPartitions,
+          nowMs: options.now(),
+          input: keepsEarlier ? undefined : input,
+        },
+        { ...watched, compressAboveBytes: compressAboveBytes(options, configs) },
       ).catch((error: unknown) => {
         if (!isOfCluster(error)) rejection = error
         throw error
@@ -92,6 +101,40 @@ export function copyToCluster(
     if (totals.length === 0) options.onNote(`${topic} was created with retention turned off`)
     return { ...outcome, totals: totals.map((each) => ({ ...each, retention })) }
   })
+}
+
+/** Makes the checks of {@link copyToCluster}, and changes nothing. Returns the number of records, or the outcome of a failure. */
+export function rehearseCopy(
+  target: TopicTarget,
+  options: ClusterCopyOptions & { readonly preview: FeedPreview },
+  feed: RecordFeed,
+): Promise<number | Outcome> {
+  const { topic } = target
+  const input = { preview: options.preview, survey: new InputSurvey() }
+  return withCluster(target, async (cluster) => {
+    const check: DestinationOptions['check'] = async (configs, plannedPartitions) => {
+      const given = { ...options, compressAboveBytes: compressAboveBytes(options, configs) }
+      await checkInput(
+        cluster,
+        { topic, configs, plannedPartitions, nowMs: options.now(), input },
+        given,
+      )
+    }
+    try {
+      await walkFeed(feed, input.survey.add)
+      await DestinationTopic.rehearse(cluster, topic, { ...options, survey: input.survey, check })
+      return input.survey.count
+    } catch (failure) {
+      return { totals: [], failure }
+    }
+  })
+}
+
+function compressAboveBytes(
+  { mayCompress }: ClusterCopyOptions,
+  configs: ConfigProperties | undefined,
+): number {
+  return Number((mayCompress ? configs?.['max.message.bytes'] : undefined) ?? Infinity)
 }
 
 async function append(

@@ -4,8 +4,10 @@ import {
   alterTopicConfigs,
   awaitTopicConfigs,
   configsIfDescribed,
+  type CreatedTopic,
   createTopic,
   isSameConfig,
+  type NewTopic,
   type TopicConfigs,
 } from '../../client/topic-admin.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
@@ -17,26 +19,40 @@ import { acceptedConfigs, objectionTo } from './accepted-configs.ts'
 type OnNote = (text: string) => void
 
 /**
- * Creates a missing topic: with the configs of `--config`, or else as a producer does, which the cluster may forbid. Notes say what
+ * Creates a missing topic: with `--partitions` and the configs of `--config`, or else as a producer does, which the cluster may forbid. Notes say what
  * ACLs or a policy forbid, and what the cluster changes.
  * @returns false if it existed
  * @throws BrokerRefusedError for an invalid config, and if the cluster keeps failing
  */
 export async function createIfMissing(
   cluster: Cluster,
-  topic: string,
-  configs: ConfigProperties,
+  topic: NewTopic,
   onNote: OnNote,
 ): Promise<boolean> {
-  if (!(await isMissing(cluster, topic))) return false
-  const hasConfigs = Object.keys(configs).length > 0
-  if (
-    hasConfigs &&
-    (await unlessForbidden(create(cluster, topic, configs, onNote), onNote)) === false
-  )
+  if (!(await isMissing(cluster, topic.name))) return false
+  const isDescribed = topic.partitions !== undefined || Object.keys(topic.configs).length > 0
+  if (isDescribed && (await ifPossible(topic, create(cluster, topic, onNote), onNote)) === false)
     return false
-  await cluster.leadersOf(topic, { create: true })
+  await cluster.leadersOf(topic.name, { create: true })
   return true
+}
+
+/** What {@link createIfMissing} would make of a missing topic, if the cluster tells. It throws alike, and changes nothing. */
+export function planCreation(cluster: Cluster, topic: NewTopic): Promise<CreatedTopic | undefined> {
+  const quiet = (): undefined => undefined
+  const planned = allowedOf(cluster, topic, quiet).then((each) =>
+    createTopic(cluster, each, { validateOnly: true }),
+  )
+  return ifPossible(topic, planned, quiet)
+}
+
+/** The topic that a producer makes can do without configs, but not without its partitions, which decide where keys go. */
+function ifPossible<T>(
+  topic: NewTopic,
+  request: Promise<T>,
+  onNote: OnNote,
+): Promise<T | undefined> {
+  return topic.partitions === undefined ? unlessForbidden(request, onNote) : request
 }
 
 /**
@@ -100,7 +116,7 @@ async function unlessForbidden<T>(request: Promise<T>, onNote: OnNote): Promise<
   }
 }
 
-async function isMissing(cluster: Cluster, topic: string): Promise<boolean> {
+export async function isMissing(cluster: Cluster, topic: string): Promise<boolean> {
   try {
     await cluster.leadersOf(topic)
     return false
@@ -112,22 +128,22 @@ async function isMissing(cluster: Cluster, topic: string): Promise<boolean> {
 }
 
 /** @returns false if the topic exists already */
-async function create(
-  cluster: Cluster,
-  name: string,
-  wanted: ConfigProperties,
-  onNote: OnNote,
-): Promise<boolean> {
-  const configs = await allowed(wanted, onNote, (configs) =>
-    createTopic(cluster, { name, configs }, { validateOnly: true }),
-  )
-  if ((await createTopic(cluster, { name, configs })) === undefined) return false
-  const described = await configsIfDescribed(cluster, name)
-  for (const config of Object.entries(configs)) {
+async function create(cluster: Cluster, wanted: NewTopic, onNote: OnNote): Promise<boolean> {
+  const topic = await allowedOf(cluster, wanted, onNote)
+  if ((await createTopic(cluster, topic)) === undefined) return false
+  const described = await configsIfDescribed(cluster, topic.name)
+  for (const config of Object.entries(topic.configs)) {
     const text = deviationText(config, described)
     if (text !== undefined) onNote(text)
   }
   return true
+}
+
+async function allowedOf(cluster: Cluster, topic: NewTopic, onNote: OnNote): Promise<NewTopic> {
+  const configs = await allowed(topic.configs, onNote, (configs) =>
+    createTopic(cluster, { ...topic, configs }, { validateOnly: true }),
+  )
+  return { ...topic, configs }
 }
 
 /** The configs that no policy forbids, after a note on each other one. */

@@ -20,7 +20,14 @@ import type { CompressionType } from '../../records/compression.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import type { RecordSink } from '../append/sink.ts'
-import { changeNotes, createIfMissing, planChanges, setConfigs } from './configure-topic.ts'
+import {
+  changeNotes,
+  createIfMissing,
+  isMissing,
+  planChanges,
+  planCreation,
+  setConfigs,
+} from './configure-topic.ts'
 import { extentOf, type InputSurvey } from './input-survey.ts'
 import { PausingSink } from './pausing-sink.ts'
 import { type Excess, RetentionLimits } from './retention-limits.ts'
@@ -29,14 +36,24 @@ import type { SourceCompaction } from './source-compaction.ts'
 export interface DestinationOptions {
   /** The only partition that is written to. */
   readonly partition?: number | undefined
+  /** A missing topic gets so many, and an existing one must have them. */
+  readonly partitions?: number | undefined
   readonly compressionType: CompressionType
   /** Those of `--config`. */
   readonly configs: ConfigProperties
   readonly sourceCompaction?: SourceCompaction | undefined
   /** Of the whole input; undefined for a pipe. */
   readonly survey: InputSurvey | undefined
-  /** Throws if the topic would reject a record with these configs, which are undefined if the user may not see them. */
-  readonly check: (configs: ConfigProperties | undefined) => Promise<void>
+  /**
+   * Throws if the topic would reject a record with these configs, which are undefined if the user may not see them.
+   * @param plannedPartitions those of a topic that is still missing
+   */
+  readonly check: (
+    configs: ConfigProperties | undefined,
+    plannedPartitions?: number,
+  ) => Promise<void>
+  /** A missing topic is checked before it is created, as far as the cluster tells what it would be like. */
+  readonly checksMissing?: boolean
   readonly now: () => bigint
   readonly onNote: (text: string) => void
 }
@@ -81,12 +98,47 @@ export class DestinationTopic {
     name: string,
     options: DestinationOptions,
   ): Promise<DestinationTopic> {
-    const { partition, configs, onNote } = options
-    const isCreated = await createIfMissing(cluster, name, configs, onNote)
-    const { length } = await partitionsOfTopic(cluster, name, { partition })
+    const { partitions, configs, checksMissing, onNote } = options
+    if (checksMissing === true && (await isMissing(cluster, name)))
+      await checkMissing(cluster, name, options)
+    const isCreated = await createIfMissing(cluster, { name, partitions, configs }, onNote)
+    const topic = await DestinationTopic.#describe(cluster, name, options)
+    await (isCreated ? topic.#prepareCreated() : topic.#prepareExisting())
+    return topic
+  }
+
+  /** Throws as {@link prepare} would, and changes nothing. */
+  static async rehearse(
+    cluster: Cluster,
+    name: string,
+    options: DestinationOptions,
+  ): Promise<void> {
+    if (!(await isMissing(cluster, name))) {
+      await (await DestinationTopic.#describe(cluster, name, options)).#checkExisting()
+      return
+    }
+    await checkMissing(cluster, name, options)
+    options.onNote(
+      options.partitions === undefined
+        ? `${name} does not exist, and the cluster may not create it for a producer; --partitions N creates it`
+        : `${name} does not exist, and would be created`,
+    )
+  }
+
+  static async #describe(
+    cluster: Cluster,
+    name: string,
+    options: DestinationOptions,
+  ): Promise<DestinationTopic> {
+    const { length } = await partitionsOfTopic(cluster, name, { partition: options.partition })
+    if (length !== (options.partitions ?? length)) {
+      throw new InvalidArgumentError(
+        `${name} has ${length === 1 ? '1 partition' : `${length} partitions`}, and in a cluster --partitions only creates a missing topic`,
+        { hint: 'leave it out, or name a new topic' },
+      )
+    }
     const topic = new DestinationTopic(cluster, name, length, options)
     topic.#described = await unlessRefused(describeTopicConfigs(cluster, name))
-    await (isCreated ? topic.#prepareCreated() : topic.#prepareExisting())
     return topic
   }
 
@@ -135,14 +187,22 @@ export class DestinationTopic {
     return true
   }
 
-  async #prepareExisting(): Promise<void> {
-    const { configs: given, sourceCompaction, onNote } = this.#options
+  /** @returns the configs that have to be changed */
+  async #checkExisting(): Promise<ConfigProperties> {
+    const { configs: given, onNote } = this.#options
     const before = this.#described
     this.#earlier = before?.effective
     const changes = await planChanges(this.#cluster, this.#name, given, this.configs, onNote)
     const after = { ...this.configs, ...changes }
     await this.#options.check(before && after)
     this.#checkSurvey(after)
+    return changes
+  }
+
+  async #prepareExisting(): Promise<void> {
+    const { sourceCompaction, onNote } = this.#options
+    const before = this.#described
+    const changes = await this.#checkExisting()
     await this.#set(changes)
     for (const text of changeNotes(this.#name, changes, { before, after: this.#described }))
       onNote(text)
@@ -254,4 +314,19 @@ export class DestinationTopic {
       },
     )
   }
+}
+
+async function checkMissing(
+  cluster: Cluster,
+  name: string,
+  { partition = 0, partitions, configs, check }: DestinationOptions,
+): Promise<void> {
+  const planned = await planCreation(cluster, { name, partitions, configs })
+  const count = planned?.partitions ?? undefined
+  if (planned === undefined || count === undefined) return
+  if (partition >= count)
+    throw new InvalidArgumentError(
+      `${name} does not exist, and would have no partition ${partition}`,
+    )
+  await check(Object.keys(planned.effective).length > 0 ? planned.effective : undefined, count)
 }

@@ -36,6 +36,8 @@ export interface InputCheck {
   readonly topic: string
   /** The effective configs of the topic; undefined if the user may not see them. */
   readonly configs: ConfigProperties | undefined
+  /** The topic is still missing, and would get so many. */
+  readonly plannedPartitions?: number | undefined
   readonly nowMs: bigint
   /** The survey has seen all records of the preview. Undefined for an input that is not checked, such as a pipe. */
   readonly input: { readonly preview: FeedPreview; readonly survey: InputSurvey } | undefined
@@ -52,10 +54,11 @@ export async function checkInput<Options extends TopicAppenderOptions>(
   check: InputCheck,
   given: Options,
 ): Promise<Options> {
-  const { topic, configs, input } = check
+  const { topic, configs, input, plannedPartitions } = check
   const { partition, partitioner: create = defaultPartitioner } = given
   const { batchBytes = DEFAULT_BATCH_BYTES } = given
-  const partitions = await partitionsOfTopic(cluster, topic, { partition })
+  const partitions =
+    plannedPartitions === undefined ? await partitionsOfTopic(cluster, topic, { partition }) : []
   const listed = await listOffsets(cluster, partitions, [LOG_START, HIGH_WATERMARK])
   const isEmpty = [...listed.values()].every(
     (at) => typeof at === 'function' && at(HIGH_WATERMARK).offset <= at(LOG_START).offset,
@@ -70,7 +73,11 @@ export async function checkInput<Options extends TopicAppenderOptions>(
   for (const record of survey.records) limits?.ensureAccepts(record)
   const safeBytes = limits?.safeBytes ?? Infinity
   const safeFieldBytes = safeBytes - BATCH_OVERHEAD_BYTES
-  const trial = options.partitioner({ topic, partitions: partitions.length, batchBytes })
+  const trial = options.partitioner({
+    topic,
+    partitions: plannedPartitions ?? partitions.length,
+    batchBytes,
+  })
   const mayRefuse = partition === undefined && trial.mayRefuse === true
   if (mayRefuse || survey.largestBytes > safeFieldBytes) {
     await walkFeed(await preview(), ({ table, start, end }) => {

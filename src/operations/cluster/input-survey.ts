@@ -30,6 +30,7 @@ export interface KeptRecord extends InputRecord {
 export class InputSurvey implements Extent {
   oldestTime = MAX_INT64
   bytes = 0
+  count = 0
   /** Of the key, value and headers of the largest record. */
   largestBytes = -1
   #largest: KeptRecord | undefined
@@ -42,6 +43,7 @@ export class InputSurvey implements Extent {
     const { oldestTime, bytes: rowsBytes } = extentOf(rows)
     if (oldestTime < this.oldestTime) this.oldestTime = oldestTime
     this.bytes += rowsBytes
+    this.count += end - start
     let [largest, oldest, newest] = [-1, -1, -1]
     let [least, most] = [
       this.#oldest?.timestamp ?? MAX_INT64,
