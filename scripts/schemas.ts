@@ -22,6 +22,7 @@ const SCHEMAS = join(ROOT, 'schemas')
  * release has promised for the command stays as narrow as it was.
  */
 const MODES: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
+  copy: { '--dry-run': /^CopyDryRun$/ },
   diff: { '--cluster': /^ClusterResult$/ },
   erase: { '--topic': /\[\]$/ },
   groups: { '--reset-offsets': /^OffsetReset$/ },

@@ -1,6 +1,8 @@
 import type { CopiedPartition } from '../operations/copy/partition.ts'
 import type { RedactedPartition } from '../operations/copy/redact.ts'
+import type { SentPartition } from '../operations/copy/sent-offsets.ts'
 import { formatBytes, formatLogOffsets, plural } from './format.ts'
+import { wrap, wrapHint } from './wrap.ts'
 import { escapeLine } from '../base/text/escape.ts'
 
 /** A line for each partition that was copied. */
@@ -24,4 +26,37 @@ export function redactText(copies: readonly RedactedPartition[]): string {
       return `${escapeLine(copy)}: ${parts.join(', ')}\n`
     })
     .join('')
+}
+
+/**
+ * Says how far a copy into a topic has come, and how it goes on.
+ * @param copy.count of all records that were acknowledged
+ */
+export function incompleteText(
+  copy: {
+    readonly sent: readonly SentPartition[]
+    readonly count: number
+    readonly command: string | undefined
+  },
+  width: number,
+): string {
+  const { sent, count, command } = copy
+  const lines = sent.map(({ partition, nextOffset, records }) => {
+    const extent = nextOffset === null ? 'to its end' : `below offset ${nextOffset}`
+    return `  ${escapeLine(partition)}: sent ${extent} (${plural(records, 'record')})`
+  })
+  const ahead = sent.reduce((rest, { records }) => rest - records, count)
+  const again =
+    ahead === 0
+      ? ''
+      : `, and with it ${plural(ahead, 'later record')} that other partitions have taken already`
+  const state =
+    sent.length > 0 && sent.every(({ nextOffset }) => nextOffset === null)
+      ? 'the copy is complete'
+      : 'the copy is incomplete'
+  return [
+    wrap(`Note: ${state}; its records stay, and the same command would append them again`, width),
+    ...lines,
+    ...(command === undefined ? [] : [wrapHint(`this sends the rest${again}:\n${command}`, width)]),
+  ].join('\n')
 }

@@ -32,7 +32,8 @@ async function runnable(line: string): Promise<string> {
   if (line.startsWith('kafkats serve'))
     return `${line.replaceAll(/ --listen \S+| -- .*/g, '')} --listen 127.0.0.1:0 -- echo done | cat`
   if (line.includes('kafka.example')) {
-    const { address } = await served({ topics: line.includes(' restore ') ? {} : { orders: {} } })
+    const topics = { orders: {}, ...(line.includes('orders.dlq') && { 'orders.dlq': {} }) }
+    const { address } = await served({ topics: line.includes(' restore ') ? {} : topics })
     return line
       .replace(/kafka\.example:\d+/, `127.0.0.1:${address.port}`)
       .replace('mirror backup', 'mirror new')

@@ -27,7 +27,7 @@ import {
 import { parseConfig, parseOffset } from './parse.ts'
 
 /** Kafka's names for the codecs. */
-const COMPRESSION_TYPES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
+export const COMPRESSION_TYPES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
 /** How records become batches; spread them into `flags`. */
 export const batchFlags = {

@@ -16,7 +16,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   'bench:verify': OF_BENCHES,
   'bench:write': `records payload-file throughput partitions from fsync ${OF_BENCHES}`,
   compact: 'config dry-run yes json',
-  copy: 'compression topic partitions skip-damaged bootstrap-server json',
+  copy: 'compression topic from-topic partitions where throughput dry-run bootstrap-server json',
   diff: 'cluster topic partition json',
   dump: 'print-data-log deep-iteration offset until-offset format skip-damaged max-bytes',
   'dump-index': 'type check format',

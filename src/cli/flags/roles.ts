@@ -51,6 +51,7 @@ const ROLES: readonly (readonly [role: Role, commands: string, names: string])[]
   ['text', '*', '--key-decoder --value-decoder --header-decoder --key-subject --value-subject'],
   // Names, addresses and settings.
   ['text', '*', 'COMMAND --topic --exclude-topic --rename --group --topic-id --cluster-id'],
+  ['text', '*', '--from-topic'],
   ['text', '*', '--bootstrap-server --bootstrap-controller --s3-endpoint --schema-registry'],
   ['text', '*', '--config --listener-name --rack --remote-key --sasl-user --to'],
   ['text', '*', '--assignor --members --then --partitioner --kafka-version --release-version'],

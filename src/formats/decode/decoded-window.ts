@@ -58,6 +58,11 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     return untilDone(() => this.#addSome())
   }
 
+  /** The row of {@link stored} that a row was decoded from. */
+  storedRowOf(row: number): number {
+    return this.#storedRows[row] ?? 0
+  }
+
   /** The stored window has further rows for {@link fill}. */
   get hasRest(): boolean {
     return this.stored.row < this.stored.table.rowCount
@@ -167,7 +172,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
       return new TypedValue(() => json.bytes.toString(), type)
     // JSON does not tell bytes from a text, so whoever needs the value gets it from the decoder.
     const read = (): unknown =>
-      this.#decoder.valueAt(this.stored.table, this.#storedRows[row] ?? 0, part)
+      this.#decoder.valueAt(this.stored.table, this.storedRowOf(row), part)
     return new TypedJson(read, type, json)
   }
 }

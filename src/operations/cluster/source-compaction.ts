@@ -20,11 +20,14 @@ export function findCompaction(sources: readonly RecordSource[]): SourceCompacti
     const found = node ? node.compactionOf(topic) : compactionOf(topic, { wasCleaned: false })
     if (found === undefined) continue
     const known = node === undefined ? {} : configsOfCopy(node.effectiveConfigsOf(topic))
-    const lags = Object.entries(known).filter(([name]) => LAGS.includes(name))
     return {
-      configs: { ...Object.fromEntries(lags), [POLICY]: found.policy },
+      configs: { ...lagsOf(known), [POLICY]: found.policy },
       isGuess: found.isGuess === true,
     }
   }
   return undefined
+}
+
+export function lagsOf(configs: ConfigProperties): ConfigProperties {
+  return Object.fromEntries(Object.entries(configs).filter(([name]) => LAGS.includes(name)))
 }

@@ -19,7 +19,7 @@ import { NewPartitions } from '../../sources/locate/new-partitions.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { isListedIn, unfinishedCopiesIn } from '../../sources/locate/unfinished-copy.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
-import { type RecordSource, sourcesOf, wholeSourcesOf } from '../../sources/read/record-source.ts'
+import { type RecordSource, wholeSourcesOf } from '../../sources/read/record-source.ts'
 import { refuseOwnInput } from '../append/own-input.ts'
 import type { AppendedTotals, AppendOutcome } from '../append/sink.ts'
 import {
@@ -79,24 +79,43 @@ export async function copyEach<S extends PartitionName & Pick<RecordSource, 'fol
 
 /**
  * Fills a topic like {@link copyEach}, if it is new and not in a log directory. Otherwise it is an append, whose records stay.
- * Throws InvalidArgumentError if the topic is among the sources.
+ * Throws InvalidArgumentError if the topic is among the sources, unless the user has named the topic that is read.
  * @param append writes the topic into the directory that it is given
  */
 export async function copyToTopic(
-  from: { readonly paths: readonly string[]; readonly sources: readonly RecordSource[] },
-  to: { readonly root: string; readonly topic: string; readonly partitions: number | undefined },
+  from: {
+    readonly paths: readonly string[]
+    readonly sources: readonly RecordSource[]
+    readonly isNamed: boolean
+    readonly isDestination: boolean
+  },
+  to: {
+    readonly root: string
+    readonly topic: string
+    readonly partitions: number | undefined
+    readonly isDryRun: boolean
+  },
   append: (root: string, fs: FileSystem) => Promise<AppendOutcome<AppendedTotals>>,
 ): Promise<AppendOutcome<AppendedTotals>> {
   const fs = diskFileSystem
   const { root, topic, partitions = 0 } = to
   const inputs = new Inputs([...from.paths, ...from.sources.flatMap(pathsOf)])
-  refuseOwnInput(to, inputs, 'name another destination, or another topic with --topic')
+  if (!from.isNamed)
+    refuseOwnInput(
+      to,
+      inputs,
+      'name another destination, or another topic with --topic; --from-topic names the topic to replay',
+    )
+  if (from.isDestination && partitions > 0)
+    throw new InvalidArgumentError(
+      '--partitions cannot change a topic that is replayed into itself',
+    )
   refuseTopicInLog(root, topic)
   const copies = unfinishedCopiesIn(fs, root)
   const isOfTopic = (name: string): boolean =>
     parsePartitionFolder(name)?.topic === topic && !copies.some((copy) => isListedIn(copy, name))
   const isNew = !isFolder(fs, root) || (!isDataRoot(fs, root) && !fs.list(root).some(isOfTopic))
-  if (!isNew || partitions === 0 || !isValidTopicName(topic)) return append(root, fs)
+  if (to.isDryRun || !isNew || partitions === 0 || !isValidTopicName(topic)) return append(root, fs)
   const dirs = Array.from({ length: partitions }, (_, n) =>
     join(root, partitionFolderName(topic, n)),
   )
@@ -116,6 +135,17 @@ export async function copyToTopic(
   } finally {
     created.close()
   }
+}
+
+/** Whether a topic of a directory is the one that is read. */
+export function isOwnTopic(
+  sources: readonly RecordSource[],
+  { root, topic }: { readonly root: string; readonly topic: string },
+): boolean {
+  return sources.some(
+    (source) =>
+      source.topic === topic && new Inputs([source.folder?.dir]).includes(join(root, source.name)),
+  )
 }
 
 function pathsOf({ folder }: RecordSource): string[] {
@@ -141,20 +171,14 @@ function copyFolders(sources: readonly PartitionName[], destination: string): st
   )
 }
 
-/**
- * What `copy` reads. Records of one topic may become another, but not those of several. Throws InvalidArgumentError.
- * @param newTopic the topic that is written; undefined if partitions are copied as they are
- */
-export function copiedSources(
-  named: Source,
-  newTopic: string | undefined,
-  skipDamaged: boolean,
-): readonly RecordSource[] {
-  const whole = (source: Source): Source => {
-    if (!skipDamaged) requireWhole(source, { otherwise: SKIPPING })
-    return source
-  }
-  if (newTopic === undefined) return wholeSourcesOf(whole(named))
+/** The partitions that are copied as they are. Throws InvalidArgumentError. */
+export function copiedSources(named: Source, skipDamaged: boolean): readonly RecordSource[] {
+  if (!skipDamaged) requireWhole(named, { otherwise: SKIPPING })
+  return wholeSourcesOf(named)
+}
+
+/** What is copied into a topic if the user names no source topic. Records of one topic may become another, but not those of several. */
+export function sourceForTopic(named: Source, newTopic: string): Source {
   const [only, ...others] = new Set(
     named
       .with({ onNote: undefined })
@@ -166,5 +190,5 @@ export function copiedSources(
   const topic = isRenamed ? only : newTopic
   // Renamed files have no topic in common, so nothing is chosen among the files of one log.
   const isOneLog = isRenamed && named.named.every(({ kind }) => kind === 'file')
-  return sourcesOf(whole(isOneLog ? named : named.with({ topic })))
+  return isOneLog ? named : named.with({ topic })
 }

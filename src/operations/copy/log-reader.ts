@@ -1,24 +1,33 @@
+import assert from 'node:assert/strict'
+import { DecodedRecord } from '../../formats/decode/decoded-record.ts'
+import type { Batch } from '../../records/batch.ts'
+import type { LogRecord } from '../../records/record.ts'
 import { consume, type ConsumeOptions } from '../../sources/read/consume.ts'
+import { openSelected } from '../../sources/read/last-matches.ts'
 import type { SourcePass } from '../../sources/read/record-pass.ts'
-import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
 import type { RecordWindow } from '../../sources/read/record-window.ts'
 import { windowOf } from '../../sources/read/selected-records.ts'
 import { RecordQueue } from './record-queue.ts'
 
 export interface LogReaderOptions extends Omit<ConsumeOptions, 'take' | 'takeWindow' | 'follow'> {
+  readonly selection: SourceSelection
+  readonly maxRecords: number
   /** Reading pauses after the batch with which the queue reaches this size. */
   readonly queueBytes: number
-  /** The files stay open, and keep their buffers, while reading pauses. */
-  readonly staysOpen: boolean
+  /** It reads many batches at once, and keeps the buffers for that while reading pauses. */
+  readonly usesWindows: boolean
+  /** The pass is closed while reading pauses. Only one that reads nothing but files opens them again. */
+  readonly closesFiles: boolean
   /** Called with the size of the batches that were read. */
   readonly onRead: (bytes: number) => void
 }
 
-/** Reads the committed records of one log into a queue, a part at a time. Close it. */
+/** Reads the selected records of one log into a queue, a part at a time, as they are stored. Close it. */
 export class LogReader {
-  readonly queue = new RecordQueue()
-  /** The partition that the records in the queue come from. */
-  name = ''
+  readonly queue: RecordQueue
+  /** The partition, or the file of it, that the records in the queue come from. */
+  source: RecordSource
   readonly #parts: readonly RecordSource[]
   readonly #options: LogReaderOptions
   readonly #consuming: ConsumeOptions
@@ -27,17 +36,18 @@ export class LogReader {
 
   /** @param parts a partition, or the named files of one, which are read in turn */
   constructor(parts: readonly RecordSource[], options: LogReaderOptions) {
-    const { queue } = this
-    const { queueBytes, staysOpen, onRead } = options
+    const { queueBytes, usesWindows, onRead, maxRecords, selection } = options
+    const queue = (this.queue = new RecordQueue(maxRecords))
     const hasRoomAfter = (bytes: number): boolean => {
       onRead(bytes)
-      return queue.sizeInBytes < queueBytes
+      return queue.room > 0 && queue.sizeInBytes < queueBytes
     }
     const takeWindow = (window: RecordWindow): boolean => {
       queue.addWindow(window)
       return hasRoomAfter(window.sizeInBytes)
     }
     this.#parts = parts
+    this.source = parts[0] ?? assert.fail('a log has no part')
     this.#options = options
     this.#consuming = {
       ...options,
@@ -45,31 +55,31 @@ export class LogReader {
         const selected = records()
         const window = windowOf(selected)
         if (window !== undefined) queue.addWindow(window)
-        else for (const record of selected) queue.add(record)
+        else for (const record of asStored([...selected], batch, selection)) queue.add(record)
         return hasRoomAfter(batch.sizeInBytes)
       },
-      // Windows have large buffers of their own.
-      takeWindow: staysOpen ? takeWindow : undefined,
+      takeWindow: usesWindows ? takeWindow : undefined,
     }
+  }
+
+  /** All selected records have come into the queue. */
+  get isAtEnd(): boolean {
+    return this.#index === this.#parts.length || this.queue.room === 0
   }
 
   /** Replaces the contents of the queue. It stays empty at the end of the log. */
   async refill(): Promise<void> {
-    const { skipDamaged, queueBytes, staysOpen, signal } = this.#options
+    const { selection, queueBytes, usesWindows, closesFiles, signal } = this.#options
     this.queue.clear()
-    while (this.queue.isEmpty) {
-      const source = this.#parts[this.#index]
-      if (source === undefined) return
-      this.queue.clear()
-      this.name = source.name
-      this.#pass ??= await source.open({
-        corrects: skipDamaged,
-        readAheadBytes: staysOpen ? undefined : queueBytes,
+    while (this.queue.isEmpty && !this.isAtEnd) {
+      const source = (this.source = this.#parts[this.#index] ?? this.source)
+      this.#pass ??= await openSelected(source, {
+        ...selection,
+        readAheadBytes: usesWindows ? undefined : queueBytes,
       })
       const isAtEnd = (await consume(this.#pass, source, this.#consuming)) !== 'stopped'
       signal?.throwIfAborted()
-      // A pass over files opens them again when it is continued.
-      if (isAtEnd || !staysOpen) this.close()
+      if (isAtEnd || closesFiles) this.close()
       if (!isAtEnd) continue
       this.#pass = undefined
       this.#index++
@@ -79,4 +89,15 @@ export class LogReader {
   close(): void {
     this.#pass?.close()
   }
+}
+
+/** A decoder has replaced the bytes of the records that it gives. */
+function asStored(
+  selected: readonly LogRecord[],
+  batch: Batch,
+  { maxDecompressedBytes }: SourceSelection,
+): readonly LogRecord[] {
+  if (!(selected[0] instanceof DecodedRecord)) return selected
+  const offsets = new Set(selected.map(({ offset }) => offset))
+  return [...batch.records({ maxDecompressedBytes })].filter(({ offset }) => offsets.has(offset))
 }

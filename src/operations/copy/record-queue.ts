@@ -1,5 +1,6 @@
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 import { Views } from '../../base/bytes/views.ts'
+import { DecodedWindow } from '../../formats/decode/decoded-window.ts'
 import { type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import { encodeNullable, type LogRecord, sizeOfNullable } from '../../records/record.ts'
@@ -15,10 +16,20 @@ const HEADER_COUNT = 4
 const HEADERS_START = 5
 const HEADERS_LENGTH = 6
 const FIELD_COUNT = 7
-const ROW_BYTES = FIELD_COUNT * Int32Array.BYTES_PER_ELEMENT + Float64Array.BYTES_PER_ELEMENT
+const ROW_BYTES = FIELD_COUNT * Int32Array.BYTES_PER_ELEMENT + 2 * Float64Array.BYTES_PER_ELEMENT
 
 /** Copies of the next records of a partition, so that its files can be closed while they wait for their turn. */
 export class RecordQueue {
+  /** It takes only so many more records, however often it is cleared. */
+  room: number
+  /** How many records have left it. */
+  takenCount = 0
+  /** It is 0, unless the first record of the log has an offset that no window can hold. */
+  baseOffset = 0n
+  #lastTaken = -1
+  #offsets = new Float64Array(0)
+  /** The timestamp of the last record that has left it. The next one often has the same, and needs no new bigint. */
+  readonly #lastTime = { number: 0, bigint: 0n }
   #source = new Views()
   #length = 0
   #fields = new Int32Array(0)
@@ -27,6 +38,10 @@ export class RecordQueue {
   readonly #largeTimes = new Map<number, bigint>()
   #count = 0
   #head = 0
+
+  constructor(maxRecords: number) {
+    this.room = maxRecords
+  }
 
   get isEmpty(): boolean {
     return this.#head === this.#count
@@ -42,19 +57,28 @@ export class RecordQueue {
     return this.#times[this.#head] ?? 0
   }
 
+  /** The offset of the first record above {@link baseOffset}, or if it is empty that after the last one. */
+  get offsetDelta(): number {
+    return this.isEmpty ? this.#lastTaken + 1 : (this.#offsets[this.#head] ?? 0)
+  }
+
   /** Rows that {@link moveTo} has added to a table are invalid afterwards. */
   clear(): void {
     this.#length = this.#count = this.#head = 0
     if (this.#largeTimes.size > 0) this.#largeTimes.clear()
   }
 
-  /** Adds the selected records of a window with one copy of its bytes. */
+  /** Adds the selected records of a window as they are stored, with one copy of its bytes. */
   addWindow(window: RecordWindow): void {
-    const { table } = window
+    const decoded = window instanceof DecodedWindow ? window : undefined
+    const { table } = decoded?.stored ?? window
+    let selected = window.nextRow()
+    if (selected < 0) return
     const shift = this.#put(table.bytes.subarray(table.start, table.end)) - table.start
-    this.#reserveRows(window.rowsInTable)
+    this.#reserveRows(window.table.rowCount - selected)
     const fields = this.#fields
-    for (let row = window.nextRow(); row >= 0; row = window.nextRow()) {
+    for (; selected >= 0; selected = --this.room > 0 ? window.nextRow() : -1) {
+      const row = decoded?.storedRowOf(selected) ?? selected
       const at = this.#count * FIELD_COUNT
       fields[at + KEY_START] = table.keyStart(row) + shift
       fields[at + KEY_LENGTH] = table.keyLength(row)
@@ -62,6 +86,7 @@ export class RecordQueue {
       fields[at + VALUE_LENGTH] = table.valueLength(row)
       fields[at + HEADER_COUNT] = 0
       if (table.hasHeaders(row)) this.#locateHeaders(table, row, shift)
+      this.#offsets[this.#count] = table.offset(row)
       this.#times[this.#count++] = table.timestamp(row)
     }
   }
@@ -75,8 +100,13 @@ export class RecordQueue {
     this.#fields[at + HEADERS_LENGTH] = end - next
   }
 
-  add({ key, value, headers, timestamp }: LogRecord): void {
+  add({ offset, key, value, headers, timestamp }: LogRecord): void {
+    if (this.room === 0) return
+    this.room--
+    if (this.takenCount + this.#count === 0 && offset > Number.MAX_SAFE_INTEGER)
+      this.baseOffset = offset
     this.#reserveRows(1)
+    this.#offsets[this.#count] = Number(offset - this.baseOffset)
     const fields = this.#fields
     const at = this.#count * FIELD_COUNT
     fields[at + KEY_START] = key === null ? 0 : this.#put(key)
@@ -101,6 +131,8 @@ export class RecordQueue {
     const source = this.#source
     const fields = this.#fields
     const { time } = this
+    this.#lastTaken = this.offsetDelta
+    this.takenCount++
     const head = this.#head++
     const at = head * FIELD_COUNT
     table.setRange(row, KEY, source, fields[at + KEY_START] ?? 0, fields[at + KEY_LENGTH] ?? 0)
@@ -111,7 +143,12 @@ export class RecordQueue {
       const start = fields[at + HEADERS_START] ?? 0
       table.setEncodedHeaders(row, headerCount, source, start, fields[at + HEADERS_LENGTH] ?? 0)
     }
-    table.endRow(Number.isSafeInteger(time) ? BigInt(time) : this.#largeTimes.get(head), partition)
+    const last = this.#lastTime
+    if (time !== last.number) {
+      last.number = time
+      last.bigint = BigInt(time)
+    }
+    table.endRow(Number.isSafeInteger(time) ? last.bigint : this.#largeTimes.get(head), partition)
   }
 
   /** Returns where the copy begins. */
@@ -133,6 +170,9 @@ export class RecordQueue {
     if (this.#count + count <= this.#times.length) return
     const rows = Math.max(this.#count + count, 2 * this.#count)
     const [fields, times] = [new Int32Array(rows * FIELD_COUNT), new Float64Array(rows)]
+    const offsets = new Float64Array(rows)
+    offsets.set(this.#offsets)
+    this.#offsets = offsets
     fields.set(this.#fields)
     times.set(this.#times)
     this.#fields = fields

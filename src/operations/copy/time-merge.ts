@@ -1,6 +1,7 @@
 import { InputTable } from '../../records/input-table.ts'
 import type { RecordSink } from '../append/sink.ts'
 import type { LogReader } from './log-reader.ts'
+import type { RecordQueue } from './record-queue.ts'
 
 /**
  * Takes the earliest record of several queues again and again. It is a tree of losers, in which
@@ -13,11 +14,22 @@ export class TimeMerge {
   readonly #times: Float64Array
   /** The reader that has lost at each node. Reader i is the leaf `#readers.length + i`. */
   readonly #losers: Int32Array
+  readonly #onTake: ((reader: number, queue: RecordQueue) => void) | undefined
   #winner: number
+  #left: number
 
-  /** @param readers their queues are filled */
-  constructor(readers: readonly LogReader[]) {
+  /**
+   * @param readers their queues are filled
+   * @param onTake is called before the first record of a reader's queue is taken
+   */
+  constructor(
+    readers: readonly LogReader[],
+    maxRecords: number,
+    onTake?: (reader: number, queue: RecordQueue) => void,
+  ) {
     const { length } = readers
+    this.#left = maxRecords
+    this.#onTake = onTake
     this.#readers = readers
     this.#times = Float64Array.from(readers, timeOf)
     this.#losers = new Int32Array(length)
@@ -36,18 +48,20 @@ export class TimeMerge {
    */
   addTo(sink: RecordSink): LogReader | undefined {
     const table = this.#table
-    for (;;) {
+    while (this.#left > 0) {
       const reader = this.#readers[this.#winner]
       if (reader === undefined || reader.queue.isEmpty) return undefined
       const { queue } = reader
-      queue.moveTo(table, reader.name)
-      if (queue.isEmpty || table.isFull) {
+      this.#onTake?.(this.#winner, queue)
+      queue.moveTo(table, reader.source.name)
+      if (--this.#left === 0 || queue.isEmpty || table.isFull) {
         sink.add({ table, start: 0, end: table.count })
         table.clear()
       }
-      if (queue.isEmpty) return reader
+      if (queue.isEmpty && this.#left > 0) return reader
       this.reorder()
     }
+    return undefined
   }
 
   /** Finds the next winner after the last one has got another first record. */

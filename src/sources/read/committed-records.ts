@@ -163,7 +163,7 @@ export class CommittedRecords {
     const text = `the transaction at offset ${baseOffset} of ${this.#place.shown} is undecided, because its marker may be in a file that was not given`
     if (this.#selection.showsUndecided !== true) {
       throw new InvalidArgumentError(text, {
-        hint: 'name the partition in its log directory; or, for read and export, give --isolation read_committed to take only what is certain, or read_uncommitted to take all records',
+        hint: 'name the partition in its log directory; or, for read, export and copy, give --isolation read_committed to take only what is certain, or read_uncommitted to take all records',
       })
     }
     const notice = { kind: 'note', text: `${text}; undecided records are shown` } as const

@@ -104,23 +104,6 @@ export async function requireDecided(
   if (parts.length > 0) await countQuietly(filtered(parts), { ...selection, delivers: 'none' })
 }
 
-/**
- * The sources of a command that takes all their committed records, and may lock their log directory to write there. So this finds out
- * beforehand whether another writer is at work. Throws as {@link requireDecided}.
- */
-export async function committedSources(
-  stored: readonly RecordSource[],
-  corrects: boolean,
-): Promise<readonly RecordSource[]> {
-  await requireDecided(stored, { isolation: 'default', corrects })
-  return stored.map((source) => {
-    const hasWriter = source.isBeingWritten()
-    return derivedSource(source, {
-      open: (selection) => source.open({ ...selection, isolation: 'default', hasWriter }),
-    })
-  })
-}
-
 /** Damage is left to the read itself. */
 function countQuietly(
   sources: readonly RecordSource[],

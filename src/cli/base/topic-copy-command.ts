@@ -1,0 +1,207 @@
+import { type Interfaces, settings } from '@oclif/core'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { dryRunDisk } from '../../operations/append/dry-run.ts'
+import { pacedFeed } from '../../operations/append/paced-feed.ts'
+import { type PartitionerFactory, partitionerOf } from '../../operations/append/partitioner.ts'
+import type { AppendedTotals, AppendOutcome, RecordFeed } from '../../operations/append/sink.ts'
+import { limitOf } from '../../operations/append/throughput.ts'
+import {
+  findCompaction,
+  type SourceCompaction,
+} from '../../operations/cluster/source-compaction.ts'
+import {
+  ChosenRecords,
+  type CopyChoice,
+  type CopySource,
+  openFolderSource,
+} from '../../operations/copy/chosen-records.ts'
+import { copyToTopic, isOwnTopic, sourceForTopic } from '../../operations/copy/each.ts'
+import { copyPartitioner, ownPartitioner } from '../../operations/copy/partitioner.ts'
+import { SentOffsets, type SentPartition } from '../../operations/copy/sent-offsets.ts'
+import { incompleteText } from '../../render/copy-text.ts'
+import { plural } from '../../render/format.ts'
+import type { ErrorJson } from '../../sources/error-json.ts'
+import type { OpenedSource } from '../../sources/mount/open-source.ts'
+import { sizeOfSources } from '../../sources/read/record-source.ts'
+import { continuedCopy } from '../continued-copy.ts'
+import { folderOptionsOf, topicOptionsOf } from '../flags/append.ts'
+import type { ClusterTarget } from '../flags/cluster.ts'
+import { nowOf } from '../flags/common.ts'
+import { copyChoiceOf, type CopyFlags } from '../flags/copy.ts'
+import { parseConfig } from '../flags/parse.ts'
+import { withProgress } from '../progress.ts'
+import { printText } from '../terminal.ts'
+import { AppendCommand, type AppendResult, isNoSignal } from './append-command.ts'
+
+export interface CopyDryRun {
+  readonly dryRun: true
+  /** How many would be sent. */
+  readonly records: number
+}
+
+export type TopicCopyResult =
+  | AppendResult
+  | {
+      readonly error: ErrorJson
+      readonly result: AppendedTotals
+      readonly sent: readonly SentPartition[]
+    }
+  | CopyDryRun
+  | { readonly error: ErrorJson }
+
+/** A parsed command line that names a topic to write. */
+interface TopicCopy extends Pick<Interfaces.ParserOutput, 'raw'> {
+  readonly flags: CopyFlags
+  readonly topic: string
+  readonly paths: readonly string[]
+  /** A log directory, or a cluster. */
+  readonly to: string | ClusterTarget
+}
+
+interface OpenedCopy extends CopySource {
+  readonly paths: readonly string[]
+  readonly compaction?: SourceCompaction | undefined
+}
+
+/** What either kind of destination gets. */
+interface Sending {
+  readonly from: OpenedCopy
+  readonly records: ChosenRecords
+  readonly feed: RecordFeed
+  readonly sent: SentOffsets
+  readonly partitioner: PartitionerFactory
+}
+
+/** A dry run for a cluster gives the number of records. */
+type Outcome = AppendOutcome<AppendedTotals> | number
+
+/** The part of `copy` that produces chosen records to a topic. */
+export abstract class TopicCopyCommand<R> extends AppendCommand<R> {
+  protected get reading(): Pick<CopyChoice, 'signal' | 'onNote'> {
+    const { signal } = this.interruption
+    return { signal, onNote: (text, isDamage) => this.tell(text, isDamage) }
+  }
+
+  /** Here --topic and --partition name the destination. */
+  protected openCopied(paths: readonly string[], flags: CopyFlags): Promise<OpenedSource> {
+    return this.open(
+      paths,
+      { ...flags, topic: flags['from-topic'], partition: undefined },
+      { skipsDamage: flags['skip-damaged'] === true },
+    )
+  }
+
+  protected async copyIntoTopic(line: TopicCopy): Promise<TopicCopyResult> {
+    const { flags, topic, paths, to } = line
+    const { 'from-topic': fromTopic } = flags
+    if (typeof to === 'string' && flags.partition !== undefined)
+      throw new InvalidArgumentError('--partition needs a cluster')
+    const choice = await copyChoiceOf(flags, this.reading)
+    const named = await this.openCopied(paths, flags)
+    if (typeof to === 'string' || fromTopic === undefined || paths.length > 0) {
+      const source = await openFolderSource(
+        fromTopic === undefined ? sourceForTopic(named, topic) : named,
+        choice,
+        (sources) => typeof to === 'string' && isOwnTopic(sources, { root: to, topic }),
+      )
+      return this.#copy(line, { ...source, paths: named.inputPaths }, choice)
+    }
+    const { openCopySource } = await import('../../operations/cluster/copy-source.ts')
+    const { resolvedTarget } = await import('../../operations/cluster/resolved-target.ts')
+    const cluster = await resolvedTarget(to)
+    const source = await openCopySource(cluster, fromTopic)
+    return this.#copy({ ...line, to: cluster }, { ...source, paths }, choice).finally(source.close)
+  }
+
+  async #copy(line: TopicCopy, from: OpenedCopy, choice: CopyChoice): Promise<TopicCopyResult> {
+    const { flags, to } = line
+    const records = new ChosenRecords(from, choice)
+    await records.requireDecided()
+    let { partitioner: partitionerName } = flags
+    const partitioner =
+      partitionerName !== undefined
+        ? await partitionerOf(partitionerName)
+        : from.isDestination
+          ? ownPartitioner
+          : copyPartitioner(from.sources, () => (partitionerName = 'murmur2'))
+    const limit = flags['dry-run'] ? undefined : limitOf(flags.throughput, choice.signal)
+    const sent = new SentOffsets()
+    const progress = { text: 'Copying', totalBytes: sizeOfSources(from.sources) }
+    const outcome = await withProgress(progress, (onProgress) => {
+      const chosen = records.feed({ sent: flags['dry-run'] ? undefined : sent, onProgress })
+      const feed = pacedFeed(chosen, limit, () => nowOf(flags.now))
+      const sending = { from, records, feed, sent, partitioner }
+      return typeof to === 'string'
+        ? this.#toRoot(to, line, sending)
+        : this.#toCluster(to, line, sending)
+    })
+    if (typeof outcome === 'number' || outcome.failure === undefined) await records.noteFindings()
+    if (typeof outcome === 'number' || flags['dry-run']) return this.#reportDryRun(outcome)
+    const result = this.report(outcome)
+    const count = countOf(outcome)
+    if (!('error' in result) || count === 0) return result
+    // Of the records that a failing disk was given, only some stay.
+    const reached = count === sent.acknowledgedCount ? sent.finish() : new Map<never, never>()
+    const command = continuedCopy(line, reached, records, partitionerName)
+    const partitions = [...reached.values()]
+    printText(
+      'stderr',
+      incompleteText({ sent: partitions, count, command }, settings.columns ?? 80),
+    )
+    return { ...result, sent: partitions }
+  }
+
+  #toRoot(
+    root: string,
+    { flags, topic }: TopicCopy,
+    { from, feed, sent, partitioner }: Sending,
+  ): Promise<Outcome> {
+    const { partitions, 'dry-run': isDryRun, compression = 'none' } = flags
+    const isNamed = flags['from-topic'] !== undefined
+    this.interruption.hold()
+    return copyToTopic({ ...from, isNamed }, { root, topic, partitions, isDryRun }, (dir, fs) => {
+      const disk = isDryRun ? dryRunDisk() : { fs, takesBack: isNoSignal }
+      const options = { ...folderOptionsOf('copy', { ...flags, compression }), ...disk }
+      const target = { kind: 'root', root: dir, topic } as const
+      return this.appendTo(target, flags, partitioner, options, sent.trusting(feed))
+    })
+  }
+
+  async #toCluster(
+    cluster: ClusterTarget,
+    { flags }: TopicCopy,
+    { from, records, feed, sent, partitioner }: Sending,
+  ): Promise<Outcome> {
+    const { copyToCluster, rehearseCopy } = await import('../../operations/cluster/append.ts')
+    const { partitions, compression = 'none' } = flags
+    const options = {
+      ...topicOptionsOf({ ...flags, compression }, cluster, partitioner),
+      partitions,
+      configs: parseConfig(flags.config ?? []),
+      mayCompress: flags.compression === undefined,
+      sourceCompaction: from.compaction ?? findCompaction(from.sources),
+      preview: records.preview,
+      checksMissing: true,
+      isReplay: flags['from-topic'] !== undefined,
+      now: () => nowOf(flags.now),
+      onNote: (text: string): void => this.note(text),
+      onRecord: (_: unknown, partition = 0): void => sent.place(partition),
+      onAcknowledged: (partition: number, count: number): void =>
+        sent.acknowledge(partition, count),
+    }
+    if (flags['dry-run']) return rehearseCopy(cluster, options, feed)
+    return copyToCluster(cluster, options, this.interruptible(feed))
+  }
+
+  #reportDryRun(outcome: Outcome): TopicCopyResult {
+    if (typeof outcome !== 'number' && outcome.failure !== undefined)
+      return { error: this.reportFailure(outcome.failure) }
+    const records = typeof outcome === 'number' ? outcome : countOf(outcome)
+    this.print(`${plural(records, 'record')} would be sent\n`)
+    return { dryRun: true, records }
+  }
+}
+
+function countOf({ totals }: AppendOutcome<AppendedTotals>): number {
+  return [totals].flat().reduce((sum, { records }) => sum + records, 0)
+}

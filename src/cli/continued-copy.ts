@@ -1,0 +1,63 @@
+import type { Interfaces } from '@oclif/core'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
+import { type ChosenRecords, valueFor } from '../operations/copy/chosen-records.ts'
+import type { SentPartition } from '../operations/copy/sent-offsets.ts'
+import { formatTime } from '../render/format.ts'
+import type { PartitionName } from '../sources/read/record-pass.ts'
+import type { CopyFlags } from './flags/copy.ts'
+import { parseTime } from './flags/parse.ts'
+
+/**
+ * The command line that sends the rest of a copy, and ends where that would have. Undefined if there is no rest, or if the sources
+ * have no numbers that tell them apart.
+ *
+ * @param partitioner the one that the first run has used, unless the second one would choose the same
+ */
+export function continuedCopy(
+  { raw, flags }: Pick<Interfaces.ParserOutput, 'raw'> & { readonly flags: CopyFlags },
+  reached: ReadonlyMap<PartitionName, SentPartition>,
+  records: Pick<ChosenRecords, 'endOf'>,
+  partitioner: string | undefined,
+): string | undefined {
+  const sent = [...reached].map(([source, each]) => ({ ...each, number: source.partition }))
+  const rest = sent.filter(({ nextOffset }) => nextOffset !== null)
+  const numbers = new Set(sent.map(({ number }) => number))
+  const isNumbered = numbers.size === sent.length && !numbers.has(-1)
+  if (rest.length === 0 || (!isNumbered && sent.length > 1)) return undefined
+  const listOf = (
+    valueOf: (each: (typeof sent)[number]) => bigint | number | null | undefined,
+  ): string =>
+    rest
+      .flatMap((each) => {
+        const value = valueOf(each) ?? undefined
+        return value === undefined ? [] : isNumbered ? `${each.number}:${value}` : value
+      })
+      .join()
+  const less = (most: number | undefined, count: number): number | undefined => most && most - count
+  const sentCount = sent.reduce((sum, each) => sum + each.records, 0)
+  const replaced: Readonly<Record<string, string | undefined>> = {
+    partitioner,
+    last: undefined,
+    'max-messages': less(flags['max-messages'], sentCount)?.toString(),
+    'max-records': listOf((it) => less(valueFor(flags['max-records'], it.number), it.records)),
+    offset: listOf(({ nextOffset }) => nextOffset),
+    'until-offset': listOf(({ number }) => records.endOf(number)),
+  }
+  const kept = raw.flatMap((token) => {
+    if (token.type === 'arg') return token.input
+    const { flag, input } = token
+    const value: unknown = flags[flag as keyof CopyFlags]
+    if (flag in replaced) return []
+    if (typeof value === 'boolean') return `--${flag}`
+    // A time such as -1h would be another one later.
+    const isRelative =
+      flag.endsWith('timestamp') &&
+      typeof value === 'bigint' &&
+      parseTime(input, () => 0n) !== value
+    return [`--${flag}`, isRelative ? formatTime(value) : input]
+  })
+  const changed = Object.entries(replaced).flatMap(([name, value]) =>
+    value ? [`--${name}`, value] : [],
+  )
+  return ['kafkats', 'copy', ...kept, ...changed].map(shellQuoted).join(' ')
+}

@@ -1,0 +1,184 @@
+import { Flags, type Interfaces } from '@oclif/core'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { commaList } from '../../base/text/comma-list.ts'
+import { decodingOf } from '../../formats/decode/decoding.ts'
+import { type CopyChoice, isList, type PerPartition } from '../../operations/copy/chosen-records.ts'
+import { isolationOf } from '../../sources/read/committed-records.ts'
+import { appendFlags, COMPRESSION_TYPES, writeFlags } from './append.ts'
+import { clusterFlags, connectionFlags } from './cluster.ts'
+import { encodingFlags, encodingsOf, sizeFlag, threadsFlag } from './common.ts'
+import { pairDecoderFlag } from './decoder.ts'
+import { filterFlags, filterOf } from './filter.ts'
+import { parseOffset, parseStartOffset } from './parse.ts'
+import { emptyRangeNote, rangeFlags, selectionOf } from './range.ts'
+import type { SourceFlags } from './remote.ts'
+import { replicaFlags } from './topic.ts'
+import { decoderFlags, decodingOptionsOf } from './value-decoder.ts'
+
+const TEXT_FILTERS = ['key', 'key-regex', 'value-regex', 'header', 'where']
+const PER_PARTITION = { helpGroup: 'RANGE', helpValue: 'N|LIST', noCacheDefault: true }
+const { 'schema-registry': registryFlag, ...otherDecoderFlags } = decoderFlags
+
+/** The same flags, each of which is refused without one of some others. */
+function needing<F extends Interfaces.FlagInput>(others: readonly string[], flags: F): F {
+  const needed = { type: others.length === 1 ? 'all' : 'some', flags: others }
+  const entries = Object.entries(flags).map(([name, flag]) => [
+    name,
+    { ...flag, relationships: [...(flag.relationships ?? []), needed] },
+  ])
+  return Object.fromEntries(entries) as F
+}
+
+function changed<F>(
+  flag: F,
+  changes: { readonly summary?: string; readonly exclusive?: string[] },
+): F {
+  return { ...flag, ...changes }
+}
+
+/** Parses one value, or a list such as `0:120,1:98`. */
+function perPartition<T>(text: string, parseValue: (text: string) => T): PerPartition<T> {
+  if (!text.includes(':')) return parseValue(text)
+  const values = new Map<number, T>()
+  for (const item of commaList(text)) {
+    const [, partition, value] = /^(\d{1,9}):(.*)$/.exec(item) ?? []
+    if (value === undefined || values.has(Number(partition))) {
+      throw new InvalidArgumentError(
+        `"${text}" is not a list: give PARTITION:N once for each partition, such as 0:120,1:98`,
+      )
+    }
+    values.set(Number(partition), parseValue(value))
+  }
+  return values
+}
+
+function parseCount(text: string): number {
+  if (/^\d+$/.test(text)) return Number(text)
+  throw new InvalidArgumentError(`"${text}" is not a number of records`)
+}
+
+/** Which records `copy --topic` takes, and how fast. */
+const replayFlags = {
+  ...needing(['topic'], {
+    'from-topic': Flags.string({
+      summary: 'Read this topic of SOURCE, or of the cluster.',
+      helpValue: 'NAME',
+      helpGroup: 'TOPIC',
+    }),
+    ...filterFlags,
+    ...needing(TEXT_FILTERS, { 'ignore-case': filterFlags['ignore-case'] }),
+    offset: Flags.custom<CopyChoice['startAt']>({
+      ...PER_PARTITION,
+      summary: 'Begin at this offset. A list such as 0:120,2:earliest reads only its partitions.',
+      exclusive: ['last'],
+      parse: (text) => Promise.resolve(perPartition(text, parseStartOffset)),
+    })(),
+    timestamp: rangeFlags.timestamp,
+    last: changed(rangeFlags.last, { summary: 'Select the last N records of each partition.' }),
+    'until-offset': Flags.custom<PerPartition<bigint>>({
+      ...PER_PARTITION,
+      summary: 'Stop before this offset, or in the partitions of a list before theirs.',
+      parse: (text) => Promise.resolve(perPartition(text, parseOffset)),
+    })(),
+    'until-timestamp': rangeFlags['until-timestamp'],
+    'max-records': Flags.custom<PerPartition<number>>({
+      ...PER_PARTITION,
+      char: 'n',
+      summary: 'Copy at most N records of each partition, or of those of a list.',
+      parse: (text) => Promise.resolve(perPartition(text, parseCount)),
+    })(),
+    'max-messages': rangeFlags['max-messages'],
+    'latest-per-key': changed(rangeFlags['latest-per-key'], { exclusive: [] }),
+    isolation: rangeFlags.isolation,
+    'max-decompressed-bytes': rangeFlags['max-decompressed-bytes'],
+    throughput: appendFlags.throughput,
+    'dry-run': Flags.boolean({
+      summary: 'Check everything and count the records, but send nothing.',
+      helpGroup: 'SAFETY',
+    }),
+  }),
+  ...needing([...TEXT_FILTERS, 'latest-per-key'], {
+    decoder: pairDecoderFlag,
+    ...otherDecoderFlags,
+  }),
+  ...needing(['decoder', 'key-decoder', 'value-decoder', 'header-decoder'], {
+    'schema-registry': registryFlag,
+  }),
+  ...needing(['key', 'header'], {
+    ...encodingFlags,
+    encoding: Flags.option({
+      summary: 'Take the texts of --key and --header in this encoding [default: utf8].',
+      helpGroup: 'FORMAT',
+      options: encodingFlags.encoding.options as readonly ReturnType<typeof encodingsOf>['key'][],
+    })(),
+  }),
+  'command-config': clusterFlags['command-config'],
+}
+
+export const copyFlags = {
+  compression: Flags.option({
+    summary: 'Compress batches with this codec [default: unchanged, or none with --topic].',
+    helpGroup: 'BATCHES',
+    options: COMPRESSION_TYPES,
+  })(),
+  'batch-size': sizeFlag({
+    summary:
+      'With --topic: fill batches up to SIZE before compression [default: 16KiB; for a cluster up to 256KiB while input waits].',
+    helpGroup: 'BATCHES',
+  }),
+  'skip-damaged': rangeFlags['skip-damaged'],
+  ...writeFlags,
+  partitions: changed(writeFlags.partitions, {
+    summary: 'Give the topic N partitions; in a cluster only a missing one.',
+    exclusive: ['partition'],
+  }),
+  'bootstrap-server': Flags.string({
+    summary: 'Write to a topic of this running cluster; "kafkats mirror" copies one to a disk.',
+    helpValue: 'HOST:PORT',
+    helpGroup: 'CLUSTER',
+    dependsOn: ['topic'],
+  }),
+  topic: Flags.string({
+    summary: 'Write the records to this topic.',
+    helpValue: 'NAME',
+    helpGroup: 'TOPIC',
+  }),
+  partition: Flags.integer({
+    summary: 'Write to this partition of the cluster.',
+    helpValue: 'N',
+    helpGroup: 'TOPIC',
+    min: 0,
+    dependsOn: ['topic'],
+  }),
+  threads: threadsFlag,
+  ...connectionFlags,
+  ...replicaFlags,
+  ...replayFlags,
+}
+
+export type CopyFlags = Omit<Interfaces.InferredFlags<typeof copyFlags>, 'json'> & SourceFlags
+
+/** Throws InvalidArgumentError for an invalid filter, and for a decoder or schema that is missing. */
+export async function copyChoiceOf(
+  flags: CopyFlags,
+  reading: Pick<CopyChoice, 'signal' | 'onNote'>,
+): Promise<CopyChoice> {
+  const { offset, 'until-offset': endOffset, ...others } = flags
+  const filter = filterOf(flags, encodingsOf({ ...flags, encoding: flags.encoding ?? 'utf8' }))
+  const isolation = isolationOf(flags.isolation)
+  const empty = emptyRangeNote(
+    isList(offset) || isList(endOffset) ? others : { ...others, offset, 'until-offset': endOffset },
+  )
+  if (empty !== undefined) reading.onNote(empty, false)
+  return {
+    ...reading,
+    selection: { ...selectionOf({ ...others, control: false }), isolation, filter },
+    startAt: offset,
+    endOffset,
+    maxRecords: flags['max-records'],
+    maxTotal: flags['max-messages'] ?? Infinity,
+    latestPerKey: flags['latest-per-key'],
+    skipDamaged: flags['skip-damaged'],
+    decoding: await decodingOf(decodingOptionsOf(flags), (text) => reading.onNote(text, false)),
+  }
+}

@@ -1,0 +1,173 @@
+import { lowest } from '../../base/collections/highest.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { onListing } from '../../sources/locate/live-partition.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { requireDecided } from '../../sources/read/left-out-passes.ts'
+import { RecordReader } from '../../sources/read/record-reader.ts'
+import { RecordSearch, type SearchOptions } from '../../sources/read/record-search.ts'
+import {
+  derivedSource,
+  type OpenedRecords,
+  type RecordSource,
+  sourcesOf,
+  type SourceSelection,
+} from '../../sources/read/record-source.ts'
+import { openWhole } from '../../sources/read/whole-records.ts'
+import { yieldToEventLoop } from '../../sources/operation.ts'
+import type { FeedPreview, RecordFeed } from '../append/sink.ts'
+import { type MergeOptions, recordsOf } from './feed.ts'
+
+/** One value for all partitions of a topic, or those of some by their numbers. */
+export type PerPartition<T> = T | ReadonlyMap<number, T> | undefined
+
+export function isList<T>(values: PerPartition<T>): values is ReadonlyMap<number, T> {
+  return values instanceof Map
+}
+
+export function valueFor<T>(values: PerPartition<T>, partition: number): T | undefined {
+  return isList(values) ? values.get(partition) : values
+}
+
+type StartAt = NonNullable<SourceSelection['startAt']>
+
+/** Which records a copy takes. */
+export interface CopyChoice extends Pick<
+  SearchOptions,
+  'decoding' | 'latestPerKey' | 'skipDamaged' | 'signal' | 'onNote' | 'maxTotal'
+> {
+  /** Without offsets. */
+  readonly selection: SourceSelection
+  /** A list also chooses the partitions. */
+  readonly startAt: PerPartition<StartAt>
+  readonly endOffset: PerPartition<bigint>
+  readonly maxRecords: PerPartition<number>
+}
+
+/** The stored partitions of one topic. */
+export interface CopySource {
+  readonly sources: readonly RecordSource[]
+  /** Where those that may grow ended when the copy began. */
+  readonly ends: ReadonlyMap<RecordSource, bigint>
+  /** The copy appends to this very topic. */
+  readonly isDestination: boolean
+}
+
+/** The records that a copy takes. It may read them several times, and gets the same ones. */
+export class ChosenRecords {
+  readonly #choice: CopyChoice
+  readonly #search: RecordSearch
+  readonly #sources: readonly RecordSource[]
+  readonly #ends = new Map<number, bigint | undefined>()
+  /** The filter counts what it finds, so only one reading uses it, and the others a quiet one. */
+  #hasSearched = false
+
+  /**
+   * It finds out at once whether the sources have a writer, because the copy may then lock their log directory itself.
+   * @throws InvalidArgumentError for a list that names a partition which is not there
+   */
+  constructor({ sources, ends }: CopySource, choice: CopyChoice) {
+    const { startAt, endOffset, maxRecords } = choice
+    for (const values of [startAt, endOffset, maxRecords]) requireListed(values, sources)
+    const chosen = sources.filter(({ partition }) => !isList(startAt) || startAt.has(partition))
+    const stored = chosen.map((source) => {
+      const [given, pinned] = [valueFor(endOffset, source.partition), ends.get(source)]
+      const end = given === undefined ? pinned : lowest(given, pinned)
+      this.#ends.set(source.partition, end)
+      const range = { startAt: valueFor(startAt, source.partition), endOffset: end }
+      return within(source, { ...range, hasWriter: source.isBeingWritten() })
+    })
+    this.#choice = choice
+    const least = isList(maxRecords) ? Math.min(...maxRecords.values()) : maxRecords
+    this.#search = new RecordSearch({ ...choice, maxRecords: least ?? Infinity })
+    this.#sources = this.#search.sourcesOf(stored)
+  }
+
+  /** The offset at which the copy of a partition stops; undefined for the end of a log that does not grow. */
+  endOf(partition: number): bigint | undefined {
+    return this.#ends.get(partition)
+  }
+
+  /** Throws as {@link requireDecided}. */
+  requireDecided(): Promise<void> {
+    return requireDecided(this.#sources, this.#quietSelection)
+  }
+
+  readonly preview: FeedPreview = () => Promise.resolve(this.feed({ onNote: () => undefined }))
+
+  feed(options: Partial<Pick<MergeOptions, 'onNote' | 'onProgress' | 'sent'>>): RecordFeed {
+    const choice = this.#choice
+    return (sink) => {
+      const selection = this.#hasSearched ? this.#quietSelection : choice.selection
+      this.#hasSearched = true
+      return recordsOf(this.#sources, {
+        ...choice,
+        selection,
+        maxRecordsOf: (partition) => valueFor(choice.maxRecords, partition),
+        staysOpen: choice.latestPerKey === true || this.#sources[0]?.folder === undefined,
+        yieldToEventLoop,
+        ...options,
+      })(sink)
+    }
+  }
+
+  /** See {@link RecordSearch.noteFindings}. */
+  noteFindings(): Promise<void> {
+    return this.#search.noteFindings()
+  }
+
+  get #quietSelection(): SourceSelection {
+    const { selection } = this.#choice
+    return { ...selection, filter: selection.filter?.quiet() }
+  }
+}
+
+/**
+ * Opens directories as the source of a copy. Throws as {@link openWhole}.
+ * @param isDestination whether the copy itself appends to them
+ */
+export async function openFolderSource(
+  source: Source,
+  { selection, startAt, skipDamaged }: CopyChoice,
+  isDestination: (sources: readonly RecordSource[]) => boolean,
+): Promise<CopySource> {
+  const open = (): Promise<OpenedRecords> =>
+    Promise.resolve({ sources: sourcesOf(source), close: () => Promise.resolve() })
+  // A reader refuses an offset that is not on the disk, so only a read from the log start has to be checked here.
+  const starts = isList(startAt) ? [...startAt.values()] : [startAt]
+  const first = starts.includes('earliest') ? 'earliest' : starts[0]
+  const reading = { selection: { ...selection, startAt: first } }
+  const { sources } = await (skipDamaged ? open() : openWhole(source, reading, open))
+  const isOwn = isDestination(sources)
+  const ends = new Map<RecordSource, bigint>()
+  for (const each of sources) {
+    // Other logs keep an open end, because damage may hide records behind the one that they show.
+    if (each.folder === undefined || !(isOwn || each.isBeingWritten())) continue
+    ends.set(
+      each,
+      onListing(each.folder, ({ fs, dir }) => new RecordReader(dir, { fs }).logEndOffset),
+    )
+  }
+  return { sources, ends, isDestination: isOwn }
+}
+
+type Range = Pick<SourceSelection, 'startAt' | 'endOffset' | 'hasWriter'>
+
+/** The same source, none of whose passes leaves a range. A search makes passes of its own, such as that for the latest records. */
+function within(source: RecordSource, range: Range): RecordSource {
+  return derivedSource(source, {
+    open: ({ startAt = 'earliest', endOffset, ...selection }) =>
+      source.open({
+        ...selection,
+        hasWriter: range.hasWriter,
+        startAt: startAt === 'earliest' ? range.startAt : startAt,
+        endOffset: endOffset === undefined ? range.endOffset : lowest(endOffset, range.endOffset),
+      }),
+  })
+}
+
+function requireListed(values: PerPartition<unknown>, sources: readonly RecordSource[]): void {
+  const numbers = new Set(sources.map(({ partition }) => partition))
+  const missing = isList(values) ? [...values.keys()].find((it) => !numbers.has(it)) : undefined
+  if (missing !== undefined)
+    throw new InvalidArgumentError(`the source has no partition ${missing}, which a list names`)
+}

@@ -1,0 +1,132 @@
+import type { PartitionName } from '../../sources/read/record-pass.ts'
+import type { RecordFeed } from '../append/sink.ts'
+import type { LogReader } from './log-reader.ts'
+import type { RecordQueue } from './record-queue.ts'
+
+/** How far a copy has come in one partition of its source. */
+export interface SentPartition {
+  /** `topic-partition`. */
+  readonly partition: string
+  /** All selected records below it were acknowledged. Null if there are no others. */
+  readonly nextOffset: bigint | null
+  /** How many those are. */
+  readonly records: number
+}
+
+/** The numbers of a record in a queue: the index of its reader, how many records of that came before, and its offset. */
+const LOG = 0
+const INDEX = 1
+const OFFSET = 2
+const FIELD_COUNT = 3
+
+/** Records that have left the merge. An object for each would outlive the young generation, and cost a sixth of a copy's time. */
+class TakenRecords {
+  #numbers = new Float64Array(16 * FIELD_COUNT)
+  #head = 0
+  #end = 0
+
+  get isEmpty(): boolean {
+    return this.#head >= this.#end
+  }
+
+  /** Of the first record. */
+  field(field: number): number {
+    return this.#numbers[this.#head + field] ?? 0
+  }
+
+  push(log: number, index: number, offset: number): void {
+    if (this.#end === this.#numbers.length) this.#makeRoom()
+    this.#numbers[this.#end + LOG] = log
+    this.#numbers[this.#end + INDEX] = index
+    this.#numbers[this.#end + OFFSET] = offset
+    this.#end += FIELD_COUNT
+  }
+
+  drop(count: number): void {
+    this.#head += count * FIELD_COUNT
+  }
+
+  #makeRoom(): void {
+    const kept = this.#numbers.subarray(this.#head)
+    if (this.#head < kept.length) this.#numbers = new Float64Array(2 * this.#numbers.length)
+    this.#numbers.set(kept)
+    this.#head = 0
+    this.#end = kept.length
+  }
+}
+
+/**
+ * Follows each record from the merge to its acknowledgement. A sink takes the records in the order
+ * of the merge, and each partition of the destination acknowledges its own in that order.
+ */
+export class SentOffsets {
+  /** Of all records that were acknowledged, also behind one of their source that was not. */
+  acknowledgedCount = 0
+  #readers: readonly LogReader[] = []
+  readonly #unplaced = new TakenRecords()
+  readonly #unacknowledged: (TakenRecords | undefined)[] = []
+
+  /** Returns what the merge calls before it takes the first record of a reader's queue. */
+  watch(readers: readonly LogReader[]): (log: number, queue: RecordQueue) => void {
+    this.#readers = readers
+    return (log, queue) => this.#unplaced.push(log, queue.takenCount, queue.offsetDelta)
+  }
+
+  /** The next record goes to this partition of the destination. */
+  place(partition: number): void {
+    const from = this.#unplaced
+    const to = (this.#unacknowledged[partition] ??= new TakenRecords())
+    to.push(from.field(LOG), from.field(INDEX), from.field(OFFSET))
+    from.drop(1)
+  }
+
+  acknowledge(partition: number, count: number): void {
+    this.#drop(this.#unacknowledged[partition], count)
+  }
+
+  /** The same feed for a sink that acknowledges nothing. What it takes counts as written, which its totals have to confirm. */
+  trusting(feed: RecordFeed): RecordFeed {
+    return (sink) =>
+      feed({
+        get hasPending() {
+          return sink.hasPending
+        },
+        add: (rows) => {
+          sink.add(rows)
+          this.#drop(this.#unplaced, rows.end - rows.start)
+        },
+        appendReady: () => sink.appendReady(),
+        flush: () => sink.flush(),
+      })
+  }
+
+  #drop(queue: TakenRecords | undefined, count: number): void {
+    this.acknowledgedCount += count
+    queue?.drop(count)
+  }
+
+  /** Call it once, after the copy has ended. */
+  finish(): ReadonlyMap<PartitionName, SentPartition> {
+    const firstOpen = new Map<number, { readonly index: number; readonly offsetDelta: number }>()
+    for (const queue of [this.#unplaced, ...this.#unacknowledged]) {
+      for (; queue?.isEmpty === false; queue.drop(1)) {
+        const [log, index] = [queue.field(LOG), queue.field(INDEX)]
+        if (index < (firstOpen.get(log)?.index ?? Infinity))
+          firstOpen.set(log, { index, offsetDelta: queue.field(OFFSET) })
+      }
+    }
+    const sent = new Map<PartitionName, SentPartition>()
+    for (const [log, { queue, source, isAtEnd }] of this.#readers.entries()) {
+      const open = firstOpen.get(log)
+      const isDone = open === undefined && queue.isEmpty && isAtEnd
+      sent.set(source, {
+        partition: source.name,
+        nextOffset: isDone
+          ? null
+          : queue.baseOffset + BigInt(open?.offsetDelta ?? queue.offsetDelta),
+        records: open?.index ?? queue.takenCount,
+      })
+    }
+    return sent
+  }
+}
