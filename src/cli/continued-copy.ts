@@ -36,7 +36,7 @@ export function continuedCopy(
   const less = (most: number | undefined, count: number): number | undefined => most && most - count
   const sentCount = sent.reduce((sum, each) => sum + each.records, 0)
   const replaced: Readonly<Record<string, string | undefined>> = {
-    partitioner,
+    partitioner: flags.partition === undefined ? partitioner : undefined,
     last: undefined,
     'max-messages': less(flags['max-messages'], sentCount)?.toString(),
     'max-records': listOf((it) => less(valueFor(flags['max-records'], it.number), it.records)),

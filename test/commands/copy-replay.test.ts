@@ -214,21 +214,20 @@ test('after a refusal, it goes on at the first record that was not acknowledged'
   expect(byKey(await records('orders'))).toEqual(byKey(await records('dlq')))
 })
 
-test('a copy that has begun in an empty topic goes on by key', async () => {
-  const { dir, records } = await prepare('a directory')
-  const target = await newTarget({ topics: { dlq: { partitions: 3 } } })
-  interruptAfter(2)
-  const first = await runCommand(Copy, [
-    dir,
-    ...target.flags,
-    '--topic',
-    'dlq',
-    '--throughput',
-    '1e9',
-  ])
-  expect((await runHint(first)).exitStatus).toBe(0)
-  expect(await target.values('dlq')).toHaveLength((await records('dlq')).length)
-})
+test.each([
+  [3, []],
+  [1, ['--partition', '0']],
+])(
+  'a copy that has begun in an empty topic of %d partitions goes on, with %j',
+  async (partitions, flags) => {
+    const { dir, records } = await prepare('a directory', { partitions })
+    const target = await newTarget({ topics: { dlq: { partitions } } })
+    interruptAfter(2)
+    const argv = [dir, ...target.flags, '--topic', 'dlq', '--throughput', '1e9', ...flags]
+    expect((await runHint(await runCommand(Copy, argv))).exitStatus).toBe(0)
+    expect(await target.values('dlq')).toHaveLength((await records('dlq')).length)
+  },
+)
 
 test.each([[[]], [['--header-decoder', 'h=string']], [['--timestamp', '0']]])(
   'a decoder serves the filter, and the bytes stay, with %j',
