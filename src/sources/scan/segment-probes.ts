@@ -1,5 +1,6 @@
 /** Looks at the first or the last batches of a segment, for those who do not walk it. */
 import { join } from 'node:path'
+import { memoized } from '../../base/collections/memoized.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { isPlaceholder } from '../../internal-topics/placement/mirror-directory.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
@@ -8,12 +9,24 @@ import { endOfSegmentAt } from './segment-end.ts'
 
 const MAX_PROBED_BATCHES = 1000
 
+export interface ProbedEnd {
+  readonly nextOffset: bigint
+  readonly isClean: boolean
+}
+
+/** By the version of a directory. Without an index, each probe reads a whole segment. */
+const KNOWN_ENDS = new WeakMap<object, (base: bigint) => ProbedEnd | undefined>()
+
 /** Undefined if the segment cannot be read, or is damaged after its last index entry. */
-export function segmentEndOf(
-  fs: FileSystem,
-  dir: string,
-  base: bigint,
-): { readonly nextOffset: bigint; readonly isClean: boolean } | undefined {
+export function segmentEndOf(fs: FileSystem, dir: string, base: bigint): ProbedEnd | undefined {
+  const version = fs.versionOf?.(dir)
+  if (version === undefined) return probeEnd(fs, dir, base)
+  const endOf = KNOWN_ENDS.get(version) ?? memoized((each: bigint) => probeEnd(fs, dir, each))
+  KNOWN_ENDS.set(version, endOf)
+  return endOf(base)
+}
+
+function probeEnd(fs: FileSystem, dir: string, base: bigint): ProbedEnd | undefined {
   const end = ifReadable(() => endOfSegmentAt(readingContext(fs, dir), base, { read: 'headers' }))
   if (end === undefined || end.early?.kind === 'damage') return undefined
   return { nextOffset: end.nextOffset, isClean: end.early === undefined }
