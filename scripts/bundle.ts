@@ -103,9 +103,9 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
       ),
       plugins: [ownModules()],
     })
-  // The worker for pieces shares much with the others, and would split their chunks into many small ones.
-  const { piece, ...others } = WORKERS
-  const workers = [await buildWorkers(others), await buildWorkers({ piece })]
+  // The workers for pieces and plans share much with the others, and would split their chunks into many small ones.
+  const { piece, plan, ...others } = WORKERS
+  const workers = await Promise.all([others, { piece }, { plan }].map(buildWorkers))
   for (const { path, text } of [main, ...workers].flatMap(({ outputFiles }) => outputFiles)) {
     mkdirSync(dirname(path), { recursive: true })
     const first = /\b__require=/.test(text) ? REQUIRE : ''

@@ -6,7 +6,7 @@ import { topicFlags } from '../cli/flags/topic.ts'
 import { rootsBeside } from '../sources/start-checks/log-directories.ts'
 import type { Source } from '../sources/locate/source.ts'
 import type { TopicIdSource } from '../sources/locate/topic-ids.ts'
-import { reindexPartition, type ReindexOptions } from '../operations/repair/reindex.ts'
+import { REINDEXING, reindexPartition, type ReindexOptions } from '../operations/repair/reindex.ts'
 import type { RepairResult, RepairTarget } from '../operations/repair/result.ts'
 import {
   ensureIdentity,
@@ -90,7 +90,7 @@ exits with 3 if a file is missing or wrong; a valid index that would get other e
     const isRootNamed = roots.length > 0
     const options = { ...given, ...topicIds, ...identity, isRootNamed }
     const results = await this.printRepairs(options, this.layoutOf(flags), (observers) =>
-      repairEach(source, options, reindexPartition, observers),
+      repairEach(source, options, reindexPartition, observers, { kind: REINDEXING }),
     )
     const errors = this.#rootErrors(roots, options)
     return errors.length === 0 ? results : [results, errors].flat()

@@ -32,6 +32,7 @@ const needs = (
 export const THREAD_JOBS = {
   codec: needs('codec', 60, { youngHeapMb: 1, maxWorkers: 3, callerWorks: true }),
   parquet: needs('piece', 150, { youngHeapMb: 12, maxWorkers: 8, callerWorks: true }),
+  plan: needs('plan', 100, { youngHeapMb: 12, maxWorkers: 8, callerWorks: true }),
   piece: needs('piece', 100, { youngHeapMb: 12, maxWorkers: 8, callerWorks: true }),
   repair: needs('verify', 30, { youngHeapMb: 12, maxWorkers: Infinity, callerWorks: true }),
   stats: needs('stats', 60, { youngHeapMb: 12, maxWorkers: Infinity, callerWorks: false }),

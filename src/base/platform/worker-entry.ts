@@ -10,6 +10,7 @@ export const WORKERS = {
   codec: 'records/codec-worker',
   pattern: 'server/groups/consumer/pattern-worker',
   piece: 'cli/piece-worker',
+  plan: 'operations/repair/plan-worker',
   preparation: 'storage/append/preparation-worker',
   registry: 'server/registry/worker',
   s3: 'sources/objects/s3-worker',

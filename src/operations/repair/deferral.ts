@@ -15,13 +15,22 @@ export interface PlannedChanges {
   readonly changes: readonly FileChange[]
   readonly before: FileSystem
   readonly after: FileSystem
-  /** A backup says whether its repair was finished, so the repair must be durable first. */
-  readonly hasBackup: boolean
 }
 
-/** @param most what the kind of repair allows */
-export function deferralOf(plan: PlannedChanges, most: Deferral): Deferral {
-  const { dir, changes, before, after } = plan
+/**
+ * @param plan.hasBackup a backup says whether its repair was finished, so the repair must be durable first
+ * @param most what the kind of repair allows
+ */
+export function deferralOf(
+  plan: PlannedChanges & { readonly hasBackup: boolean },
+  most: Deferral,
+): Deferral {
+  if (most === 'nothing' || !changesOnlySideFiles(plan)) return 'nothing'
+  return plan.hasBackup ? 'recovery-point' : most
+}
+
+/** Whether no segment changes, and nothing of the log directory but a recovery point that rises. */
+export function changesOnlySideFiles({ dir, changes, before, after }: PlannedChanges): boolean {
   const points = join(dirname(dir), RECOVERY_POINT_CHECKPOINT_NAME)
   const pointIn = (fs: FileSystem): bigint | undefined =>
     findCheckpointed(fs, points, basename(dir))
@@ -30,6 +39,5 @@ export function deferralOf(plan: PlannedChanges, most: Deferral): Deferral {
     const raised = pointIn(after)
     return raised !== undefined && raised >= (pointIn(before) ?? 0n)
   }
-  if (most === 'nothing' || !changes.every(mayWait)) return 'nothing'
-  return plan.hasBackup ? 'recovery-point' : most
+  return changes.every(mayWait)
 }

@@ -5,8 +5,10 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import { LockedRoots } from './locked-roots.ts'
+import { PlansAhead } from './plans-ahead.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { carryingDryRun, type RepairOptions } from './run.ts'
+import type { SidePlan, SideRepairKind } from './side-plan.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
 import { dataRootOf, inStoredCase } from '../../storage/index.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
@@ -42,34 +44,86 @@ export interface RepairObservers extends EachObservers {
     { addTo(result: RepairResult, partition: PartitionPath): RepairResult } | undefined
 }
 
-/**
- * Repairs each partition of a source, with the settings that the metadata log has for its topic.
- * @param choice.locksEach a plan may take long, so a signal must be able to end the process in it
- */
+interface EachChoice<O extends RepairOptions> {
+  /** By default all that the source names. */
+  readonly targets?: readonly PartitionPath[]
+  /** A plan may take long, so a signal must be able to end the process in it. */
+  readonly locksEach?: boolean
+  /** The same repair, for partitions that are planned ahead. */
+  readonly kind?: SideRepairKind<O>
+}
+
+/** At most so many results wait for the syncs after which their files get their names. */
+const GROUP_SIZE = 500
+
+/** Repairs each partition of a source, with the settings that the metadata log has for its topic. */
 export async function repairEach<O extends RepairOptions>(
   source: Source,
   options: O,
   repair: (target: PartitionPath, options: O) => RepairResult,
   observers: RepairObservers,
-  choice: { readonly targets?: readonly PartitionPath[]; readonly locksEach?: boolean } = {},
+  choice: EachChoice<O> = {},
 ): Promise<OneOrList<RepairResult>> {
   const { paths } = source
-  const { targets = repairTargets(source), locksEach = false } = choice
+  const { targets = repairTargets(source), locksEach = false, kind } = choice
   const { around = (run) => run(options.acceptLoss), consequences } = observers
   const { between, betweenLocked = between } = observers
   const settingsOf = topicSettings(options.fs)
   if (targets.length > 1) refuseRunningBrokers(targets, options)
   source.reportLacks('partitions', targets)
   const carrying = isList(paths, targets) ? carryingDryRun(options) : options
-  const locksOnce = targets.length > 1 && !options.dryRun && !locksEach
-  const roots = new LockedRoots(options.fs, targets.length)
-  const work = (given: PartitionPath): RepairResult | Promise<RepairResult> => {
+  const isMany = targets.length > 1 && !locksEach
+  const roots = new LockedRoots(carrying, isMany ? targets.length : 1)
+  const plans =
+    isMany && kind !== undefined ? new PlansAhead(kind, source, targets, options) : undefined
+
+  /** A result is reported only when the files of its partition have their names. */
+  const unreported: {
+    index: number
+    target: PartitionPath
+    plan: SidePlan
+    result: RepairResult
+  }[] = []
+  const reported = new Map<number, RepairResult | PartitionError>()
+  const report = async (): Promise<void> => {
+    roots.nameDrafts()
+    for (const { index, target, plan, result } of unreported.splice(0)) {
+      if (roots.failureOf(target.dir) !== undefined) continue
+      for (const text of plan.notes) options.onLoss?.(text)
+      try {
+        reported.set(index, await around(() => consequences?.addTo(result, target) ?? result))
+      } catch (error) {
+        reported.set(index, failed(target, error, observers))
+      }
+    }
+  }
+
+  const applyPlan = async (
+    given: PartitionPath,
+    index: number,
+  ): Promise<RepairResult | undefined> => {
+    const plan = await plans?.take(index)
+    if (plan === undefined) return undefined
+    let result: RepairResult | undefined
+    try {
+      result = roots.apply(given, plan)
+      if (result !== undefined) unreported.push({ index, target: given, plan, result })
+    } finally {
+      if (result === undefined || !roots.hasDrafts || unreported.length >= GROUP_SIZE)
+        await report()
+    }
+    return result
+  }
+
+  const repairWhole = async (given: PartitionPath): Promise<RepairResult> => {
+    await report()
     const config = settingsOf(given.dir, options.config).applied
     return around((acceptLoss) => {
-      const fs = locksOnce ? roots.enter(dataRootOf(options.fs, given.dir)) : carrying.fs
-      const target = locksOnce ? { ...given, fs } : given
+      const lockedRoot = roots.settled(dataRootOf(options.fs, given.dir))
+      const fs = lockedRoot ?? carrying.fs
+      const target = lockedRoot === undefined ? given : { ...given, fs }
       try {
-        const result = repair(target, { ...carrying, fs, config, acceptLoss })
+        const result = repair(target, { ...carrying, fs, lockedRoot, config, acceptLoss })
         return consequences?.addTo(result, target) ?? result
       } catch (error) {
         // A question may follow, and nothing may be left to do while it waits.
@@ -78,32 +132,50 @@ export async function repairEach<O extends RepairOptions>(
       }
     })
   }
+
   let results: OneOrList<RepairResult>
   try {
-    results = await eachPartition(paths, targets, work, {
-      ...observers,
-      between: async (all, done) => (roots.isLocked ? betweenLocked : between)?.(all, done),
-    })
+    results = await eachPartition(
+      paths,
+      targets,
+      async (target, index) => (await applyPlan(target, index)) ?? repairWhole(target),
+      {
+        ...observers,
+        between: async (all, done) => (roots.isLocked ? betweenLocked : between)?.(all, done),
+      },
+    )
   } finally {
+    const stopped = plans?.close()
     roots.close()
+    await report()
     for (const target of targets) {
-      const failure = roots.failures.get(target.dir)
+      const failure = roots.failureOf(target.dir)
       if (failure !== undefined) observers.onFailure?.(failure, target)
     }
+    await stopped
   }
   if (!('length' in results)) return results
   return results.map((result, i) => {
-    const failure = roots.failures.get(targets[i]?.dir ?? '')
-    if (failure === undefined || 'error' in result) return result
+    const failure = roots.failureOf(targets[i]?.dir ?? '')
+    if (failure === undefined || 'error' in result) return reported.get(i) ?? result
     return { partition: result.partition, error: errorJsonOf(failure) }
   })
+}
+
+function failed(
+  target: RepairTarget,
+  error: unknown,
+  { onFailure }: EachObservers,
+): PartitionError {
+  onFailure?.(error, target)
+  return { partition: target.shown, error: errorJsonOf(error) }
 }
 
 /** Does some work on each partition. In a list, a failing one does not stop the others. */
 export async function eachPartition<T extends RepairTarget, R>(
   paths: readonly string[],
   targets: readonly T[],
-  work: (target: T) => R | Promise<R>,
+  work: (target: T, index: number) => R | Promise<R>,
   { signal, between, onFailure }: EachObservers,
 ): Promise<OneOrList<R>> {
   const results: (R | PartitionError)[] = []
@@ -113,12 +185,11 @@ export async function eachPartition<T extends RepairTarget, R>(
     await between?.(targets, results.length)
     signal?.throwIfAborted()
     try {
-      only = await work(target)
+      only = await work(target, results.length)
       results.push(only)
     } catch (error) {
       if (!isList(paths, targets) || error === signal?.reason) throw error
-      onFailure?.(error, target)
-      results.push({ partition: target.shown, error: errorJsonOf(error) })
+      results.push(failed(target, error, { onFailure }))
     }
   }
   await between?.(targets, results.length)

@@ -11,7 +11,7 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { lockDataRoot, OverlayFileSystem } from '../../storage/index.ts'
 import { type OneOrList, repairEach, type RepairObservers } from './each.ts'
-import { type RecoverOptions, recoverPartition } from './recover.ts'
+import { type RecoverOptions, recoverPartition, RECOVERY } from './recover.ts'
 import { withUnmendedDamage } from './remaining-damage.ts'
 import { changedFile, type RepairResult } from './result.ts'
 import { changePartition, type RepairOptions } from './run.ts'
@@ -39,7 +39,7 @@ export function recoverEach(
     source,
     [...goneByDir.values()].map(({ path }) => path),
   )
-  return repairEach(source, options, repair, observers, { targets })
+  return repairEach(source, options, repair, observers, { targets, kind: RECOVERY })
 }
 
 /** A broker creates the partition again, or fetches it from another replica. */

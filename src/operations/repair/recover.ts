@@ -22,7 +22,9 @@ import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
 import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { isRoutine } from './routine.ts'
-import { RepairThreads } from './threads.ts'
+import { withUnmendedDamage } from './remaining-damage.ts'
+import type { SideRepairKind } from './side-plan.ts'
+import { needsThreads, RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withWriter } from './writer-pass.ts'
 import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
@@ -30,6 +32,15 @@ import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
 export interface RecoverOptions extends RepairOptions {
   /** Offsets below it are trusted; by default the log directory's recovery point, else 0. */
   readonly recoveryPoint?: bigint | undefined
+}
+
+/** `recover` of one partition among many. */
+export const RECOVERY: SideRepairKind<RecoverOptions> = {
+  name: 'recover',
+  repair: recoverPartition,
+  isLarge: ({ dir }, { fs, recoveryPoint = rootsRecoveryPoint(fs, dir) }) =>
+    needsThreads(dir, { fs, recoveryPoint, withoutIndexes: false }),
+  inspect: withUnmendedDamage,
 }
 
 /**
@@ -111,10 +122,13 @@ export function recoveryWork(
       fs,
       target,
       options,
-      ({ log: { logStartOffset, loadFindings } }) => ({
+      ({ log: { logStartOffset, logEndOffset, segments, loadFindings } }) => ({
         logStartOffset,
         loaded: loadFindings,
         findings: [],
+        ...(loadFindings.length === 0 && {
+          state: { logStartOffset, logEndOffset, segments: segments.length },
+        }),
       }),
       { cleanShutdown: false, recoveryPoint: options.recoveryPoint, verifiedLogs },
     )
@@ -133,6 +147,7 @@ export function recoveryWork(
       }
     },
     act: recover,
+    isRecovery: true,
     defers: (loaded) => deferralOfRecovery(target, options, loaded),
     isRoutine: (change, context) => isRoutine(change, context) || validFiles.has(change, context),
     verifiedLogs,

@@ -59,7 +59,8 @@ import {
   type RebuiltSideFiles,
   type TopicIds,
 } from './side-files.ts'
-import { RepairThreads } from './threads.ts'
+import type { SideRepairKind } from './side-plan.ts'
+import { needsThreads, RepairThreads } from './threads.ts'
 import { opensAsTiered } from './tiered.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withLocks } from './locks.ts'
@@ -77,6 +78,14 @@ const DERIVED = ['offset-index', 'time-index', 'txn-index', 'snapshot']
 const NEVER = 2n ** 62n
 const PRODUCER_EXPIRATION_MS = 86_400_000n
 const MAX_DERIVED_BYTES = 0x7fff_ffff
+
+/** `reindex` of one partition among many. */
+export const REINDEXING: SideRepairKind<ReindexOptions> = {
+  name: 'reindex',
+  // After a refusal, the files of a log directory that was named are changed at once.
+  repair: (target, options) => reindexPartition(target, { ...options, isRootNamed: false }),
+  isLarge: ({ dir }, { fs }) => needsThreads(dir, { fs, recoveryPoint: 0n, withoutIndexes: true }),
+}
 
 /**
  * Rebuilds indexes and producer snapshots from the logs, as recovery would if there were none, and replaces those
@@ -215,6 +224,7 @@ function rebuild(
     verifiedLogs,
   })
   const { logStartOffset, logEndOffset, loadFindings } = log
+  const state = { logStartOffset, logEndOffset, segments: log.segments.length }
   log.close()
   const changedLog = changedLogIn(overlay)
   const [lost] = losses.atStake(undefined)
@@ -258,6 +268,7 @@ function rebuild(
     .map((change) => findingOf(target, change, options.isValid(change, context)))
   return {
     logStartOffset,
+    state,
     findings: [...sideFiles.values(), ...left, ...findings],
     ...(stray !== undefined && logEndOffset > logStartOffset && { isStillDamaged: true }),
     isLogWhole: true,

@@ -1,16 +1,9 @@
-import { basename, dirname, join } from 'node:path'
-import { PartitionLockedError, StorageIoError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { dirname, join } from 'node:path'
+import { PartitionLockedError } from '../../base/errors.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
-import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
 import {
-  BackupFileSystem,
-  backupFolderIn,
-  checkpointedName,
-  type CheckpointedOffsets,
   type ConfigProperties,
-  corruptionOf,
   type Deferral,
   diskFileSystem,
   dryRunProbe,
@@ -18,21 +11,18 @@ import {
   type FileChange,
   type FileSystem,
   foreignName,
-  isOutOfSpace,
   type KafkaVersion,
   type LoadFinding,
-  LockedRoot,
+  type LockedRoot,
   type LockProbe,
   Log,
   logFileName,
   type LogOptions,
   OverlayFileSystem,
   parseKafkaVersion,
-  rereadOffsetCheckpoint,
   replaceFile,
   segmentBases,
   type VerifiedLogs,
-  SharedFileError,
   truncatedPaths,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
@@ -49,18 +39,15 @@ import {
   type RepairResult,
   type RepairTarget,
 } from './result.ts'
-import { deferralOf } from './deferral.ts'
+import { type BackupPlan, beginBackup, isCheckpoint } from './backup.ts'
+import { changesOnlySideFiles, deferralOf } from './deferral.ts'
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { opensAsTiered } from './tiered.ts'
 import { removedOffsets, withRecordCount } from './removed-records.ts'
 import { transactionsLeftOpen } from './left-open.ts'
-import { logStartOf } from './log-start.ts'
 import { refuseLostStart } from './metadata-snapshots.ts'
 import { type Consent, ensureAccepted, type Removal, unnamedLosses } from './stakes.ts'
 import { withLocks } from './locks.ts'
-
-/** Of the files of a log directory with an offset for each partition. */
-const CHECKPOINT_SUFFIX = '-checkpoint'
 
 /** Options of all commands that repair. */
 export interface RepairOptions extends Consent {
@@ -86,8 +73,18 @@ export interface RepairOptions extends Consent {
    * @internal
    */
   readonly onLoss?: ((text: string) => void) | undefined
-  /** Threads that may compute checksums; by default as many as the cores and the memory allow. */
+  /** Threads that may plan partitions or compute checksums; by default as many as the cores and the memory allow. */
   readonly threads?: number | undefined
+  /**
+   * The lock that a command on many partitions takes once.
+   * @internal
+   */
+  readonly lockedRoot?: LockedRoot | undefined
+  /**
+   * Takes the plan, which is then not carried out.
+   * @internal
+   */
+  readonly takePlan?: ((plan: RepairPlan) => void) | undefined
 }
 
 /** Options for a dry run over several partitions, each of which finds what the ones before it would leave in the log directory. */
@@ -121,7 +118,7 @@ export function onDisk(
 export interface RepairOutcome extends Removal {
   /** What the work itself found. */
   readonly findings: readonly RepairFinding[]
-  /** What the log is afterwards, if its files in the plan have only their sizes and cannot be read. */
+  /** What the log is afterwards; by default it is loaded again. Work whose files in the plan have only their sizes must give it. */
   readonly state?: FolderState
   /** The work has found nothing to do. Unless the log needs recovery, no file changes, and a broker does its own cleanup. */
   readonly isNeedless?: boolean
@@ -140,6 +137,8 @@ export interface RepairWork {
   readonly act: (fs: FileSystem, changes: readonly FileChange[]) => void
   /** The most that it may leave to the end of a command on many partitions; by default nothing. */
   readonly defers?: (loaded: readonly LoadFinding[]) => Deferral
+  /** It flushes the log. If it may defer its syncs, a broker does the same work after a crash, and trusts no index or snapshot that it writes. */
+  readonly isRecovery?: true
   /** Whether a change of the plan will be made; by default every one is. */
   readonly concerns?: (change: FileChange) => boolean
   /** Whether a broker makes the change at every start; by default that is not known. */
@@ -154,6 +153,30 @@ export interface RepairWork {
   readonly verifiedLogs?: VerifiedLogs | undefined
 }
 
+/** Some work that was done in memory. */
+interface Trial {
+  readonly work: RepairWork
+  /** Has the partition as it will be. */
+  readonly overlay: OverlayFileSystem
+  readonly outcome: RepairOutcome
+  readonly losses: WriterLosses | undefined
+  /** The fingerprint of the partition before. */
+  readonly planned: string
+  /** Gives up the proven losses before the work. */
+  readonly giveUp: ((fs: FileSystem) => void) | undefined
+}
+
+/** What a repair is going to do. */
+export interface RepairPlan extends Trial {
+  /** Those that will be made. */
+  readonly changes: readonly FileChange[]
+  /** Undefined if nothing is to be kept. */
+  readonly backup: BackupPlan | undefined
+  readonly deferral: (hasBackup: boolean) => Deferral
+  /** It changes only side files of the partition, and may raise its recovery point. */
+  readonly isSideOnly: () => boolean
+}
+
 /**
  * Does some work first in memory, over the partition as it is, which shows what would change and whether it can be done
  * at all; then keeps what will be removed; then does it. With `dryRun` the first step is all.
@@ -163,7 +186,15 @@ export function runRepair(
   options: RepairOptions,
   work: RepairWork,
 ): RepairResult {
-  const { fs, dryRun, followLinks, onLoss } = options
+  const { result, plan } = describe(target, options, tryInMemory(target, options, work))
+  if (options.takePlan === undefined)
+    return { ...result, backup: apply(target, options, plan) ?? null }
+  options.takePlan(plan)
+  return result
+}
+
+function tryInMemory(target: RepairTarget, options: RepairOptions, work: RepairWork): Trial {
+  const { fs, followLinks } = options
   if (followLinks !== true) refuseLinkOutOfRoot(fs, target)
   const foreign = foreignName(fs, target.dir)
   if (foreign !== undefined) {
@@ -175,11 +206,23 @@ export function runRepair(
     work.losses === 'own' ? undefined : (work.losses ?? new WriterLosses({ ...target, fs }))
   const overlay = new OverlayFileSystem(fs)
   const hasLosses = losses !== undefined && losses.proven.length > 0
-  const giveUp = (on: FileSystem): void => {
-    if (hasLosses) withLocks(on, target, options, () => losses.giveUp(on))
-  }
-  giveUp(overlay)
+  const giveUp = hasLosses
+    ? (on: FileSystem): void => withLocks(on, target, options, () => losses.giveUp(on))
+    : undefined
+  giveUp?.(overlay)
   const outcome = work.plan(overlay)
+  refuseLostStart({ before: fs, after: overlay }, target)
+  return { work, overlay, outcome, losses, planned, giveUp }
+}
+
+/** Throws LossNotAcceptedError if the work needs a consent that it lacks. */
+function describe(
+  target: RepairTarget,
+  options: RepairOptions,
+  trial: Trial,
+): { readonly result: RepairResult; readonly plan: RepairPlan } {
+  const { fs, dryRun, onLoss } = options
+  const { work, overlay, outcome, losses, giveUp } = trial
   const {
     loaded,
     logStartOffset,
@@ -189,7 +232,6 @@ export function runRepair(
     findings: found,
     state,
   } = outcome
-  refuseLostStart({ before: fs, after: overlay }, target)
   // Read from the overlay before the disk below it changes.
   const after =
     state ??
@@ -252,110 +294,65 @@ export function runRepair(
     ...(dryRun && { dryRun: true }),
   }
   const result = work.isShownInFull?.(plan) === false ? plan : withRecordCount(fs, target.dir, plan)
-  let backup: string | undefined
-  if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, all, overlay, fs)
+  const facts = { dir: target.dir, changes, before: fs, after: overlay }
+  const deferral = (hasBackup: boolean): Deferral =>
+    deferralOf({ ...facts, hasBackup }, work.defers?.(loadFindings) ?? 'nothing')
+  const isSideOnly = (): boolean => giveUp === undefined && changesOnlySideFiles(facts)
+  const { command, createsDirectory } = work
+  const keeps = options.backup && !dryRun
+  const backup = keeps ? { command, changes, findings, createsDirectory } : undefined
+  return { result, plan: { ...trial, changes, backup, deferral, isSideOnly } }
+}
+
+/** Does the work a second time, on the disk. @returns the directory of the backup, as it is shown */
+function apply(target: RepairTarget, options: RepairOptions, plan: RepairPlan): string | undefined {
+  const { fs, dryRun } = options
+  const { work, overlay, changes, giveUp } = plan
+  if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, overlay, fs)
   // The mark of an accepted gap may change no more than the time of a file.
-  if (!dryRun && (changes.length > 0 || (hasLosses && loaded !== undefined))) {
-    options.beforeChange?.()
-    const why = reasons(target, findings, work.command)
-    const facts = { dir: target.dir, changes, before: fs, after: overlay }
-    const deferral = (hasBackup: boolean): Deferral =>
-      deferralOf({ ...facts, hasBackup }, work.defers?.(loadFindings) ?? 'nothing')
-    const withLosses: RepairWork['act'] = (disk, all) => {
-      giveUp(disk)
-      work.act(disk, all)
-    }
-    backup = act(target, options, { ...work, act: withLosses }, { changes, why, planned, deferral })
+  const givesUp = giveUp !== undefined && plan.outcome.loaded !== undefined
+  if (dryRun || (changes.length === 0 && !givesUp)) return undefined
+  options.beforeChange?.()
+  const backup = plan.backup && beginBackup(target, options, plan.backup)
+  if (backup === undefined) ensureRoomToUnshare(fs, truncatedPaths(changes))
+  const keeping = backup?.keeping
+  try {
+    requireUnchanged(fs, target, plan)
+    changePartition(target, options, plan.deferral(keeping?.hasBegun === true), () => {
+      giveUp?.(keeping ?? fs)
+      work.act(keeping ?? fs, changes)
+    })
+  } catch (error) {
+    // Work that locks the partition twice may be refused after it has changed segments.
+    if (error instanceof PartitionLockedError && keeping?.hasReplacedLog === false)
+      keeping.discard()
+    throw error
   }
-  return { ...result, backup: backup ?? null }
+  return backup?.finish()
+}
+
+function requireUnchanged(fs: FileSystem, target: RepairTarget, { planned, work }: Trial): void {
+  if (fingerprint(fs, target.dir) === planned) return
+  throw new PartitionLockedError(
+    `${target.shown} was written to while "${work.command}" was being planned`,
+    {
+      file: target.dir,
+      hint: 'nothing was changed; run the command again when nothing else writes there',
+    },
+  )
 }
 
 /** The next partition of a dry run finds the files of the log directory as this one would leave them. */
 function carryRootChanges(
   target: RepairTarget,
-  changes: readonly FileChange[],
   from: OverlayFileSystem,
   to: OverlayFileSystem,
 ): void {
   const root = dirname(target.dir)
-  for (const { path, sizeAfter } of changes) {
-    if (dirname(path) !== root || !path.endsWith(CHECKPOINT_SUFFIX) || sizeAfter === undefined)
-      continue
+  for (const { path, sizeAfter } of from.changes()) {
+    if (dirname(path) !== root || !isCheckpoint(path) || sizeAfter === undefined) continue
     replaceFile(to, path, from.readFile(path, sizeAfter))
   }
-}
-
-function act(
-  target: RepairTarget,
-  options: RepairOptions,
-  work: RepairWork,
-  plan: {
-    readonly changes: readonly FileChange[]
-    readonly why: (name: string) => string
-    /** The state of the directory when it was planned. */
-    readonly planned: string
-    readonly deferral: (hasBackup: boolean) => Deferral
-  },
-): string | undefined {
-  const { fs, now } = options
-  const { changes, why } = plan
-  const requireUnchanged = (): void => {
-    if (fingerprint(fs, target.dir) === plan.planned) return
-    throw new PartitionLockedError(
-      `${target.shown} was written to while "${work.command}" was being planned`,
-      {
-        file: target.dir,
-        hint: 'nothing was changed; run the command again when nothing else writes there',
-      },
-    )
-  }
-  if (!options.backup) {
-    ensureRoomToUnshare(fs, truncatedPaths(changes))
-    requireUnchanged()
-    changePartition(target, options, plan.deferral(false), () => work.act(fs, changes))
-    return undefined
-  }
-  const parent =
-    options.backupDir === undefined ? target.dir : join(options.backupDir, basename(target.dir))
-  if (options.backupDir !== undefined) {
-    refuseStrangerInDataRoot(fs, options.backupDir, '--backup-dir')
-  }
-  const backupDir = backupFolderIn(fs, parent, now, target.dir)
-  const keeping = new BackupFileSystem(fs, {
-    partitionDir: target.dir,
-    backupDir,
-    command: work.command,
-    createdDirectory: work.createsDirectory === true || undefined,
-    now,
-    checkpoints: checkpointedBefore(fs, target, changes),
-    logStartOffset: ifReadable(() => logStartOf(fs, target.dir)),
-  })
-  try {
-    keeping.keepAhead(changes, why)
-    keeping.begin()
-  } catch (error) {
-    if (!(error instanceof StorageIoError) || error instanceof SharedFileError) throw error
-    throw new StorageIoError(
-      `nothing was changed, because no backup could be made: ${error.message}`,
-      {
-        file: error.file,
-        hint: isOutOfSpace(error)
-          ? 'free some space, name another place with --backup-dir, or give --no-backup'
-          : error.hint,
-        cause: error.cause,
-      },
-    )
-  }
-  try {
-    requireUnchanged()
-    const deferral = plan.deferral(keeping.hasBegun)
-    changePartition(target, options, deferral, () => work.act(keeping, changes))
-  } catch (error) {
-    // Work that locks the partition twice may be refused after it has changed segments.
-    if (error instanceof PartitionLockedError && !keeping.hasReplacedLog) keeping.discard()
-    throw error
-  }
-  return keeping.finish() === undefined ? undefined : backupShown(target, options, backupDir)
 }
 
 /** Makes the changes of a repair, under the lock that a command on many partitions takes once. */
@@ -365,44 +362,8 @@ export function changePartition(
   deferral: Deferral,
   work: () => void,
 ): void {
-  if (options.fs instanceof LockedRoot) options.fs.change({ dir, deferral }, options, work)
-  else work()
-}
-
-/** What the checkpoints that are about to change say of the partition. A damaged one says nothing. */
-function checkpointedBefore(
-  fs: FileSystem,
-  { dir }: RepairTarget,
-  changes: readonly FileChange[],
-): CheckpointedOffsets {
-  const name = checkpointedName(basename(dir))
-  const paths = changes
-    .map(({ path }) => path)
-    .filter((path) => dirname(path) === dirname(dir) && path.endsWith(CHECKPOINT_SUFFIX))
-    .filter((path) => corruptionOf(fs, path, rereadOffsetCheckpoint) === undefined)
-  return Object.fromEntries(
-    paths.map((path) => {
-      const offsets = fs.exists(path) ? rereadOffsetCheckpoint(fs, path) : undefined
-      return [basename(path), offsets?.get(name)?.toString() ?? null]
-    }),
-  )
-}
-
-function backupShown(target: RepairTarget, options: RepairOptions, backupDir: string): string {
-  return options.backupDir === undefined ? join(target.shown, basename(backupDir)) : backupDir
-}
-
-/** Why a file changes: what was found about it, or the command itself. */
-function reasons(
-  target: RepairTarget,
-  findings: readonly RepairFinding[],
-  command: string,
-): (name: string) => string {
-  const byFile = new Map<string, string>()
-  for (const { file, message } of findings) {
-    if (!byFile.has(file)) byFile.set(file, message)
-  }
-  return (name) => byFile.get(join(target.shown, name)) ?? `kafkats ${command}`
+  if (options.lockedRoot === undefined) work()
+  else options.lockedRoot.change({ dir, deferral }, options, work)
 }
 
 interface FolderState {

@@ -71,10 +71,9 @@ export class RepairThreads {
 
   /** Without threads if they would not pay. */
   static start(dir: string, options: RepairThreadsOptions): RepairThreads {
-    const { chunkBytes = CHUNK_BYTES, threadsFromBytes = THREADS_FROM_BYTES.plain } = options
-    const logs = logsToWalk(dir, options)
-    const bytes = logs.reduce((sum, { size }) => sum + size, 0)
-    const threads = bytes < threadsFromBytes ? 1 : allowedThreads('repair', options.threads)
+    const { chunkBytes = CHUNK_BYTES } = options
+    const logs = options.threads === 1 ? [] : logsToWalk(dir, options)
+    const threads = areLarge(logs, options) ? allowedThreads('repair', options.threads) : 1
     if (threads === 1) return new RepairThreads([], 0)
     // Segments without an index are recovered while they are loaded, the others after that.
     const boards = [logs.filter((log) => !log.hasIndex), logs.filter((log) => log.hasIndex)]
@@ -117,8 +116,23 @@ export class RepairThreads {
   }
 }
 
+/** Whether a partition has so many bytes to check that it gets threads of its own. */
+export function needsThreads(dir: string, options: Omit<RepairThreadsOptions, 'threads'>): boolean {
+  return areLarge(logsToWalk(dir, options), options)
+}
+
+function areLarge(
+  logs: readonly PlannedLog[],
+  { threadsFromBytes = THREADS_FROM_BYTES.plain }: Pick<RepairThreadsOptions, 'threadsFromBytes'>,
+): boolean {
+  return logs.reduce((sum, { size }) => sum + size, 0) >= threadsFromBytes
+}
+
 /** The logs that recovery walks, by base offset; none if an interrupted compaction will replace some. */
-function logsToWalk(dir: string, options: RepairThreadsOptions): readonly PlannedLog[] {
+function logsToWalk(
+  dir: string,
+  options: Omit<RepairThreadsOptions, 'threads'>,
+): readonly PlannedLog[] {
   const names = new Set(options.fs.list(dir))
   for (const name of names) {
     if (name.endsWith(SWAP_SUFFIX) || name.endsWith(CLEANED_SUFFIX)) return []

@@ -44,6 +44,7 @@ interface Node {
   /** Bytes that differ, a page each, by page number. */
   readonly pages: Map<number, Buffer>
   isModified: boolean
+  isSynced?: true
   /** See {@link OverlayFileSystem.versionOf}. */
   version?: object | undefined
 }
@@ -110,6 +111,11 @@ export class OverlayFileSystem implements FileSystem {
       .filter((path) => this.#below.stat(path)?.isFile === true)
   }
 
+  /** @internal The files that were synced, under the names that they have now. */
+  synced(): readonly string[] {
+    return [...this.#names].flatMap(([path, node]) => (node?.isSynced === true ? path : []))
+  }
+
   /** @internal */
   versionOf(path: string): object | undefined {
     const node = this.#node(resolve(path))
@@ -153,8 +159,8 @@ export class OverlayFileSystem implements FileSystem {
     const file = this.#below.open(path, 'read')
     const overlay = new OverlayFile(this.#below, path, node, false)
     try {
-      const a = Buffer.allocUnsafe(COMPARE_BYTES)
-      const b = Buffer.allocUnsafe(COMPARE_BYTES)
+      const a = Buffer.allocUnsafe(Math.min(COMPARE_BYTES, length))
+      const b = Buffer.allocUnsafe(a.length)
       for (let at = 0; at < length; at += COMPARE_BYTES) {
         const n = Math.min(COMPARE_BYTES, length - at)
         if (node.source === path && at + n <= node.sourceBytes && !hasPage(node, at, n)) continue
@@ -474,7 +480,7 @@ class OverlayFile implements OpenFile {
   }
 
   sync(): void {
-    this.#opened('sync')
+    this.#opened('sync').isSynced = true
   }
 
   size(): number {

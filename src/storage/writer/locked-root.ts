@@ -1,8 +1,9 @@
 import { dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { RECOVERY_POINT_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
+import { type RaisedPoint, RisingPoints } from '../checkpoints/rising-points.ts'
 import { readCheckpointBytes } from '../checkpoints/text-checkpoint.ts'
-import { DeferredSyncs, FileWithoutSync } from '../files/deferred-syncs.ts'
+import { DeferredSyncs, FileSystemWithoutSyncs, FileWithoutSync } from '../files/deferred-syncs.ts'
 import { replaceFile } from '../files/file-operations.ts'
 import type {
   FileStat,
@@ -13,11 +14,19 @@ import type {
 } from '../files/file-system.ts'
 import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { replacesAnother, TMP_SUFFIX } from '../files/names.ts'
-import { OverlayFileSystem } from '../files/overlay-file-system.ts'
+import { type FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { ROOT_LOCK_NAME } from '../locks/data-root.ts'
 import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
+import {
+  changeSideFiles,
+  nameSideFiles,
+  namingSteps,
+  removeDrafts,
+  type SideChange,
+  writeSideFiles,
+} from './side-change.ts'
 
-const CHECKPOINT_SUFFIX = '-offset-checkpoint'
+const OFFSET_CHECKPOINT_SUFFIX = '-offset-checkpoint'
 
 /**
  * What the change of a partition may leave to the end of the command.
@@ -35,7 +44,8 @@ export type Deferral = 'nothing' | 'recovery-point' | 'syncs'
  *
  * Each partition finds the log directory as if the ones before it had been finished alone: the
  * recovery points have risen, and nobody holds the lock. So no plan takes this command for a live
- * writer, which would hide a lost end. The owner calls {@link close}.
+ * writer, which would hide a lost end. After {@link changeSideFiles} that holds only from
+ * {@link settle} on. The owner calls {@link close}.
  */
 export class LockedRoot extends ForwardingFileSystem {
   readonly dir: string
@@ -52,7 +62,12 @@ export class LockedRoot extends ForwardingFileSystem {
   #unsyncedDir: string | undefined
   /** The partition directories that have deferred something. */
   #waiting: string[] = []
-  readonly #failures = new Map<string, StorageIoError>()
+  /** The changes whose files wait for {@link nameDrafts}. */
+  #drafted: SideChange[] = []
+  /** Recovery points that are not yet in `#memory`. */
+  #rising: RisingPoints
+  /** The partition directories whose change may not be on the disk, with the reason. */
+  readonly failures = new Map<string, StorageIoError>()
 
   /** @param options.defersSyncs there are enough partitions for a sync of the whole disk */
   constructor(below: FileSystem, dir: string, options: { readonly defersSyncs: boolean }) {
@@ -62,23 +77,32 @@ export class LockedRoot extends ForwardingFileSystem {
     this.#recoveryPoints = join(dir, RECOVERY_POINT_CHECKPOINT_NAME)
     this.#syncs = options.defersSyncs ? new DeferredSyncs(below) : undefined
     this.#memory = new OverlayFileSystem(below)
+    this.#rising = new RisingPoints(this.#memory, dir)
   }
 
-  /** From the first {@link change} on. */
   get isLocked(): boolean {
     return this.#lock !== undefined
   }
 
-  /** Changes a partition. Throws PartitionLockedError if a broker or another writer has the log directory. */
+  /** Whether some changed files lack their names. */
+  get hasDrafts(): boolean {
+    return this.#drafted.length > 0
+  }
+
+  /** Throws PartitionLockedError if a broker or another writer has the log directory. */
+  lock(locking: Parameters<typeof lockDataRoot>[2]): void {
+    if (this.#lock !== undefined) return
+    this.#lock = lockDataRoot(this.below, this.dir, locking)
+    this.#clearMemory()
+  }
+
+  /** Changes a partition. Throws as {@link lock}. */
   change(
     { dir, deferral }: { readonly dir: string; readonly deferral: Deferral },
     locking: Parameters<typeof lockDataRoot>[2],
     work: () => void,
   ): void {
-    if (this.#lock === undefined) {
-      this.#lock = lockDataRoot(this.below, this.dir, locking)
-      this.#clearMemory()
-    }
+    this.lock(locking)
     if (deferral === 'nothing') this.#makeDurable()
     if (deferral === 'syncs' && this.#syncs?.takes(dir) === true) this.#unsyncedDir = dir
     if (deferral !== 'nothing') this.#waiting.push(dir)
@@ -92,43 +116,90 @@ export class LockedRoot extends ForwardingFileSystem {
   }
 
   /**
-   * Does what was deferred, and lets others into the log directory.
-   * @returns the partition directories whose change may not be on the disk, with the reason
+   * Changes a partition from its plan. The caller has called {@link lock}.
+   * @param deferral with `syncs`, the files that need a draft may wait for {@link nameDrafts}
    */
-  close(): ReadonlyMap<string, StorageIoError> {
-    if (this.#lock === undefined) return this.#failures
+  changeSideFiles(change: SideChange, deferral: Exclude<Deferral, 'nothing'>): void {
+    if (deferral === 'syncs' && this.#syncs?.takes(change.dir) === true) {
+      writeSideFiles(new FileSystemWithoutSyncs(this.below), change)
+      if (namingSteps(change).some((step) => step.length > 0)) this.#drafted.push(change)
+    } else changeSideFiles(this.below, change)
+    this.#waiting.push(change.dir)
+  }
+
+  /** For the partition of the last {@link changeSideFiles}. */
+  raise(point: RaisedPoint): FileChange {
+    return this.#rising.raise(point)
+  }
+
+  /** Gives the drafts of all partitions their names, with a sync of the disk before each step. */
+  nameDrafts(): void {
+    const drafted = this.#drafted.splice(0)
+    const steps = drafted.map(namingSteps)
+    try {
+      for (const n of steps[0]?.keys() ?? []) {
+        const step = steps.flatMap((each) => each[n] ?? [])
+        const [first] = step
+        if (first === undefined) continue
+        this.#syncs?.sync()
+        // The next sync reports only what fails after the disk was opened again.
+        this.#syncs?.takes(dirname(first.path))
+        nameSideFiles(this.below, step)
+      }
+    } catch (error) {
+      for (const change of drafted) removeDrafts(this.below, change)
+      this.#fail(error)
+    }
+  }
+
+  /** Lets the next partition find the log directory as if all before it had been finished alone. */
+  settle(): void {
+    this.nameDrafts()
+    this.#rising.write()
+  }
+
+  /** Does what was deferred, and lets others into the log directory. */
+  close(): void {
+    if (this.#lock === undefined) return
     try {
       this.#makeDurable()
     } finally {
       this.#lock.release()
       this.#lock = undefined
     }
-    return this.#failures
   }
 
-  /** After a failure the recovery points stay as the disk has them, so a broker recovers those logs. */
   #makeDurable(): void {
-    const waiting = this.#waiting.splice(0)
     const path = this.#recoveryPoints
     try {
+      this.settle()
       this.#syncs?.sync()
       if (this.#memory.changes().some((change) => change.path.startsWith(path)))
         replaceFile(this.below, path, readCheckpointBytes(this.#memory, path))
     } catch (error) {
-      if (!(error instanceof StorageIoError)) throw error
-      const failure = new StorageIoError(`the repair may not be on the disk: ${error.message}`, {
-        file: path,
-        hint: error.hint ?? 'check the disk, and run the command again',
-        cause: error.cause,
-      })
-      for (const dir of waiting) this.#failures.set(dir, failure)
+      this.#fail(error)
     } finally {
       this.#clearMemory()
     }
   }
 
+  /** The recovery points stay as the disk has them, so a broker recovers the logs that were waiting. */
+  #fail(error: unknown): void {
+    const waiting = this.#waiting
+    this.#clearMemory()
+    if (!(error instanceof StorageIoError)) throw error
+    const failure = new StorageIoError(`the repair may not be on the disk: ${error.message}`, {
+      file: this.#recoveryPoints,
+      hint: error.hint ?? 'check the disk, and run the command again',
+      cause: error.cause,
+    })
+    for (const dir of waiting) this.failures.set(dir, failure)
+  }
+
   #clearMemory(): void {
+    this.#waiting = []
     this.#memory = new OverlayFileSystem(this.below)
+    this.#rising = new RisingPoints(this.#memory, this.dir)
     this.#memory.remove(this.#lockPath)
   }
 
@@ -155,7 +226,9 @@ export class LockedRoot extends ForwardingFileSystem {
   /** While a change is deferred, no checkpoint of the log directory changes on the disk. */
   versionOf(path: string): object | undefined {
     const isKnown =
-      this.#waiting.length > 0 && dirname(path) === this.dir && path.endsWith(CHECKPOINT_SUFFIX)
+      this.#waiting.length > 0 &&
+      dirname(path) === this.dir &&
+      path.endsWith(OFFSET_CHECKPOINT_SUFFIX)
     return isKnown ? this.#memory.versionOf(path) : undefined
   }
 

@@ -1,0 +1,104 @@
+import { dirname } from 'node:path'
+import { KafkatsError } from '../../base/errors.ts'
+import { WorkAhead } from '../../base/platform/work-ahead.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import {
+  checkpointedName,
+  diskFileSystem,
+  lockDataRoot,
+  OverlayFileSystem,
+  readRootFiles,
+  type RootFiles,
+} from '../../storage/index.ts'
+import type { RepairOptions } from './run.ts'
+import { type SideJob, type SidePlan, sidePlanner, type SideRepairKind } from './side-plan.ts'
+
+/** Each worker reads the metadata logs itself. With more records than this, it would outgrow its share of the memory. */
+const MAX_METADATA_RECORDS = 200_000
+
+/** What a worker needs to plan as the command does. */
+export interface WorkerJob extends SideJob {
+  readonly kind: SideRepairKind<RepairOptions>['name']
+  readonly paths: readonly string[]
+  /** What {@link metadataRecordsOf} gives in the command, by log directory. */
+  readonly metadataRecords: ReadonlyMap<string, number | undefined>
+}
+
+/** Plans the partitions of a command in all threads, ahead of their turns. The owner awaits {@link close}. */
+export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan | undefined> {
+  constructor(
+    kind: SideRepairKind<O>,
+    source: Source,
+    targets: readonly PartitionPath[],
+    options: O,
+  ) {
+    const { fs, threads } = options
+    const nodes = new Map(
+      targets.flatMap(({ root, node }) => (root && node ? [[root, node] as const] : [])),
+    )
+    const roots = [...nodes].flatMap(([dir, node]) => plannableRoot(dir, node, options) ?? [])
+    const job: WorkerJob = {
+      kind: kind.name,
+      paths: source.paths,
+      metadataRecords: new Map([...nodes].map(([dir, node]) => [dir, metadataRecordsOf(node)])),
+      roots: new Map(roots.map((files) => [files.dir, files])),
+      targets: withoutRepeats(targets),
+      ...plainOptions(options),
+    }
+    const records = [...job.metadataRecords.values()].reduce(
+      (sum: number, each) => sum + (each ?? 0),
+      0,
+    )
+    const hasWorkers = fs === diskFileSystem && records <= MAX_METADATA_RECORDS
+    super({
+      count: targets.length,
+      task: sidePlanner(kind, job, { fs, nodes }),
+      workers: hasWorkers ? { kind: 'plan', job } : undefined,
+      threads,
+    })
+  }
+}
+
+/** Shows whether two threads have read the same metadata log, which the command may cut meanwhile. */
+export function metadataRecordsOf(node: NodeLayout): number | undefined {
+  return node.metadata.found?.state.changes
+}
+
+/** Undefined if the log directory itself needs a repair or a refusal, which each of its partitions then sees to. */
+function plannableRoot(
+  dir: string,
+  node: NodeLayout,
+  options: RepairOptions,
+): RootFiles | undefined {
+  if (node.metadata.error !== undefined) return undefined
+  try {
+    // The plans do not see the lock, so it is tried here in memory, as a repair first does.
+    lockDataRoot(new OverlayFileSystem(options.fs), dir, options).release()
+    return readRootFiles(options.fs, dir)
+  } catch (error) {
+    if (error instanceof KafkatsError) return undefined
+    throw error
+  }
+}
+
+/** A partition gets no plan if an earlier one has its line in the checkpoints, as when it is named twice. */
+function withoutRepeats(targets: readonly PartitionPath[]): SideJob['targets'] {
+  const seen = new Set<string>()
+  return targets.map(({ dir, shown, name, topic, root, partition }) => {
+    if (root === undefined || partition < 0) return undefined
+    const line = `${dirname(dir)}/${checkpointedName(name)}`
+    if (seen.has(line)) return undefined
+    seen.add(line)
+    return { dir, shown, topic }
+  })
+}
+
+function plainOptions(options: RepairOptions): Pick<SideJob, 'options' | 'callbacks'> {
+  const entries = Object.entries(options).filter(([name]) => name !== 'fs' && name !== 'lockProbe')
+  return {
+    options: Object.fromEntries(entries.filter(([, value]) => typeof value !== 'function')),
+    callbacks: entries.filter(([, value]) => typeof value === 'function').map(([name]) => name),
+  }
+}

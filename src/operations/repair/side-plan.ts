@@ -1,0 +1,221 @@
+/**
+ * Most repairs leave the segments alone, and change only the side files. Any thread can plan such a
+ * repair into plain data, and its files are then written without a second run of the engine. A
+ * partition that needs more, such as a cut or a consent, gets no such plan.
+ */
+import { basename, dirname, join } from 'node:path'
+import type { Done } from '../../base/platform/work-ahead.ts'
+import { settingsFrom } from '../../sources/locate/topic-settings.ts'
+import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
+import {
+  checkpointedName,
+  CLEANED_SUFFIX,
+  type FileChange,
+  type FileSystem,
+  findCheckpointed,
+  isShared,
+  parseFileName,
+  PARTITION_LOCK_NAME,
+  type RaisedPoint,
+  readRootState,
+  RECOVERY_POINT_CHECKPOINT_NAME,
+  RootAsFound,
+  type RootFiles,
+  type RootState,
+  segmentBases,
+  type SideChange,
+  type SideFile,
+  StillFileSystem,
+  SWAP_SUFFIX,
+  TMP_SUFFIX,
+} from '../../storage/index.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import type { BackupPlan } from './backup.ts'
+import type { RepairResult, RepairTarget } from './result.ts'
+import type { RepairOptions, RepairPlan } from './run.ts'
+
+/** A repair that can be planned ahead. */
+export interface SideRepairKind<O extends RepairOptions> {
+  /** Tells a worker which one it is. */
+  readonly name: 'recover' | 'reindex'
+  /** Changes files only through `runRepair`. */
+  repair(target: RepairTarget, options: O): RepairResult
+  /** Whether the partition keeps all threads busy by itself. */
+  isLarge(target: RepairTarget, options: O): boolean
+  /** Adds what the partition shows after its repair. */
+  inspect?(result: RepairResult, target: RepairTarget, options: O): RepairResult
+}
+
+export interface SidePlan {
+  readonly result: RepairResult
+  /** For `onLoss`. */
+  readonly notes: readonly string[]
+  /** Undefined if the recovery point stays. */
+  readonly point?: RaisedPoint | undefined
+  /** Undefined in a dry run, and if nothing changes. */
+  readonly write?: SideWrite | undefined
+}
+
+interface SideWrite {
+  readonly change: SideChange
+  readonly backup: BackupPlan | undefined
+  /** The plan holds only while the partition has this fingerprint, and its log directory says this of it. */
+  readonly fingerprint: string
+  readonly rootState: RootState | undefined
+}
+
+/** The partitions that a command repairs, as plain data. */
+export interface SideJob {
+  /** By their directories. The partitions of other log directories get no plan. */
+  readonly roots: ReadonlyMap<string, RootFiles>
+  /** Undefined for a partition that gets no plan. */
+  readonly targets: readonly (
+    (Pick<RepairTarget, 'dir' | 'shown'> & { readonly topic: string }) | undefined
+  )[]
+  /** Those of the command that are plain data. */
+  readonly options: Readonly<Record<string, unknown>>
+  /** The names of its other options. A partition that calls one gets no plan. */
+  readonly callbacks: readonly string[]
+}
+
+/** What an entry of `filesChanged` and its finding take in memory, roughly. */
+const BYTES_PER_CHANGE = 1000
+
+/** Returns what plans the nth partition. It only reads, and its result is undefined for a partition that gets no plan. */
+export function sidePlanner<O extends RepairOptions>(
+  kind: SideRepairKind<O>,
+  { roots, targets, options, callbacks }: SideJob,
+  { fs, nodes }: { readonly fs: FileSystem; readonly nodes: ReadonlyMap<string, NodeLayout> },
+): (index: number) => Done<SidePlan | undefined> {
+  const declining = Object.fromEntries(callbacks.map((name) => [name, decline]))
+  const common = {
+    ...options,
+    ...declining,
+    acceptLoss: false,
+    acceptsCut: false,
+    threads: 1,
+  } as unknown as O
+  const planOf = (target: SideJob['targets'][number]): SidePlan | undefined => {
+    if (target === undefined) return undefined
+    const { dir, shown, topic } = target
+    const [root, node] = [roots.get(dirname(dir)), nodes.get(dirname(dir))]
+    if (root === undefined || node === undefined) return undefined
+    const still = new StillFileSystem(new RootAsFound(fs, root, dir), dir)
+    try {
+      const config = settingsFrom(node.effectiveConfigsOf(topic, common.config)).applied
+      return planPartition(kind, { dir, shown, node }, { ...common, fs: still, config })
+    } catch {
+      // The command repairs the partition as a whole, and reports what it then meets.
+      return undefined
+    } finally {
+      still.close()
+    }
+  }
+  return (index) => {
+    const plan = planOf(targets[index])
+    const files = plan?.write?.change.files ?? []
+    const described = BYTES_PER_CHANGE * (1 + (plan?.result.filesChanged.length ?? 0))
+    return {
+      result: plan,
+      bytes: files.reduce((sum, { bytes }) => sum + (bytes?.length ?? 0), described),
+    }
+  }
+}
+
+function decline(): never {
+  throw new Error('only the command can do this')
+}
+
+function planPartition<O extends RepairOptions>(
+  kind: SideRepairKind<O>,
+  target: RepairTarget,
+  options: O,
+): SidePlan | undefined {
+  const { fs, dryRun } = options
+  if (!looksWhole(fs, target.dir) || kind.isLarge(target, options)) return undefined
+  const notes: string[] = []
+  const plans: RepairPlan[] = []
+  const repaired = kind.repair(target, {
+    ...options,
+    onLoss: (text: string) => void notes.push(text),
+    takePlan: (plan: RepairPlan) => void plans.push(plan),
+  })
+  const [plan] = plans
+  if (plan?.isSideOnly() !== true) return undefined
+  const writes = !dryRun && plan.changes.length > 0
+  const result =
+    kind.inspect?.(repaired, target, writes ? { ...options, fs: plan.overlay } : options) ??
+    repaired
+  return {
+    result,
+    notes,
+    point: raisedPointOf(fs, target.dir, plan),
+    write: writes ? sideWriteOf(fs, target.dir, plan) : undefined,
+  }
+}
+
+/**
+ * A torn end shows before any checksum is computed that a plan would be in vain. Only the engine
+ * knows the order in which a writer's lock and the files of a compaction must go.
+ */
+function looksWhole(fs: FileSystem, dir: string): boolean {
+  if (fs.stat(dir)?.isDirectory !== true) return false
+  const isLeftOver = (name: string): boolean =>
+    name.startsWith(PARTITION_LOCK_NAME) ||
+    name.endsWith(SWAP_SUFFIX) ||
+    name.endsWith(CLEANED_SUFFIX)
+  if (fs.list(dir).some(isLeftOver)) return false
+  const base = segmentBases(fs, dir).at(-1)
+  return base !== undefined && segmentEndOf(fs, dir, base)?.isClean === true
+}
+
+function raisedPointOf(
+  fs: FileSystem,
+  dir: string,
+  { changes, overlay }: RepairPlan,
+): RaisedPoint | undefined {
+  const path = join(dirname(dir), RECOVERY_POINT_CHECKPOINT_NAME)
+  if (!changes.some((change) => change.path === path)) return undefined
+  const [from, to] = [fs, overlay].map((each) => findCheckpointed(each, path, basename(dir)))
+  return to === undefined ? undefined : { name: checkpointedName(basename(dir)), from, to }
+}
+
+function sideWriteOf(fs: FileSystem, dir: string, plan: RepairPlan): SideWrite {
+  const { work, overlay, backup, planned } = plan
+  const changes = plan.changes.filter(({ path }) => dirname(path) === dir)
+  const isRepeatedAfterCrash = work.isRecovery === true && plan.deferral(false) === 'syncs'
+  const fileOf = (change: FileChange): SideFile => {
+    const { path, sizeAfter } = change
+    if (sizeAfter === undefined) return { path, bytes: undefined }
+    // A slice of Node's pool would take the whole pool to another thread.
+    const bytes = new Uint8Array(overlay.readFile(path, sizeAfter))
+    return { path, bytes, inPlaceFrom: isRepeatedAfterCrash ? inPlaceFrom(fs, change) : undefined }
+  }
+  const changed = new Set(changes.map(({ path }) => path))
+  // Writing a draft removes the one that an interrupted writer has left.
+  const isOldDraft = ({ path }: FileChange): boolean =>
+    path.endsWith(TMP_SUFFIX) && changed.has(path.slice(0, -TMP_SUFFIX.length))
+  const files = changes.filter((change) => !isOldDraft(change)).map(fileOf)
+  const flushed = work.isRecovery === true ? overlay.synced() : []
+  return {
+    change: {
+      dir,
+      files,
+      flushed: flushed.filter((path) => dirname(path) === dir && !changed.has(path)),
+    },
+    backup,
+    fingerprint: planned,
+    rootState: readRootState(fs, dir),
+  }
+}
+
+/** Undefined for a file that needs a draft. */
+function inPlaceFrom(
+  fs: FileSystem,
+  { path, sizeBefore, keptBytes, inPlace }: FileChange,
+): SideFile['inPlaceFrom'] {
+  const isOfSegment = parseFileName(basename(path))?.baseOffset !== undefined
+  if (!isOfSegment || fs.exists(path + TMP_SUFFIX)) return undefined
+  if (sizeBefore === undefined) return 'new'
+  return inPlace && !isShared(fs, path) ? keptBytes : undefined
+}

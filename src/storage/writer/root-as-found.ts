@@ -1,0 +1,124 @@
+/** Lets any thread plan the repair of a partition while the command changes its log directory. */
+import { basename, join } from 'node:path'
+import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
+import {
+  CLEANER_OFFSET_CHECKPOINT_NAME,
+  LOG_START_OFFSET_CHECKPOINT_NAME,
+  offsetCheckpointBytes,
+  parseOffsets,
+  RECOVERY_POINT_CHECKPOINT_NAME,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
+} from '../checkpoints/offset-checkpoint.ts'
+import { rereadOffsetCheckpoint } from '../checkpoints/parsed-checkpoints.ts'
+import { readCheckpointBytes } from '../checkpoints/text-checkpoint.ts'
+import type { FileStat, FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
+import { ForwardingFileSystem } from '../files/forwarding.ts'
+import { checkpointedName, TMP_SUFFIX } from '../files/names.ts'
+import { OverlayFileSystem } from '../files/overlay-file-system.ts'
+import { CLEAN_SHUTDOWN_NAME, ROOT_LOCK_NAME } from '../locks/data-root.ts'
+
+const OTHER_CHECKPOINTS = [
+  LOG_START_OFFSET_CHECKPOINT_NAME,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
+  CLEANER_OFFSET_CHECKPOINT_NAME,
+]
+
+/** The files that the partitions of a log directory share, as plain data. */
+export interface RootFiles {
+  readonly dir: string
+  /** By path; undefined for a file that is absent. */
+  readonly bytes: ReadonlyMap<string, Uint8Array | undefined>
+  /** Undefined if their file is absent. */
+  readonly recoveryPoints: ReadonlyMap<string, bigint> | undefined
+}
+
+/**
+ * Throws CorruptCheckpointError.
+ * @returns undefined if setting one recovery point would change the lines of others, such as their line ends
+ */
+export function readRootFiles(fs: FileSystem, dir: string): RootFiles | undefined {
+  const read = (path: string): Buffer | undefined =>
+    fs.exists(path) ? readCheckpointBytes(fs, path) : undefined
+  const bytes = new Map<string, Uint8Array | undefined>()
+  for (const name of [META_PROPERTIES_NAME, CLEAN_SHUTDOWN_NAME, ...OTHER_CHECKPOINTS]) {
+    const path = join(dir, name)
+    if (OTHER_CHECKPOINTS.includes(name) && fs.exists(path)) rereadOffsetCheckpoint(fs, path)
+    bytes.set(path, read(path))
+  }
+  const path = join(dir, RECOVERY_POINT_CHECKPOINT_NAME)
+  const points = read(path)
+  // The command removes a draft that a writer has left, once and not for each partition.
+  bytes.set(path + TMP_SUFFIX, undefined)
+  if (points === undefined) return { dir, bytes, recoveryPoints: undefined }
+  const recoveryPoints = parseOffsets(points, path)
+  const isPlain = points.length === 0 || offsetCheckpointBytes(recoveryPoints).equals(points)
+  return isPlain ? { dir, bytes, recoveryPoints } : undefined
+}
+
+/**
+ * The disk with the files of a log directory as they once were, and without its lock. It is only
+ * read. The recovery points have the line of one partition alone, so that the cost of a plan does
+ * not grow with the number of partitions.
+ */
+export class RootAsFound extends ForwardingFileSystem {
+  readonly #files: RootFiles
+  readonly #lockPath: string
+  readonly #pointsPath: string
+  readonly #points: Uint8Array | undefined
+
+  constructor(below: FileSystem, files: RootFiles, partitionDir: string) {
+    super(below)
+    this.#files = files
+    this.#lockPath = join(files.dir, ROOT_LOCK_NAME)
+    this.#pointsPath = join(files.dir, RECOVERY_POINT_CHECKPOINT_NAME)
+    const name = checkpointedName(basename(partitionDir))
+    const point = files.recoveryPoints?.get(name)
+    this.#points =
+      files.recoveryPoints &&
+      offsetCheckpointBytes(new Map(point === undefined ? [] : [[name, point]]))
+  }
+
+  #isFound(path: string): boolean {
+    return (
+      this.#files.bytes.has(path) || path === this.#pointsPath || path.startsWith(this.#lockPath)
+    )
+  }
+
+  /** The bytes are the version, so each checkpoint is parsed once for all partitions. */
+  versionOf(path: string): Uint8Array | undefined {
+    return path === this.#pointsPath ? this.#points : this.#files.bytes.get(path)
+  }
+
+  override exists(path: string): boolean {
+    return this.stat(path) !== undefined
+  }
+
+  override stat(path: string): FileStat | undefined {
+    if (!this.#isFound(path)) return super.stat(path)
+    const size = this.versionOf(path)?.length
+    if (size === undefined) return undefined
+    return { size, mtimeMs: 0, isDirectory: false, isFile: true, isSymbolicLink: false }
+  }
+
+  override open(path: string, mode: OpenMode): OpenFile {
+    return this.#holding(path).open(path, mode)
+  }
+
+  override readFile(path: string, maxBytes: number): Buffer {
+    return this.#holding(path).readFile(path, maxBytes)
+  }
+
+  #holding(path: string): FileSystem {
+    if (!this.#isFound(path)) return this.below
+    const memory = new OverlayFileSystem(this)
+    const bytes = this.versionOf(path)
+    if (bytes === undefined) return memory
+    const read: OpenFile['read'] = (target, targetStart, length, position) => {
+      const part = bytes.subarray(position, position + length)
+      target.set(part, targetStart)
+      return part.length
+    }
+    memory.place(path, { size: bytes.length, open: () => ({ read, close: () => undefined }) })
+    return memory
+  }
+}

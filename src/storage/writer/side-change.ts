@@ -1,0 +1,95 @@
+/** Writes the files beside the segments of a partition from a plan, without opening its log. */
+import { StorageIoError } from '../../base/errors.ts'
+import { syncFile, writeDraftOf } from '../files/file-operations.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { OFFSET_INDEX_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
+
+export interface SideFile {
+  readonly path: string
+  /** Undefined removes the file. */
+  readonly bytes: Uint8Array | undefined
+  /**
+   * Set for a file that nobody trusts after a crash. It is written under its own name, and keeps so
+   * many bytes; `new` if it does not exist yet.
+   */
+  readonly inPlaceFrom?: number | 'new' | undefined
+}
+
+/** A change that leaves every segment as it is, as plain data. */
+export interface SideChange {
+  readonly dir: string
+  readonly files: readonly SideFile[]
+  /** Files that stay as they are, and must be durable before the recovery point rises. */
+  readonly flushed: readonly string[]
+}
+
+/**
+ * The files that are removed, or replaced through a draft, in the order of two steps. The offset
+ * indexes come last, because a broker trusts the other files of a segment that has one.
+ */
+export function namingSteps({ files }: SideChange): readonly (readonly SideFile[])[] {
+  const named = files.filter(({ inPlaceFrom }) => inPlaceFrom === undefined)
+  const isLast = ({ path, bytes }: SideFile): boolean =>
+    bytes !== undefined && path.endsWith(OFFSET_INDEX_SUFFIX)
+  return [named.filter((file) => !isLast(file)), named.filter(isLast)]
+}
+
+/** Writes the drafts, and the files that need none. After a failure no draft remains. */
+export function writeSideFiles(fs: FileSystem, change: SideChange): void {
+  try {
+    for (const { path, bytes, inPlaceFrom } of change.files) {
+      if (bytes === undefined) continue
+      if (inPlaceFrom === undefined) writeDraftOf(fs, path, bytes)
+      else writeInPlace(fs, path, bytes, inPlaceFrom)
+    }
+  } catch (error) {
+    removeDrafts(fs, change)
+    throw error
+  }
+}
+
+function writeInPlace(fs: FileSystem, path: string, bytes: Uint8Array, from: number | 'new'): void {
+  const file = fs.open(path, from === 'new' ? 'create-new' : 'read-write')
+  try {
+    const kept = from === 'new' ? 0 : from
+    if (from !== 'new') file.truncate(kept)
+    if (kept < bytes.length) file.write(bytes.subarray(kept), kept)
+    file.sync()
+  } finally {
+    file.close()
+  }
+}
+
+/** Does one of the {@link namingSteps}. All that came before it must be durable. */
+export function nameSideFiles(fs: FileSystem, step: readonly SideFile[]): void {
+  for (const { path, bytes } of step) {
+    if (bytes === undefined) fs.remove(path)
+    else fs.rename(path + TMP_SUFFIX, path)
+  }
+}
+
+/** Removes the drafts of a change that has failed, as far as the disk allows. */
+export function removeDrafts(fs: FileSystem, change: SideChange): void {
+  try {
+    for (const { path, bytes } of namingSteps(change).flat())
+      if (bytes !== undefined) fs.remove(path + TMP_SUFFIX)
+  } catch (error) {
+    if (!(error instanceof StorageIoError)) throw error
+  }
+}
+
+/** Makes the whole change, and syncs each of its files. */
+export function changeSideFiles(fs: FileSystem, change: SideChange): void {
+  for (const path of change.flushed) syncFile(fs, path)
+  writeSideFiles(fs, change)
+  const steps = namingSteps(change).filter((step) => step.length > 0)
+  try {
+    for (const step of steps.length === 0 ? [[]] : steps) {
+      nameSideFiles(fs, step)
+      fs.syncDirectory(change.dir)
+    }
+  } catch (error) {
+    removeDrafts(fs, change)
+    throw error
+  }
+}
