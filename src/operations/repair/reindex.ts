@@ -251,7 +251,7 @@ function rebuild(
     left.push({ file, message })
   }
   const { fs: before, now } = options
-  const context = { before, after: overlay, logStartOffset, logEndOffset, now }
+  const context = { dir, before, after: overlay, logStartOffset, logEndOffset, now }
   const findings = overlay
     .changes()
     .filter(({ path }) => isDerived(basename(path)))
@@ -462,8 +462,8 @@ function findingOf(
   isValid: boolean,
 ): RepairFinding {
   const file = shownPath(target, path)
-  if (isValid) return { file, message: 'it is valid, but a rebuilt one has other entries' }
   if (sizeBefore === undefined) return { file, message: 'it is missing' }
+  if (isValid) return { file, message: 'it is valid, but a rebuilt one has other entries' }
   if (sizeAfter === undefined) return { file, message: 'it belongs to no part of the log' }
   return { file, message: 'it differs from the log' }
 }

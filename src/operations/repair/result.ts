@@ -19,7 +19,7 @@ export interface ChangedFile {
   readonly sizeBefore: number | null
   /** Null for one that is gone. */
   readonly sizeAfter: number | null
-  /** It is no sign of damage: a broker does it at every start, or a valid file is rebuilt. Only `recover` and `reindex` report it. */
+  /** It is no sign of damage: a broker does it at every start or after any crash, or a valid file is rebuilt. Only `recover` and `reindex` report it. */
   readonly isRoutine?: true
 }
 

@@ -1,5 +1,6 @@
-import { basename, dirname, join } from 'node:path'
+import { basename, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { weaklyMemoized } from '../../base/collections/memoized.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import {
   DEFAULT_PRODUCER_ID_EXPIRATION_MS,
@@ -9,9 +10,10 @@ import {
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
-  LOG_SUFFIX,
+  logFileName,
   offsetOfFileName,
   readSnapshotFile,
+  segmentBases,
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
 
@@ -33,47 +35,54 @@ export function isRoutine(change: FileChange, context: RoutineContext): boolean 
     return sizeAfter !== undefined && losesUnusedEpochs(path, context)
   }
   if (!name.endsWith(SNAPSHOT_SUFFIX)) return false
-  return sizeAfter !== undefined && losesExpiredProducers(path, context)
+  return sizeAfter !== undefined && differsInExpiredProducers(path, context)
 }
 
-function losesUnusedEpochs(path: string, { before, after, logEndOffset }: RoutineContext): boolean {
+function losesUnusedEpochs(path: string, context: RoutineContext): boolean {
+  const { before, after, logEndOffset } = context
   const used = epochsIn(before, path)?.filter(({ startOffset }) => startOffset < logEndOffset)
   if (used === undefined || !isDeepStrictEqual(used, epochsIn(after, path) ?? [])) return false
   // Where recovery leaves nothing of a log, its epochs had records.
-  const isKept = (log: string): boolean => before.stat(log)?.size === (after.stat(log)?.size ?? 0)
-  return used.length > 0 || logsBeside(before, path).every(isKept)
+  return used.length > 0 || segmentsOf(context).areKept
 }
 
-function isStraySnapshot(
-  path: string,
-  { before, logStartOffset, logEndOffset }: RoutineContext,
-): boolean {
+function isStraySnapshot(path: string, context: RoutineContext): boolean {
   const offset = offsetOfFileName(basename(path))
   if (offset === undefined) return false
-  const bases = logsBeside(before, path).flatMap((log) => offsetOfFileName(basename(log)) ?? [])
-  const isBelowEnd = offset < logEndOffset || bases.some((base) => base > offset)
-  return offset <= logStartOffset || (!bases.includes(offset) && isBelowEnd)
+  const { bases, isBase } = segmentsOf(context)
+  const isBelowEnd = offset < context.logEndOffset || offset < (bases.at(-1) ?? 0n)
+  return offset <= context.logStartOffset || (!isBase(offset) && isBelowEnd)
 }
 
-/** Whether all others are as before. */
-function losesExpiredProducers(path: string, { before, after, now }: RoutineContext): boolean {
-  const left = readable(() => readSnapshotFile(after, path))
-  const ids = new Set(left?.map(({ producerId }) => producerId))
-  const kept = readable(() => readSnapshotFile(before, path))?.filter(
-    ({ producerId, currentTxnFirstOffset, timestamp }) =>
-      ids.has(producerId) ||
-      currentTxnFirstOffset >= 0n ||
-      now - timestamp < DEFAULT_PRODUCER_ID_EXPIRATION_MS,
+/** A replay finds producers again that the broker had forgotten when it took the snapshot. */
+function differsInExpiredProducers(path: string, { before, after, now }: RoutineContext): boolean {
+  const [old, rebuilt] = [before, after].map((fs) =>
+    readable(() => readSnapshotFile(fs, path))
+      ?.filter(
+        ({ currentTxnFirstOffset, timestamp }) =>
+          currentTxnFirstOffset >= 0n || now - timestamp < DEFAULT_PRODUCER_ID_EXPIRATION_MS,
+      )
+      .sort((a, b) => Number(a.producerId - b.producerId)),
   )
-  return kept !== undefined && isDeepStrictEqual(kept, left)
+  return old !== undefined && isDeepStrictEqual(old, rebuilt)
 }
 
-function logsBeside(fs: FileSystem, path: string): string[] {
-  const dir = dirname(path)
-  return fs.list(dir).flatMap((name) => (name.endsWith(LOG_SUFFIX) ? join(dir, name) : []))
-}
+/** The segments before a repair. They are listed once for all its changes. */
+export const segmentsOf = weaklyMemoized(({ dir, before, after }: RoutineContext) => {
+  const bases = segmentBases(before, dir)
+  const all = new Set(bases)
+  const logs = bases.map((base) => join(dir, logFileName(base)))
+  return {
+    bases,
+    isBase: (offset: bigint): boolean => all.has(offset),
+    /** Whether the repair leaves each in its size. */
+    areKept: logs.every((log) => before.stat(log)?.size === (after.stat(log)?.size ?? 0)),
+  }
+})
 
 export interface RoutineContext {
+  /** The partition directory. */
+  readonly dir: string
   /** The partition as it is. */
   readonly before: FileSystem
   /** The partition as it will be. */
@@ -86,7 +95,8 @@ export interface RoutineContext {
   readonly now: bigint
 }
 
-function epochsIn(fs: FileSystem, path: string): readonly EpochEntry[] | undefined {
+/** Undefined if the file cannot be read. */
+export function epochsIn(fs: FileSystem, path: string): readonly EpochEntry[] | undefined {
   return readable(() => LeaderEpochs.read(fs, path).entries)
 }
 

@@ -37,7 +37,6 @@ import {
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
 import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
-import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   changedFile,
@@ -49,7 +48,10 @@ import {
   type RepairResult,
   type RepairTarget,
 } from './result.ts'
+import { followsAnyCrash } from './after-crash.ts'
 import { deferralOf } from './deferral.ts'
+import { endOfBatches } from './end-of-batches.ts'
+import { needsBackup } from './needs-backup.ts'
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { opensAsTiered } from './tiered.ts'
 import { removedOffsets, withRecordCount } from './removed-records.ts'
@@ -219,7 +221,7 @@ export function runRepair(
           { logStartOffset: logStartOffsetBefore, logEndOffset: logEndOffsetBefore },
           after,
         )
-  const context = { before: fs, after: overlay, ...after, now: options.now }
+  const context = { dir: target.dir, before: fs, after: overlay, ...after, now: options.now }
   const isLeft = isNeedless === true && reported.every((change) => isRoutine(change, context))
   const changes = isLeft ? [] : reported
   const loadFindings = isLeft ? [] : (loaded ?? [])
@@ -230,7 +232,8 @@ export function runRepair(
   }))
   const isRecovered =
     loadFindings.some(({ isLoss }) => isLoss) ||
-    (work.command === 'recover' && hasWork({ filesChanged }))
+    (work.command === 'recover' &&
+      (hasWork({ filesChanged }) || changes.some((change) => followsAnyCrash(change, context))))
   const leftOpen =
     isRecovered || after.logEndOffset < logEndOffsetBefore
       ? transactionsLeftOpen(context, target, { ...after, isIntact: !isRecovered })
@@ -265,7 +268,14 @@ export function runRepair(
       giveUp(disk)
       work.act(disk, all)
     }
-    backup = act(target, options, { ...work, act: withLosses }, { changes, why, planned, deferral })
+    const keeps =
+      options.backup && (hasLosses || needsBackup(plan, changes, context, options.backupDir))
+    backup = act(
+      target,
+      { ...options, backup: keeps },
+      { ...work, act: withLosses },
+      { changes, why, planned, deferral },
+    )
   }
   return { ...result, backup: backup ?? null }
 }
@@ -449,15 +459,4 @@ function readableEnd(
   const end = isIntact ? segmentEndOf(fs, dir, base) : undefined
   if (end?.isClean === true) return end.nextOffset
   return endOfBatches(fs, path, (size) => reached(path, size) ?? 0) ?? base
-}
-
-/** The offset after the last batch whose header can be followed to; undefined without one. */
-export function endOfBatches(
-  fs: FileSystem,
-  path: string,
-  startOf: (size: number) => number = () => 0,
-): bigint | undefined {
-  let end: bigint | undefined
-  for (const batch of believedHeaders(fs, path, startOf)) end = batch.lastOffset + 1n
-  return end
 }

@@ -9,7 +9,7 @@ import {
 } from '../../storage/index.ts'
 import { offsetsAre } from '../../sources/finding.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
-import { endOfBatches } from './run.ts'
+import { endOfBatches } from './end-of-batches.ts'
 
 /**
  * The gaps that a backup leaves when it is restored, because retention has since deleted the segments that followed its own.

@@ -8,7 +8,7 @@ import {
   checkpointedName,
   CLEANED_SUFFIX,
   compareBackups,
-  copyInto,
+  copyWithHoles,
   dataRootOf,
   diskFileSystem,
   ensureNoBroker,
@@ -20,6 +20,7 @@ import {
   LOG_SUFFIX,
   markUnfinished,
   offsetOfFileName,
+  type OpenFile,
   osErrorCode,
   OverlayFileSystem,
   parseFileName,
@@ -49,7 +50,8 @@ import {
   type RepairResult,
   type RepairTarget,
 } from './result.ts'
-import { endOfBatches, type RepairOptions } from './run.ts'
+import { endOfBatches } from './end-of-batches.ts'
+import type { RepairOptions } from './run.ts'
 import { undoGaps } from './undo-gaps.ts'
 import { updateLaterBackup } from './later-backups.ts'
 import { withoutSpoiledIndexes } from './spoiled-indexes.ts'
@@ -418,11 +420,25 @@ function restoreFile(fs: FileSystem, dir: string, backupDir: string, file: KeptF
     if (isRewritten) target.sync()
     for (const { kept, from, bytes } of file.pieces) {
       if (kept === null) target.truncate(from + bytes)
-      else copyInto(fs, join(backupDir, kept), target, from)
+      else restorePiece(fs, join(backupDir, kept), { from, bytes }, target)
     }
     target.sync()
   } finally {
     target.close()
+  }
+}
+
+function restorePiece(
+  fs: FileSystem,
+  kept: string,
+  { from, bytes }: Pick<BackupEntry, 'from' | 'bytes'>,
+  target: OpenFile,
+): void {
+  const file = fs.open(kept, 'read')
+  try {
+    copyWithHoles({ file, range: [0, bytes], isIndex: false }, target, from)
+  } finally {
+    file.close()
   }
 }
 

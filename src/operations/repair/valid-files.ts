@@ -5,7 +5,6 @@ import {
   type FileSystem,
   isZero,
   LOG_START_OFFSET_CHECKPOINT_NAME,
-  logFileName,
   OFFSET_INDEX_ENTRY_BYTES,
   offsetIndexFileName,
   parseFileName,
@@ -22,7 +21,8 @@ import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { FindingReporter, isAtLeast } from '../../sources/finding.ts'
 import { resultOf } from '../../sources/operation.ts'
 import { verifyPartition } from '../verify/partition.ts'
-import type { RoutineContext } from './routine.ts'
+import { followsAnyCrash, isWholeAfterCrash } from './after-crash.ts'
+import { type RoutineContext, segmentsOf } from './routine.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { offsetsOf } from '../../sources/locate/former-log.ts'
@@ -34,6 +34,7 @@ const SINGLE_CHECKS = 8
 /**
  * Tells the valid files of a partition that recovery or `reindex` rebuilds from damaged ones, by asking `verify`. The distance between index
  * entries restarts whenever a log is opened, and snapshots remember records that are gone, so a rebuilt file can differ from a valid one.
+ * What a broker rebuilds after any crash counts as valid.
  */
 export class ValidFiles {
   #isClosed: boolean | undefined
@@ -42,15 +43,18 @@ export class ValidFiles {
   /** The files with a warning or worse, by the base offset of the checked segment; by undefined for the whole log. */
   readonly #faulty = new Map<bigint | undefined, ReadonlySet<string>>()
 
-  has({ path, sizeBefore, sizeAfter }: FileChange, context: RoutineContext): boolean {
+  has(change: FileChange, context: RoutineContext): boolean {
+    if (followsAnyCrash(change, context)) return true
+    const { path, sizeBefore, sizeAfter } = change
     const { kind, baseOffset } = parseFileName(basename(path)) ?? {}
     if (kind === undefined || kind === 'log' || kind === 'kraft-snapshot') return false
     if (sizeAfter === undefined) return false
     const dir = dirname(path)
     if (sizeBefore === undefined) return this.#wasNeverWritten(dir, kind, context)
-    // A log that needs recovery anyway is not read a second time.
-    if (!(this.#isClosed ??= isClosed(dir, context))) return false
     const isIndex = kind === 'offset-index' || kind === 'time-index'
+    // A log that needs repair anyway is not read a second time.
+    this.#isClosed ??= isClosed(dir, context)
+    if (!this.#isClosed && !(isIndex && isWholeAfterCrash(context))) return false
     // Each check lists the directory and reads its snapshots, so many segments share one.
     const segment = isIndex && this.#faulty.size < SINGLE_CHECKS ? baseOffset : undefined
     const faulty = this.#faulty.get(segment) ?? faultyFiles(dir, segment, context)
@@ -71,10 +75,10 @@ export class ValidFiles {
 }
 
 /** Whether recovery keeps every byte of the segments, and the log has what closing it leaves. */
-function isClosed(dir: string, { before, after, logEndOffset }: RoutineContext): boolean {
-  const bases = segmentBases(before, dir)
-  const logs = bases.map((base) => join(dir, logFileName(base)))
-  if (logs.some((log) => before.stat(log)?.size !== after.stat(log)?.size)) return false
+function isClosed(dir: string, context: RoutineContext): boolean {
+  const { before, logEndOffset } = context
+  const { bases, areKept } = segmentsOf(context)
+  if (!areKept) return false
   if (staysUntrimmed(dir) && before.exists(join(dir, snapshotFileName(logEndOffset)))) return true
   const base = bases.at(-1) ?? 0n
   const [index, entryBytes] = isBeforeTimeIndexes(before, dir)

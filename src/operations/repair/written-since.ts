@@ -7,7 +7,7 @@ import {
 } from '../../storage/index.ts'
 import { isUnfinished } from '../../sources/locate/backup-manifests.ts'
 import { writtenSinceInterruption } from './interrupted.ts'
-import { endOfBatches } from './run.ts'
+import { endOfBatches } from './end-of-batches.ts'
 
 /**
  * The segment of a partition that was written to after a backup was made, so that restoring the backup would destroy

@@ -1,3 +1,4 @@
+import { StorageIoError } from '../../base/errors.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import type { FileSystem, OpenFile } from './file-system.ts'
 
@@ -63,13 +64,45 @@ export function usedSlots(file: OpenFile, slots: number, entryBytes: number): nu
   return 0
 }
 
-/** The position of the last byte that is not zero, in bytes that have one. */
+/** The position of the last byte that is not zero; -1 if there is none. */
 function lastNonZero(bytes: Buffer): number {
   let end = bytes.length
   while (end > FIRST_WINDOW_BYTES && isZeroBytes(bytes.subarray(end - FIRST_WINDOW_BYTES, end))) {
     end -= FIRST_WINDOW_BYTES
   }
   return bytes.subarray(0, end).findLastIndex((byte) => byte !== 0)
+}
+
+/**
+ * Copies bytes to the end of another file, and leaves holes for runs of zeros. An index may end in
+ * 10 MB of them, and a preallocated segment in a gigabyte.
+ *
+ * @param source the holes of an index are not read
+ * @param position the size of the target
+ */
+export function copyWithHoles(
+  source: { readonly file: OpenFile; readonly range: ByteRange; readonly isIndex: boolean },
+  target: OpenFile,
+  position: number,
+): void {
+  const {
+    file,
+    range: [from, end],
+    isIndex,
+  } = source
+  const usedEnd = isIndex ? usedSlots(file, end, 1) : end
+  const window = Buffer.allocUnsafe(Math.min(WINDOW_BYTES, Math.max(0, usedEnd - from)))
+  for (let at = from; at < usedEnd;) {
+    const length = file.read(window, 0, Math.min(window.length, usedEnd - at), at)
+    if (length === 0)
+      throw new StorageIoError(`${file.path} ends at byte ${at}, not at ${end}`, {
+        file: file.path,
+      })
+    const bytes = window.subarray(0, length)
+    target.write(bytes.subarray(0, lastNonZero(bytes) + 1), position + at - from)
+    at += length
+  }
+  target.truncate(position + end - from)
 }
 
 /** Whether an index was not trimmed to its entries. */

@@ -15,7 +15,7 @@ import { makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
 import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { ensureRoomToUnshare, truncatedPaths } from '../files/hard-links.ts'
 import { limitPermissions } from '../files/permissions.ts'
-import { isZero, usedSlots } from '../files/zeros.ts'
+import { copyWithHoles, isZero, usedSlots } from '../files/zeros.ts'
 import type { FileChange } from '../files/overlay-file-system.ts'
 
 /**
@@ -76,7 +76,6 @@ export const BACKUP_MANIFEST_NAME = 'manifest.json'
 export const BACKUP_UNFINISHED_NAME = 'unfinished'
 
 const BACKUP_NAME = new RegExp(`^(${BACKUP_FOLDER_PREFIX}[\\dTZ+]+)(?:-(\\d+))?$`)
-const COPY_BYTES = 1024 * 1024
 /** Smaller files are kept whole, so that they can be read by themselves. */
 const KEPT_WHOLE_BYTES = 64 * 1024
 
@@ -287,7 +286,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     this.#makeFolder()
     const to = join(this.#options.backupDir, kept)
     if (from > 0) this.#copyRange(path, to, from, from + bytes)
-    else if (inPlace || !this.#link(path, to)) this.#copyWhole(path, to)
+    else if (inPlace || !this.#link(path, to)) this.#copyWhole(path, to, bytes)
     this.below.syncDirectory(this.#options.backupDir)
     return { ...entry, kept }
   }
@@ -320,8 +319,12 @@ export class BackupFileSystem extends ForwardingFileSystem {
     }
   }
 
-  #copyWhole(from: string, to: string): void {
-    this.below.copy(from, to)
+  #copyWhole(from: string, to: string, size: number): void {
+    // The system's copy may share blocks with the original, but otherwise writes all its zeros.
+    const isPreallocated =
+      size > KEPT_WHOLE_BYTES && this.#isZero(from, size - KEPT_WHOLE_BYTES, size)
+    if (isPreallocated) this.#copyRange(from, to, 0, size)
+    else this.below.copy(from, to)
     limitPermissions(to, { original: from })
     const modified = this.below.stat(from)?.mtimeMs
     if (modified !== undefined) this.below.setModified(to, modified)
@@ -339,11 +342,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     try {
       target = this.below.open(to, 'create-new')
       limitPermissions(to, { original: path })
-      const buffer = Buffer.allocUnsafe(Math.min(COPY_BYTES, end - from))
-      for (let at = from, length = -1; at < end && length !== 0; at += length) {
-        length = source.read(buffer, 0, Math.min(buffer.length, end - at), at)
-        target.write(buffer.subarray(0, length), at - from)
-      }
+      copyWithHoles({ file: source, range: [from, end], isIndex: isIndex(path) }, target, 0)
       target.sync()
     } finally {
       source.close()
