@@ -27,7 +27,6 @@ import {
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
 import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
-import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   changedFile,
@@ -39,8 +38,11 @@ import {
   type RepairResult,
   type RepairTarget,
 } from './result.ts'
+import { followsAnyCrash } from './after-crash.ts'
 import { type BackupPlan, beginBackup, isCheckpoint } from './backup.ts'
 import { changesOnlySideFiles, deferralOf } from './deferral.ts'
+import { endOfBatches } from './end-of-batches.ts'
+import { needsBackup } from './needs-backup.ts'
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { opensAsTiered } from './tiered.ts'
 import { removedOffsets, withRecordCount } from './removed-records.ts'
@@ -261,7 +263,7 @@ function describe(
           { logStartOffset: logStartOffsetBefore, logEndOffset: logEndOffsetBefore },
           after,
         )
-  const context = { before: fs, after: overlay, ...after, now: options.now }
+  const context = { dir: target.dir, before: fs, after: overlay, ...after, now: options.now }
   const isLeft = isNeedless === true && reported.every((change) => isRoutine(change, context))
   const changes = isLeft ? [] : reported
   const loadFindings = isLeft ? [] : (loaded ?? [])
@@ -272,7 +274,8 @@ function describe(
   }))
   const isRecovered =
     loadFindings.some(({ isLoss }) => isLoss) ||
-    (work.command === 'recover' && hasWork({ filesChanged }))
+    (work.command === 'recover' &&
+      (hasWork({ filesChanged }) || changes.some((change) => followsAnyCrash(change, context))))
   const leftOpen =
     isRecovered || after.logEndOffset < logEndOffsetBefore
       ? transactionsLeftOpen(context, target, { ...after, isIntact: !isRecovered })
@@ -299,7 +302,11 @@ function describe(
     deferralOf({ ...facts, hasBackup }, work.defers?.(loadFindings) ?? 'nothing')
   const isSideOnly = (): boolean => giveUp === undefined && changesOnlySideFiles(facts)
   const { command, createsDirectory } = work
-  const keeps = options.backup && !dryRun
+  const keeps =
+    options.backup &&
+    !dryRun &&
+    (giveUp !== undefined ||
+      (changes.length > 0 && needsBackup(plan, changes, context, options.backupDir)))
   const backup = keeps ? { command, changes, findings, createsDirectory } : undefined
   return { result, plan: { ...trial, changes, backup, deferral, isSideOnly } }
 }
@@ -410,15 +417,4 @@ function readableEnd(
   const end = isIntact ? segmentEndOf(fs, dir, base) : undefined
   if (end?.isClean === true) return end.nextOffset
   return endOfBatches(fs, path, (size) => reached(path, size) ?? 0) ?? base
-}
-
-/** The offset after the last batch whose header can be followed to; undefined without one. */
-export function endOfBatches(
-  fs: FileSystem,
-  path: string,
-  startOf: (size: number) => number = () => 0,
-): bigint | undefined {
-  let end: bigint | undefined
-  for (const batch of believedHeaders(fs, path, startOf)) end = batch.lastOffset + 1n
-  return end
 }
