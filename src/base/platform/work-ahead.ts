@@ -123,7 +123,7 @@ export class WorkAhead<R> {
 export function workAhead<R>(
   { count, board }: AheadOrder<unknown>,
   task: Task<R>,
-  port: MessagePort,
+  port: Pick<MessagePort, 'postMessage'>,
 ): void {
   while (Atomics.load(board, NEXT) < count) {
     const needed = Atomics.load(board, NEEDED)

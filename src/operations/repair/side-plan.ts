@@ -39,11 +39,11 @@ export interface SideRepairKind<O extends RepairOptions> {
   /** Tells a worker which one it is. */
   readonly name: 'recover' | 'reindex'
   /** Changes files only through `runRepair`. */
-  repair(target: RepairTarget, options: O): RepairResult
+  readonly repair: (target: RepairTarget, options: O) => RepairResult
   /** Whether the partition keeps all threads busy by itself. */
-  isLarge(target: RepairTarget, options: O): boolean
+  readonly isLarge: (target: RepairTarget, options: O) => boolean
   /** Adds what the partition shows after its repair. */
-  inspect?(result: RepairResult, target: RepairTarget, options: O): RepairResult
+  readonly inspect?: (result: RepairResult, target: RepairTarget, options: O) => RepairResult
 }
 
 export interface SidePlan {

@@ -7,6 +7,8 @@ import { ForwardingFile, ForwardingFileSystem } from './forwarding.ts'
 
 /** Further files of the directory are opened each time. */
 const MAX_KEPT_FILES = 32
+/** A smaller file is not searched for holes. */
+const MIN_SPARSE_BYTES = 1024 * 1024
 
 /**
  * One partition directory as it was first seen, for a plan that only reads. The disk is asked once
@@ -17,7 +19,7 @@ export class StillFileSystem extends ForwardingFileSystem {
   readonly #dir: string
   #entries: FolderEntries | undefined
   readonly #stats = new Map<string, FileStat | undefined>()
-  readonly #files = new Map<string, OpenFile>()
+  readonly #files = new Map<string, KeptFile>()
 
   constructor(below: FileSystem, dir: string) {
     super(below)
@@ -55,29 +57,50 @@ export class StillFileSystem extends ForwardingFileSystem {
 
   override open(path: string, mode: OpenMode): OpenFile {
     assert.equal(mode, 'read', `${path} may only be read`)
-    let file = this.#files.get(path)
-    if (file === undefined) {
-      file = super.open(path, mode)
-      if (dirname(path) !== this.#dir || this.#files.size >= MAX_KEPT_FILES) return file
-      this.#files.set(path, file)
-    }
-    return new KeptFile(file)
+    const known = this.#files.get(path)
+    if (known !== undefined) return known
+    const file = super.open(path, mode)
+    if (dirname(path) !== this.#dir || this.#files.size >= MAX_KEPT_FILES) return file
+    const kept = new KeptFile(file)
+    this.#files.set(path, kept)
+    return kept
   }
 
   close(): void {
-    for (const file of this.#files.values()) file.close()
+    for (const file of this.#files.values()) file.release()
     this.#files.clear()
   }
 }
 
+/** Stays open until {@link release}. */
 class KeptFile extends ForwardingFile {
+  #size: number | undefined
+  #dataEnd: number | undefined
+
   dataRanges(range: ByteRange): readonly ByteRange[] {
     return this.file.dataRanges?.(range) ?? [range]
   }
 
+  /** The hole at the end of a preallocated index is not read, because the system would fill pages with its zeros. */
+  override read(target: Uint8Array, targetStart: number, length: number, position: number): number {
+    const size = this.size()
+    if (size < MIN_SPARSE_BYTES) return super.read(target, targetStart, length, position)
+    this.#dataEnd ??= this.dataRanges([0, size]).at(-1)?.[1] ?? 0
+    const total = Math.max(0, Math.min(length, size - position))
+    const stored = Math.max(0, Math.min(total, this.#dataEnd - position))
+    const read = super.read(target, targetStart, stored, position)
+    if (read < stored) return read
+    target.fill(0, targetStart + stored, targetStart + total)
+    return total
+  }
+
   override size(): number {
-    return this.file.openedSize ?? this.file.size()
+    return (this.#size ??= this.file.openedSize ?? this.file.size())
   }
 
   override close(): void {}
+
+  release(): void {
+    this.file.close()
+  }
 }

@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest'
 import { copiedSources, copyEach } from '../../../src/operations/copy/each.ts'
 import { copyPartition } from '../../../src/operations/copy/partition.ts'
 import { repairEach } from '../../../src/operations/repair/each.ts'
-import { recoverPartition } from '../../../src/operations/repair/recover.ts'
-import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
+import { type RecoverOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
+import { REINDEXING } from '../../../src/operations/repair/reindex.ts'
 import { restoreBackup } from '../../../src/operations/repair/undo.ts'
 import { backupsIn } from '../../../src/sources/locate/backup-manifests.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
@@ -62,10 +62,10 @@ async function powerLosses(fs: FaultFileSystem, run: Run): Promise<Map<string, F
 }
 
 const repairAll =
-  (repair: typeof reindexPartition): Run =>
+  (kind: typeof REINDEXING, own: Partial<RecoverOptions> = {}): Run =>
   async (fs) => {
-    const options = repairOptions(fs, { acceptLoss: true })
-    const results = await repairEach(new Source(fs, [ROOT]), options, repair, {})
+    const options = repairOptions(fs, { acceptLoss: true, ...own })
+    const results = await repairEach(new Source(fs, [ROOT]), options, kind.repair, {}, { kind })
     expect([results].flat().filter((result) => 'error' in result)).toEqual([])
   }
 
@@ -73,16 +73,21 @@ const { 'no indexes': noIndexes, 'a wrong index': wrongIndex } = DAMAGES
 const ALL_DAMAGES = Object.fromEntries(Object.values(DAMAGES).map((each, i) => [2 + 2 * i, each]))
 
 describe.each<[string, () => FaultFileSystem, Run]>([
-  ['recover after a kill', () => killedDozen(ALL_DAMAGES), repairAll(recoverPartition)],
+  ['recover after a kill', () => killedDozen(ALL_DAMAGES), repairAll(RECOVERY)],
   [
     'recover after a clean stop',
     () => closedDozen({ 1: noIndexes, 4: DAMAGES['a lost end'], 8: noIndexes }),
-    repairAll(recoverPartition),
+    repairAll(RECOVERY),
+  ],
+  [
+    'recover from an earlier offset',
+    () => killedDozen({ 1: noIndexes, 4: DAMAGES['a torn end'], 8: wrongIndex }),
+    repairAll(RECOVERY, { recoveryPoint: 0n }),
   ],
   [
     'reindex',
     () => closedDozen({ 1: noIndexes, 4: wrongIndex, 8: noIndexes, 11: noIndexes }),
-    repairAll(reindexPartition),
+    repairAll(REINDEXING),
   ],
 ])('%s of a dozen partitions', (_, diskOf, run) => {
   test('is durable when it ends', async () => {
@@ -107,6 +112,12 @@ describe.each<[string, () => FaultFileSystem, Run]>([
         if (point <= (pointsBefore.get(name) ?? 0n)) continue
         expect(point, when).toBe(pointsAfter.get(name))
         expect(filesIn(files, dir), when).toEqual(filesIn(filesAfter, dir))
+      }
+
+      // A broker trusts the transaction index of a segment that has its offset index.
+      for (const index of Object.keys(files).filter((path) => path.endsWith('.index'))) {
+        const aborts = index.replace(/index$/, 'txnindex')
+        if (!original.exists(index)) expect(files[aborts], when).toBe(filesAfter[aborts])
       }
 
       const restored = disk.processDeath()

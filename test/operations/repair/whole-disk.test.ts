@@ -2,8 +2,8 @@ import { basename, dirname } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { Consequences } from '../../../src/operations/groups/consequences.ts'
 import { repairEach } from '../../../src/operations/repair/each.ts'
-import { type RecoverOptions, recoverPartition } from '../../../src/operations/repair/recover.ts'
-import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
+import { type RecoverOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
+import { REINDEXING } from '../../../src/operations/repair/reindex.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import {
@@ -17,16 +17,27 @@ import {
 } from '../../support/folders/dozen-partitions.ts'
 import { durable, repairOptions } from '../../support/folders/repair-disk.ts'
 
-type Repair = typeof recoverPartition
+type Kind = typeof RECOVERY
 
 function repairAll(
   fs: FaultFileSystem,
-  repair: Repair,
-  { locksEach = false, ...own }: Partial<RecoverOptions> & { locksEach?: boolean } = {},
+  kind: Kind,
+  {
+    locksEach = false,
+    plansAhead = true,
+    ...own
+  }: Partial<RecoverOptions> & { locksEach?: boolean; plansAhead?: boolean } = {},
 ) {
   const options = repairOptions(fs, { acceptLoss: true, ...own })
   const observers = { consequences: new Consequences() }
-  return repairEach(new Source(fs, [ROOT]), options, repair, observers, { locksEach })
+  const repair: Kind['repair'] = (target, given) => {
+    const result = kind.repair(target, given)
+    return kind.inspect?.(result, target, given) ?? result
+  }
+  return repairEach(new Source(fs, [ROOT]), options, repair, observers, {
+    locksEach,
+    ...(plansAhead && { kind }),
+  })
 }
 
 /** The syncs and renames, without the random numbers in the names of locks. */
@@ -41,20 +52,20 @@ function record(fs: FaultFileSystem): string[] {
 
 const ALL_DAMAGES = Object.fromEntries(Object.values(DAMAGES).map((each, i) => [2 + 2 * i, each]))
 
-describe.each<[string, Repair]>([
-  ['recover', recoverPartition],
-  ['reindex', reindexPartition],
-])('%s under one lock', (_, repair) => {
+describe.each<[string, Kind]>([
+  ['recover', RECOVERY],
+  ['reindex', REINDEXING],
+])('%s under one lock', (_, kind) => {
   test.each(
     [killedDozen, closedDozen].flatMap((diskOf) =>
-      [{}, { backup: false }, { recoveryPoint: 0n }].map(
+      [{}, { backup: false }, { recoveryPoint: 0n }, { dryRun: true }].map(
         (own) => [diskOf.name, own, diskOf] as const,
       ),
     ),
   )('gives the results and files of a lock for each partition: %s, %o', async (_, own, diskOf) => {
     const [once, each] = [diskOf(ALL_DAMAGES), diskOf(ALL_DAMAGES)]
-    expect(await repairAll(once, repair, own)).toEqual(
-      await repairAll(each, repair, { ...own, locksEach: true }),
+    expect(await repairAll(once, kind, own)).toEqual(
+      await repairAll(each, kind, { ...own, locksEach: true }),
     )
     expect(once.contents()).toEqual(each.contents())
     expect(once.openFiles).toEqual([])
@@ -65,7 +76,7 @@ describe('recover after a kill', () => {
   test('locks once, syncs the disk once, and then writes the recovery points', async () => {
     const fs = killedDozen()
     const operations = record(fs)
-    await repairAll(fs, recoverPartition)
+    await repairAll(fs, RECOVERY)
     expect(operations).toEqual([
       `sync ${ROOT}/.lock`,
       `sync-directory ${ROOT}`,
@@ -80,7 +91,7 @@ describe('recover after a kill', () => {
     const fs = killedDozen()
     fs.syncsWholeDisk = false
     const operations = record(fs)
-    await repairAll(fs, recoverPartition)
+    await repairAll(fs, RECOVERY)
     expect(operations.filter((each) => each.startsWith(`rename ${POINTS}`))).toHaveLength(1)
     expect(durable(fs).contents()).toMatchObject(fs.contents())
   })
@@ -93,18 +104,22 @@ describe('recover after a kill', () => {
         holds: (dir: string) => dir !== DIRS[5],
       })
     const operations = record(fs)
-    await repairAll(fs, recoverPartition)
+    await repairAll(fs, RECOVERY)
     const synced = operations.flatMap((each) => /^sync (.*)\.log$/.exec(each)?.[1] ?? [])
     expect(new Set(synced.map((path) => dirname(path)))).toEqual(new Set([DIRS[5]]))
   })
 
   test.each(Object.entries(DAMAGES))(
-    'keeps every sync of a partition with %s',
+    'keeps every sync of the whole repair of a partition with %s',
     async (name, damage) => {
       const syncsOf = async (locksEach: boolean) => {
         const fs = killedDozen({ 5: damage })
         const operations = record(fs)
-        await repairAll(fs, recoverPartition, { locksEach, backup: name === 'a wrong index' })
+        await repairAll(fs, RECOVERY, {
+          locksEach,
+          plansAhead: false,
+          backup: name === 'a wrong index',
+        })
         return operations.filter((each) => /\/events-5\b/.test(each))
       }
       expect(await syncsOf(false)).toEqual(await syncsOf(true))
@@ -114,14 +129,14 @@ describe('recover after a kill', () => {
   test.each([
     ['a torn end', {}],
     ['a lost end', {}],
-    ['no indexes', { recoveryPoint: 0n }],
+    ['no indexes', { recoveryPoint: 0n, plansAhead: false }],
   ] as const)('stores the recovery point at once for %s, %o', async (name, own) => {
     const fs = killedDozen({ 5: DAMAGES[name] })
     let stored: bigint | undefined
     fs.onOperation = (_, __, path) => {
       if (path.startsWith(`${DIRS[6]}/`)) stored ??= pointsOf(durable(fs)).get('events-5')
     }
-    await repairAll(fs, recoverPartition, own)
+    await repairAll(fs, RECOVERY, own)
     expect(stored).toBe(pointsOf(fs).get('events-5'))
   })
 
@@ -133,7 +148,7 @@ describe('recover after a kill', () => {
     const before = pointsOf(fs)
     let count = 0
     fs.failWhen((operation) => operation === 'sync-disk' && count++ === failing)
-    const results = [await repairAll(fs, recoverPartition)].flat()
+    const results = [await repairAll(fs, RECOVERY)].flat()
     const errors = results.flatMap((result) => ('error' in result ? result.partition : []))
     expect(errors).toEqual(failed)
     const unchanged = DIRS.filter(
