@@ -23,18 +23,6 @@ export function replaceFile(
   bytes: Uint8Array,
   paddedSize = bytes.length,
 ): void {
-  writeDraftOf(fileSystem, path, bytes, paddedSize)
-  fileSystem.rename(path + TMP_SUFFIX, path)
-  fileSystem.syncDirectory(dirname(path))
-}
-
-/** The first half of {@link replaceFile}: writes `<path>.tmp`, and makes it durable. */
-export function writeDraftOf(
-  fileSystem: FileSystem,
-  path: string,
-  bytes: Uint8Array,
-  paddedSize = bytes.length,
-): void {
   const temporary = path + TMP_SUFFIX
   fileSystem.remove(temporary) // a left-over of another program may be longer, or not a file at all
   const file = fileSystem.open(temporary, 'create-new')
@@ -45,16 +33,8 @@ export function writeDraftOf(
   } finally {
     file.close()
   }
-}
-
-/** Makes a file durable that is not open. */
-export function syncFile(fileSystem: FileSystem, path: string): void {
-  const file = fileSystem.open(path, 'read-write')
-  try {
-    file.sync()
-  } finally {
-    file.close()
-  }
+  fileSystem.rename(temporary, path)
+  fileSystem.syncDirectory(dirname(path))
 }
 
 /**
