@@ -75,13 +75,17 @@ exits with 3 if a file is missing or wrong; a valid index that would get other e
     const topicIds = { topicId: flags['topic-id'], topicIdOf: await topicIdSource(targets) }
     ensureTopicId(targets, topicIds)
     const ids = { nodeId: flags['node-id'], clusterId: flags['cluster-id'] }
-    const identity = await identitySources(source, targets, ids)
+    // The identity is that of a log directory, so one partition stands for each.
+    const onePerRoot = [...new Map(targets.map((each) => [dirname(each.dir), each])).values()]
+    const identity = await identitySources(source, onePerRoot, ids)
     const isIdGiven = flags['node-id'] !== undefined || flags['cluster-id'] !== undefined
     const rootOf = isIdGiven
       ? ({ dir }: RepairTarget): string | undefined => dataRootOf(diskFileSystem, dir)
       : (target: RepairTarget): string | undefined =>
           rootWithoutIdentity(target, diskFileSystem, identity)
-    for (const root of new Set(targets.flatMap((target) => rootOf(target) ?? []))) {
+    for (const root of new Set(
+      (isIdGiven ? targets : onePerRoot).flatMap((target) => rootOf(target) ?? []),
+    )) {
       ensureIdentity(diskFileSystem, root, identity)
     }
     const roots = source.paths.filter(

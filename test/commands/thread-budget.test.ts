@@ -7,6 +7,7 @@ import { OptionalWorkers } from '../../src/base/platform/optional-workers.ts'
 import { THREAD_JOBS, type ThreadJob } from '../../src/base/platform/thread-budget.ts'
 import { workerFiles } from '../../src/base/platform/worker-entry.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
+import { WORK_PER_WORKER } from '../../src/operations/repair/plans-ahead.ts'
 import { StatsSums } from '../../src/operations/summary/stats.ts'
 import { codecPool } from '../../src/records/codec-pool.ts'
 import { openCodecPool } from '../../src/records/codec-threads.ts'
@@ -23,6 +24,7 @@ import { replaceProperty } from '../support/run-command.ts'
 
 const threads = createRequire(import.meta.url)('node:worker_threads') as typeof Threads
 const root = seededTopic(1, { valueAt: (n) => Buffer.from(`${n} `.repeat(400)) })
+const several = seededTopic(3)
 const numbered = writeNumberedLog(join(temporaryFolder(), 't-0'), [[{ at: 0, times: [1, 2] }]])
 
 afterEach(() => vi.restoreAllMocks())
@@ -36,6 +38,7 @@ function refuseWorkers(): ThreadJob[] {
   }
   onTestFinished(replaceProperty(threads, 'Worker', Worker))
   onTestFinished(replaceProperty(THREADS_FROM_BYTES, 'plain', 0))
+  onTestFinished(replaceProperty(WORK_PER_WORKER, 'partitions', 1))
   onTestFinished(replaceProperty(pieceSize, 'bytes', 16_000))
   vi.spyOn(JobSize.prototype, 'after').mockReturnValue(1e12)
   return jobs
@@ -45,6 +48,7 @@ async function run(line: string) {
   const out = temporaryFolder()
   const words = line
     .replace('ROOT', shellQuoted(root))
+    .replace('SEVERAL', shellQuoted(several))
     .replace('NUMBERED', shellQuoted(numbered))
     .replace('ONE', shellQuoted(join(root, 't-0')))
   const { stdout, exitStatus } = await runLine(
@@ -60,6 +64,8 @@ const LINES: [line: string, job: ThreadJob][] = [
   ['stats ROOT --threads 3', 'stats'],
   ['recover NUMBERED --dry-run', 'repair'],
   ['reindex ROOT --dry-run', 'repair'],
+  ['recover SEVERAL --dry-run', 'plan'],
+  ['reindex SEVERAL --dry-run', 'plan'],
   ['read ROOT', 'piece'],
   ['export ROOT -o OUT.parquet', 'parquet'],
   ['copy ROOT OUT --compression gzip', 'codec'],

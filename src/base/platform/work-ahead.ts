@@ -30,74 +30,42 @@ const [NEXT, NEEDED, WAITING_KIB] = [0, 1, 2]
 /** No thread begins a task ahead of the caller while more than this waits for it. */
 const MAX_WAITING_KIB = 16 * 1024
 
-/** A worker takes about this long to load and compile its code, so it is started only for twice as much work. */
-const WORKER_START_MS = 150
-
 export interface WorkAheadOptions<R> {
   readonly count: number
   readonly task: Task<R>
   /** Undefined if only the caller's thread can do the task. */
-  readonly workers?: { readonly kind: ThreadJob; readonly job: unknown } | undefined
-  /** The workers then start at once. By default there are as many as the budget allows and the work is worth. */
+  readonly workers?:
+    | {
+        readonly kind: ThreadJob
+        readonly job: unknown
+        /** How many the work is worth. The budget may allow fewer. */
+        readonly most: number
+      }
+    | undefined
+  /** The number that the user wants, whatever the work is worth. */
   readonly threads?: number | undefined
 }
 
 /** The owner awaits {@link close}. */
 export class WorkAhead<R> {
-  readonly #options: WorkAheadOptions<R>
+  readonly #count: number
+  readonly #task: Task<R>
   readonly #board = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT))
   readonly #done = new Map<number, Done<R>>()
-  #workers: OptionalWorkers | undefined
-  /** How long the caller's thread has spent on tasks. */
-  #workedMs = 0
+  readonly #workers: OptionalWorkers | undefined
   /** A task that was begun may then never end. */
   #hasLostWorker = false
   #wake: (() => void) | undefined
 
-  constructor(options: WorkAheadOptions<R>) {
-    this.#options = options
-  }
-
-  /** For each index in turn. While a worker has it, the caller's thread does later tasks. */
-  async take(index: number): Promise<R> {
-    const board = this.#board
-    Atomics.store(board, NEEDED, index)
-    Atomics.notify(board, NEEDED)
-    this.#startWorkers(index)
-    for (;;) {
-      if (this.#workers !== undefined && !this.#done.has(index)) await nextTurn()
-      const done = this.#done.get(index)
-      if (done !== undefined) {
-        this.#done.delete(index)
-        Atomics.sub(board, WAITING_KIB, kibOf(done))
-        return done.result
-      }
-      const own = claim(board, this.#options.count) ?? (this.#hasLostWorker ? index : undefined)
-      if (own === undefined) await new Promise<void>((resolve) => (this.#wake = resolve))
-      else this.#do(own)
-    }
-  }
-
-  #do(index: number): void {
-    const start = performance.now()
-    this.#done.set(index, counted(this.#board, this.#options.task(index)))
-    this.#workedMs += performance.now() - start
-  }
-
-  #startWorkers(doneCount: number): void {
-    const { count, workers, threads } = this.#options
-    if (workers === undefined || this.#workers !== undefined) return
-    const leftMs =
-      this.#workedMs < WORKER_START_MS / 3 ? 0 : (this.#workedMs / doneCount) * (count - doneCount)
-    const worthCount = threads === undefined ? Math.floor(leftMs / (2 * WORKER_START_MS)) : count
-    if (worthCount === 0) return
-    this.#workers = new OptionalWorkers(workers.kind)
-    const wanted = Math.min(
-      worthCount,
-      count - doneCount - 1,
-      allowedThreads(workers.kind, threads) - 1,
-    )
-    for (const worker of this.#workers.start(wanted)) {
+  constructor({ count, task, workers, threads }: WorkAheadOptions<R>) {
+    this.#count = count
+    this.#task = task
+    if (workers === undefined) return
+    const { kind, job, most } = workers
+    const wanted = Math.min(count - 1, threads ?? most)
+    if (wanted < 1) return
+    this.#workers = new OptionalWorkers(kind)
+    for (const worker of this.#workers.start(Math.min(wanted, allowedThreads(kind, threads) - 1))) {
       worker.on('message', ([index, done]: [number, Done<R>]) => {
         this.#done.set(index, done)
         this.#wake?.()
@@ -106,11 +74,27 @@ export class WorkAhead<R> {
         this.#hasLostWorker ||= code !== 0
         this.#wake?.()
       })
-      worker.postMessage({
-        job: workers.job,
-        count,
-        board: this.#board,
-      } satisfies AheadOrder<unknown>)
+      worker.postMessage({ job, count, board: this.#board } satisfies AheadOrder<unknown>)
+    }
+  }
+
+  /** For each index in turn. While a worker has it, the caller's thread does later tasks. */
+  async take(index: number): Promise<R> {
+    const board = this.#board
+    Atomics.store(board, NEEDED, index)
+    Atomics.notify(board, NEEDED)
+    for (;;) {
+      // The results of workers arrive as events.
+      if (this.#workers !== undefined && !this.#done.has(index)) await nextTurn()
+      const done = this.#done.get(index)
+      if (done !== undefined) {
+        this.#done.delete(index)
+        Atomics.sub(board, WAITING_KIB, kibOf(done))
+        return done.result
+      }
+      const own = claim(board, this.#count) ?? (this.#hasLostWorker ? index : undefined)
+      if (own === undefined) await new Promise<void>((resolve) => (this.#wake = resolve))
+      else this.#done.set(own, counted(board, this.#task(own)))
     }
   }
 

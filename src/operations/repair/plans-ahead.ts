@@ -1,8 +1,10 @@
 import { dirname } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { THREAD_JOBS } from '../../base/platform/thread-budget.ts'
 import { WorkAhead } from '../../base/platform/work-ahead.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import {
   checkpointedName,
@@ -17,6 +19,9 @@ import { type SideJob, type SidePlan, sidePlanner, type SideRepairKind } from '.
 
 /** Each worker reads the metadata logs itself. With more records than this, it would outgrow its share of the memory. */
 const MAX_METADATA_RECORDS = 200_000
+
+/** A worker loads and compiles the engine anew, which pays for so many partitions or so many bytes of logs. */
+export const WORK_PER_WORKER = { partitions: 200, bytes: 256 * 1024 * 1024 }
 
 /** What a worker needs to plan as the command does. */
 export interface WorkerJob extends SideJob {
@@ -55,10 +60,19 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan | un
     super({
       count: targets.length,
       task: sidePlanner(kind, job, { fs, nodes }),
-      workers: hasWorkers ? { kind: 'plan', job } : undefined,
+      workers: hasWorkers ? { kind: 'plan', job, most: worthWorkers(targets) } : undefined,
       threads,
     })
   }
+}
+
+function worthWorkers(targets: readonly PartitionPath[]): number {
+  let worth = targets.length / WORK_PER_WORKER.partitions
+  for (const target of targets) {
+    if (worth >= THREAD_JOBS.plan.maxWorkers) break
+    worth += (ifReadable(() => logBytesOf(target)) ?? 0) / WORK_PER_WORKER.bytes
+  }
+  return Math.floor(worth)
 }
 
 /** Shows whether two threads have read the same metadata log, which the command may cut meanwhile. */

@@ -203,7 +203,8 @@ function sideWriteOf(fs: FileSystem, dir: string, plan: RepairPlan): SideWrite {
       files,
       flushed: flushed.filter((path) => dirname(path) === dir && !changed.has(path)),
     },
-    backup,
+    // New files take nothing away.
+    backup: changes.some(({ sizeBefore }) => sizeBefore !== undefined) ? backup : undefined,
     fingerprint: planned,
     rootState: readRootState(fs, dir),
   }

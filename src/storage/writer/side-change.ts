@@ -1,6 +1,5 @@
 /** Writes the files beside the segments of a partition from a plan, without opening its log. */
 import { StorageIoError } from '../../base/errors.ts'
-import { syncFile, writeDraftOf } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { OFFSET_INDEX_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
 
@@ -39,8 +38,9 @@ export function writeSideFiles(fs: FileSystem, change: SideChange): void {
   try {
     for (const { path, bytes, inPlaceFrom } of change.files) {
       if (bytes === undefined) continue
-      if (inPlaceFrom === undefined) writeDraftOf(fs, path, bytes)
-      else writeInPlace(fs, path, bytes, inPlaceFrom)
+      const draft = path + TMP_SUFFIX
+      if (inPlaceFrom === undefined && fs.exists(draft)) fs.remove(draft)
+      write(fs, inPlaceFrom === undefined ? draft : path, bytes, inPlaceFrom ?? 'new')
     }
   } catch (error) {
     removeDrafts(fs, change)
@@ -48,7 +48,7 @@ export function writeSideFiles(fs: FileSystem, change: SideChange): void {
   }
 }
 
-function writeInPlace(fs: FileSystem, path: string, bytes: Uint8Array, from: number | 'new'): void {
+function write(fs: FileSystem, path: string, bytes: Uint8Array, from: number | 'new'): void {
   const file = fs.open(path, from === 'new' ? 'create-new' : 'read-write')
   try {
     const kept = from === 'new' ? 0 : from
@@ -80,7 +80,14 @@ export function removeDrafts(fs: FileSystem, change: SideChange): void {
 
 /** Makes the whole change, and syncs each of its files. */
 export function changeSideFiles(fs: FileSystem, change: SideChange): void {
-  for (const path of change.flushed) syncFile(fs, path)
+  for (const path of change.flushed) {
+    const file = fs.open(path, 'read-write')
+    try {
+      file.sync()
+    } finally {
+      file.close()
+    }
+  }
   writeSideFiles(fs, change)
   const steps = namingSteps(change).filter((step) => step.length > 0)
   try {

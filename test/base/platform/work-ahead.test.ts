@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { nextTurn } from '../../../src/base/platform/timers.ts'
 import { type Done, WorkAhead, workAhead } from '../../../src/base/platform/work-ahead.ts'
 import { workerFiles } from '../../../src/base/platform/worker-entry.ts'
 
@@ -20,7 +21,7 @@ function withWorkers(code: string): Promise<unknown>[] {
 }
 
 const square = (index: number): Done<number> => ({ result: index ** 2, bytes: 0 })
-const workers = { kind: 'plan', job: undefined } as const
+const workers = { kind: 'plan', job: undefined, most: 1 } as const
 
 describe('WorkAhead', () => {
   test('does each task in its turn without workers', async () => {
@@ -35,9 +36,10 @@ describe('WorkAhead', () => {
   test('does a task whose worker has died', async () => {
     const exits = withWorkers('Atomics.add(order.board, 0, 1); process.exit(1)')
     const ahead = new WorkAhead({ count: 4, task: square, workers, threads: 2 })
-    const results = [await ahead.take(0)]
+    await nextTurn()
     await Promise.all(exits)
-    for (const index of [1, 2, 3]) results.push(await ahead.take(index))
+    const results: number[] = []
+    for (const index of [0, 1, 2, 3]) results.push(await ahead.take(index))
     await ahead.close()
     expect(exits).toHaveLength(1)
     expect(results).toEqual([0, 1, 4, 9])

@@ -285,7 +285,7 @@ describe.each(KINDS)('%s of two log directories on the disk', (_, kind) => {
       const alone = await repairOnDisk(folder, { dryRun, threads: 1 })
       expect(alone.found).toEqual(whole.found)
 
-      // The command waits after its first partition, so that the workers plan all others.
+      // The command waits for the workers to end, so that they make its plans.
       const exits: Promise<unknown>[] = []
       const onWorker = (worker: Worker): void => void exits.push(once(worker, 'exit'))
       process.on('worker', onWorker)
