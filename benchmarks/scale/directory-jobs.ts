@@ -4,16 +4,23 @@ export interface DirectoryJob {
   readonly title: string
   /** It gets the log directory, and `copy` also a destination. */
   readonly args: readonly [command: string, ...flags: string[]]
-  readonly input: 'killed' | 'without indexes' | 'warm' | 'cold'
+  readonly input: 'killed' | 'killed Kafka' | 'without indexes' | 'warm' | 'cold'
   readonly peer: "Kafka's start" | '`cp` and a sync' | '`cat`'
 }
 
 export const DIRECTORY_JOBS: readonly DirectoryJob[] = [
   {
     id: 'directory-recover',
-    title: '`recover` after a kill',
+    title: '`recover` after a kill of `serve`',
     args: ['recover', '--broker-is-stopped'],
     input: 'killed',
+    peer: "Kafka's start",
+  },
+  {
+    id: 'directory-recover-kafka',
+    title: '`recover` after a kill of Kafka',
+    args: ['recover', '--broker-is-stopped'],
+    input: 'killed Kafka',
     peer: "Kafka's start",
   },
   {

@@ -1,9 +1,11 @@
+import { groupBy } from '../../src/base/collections/group-by.ts'
 import { caseOf, type Sample } from '../peers/results.ts'
 import { median, spreadOf, threeDigits, twoDigits } from '../peers/statistics.ts'
 import { type Cells, markdown, origin, otherMachine, spread, text } from '../peers/tables.ts'
 import { DIRECTORY_JOBS, type DirectoryJob } from './directory-jobs.ts'
 import type { ScaleResults } from './results.ts'
 
+const LIST = new Intl.ListFormat('en-GB')
 const COUNT_HEADS = ['syncs', 'MB read', 'waits']
 
 function measuredJobs(results: ScaleResults): readonly DirectoryJob[] {
@@ -70,11 +72,16 @@ export function directorySection(page: string, results: ScaleResults): string | 
     }),
   }
   // Rows that were recorded apart may differ in their directory or their machine.
-  const origins = jobs.map((job) => {
+  const origins = groupBy(jobs, (job) => {
     const { partitionCount = 0, bytes = 0 } = samplesOf(job, 'kafkats')[0] ?? {}
     const size = `${partitionCount.toLocaleString('en-US')} partitions with ${twoDigits(bytes / 2 ** 30)} GiB`
     const machine = results.groups[job.id]?.machine ?? results.machine
-    return [`The directory has ${size}.`, ...otherMachine(page, origin({ machine }))].join(' ')
+    return [`has ${size}.`, ...otherMachine(page, origin({ machine }))].join(' ')
   })
-  return [markdown(cells), ...new Set(origins)].join('\n\n')
+  const notes = Array.from(origins, ([facts, rows]) => {
+    const commands = [...new Set(rows.map(({ args: [command] }) => `\`${command}\``))]
+    const names = origins.size === 1 ? '' : ` of ${LIST.format(commands)}`
+    return `The directory${names} ${facts}`
+  })
+  return [markdown(cells), ...notes].join('\n\n')
 }

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import {
   existsSync,
+  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -14,9 +15,14 @@ import { freePort } from '../../test/support/kafka/free-port.ts'
 import { type Bench, type Case, program, scratch } from '../peers/cases.ts'
 import { sizeOfLogs } from '../peers/data.ts'
 import { COMPILER } from '../peers/machine.ts'
-import { kafkaInstallation, kafkatsInstallation, RunningBroker } from '../serve/brokers.ts'
+import {
+  type Installation,
+  kafkaInstallation,
+  kafkatsInstallation,
+  RunningBroker,
+} from '../serve/brokers.ts'
 import type { DirectoryJob } from './directory-jobs.ts'
-import { makeLogDirectory } from './log-directory.ts'
+import { makeLogDirectory, writeAndKill } from './log-directory.ts'
 
 const COUNTER = fileURLToPath(new URL('count-syncs.c', import.meta.url))
 /** The records of a directory that was made some days ago must stay. */
@@ -42,9 +48,9 @@ export async function directoryCases(
   bench: DirectoryBench,
   job: DirectoryJob,
 ): Promise<Record<string, Case>> {
-  const source = await (job.input === 'killed' ? killedDirectory : closedDirectory)(bench)
+  const source = await sourceOf(bench, job)
   const written = scratch(bench, 'directory')
-  const dir = job.input === 'warm' || job.input === 'cold' ? source : written
+  const dir = isChanged(job) ? written : source
   const partitions = readdirSync(source).filter((name) => /-\d+$/.test(name))
   const bytes = partitions.reduce((sum, name) => sum + sizeOfLogs(join(source, name)), 0)
   const prepared = (each: Case): Case => ({
@@ -70,10 +76,31 @@ export async function directoryCases(
   }
 }
 
+function sourceOf(bench: DirectoryBench, { input }: DirectoryJob): Promise<string> {
+  if (input === 'killed') return killedDirectory(bench)
+  return input === 'killed Kafka' ? killedKafkaDirectory(bench) : closedDirectory(bench)
+}
+
+/** Such a job works on a copy. */
+function isChanged({ input }: Pick<DirectoryJob, 'input'>): boolean {
+  return input !== 'warm' && input !== 'cold'
+}
+
 async function killedDirectory(bench: DirectoryBench): Promise<string> {
   const make = (dir: string): Promise<void> =>
     makeLogDirectory(bench.peers.kafkats, dir, bench.directoryBytes)
   return bench.logDirectory ?? madeOnce(join(bench.dir, 'killed'), make)
+}
+
+/**
+ * The same directory after Kafka has led its partitions, and was killed too. Kafka has recovered all
+ * logs once, and leaves a new leader epoch and a producer snapshot at the end of each.
+ */
+function killedKafkaDirectory(bench: DirectoryBench): Promise<string> {
+  return madeOnce(join(bench.dir, 'killed-kafka'), async (dir) => {
+    execFileSync('cp', ['-a', await killedDirectory(bench), dir])
+    await writeAndKill(await RunningBroker.start(await kafkaOf(bench), dir), dir)
+  })
 }
 
 /** The same directory after a broker has started on it, and has been stopped in order. */
@@ -109,7 +136,7 @@ function prepare(
   { source, written }: { readonly source: string; readonly written: string },
 ): void {
   rmSync(written, { recursive: true, force: true })
-  if (input === 'killed' || input === 'without indexes') execFileSync('cp', ['-a', source, written])
+  if (isChanged({ input })) execFileSync('cp', ['-a', source, written])
   if (input === 'without indexes') execFileSync('find', [written, '-name', '*index', '-delete'])
   if (input === 'warm') execFileSync('sh', ['-c', CAT, source])
   // A sync of the run must not wait for these writes, and only clean pages can be dropped.
@@ -143,10 +170,17 @@ function bytesRead(): number {
   return Number(/^rchar: (\d+)$/m.exec(readFileSync('/proc/self/io', 'latin1'))?.[1])
 }
 
+function kafkaOf(bench: Bench): Promise<Installation> {
+  return kafkaInstallation(
+    bench.peers.java.classPath,
+    mkdtempSync(scratch(bench, 'kafka-')),
+    SETTINGS,
+  )
+}
+
 /** Kafka answers its first request after it has loaded every log. */
 async function kafkaStart(bench: Bench, dir: string): Promise<Case> {
-  const work = scratch(bench, 'kafka')
-  const kafka = await kafkaInstallation(bench.peers.java.classPath, work, SETTINGS)
+  const kafka = await kafkaOf(bench)
   return {
     what: 'kafka-server-start.sh',
     run: async () => {

@@ -3,6 +3,7 @@
  * 2,000 partitions of skewed sizes, five codecs, idempotent producers, some batches of one record,
  * 20 groups, and five days of timestamps. Kafka 4.1 can start on it.
  */
+import { readdirSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { randomNumbers } from '../../src/operations/bench/workload.ts'
@@ -22,6 +23,7 @@ import {
   MAX_TIMESTAMP_POSITION,
   PRODUCER_ID_POSITION,
 } from '../../src/records/layout.ts'
+import { parsePartitionFolder } from '../../src/storage/index.ts'
 import { kafkatsInstallation, RunningBroker } from '../serve/brokers.ts'
 import { call, findCoordinator, tryConnect } from '../serve/probe.ts'
 
@@ -81,6 +83,34 @@ export async function makeLogDirectory(run: string, dir: string, bytes: number):
       if (i >= GROUP_COUNT) continue
       await findCoordinator(broker, `group${i}`)
       await commit(socket, `group${i}`, topic, BigInt(endOffset >> 1))
+    }
+    await sleep(CHECKPOINT_WAIT_MS)
+  } finally {
+    socket?.destroy()
+    await broker.end('SIGKILL')
+  }
+}
+
+/** Appends a record to every tenth partition of a broker that has just started on `dir`, and kills it. */
+export async function writeAndKill(broker: RunningBroker, dir: string): Promise<void> {
+  const socket = await tryConnect(broker)
+  try {
+    if (socket === undefined) throw new Error('the broker takes no connection')
+    const partitions = readdirSync(dir)
+      .flatMap((name) => parsePartitionFolder(name) ?? [])
+      .filter(({ topic }, i) => !topic.startsWith('__') && i % 10 === 0)
+    const until = Date.now() + TIMEOUT_MS
+    for (const { topic, partition: index } of partitions) {
+      const builder = new BatchBuilder({})
+      builder.append(BigInt(Date.now()), order())
+      const data = [{ index, records: Buffer.from(builder.build() ?? []) }]
+      // Kafka answers before it leads all its partitions.
+      let answers = await send(socket, topic, data)
+      while (answers[0]?.errorCode !== 0 && Date.now() < until) {
+        await sleep(100)
+        answers = await send(socket, topic, data)
+      }
+      ensureAccepted(topic, answers)
     }
     await sleep(CHECKPOINT_WAIT_MS)
   } finally {
@@ -150,16 +180,24 @@ async function produce(socket: Socket, topic: Topic, bytes: number): Promise<num
       records.writeUInt32BE(batchAt(records).computeCrc(), CRC_POSITION)
       return { index, records }
     })
-    const messages = { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE }
-    const { responses } = await call(socket, messages, 9, {
-      transactionalId: null,
-      acks: -1,
-      timeoutMs: TIMEOUT_MS,
-      topicData: [{ name, topicId: '', partitionData }],
-    })
-    ensureAccepted(name, responses[0]?.partitionResponses)
+    ensureAccepted(name, await send(socket, name, partitionData))
   }
   return rounds * recordsPerBatch
+}
+
+async function send(
+  socket: Socket,
+  name: string,
+  partitionData: readonly { index: number; records: Buffer }[],
+): Promise<readonly { errorCode: number }[]> {
+  const messages = { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE }
+  const { responses } = await call(socket, messages, 9, {
+    transactionalId: null,
+    acks: -1,
+    timeoutMs: TIMEOUT_MS,
+    topicData: [{ name, topicId: '', partitionData }],
+  })
+  return responses[0]?.partitionResponses ?? []
 }
 
 async function commit(

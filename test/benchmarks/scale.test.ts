@@ -102,12 +102,20 @@ test('the jobs on a log directory have their peer on the page, and a baseline on
   const marks = '<!-- bench:scale directory -->\n<!-- /bench:scale -->\n'
   const page = (await renderScalePage(marks, results)).replace(/ +/g, ' ')
   expect(page.split('\n').slice(4, 8)).toEqual([
-    "| `recover` after a kill | Kafka's start | 2.00 | 3.00 | 1.5 | 5 | 2,000 | – |",
+    "| `recover` after a kill of `serve` | Kafka's start | 2.00 | 3.00 | 1.5 | 5 | 2,000 | – |",
     '| `topics`, cold | `cat` | 2.00 | 3.00 | 1.5 | 5 | 2,000 | 300 |',
     '',
     expect.stringContaining('2,007 partitions with 3.0 GiB'),
   ])
   expect(renderScaleText(results, 200)).toMatch(/baseline +9\.00 .* s +4\.5 /)
+
+  const elsewhere = { ...group, machine: { ...results.machine, node: 'v99.1.0' } }
+  const apart = { ...groups, 'directory-recover-kafka': elsewhere, 'directory-recover': elsewhere }
+  const mixed = { ...results, groups: { ...apart, 'directory-reindex': elsewhere } }
+  expect((await renderScalePage(marks, mixed)).match(/^The directory .*/gm)).toEqual([
+    expect.stringMatching(/^The directory of `recover` and `reindex` has 2,007 .* Node v?99/),
+    expect.stringMatching(/^The directory of `topics` has (?!.*Node v?99)/),
+  ])
 })
 
 describe('what was recorded', () => {

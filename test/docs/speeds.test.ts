@@ -40,7 +40,7 @@ const QUOTED: Record<string, (...figures: number[]) => number[]> = {
   'append, 1 KB': (own, ratio) => [own, ratio],
   '`read --template`, batches of 16 KB': (own, _, ratio) => [own, ratio],
   '`verify`, 1 GiB for a million rows': (own, _, ratio) => [own, ratio],
-  '`recover` after a kill': (own, _, ratio) => [own, ratio],
+  '`recover` after a kill of `serve`': (own, _, ratio) => [own, ratio],
   'acks 1': (own, ratio) => [own, ratio],
   'start on an empty directory': (ownMs, kafkaMs) => [ownMs / 1000, kafkaMs / ownMs],
 }
