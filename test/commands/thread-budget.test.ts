@@ -24,7 +24,6 @@ import { replaceProperty } from '../support/run-command.ts'
 
 const threads = createRequire(import.meta.url)('node:worker_threads') as typeof Threads
 const root = seededTopic(1, { valueAt: (n) => Buffer.from(`${n} `.repeat(400)) })
-const several = seededTopic(3)
 const numbered = writeNumberedLog(join(temporaryFolder(), 't-0'), [[{ at: 0, times: [1, 2] }]])
 
 afterEach(() => vi.restoreAllMocks())
@@ -48,7 +47,6 @@ async function run(line: string) {
   const out = temporaryFolder()
   const words = line
     .replace('ROOT', shellQuoted(root))
-    .replace('SEVERAL', shellQuoted(several))
     .replace('NUMBERED', shellQuoted(numbered))
     .replace('ONE', shellQuoted(join(root, 't-0')))
   const { stdout, exitStatus } = await runLine(
@@ -64,8 +62,7 @@ const LINES: [line: string, job: ThreadJob][] = [
   ['stats ROOT --threads 3', 'stats'],
   ['recover NUMBERED --dry-run', 'repair'],
   ['reindex ROOT --dry-run', 'repair'],
-  ['recover SEVERAL --dry-run', 'plan'],
-  ['reindex SEVERAL --dry-run', 'plan'],
+  ['reindex ROOT --dry-run', 'plan'],
   ['read ROOT', 'piece'],
   ['export ROOT -o OUT.parquet', 'parquet'],
   ['copy ROOT OUT --compression gzip', 'codec'],

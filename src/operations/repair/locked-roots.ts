@@ -1,8 +1,9 @@
-import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { StorageIoError } from '../../base/errors.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import {
+  changeSideFiles,
   type FileChange,
   LockedRoot,
   MANY_PARTITIONS,
@@ -10,9 +11,10 @@ import {
   RisingPoints,
 } from '../../storage/index.ts'
 import { beginBackup } from './backup.ts'
+import { withLocks } from './locks.ts'
 import { changedFile, type RepairResult, type RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
-import type { SidePlan } from './side-plan.ts'
+import type { SidePlan, SideWrite } from './side-plan.ts'
 
 /**
  * The log directories of a command that repairs several partitions. It has one at a time, because
@@ -72,28 +74,36 @@ export class LockedRoots {
    * Carries out a plan. Some of its files may wait for {@link nameDrafts}.
    * @returns undefined, with nothing changed, if the partition has changed since it was planned
    */
-  apply(target: RepairTarget, { result, write, point }: SidePlan): RepairResult | undefined {
-    this.#enter(dirname(target.dir))
+  apply(target: PartitionPath, { result, write, point }: SidePlan): RepairResult | undefined {
+    this.#enter(target.root)
+    const backup = write === undefined ? null : this.#write(target, write)
+    if (backup === undefined) return undefined
+    const raised = point && (this.#locked ?? this.#dryPoints)?.raise(point)
+    return { ...withPoints(result, target, raised), backup }
+  }
+
+  /** @returns the `backup` of the result; undefined if the plan does not hold any more */
+  #write(target: RepairTarget, write: SideWrite): string | null | undefined {
     const root = this.#locked
-    let backup: string | undefined
-    if (root !== undefined && write !== undefined) {
-      const options = { ...this.#options, fs: root }
-      options.beforeChange?.()
-      root.lock(options)
+    const options = { ...this.#options, fs: root ?? this.#options.fs }
+    const { fs } = options
+    const change = (): string | null | undefined => {
       const isAsPlanned =
-        fingerprint(this.#options.fs, target.dir) === write.fingerprint &&
-        isDeepStrictEqual(readRootState(root, target.dir), write.rootState)
+        fingerprint(fs, target.dir) === write.fingerprint &&
+        isDeepStrictEqual(readRootState(fs, target.dir), write.rootState)
       if (!isAsPlanned) return undefined
-      const begun = write.backup && beginBackup(target, options, write.backup)
+      const backup = write.backup && beginBackup(target, options, write.backup)
       // A backup says whether its repair was finished, so the repair must be durable first.
-      root.changeSideFiles(
-        write.change,
-        begun?.keeping.hasBegun === true ? 'recovery-point' : 'syncs',
-      )
-      backup = begun?.finish()
+      const deferral = backup?.keeping.hasBegun === true ? 'recovery-point' : 'syncs'
+      if (root === undefined) changeSideFiles(fs, write.change)
+      else root.changeSideFiles(write.change, deferral)
+      return backup?.finish() ?? null
     }
-    const raised = point && (root ?? this.#dryPoints)?.raise(point)
-    return { ...withPoints(result, target, raised), backup: backup ?? null }
+    options.beforeChange?.()
+    if (root === undefined) return withLocks(fs, target, options, change)
+    // Every writer of a partition first takes the lock of its log directory.
+    root.lock(options)
+    return change()
   }
 
   nameDrafts(): void {

@@ -3,19 +3,19 @@ import { dataRootOf, type FileSystem, lockDataRoot, PartitionLock } from '../../
 import type { RepairTarget } from './result.ts'
 
 /** Keeps brokers and other writers out while whole files are replaced one by one, which leaves nothing half done for the next opening. */
-export function withLocks(
+export function withLocks<T>(
   fs: FileSystem,
   { dir, node }: RepairTarget,
   options: Parameters<typeof lockDataRoot>[2],
-  work: () => void,
-): void {
+  work: () => T,
+): T {
   const root = dataRootOf(fs, dir)
   const locking = { ...options, lockLeftovers: node?.lockLeftoversIn(dirname(dir)) }
   const rootLock = root === undefined ? undefined : lockDataRoot(fs, root, locking)
   let lock: PartitionLock | undefined
   try {
     lock = PartitionLock.acquire(fs, dir)
-    work()
+    return work()
   } finally {
     try {
       lock?.release()

@@ -1,4 +1,4 @@
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { THREAD_JOBS } from '../../base/platform/thread-budget.ts'
@@ -43,13 +43,23 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan | un
     const nodes = new Map(
       targets.flatMap(({ root, node }) => (root && node ? [[root, node] as const] : [])),
     )
-    const roots = [...nodes].flatMap(([dir, node]) => plannableRoot(dir, node, options) ?? [])
+    const roots = new Map(
+      [...nodes].flatMap(([dir, node]) => {
+        const files = plannableRoot(dir, node, options)
+        return files === undefined ? [] : [[dir, files] as const]
+      }),
+    )
+    const plannable = withoutRepeats(targets).map((each) =>
+      each?.root === undefined || roots.has(each.root) ? each : undefined,
+    )
     const job: WorkerJob = {
       kind: kind.name,
       paths: source.paths,
       metadataRecords: new Map([...nodes].map(([dir, node]) => [dir, metadataRecordsOf(node)])),
-      roots: new Map(roots.map((files) => [files.dir, files])),
-      targets: withoutRepeats(targets),
+      roots,
+      targets: plannable.map(
+        (each) => each && { dir: each.dir, shown: each.shown, root: each.root },
+      ),
       ...plainOptions(options),
     }
     const records = [...job.metadataRecords.values()].reduce(
@@ -60,7 +70,9 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan | un
     super({
       count: targets.length,
       task: sidePlanner(kind, job, { fs, nodes }),
-      workers: hasWorkers ? { kind: 'plan', job, most: worthWorkers(targets) } : undefined,
+      workers: hasWorkers
+        ? { kind: 'plan', job, most: worthWorkers(plannable.filter((each) => each !== undefined)) }
+        : undefined,
       threads,
     })
   }
@@ -98,14 +110,13 @@ function plannableRoot(
 }
 
 /** A partition gets no plan if an earlier one has its line in the checkpoints, as when it is named twice. */
-function withoutRepeats(targets: readonly PartitionPath[]): SideJob['targets'] {
+function withoutRepeats(targets: readonly PartitionPath[]): (PartitionPath | undefined)[] {
   const seen = new Set<string>()
-  return targets.map(({ dir, shown, name, topic, root, partition }) => {
-    if (root === undefined || partition < 0) return undefined
-    const line = `${dirname(dir)}/${checkpointedName(name)}`
+  return targets.map((target) => {
+    const line = join(dirname(target.dir), checkpointedName(target.name))
     if (seen.has(line)) return undefined
     seen.add(line)
-    return { dir, shown, topic }
+    return target
   })
 }
 

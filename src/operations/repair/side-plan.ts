@@ -5,15 +5,18 @@
  */
 import { basename, dirname, join } from 'node:path'
 import type { Done } from '../../base/platform/work-ahead.ts'
-import { settingsFrom } from '../../sources/locate/topic-settings.ts'
+import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   checkpointedName,
   CLEANED_SUFFIX,
+  dataRootOf,
   type FileChange,
   type FileSystem,
   findCheckpointed,
   isShared,
+  OWN_CHECKPOINT_NAME,
   parseFileName,
   PARTITION_LOCK_NAME,
   type RaisedPoint,
@@ -56,7 +59,7 @@ export interface SidePlan {
   readonly write?: SideWrite | undefined
 }
 
-interface SideWrite {
+export interface SideWrite {
   readonly change: SideChange
   readonly backup: BackupPlan | undefined
   /** The plan holds only while the partition has this fingerprint, and its log directory says this of it. */
@@ -66,12 +69,10 @@ interface SideWrite {
 
 /** The partitions that a command repairs, as plain data. */
 export interface SideJob {
-  /** By their directories. The partitions of other log directories get no plan. */
+  /** By their directories. */
   readonly roots: ReadonlyMap<string, RootFiles>
   /** Undefined for a partition that gets no plan. */
-  readonly targets: readonly (
-    (Pick<RepairTarget, 'dir' | 'shown'> & { readonly topic: string }) | undefined
-  )[]
+  readonly targets: readonly (Pick<PartitionPath, 'dir' | 'shown' | 'root'> | undefined)[]
   /** Those of the command that are plain data. */
   readonly options: Readonly<Record<string, unknown>>
   /** The names of its other options. A partition that calls one gets no plan. */
@@ -97,12 +98,13 @@ export function sidePlanner<O extends RepairOptions>(
   } as unknown as O
   const planOf = (target: SideJob['targets'][number]): SidePlan | undefined => {
     if (target === undefined) return undefined
-    const { dir, shown, topic } = target
-    const [root, node] = [roots.get(dirname(dir)), nodes.get(dirname(dir))]
-    if (root === undefined || node === undefined) return undefined
-    const still = new StillFileSystem(new RootAsFound(fs, root, dir), dir)
+    const { dir, shown, root } = target
+    const [files, node] = root === undefined ? [] : [roots.get(root), nodes.get(root)]
+    const still = new StillFileSystem(files ? new RootAsFound(fs, files, dir) : fs, dir)
     try {
-      const config = settingsFrom(node.effectiveConfigsOf(topic, common.config)).applied
+      // `reindex` can turn a directory of partitions into a log directory.
+      if (dataRootOf(still, dir) !== root) return undefined
+      const config = topicSettings(still, node && (() => node))(dir, common.config).applied
       return planPartition(kind, { dir, shown, node }, { ...common, fs: still, config })
     } catch {
       // The command repairs the partition as a whole, and reports what it then meets.
@@ -142,6 +144,8 @@ function planPartition<O extends RepairOptions>(
   })
   const [plan] = plans
   if (plan?.isSideOnly() !== true) return undefined
+  // A recovery point in the partition's own checkpoint would have to follow the other files.
+  if (plan.changes.some(({ path }) => basename(path) === OWN_CHECKPOINT_NAME)) return undefined
   const writes = !dryRun && plan.changes.length > 0
   const result =
     kind.inspect?.(repaired, target, writes ? { ...options, fs: plan.overlay } : options) ??
@@ -183,7 +187,9 @@ function raisedPointOf(
 function sideWriteOf(fs: FileSystem, dir: string, plan: RepairPlan): SideWrite {
   const { work, overlay, backup, planned } = plan
   const changes = plan.changes.filter(({ path }) => dirname(path) === dir)
-  const isRepeatedAfterCrash = work.isRecovery === true && plan.deferral(false) === 'syncs'
+  const rootState = readRootState(fs, dir)
+  const isRepeatedAfterCrash =
+    rootState !== undefined && work.isRecovery === true && plan.deferral(false) === 'syncs'
   const fileOf = (change: FileChange): SideFile => {
     const { path, sizeAfter } = change
     if (sizeAfter === undefined) return { path, bytes: undefined }
@@ -206,7 +212,7 @@ function sideWriteOf(fs: FileSystem, dir: string, plan: RepairPlan): SideWrite {
     // New files take nothing away.
     backup: changes.some(({ sizeBefore }) => sizeBefore !== undefined) ? backup : undefined,
     fingerprint: planned,
-    rootState: readRootState(fs, dir),
+    rootState,
   }
 }
 

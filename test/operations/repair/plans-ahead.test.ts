@@ -205,6 +205,21 @@ describe.each(KINDS)('%s of many partitions', (_, kind) => {
     await expectSameAsWhole(withoutIndexes, kind, { paths: [ROOT, nth(DIRS, 11)] })
   })
 
+  test('plans partitions that are in no log directory, and syncs each', async () => {
+    const diskOf = (): FaultFileSystem => {
+      const fs = closedDozen({ ...ALL_DAMAGES, 1: DAMAGES['no indexes'] })
+      for (const name of fs.list(ROOT)) if (!name.startsWith('events-')) fs.remove(join(ROOT, name))
+      return fs.processDeath()
+    }
+    const { fs } = await expectSameAsWhole(diskOf, kind, { acceptLoss: true })
+    expect(filesOf(durable(fs))).toEqual(filesOf(fs))
+    const load = vi.spyOn(Log, 'load')
+    await repairAll(diskOf(), kind)
+    const opened = load.mock.calls.filter(([dir, options]) => dir === DIRS[1] && !options?.readOnly)
+    load.mockRestore()
+    expect(opened).toHaveLength(1)
+  })
+
   test('makes the backup of a partition that needs one', async () => {
     const { results } = await expectSameAsWhole(
       () => closedDozen({ 4: DAMAGES['a wrong index'] }),
