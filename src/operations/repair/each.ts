@@ -8,7 +8,7 @@ import { LockedRoots } from './locked-roots.ts'
 import { PlansAhead } from './plans-ahead.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { carryingDryRun, type RepairOptions } from './run.ts'
-import type { SidePlan, SideRepairKind } from './side-plan.ts'
+import type { SideRepairKind } from './side-plan.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
 import { dataRootOf, inStoredCase } from '../../storage/index.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
@@ -53,6 +53,14 @@ interface EachChoice<O extends RepairOptions> {
   readonly kind?: SideRepairKind<O>
 }
 
+/** A result that waits until the files of its partition have their names. */
+interface Unreported {
+  readonly index: number
+  readonly target: PartitionPath
+  readonly result: RepairResult
+  readonly notes: readonly string[]
+}
+
 /** At most so many results wait for the syncs after which their files get their names. */
 const GROUP_SIZE = 500
 
@@ -77,19 +85,13 @@ export async function repairEach<O extends RepairOptions>(
   const plans =
     isMany && kind !== undefined ? new PlansAhead(kind, source, targets, options) : undefined
 
-  /** A result is reported only when the files of its partition have their names. */
-  const unreported: {
-    index: number
-    target: PartitionPath
-    plan: SidePlan
-    result: RepairResult
-  }[] = []
+  const unreported: Unreported[] = []
   const reported = new Map<number, RepairResult | PartitionError>()
   const report = async (): Promise<void> => {
-    roots.nameDrafts()
-    for (const { index, target, plan, result } of unreported.splice(0)) {
+    roots.locked?.nameDrafts()
+    for (const { index, target, result, notes } of unreported.splice(0)) {
       if (roots.failureOf(target.dir) !== undefined) continue
-      for (const text of plan.notes) options.onLoss?.(text)
+      for (const text of notes) options.onLoss?.(text)
       try {
         reported.set(index, await around(() => consequences?.addTo(result, target) ?? result))
       } catch (error) {
@@ -107,9 +109,14 @@ export async function repairEach<O extends RepairOptions>(
     let result: RepairResult | undefined
     try {
       result = roots.apply(given, plan)
-      if (result !== undefined) unreported.push({ index, target: given, plan, result })
+      const target = { ...given, fs: roots.locked ?? given.fs }
+      if (result !== undefined) unreported.push({ index, target, result, notes: plan.notes })
     } finally {
-      if (result === undefined || !roots.hasDrafts || unreported.length >= GROUP_SIZE)
+      if (
+        result === undefined ||
+        roots.locked?.hasDrafts !== true ||
+        unreported.length >= GROUP_SIZE
+      )
         await report()
     }
     return result
@@ -119,7 +126,8 @@ export async function repairEach<O extends RepairOptions>(
     await report()
     const config = settingsOf(given.dir, options.config).applied
     return around((acceptLoss) => {
-      const lockedRoot = roots.settled(dataRootOf(options.fs, given.dir))
+      roots.settle(dataRootOf(options.fs, given.dir))
+      const lockedRoot = roots.locked
       const fs = lockedRoot ?? carrying.fs
       const target = lockedRoot === undefined ? given : { ...given, fs }
       try {
@@ -141,7 +149,8 @@ export async function repairEach<O extends RepairOptions>(
       async (target, index) => (await applyPlan(target, index)) ?? repairWhole(target),
       {
         ...observers,
-        between: async (all, done) => (roots.isLocked ? betweenLocked : between)?.(all, done),
+        between: async (all, done) =>
+          (roots.locked?.isLocked === true ? betweenLocked : between)?.(all, done),
       },
     )
   } finally {

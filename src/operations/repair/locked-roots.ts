@@ -35,12 +35,9 @@ export class LockedRoots {
     this.#partitionCount = partitionCount
   }
 
-  get isLocked(): boolean {
-    return this.#locked?.isLocked === true
-  }
-
-  get hasDrafts(): boolean {
-    return this.#locked?.hasDrafts === true
+  /** That of the present partition. It takes the lock at the first change. */
+  get locked(): LockedRoot | undefined {
+    return this.#locked
   }
 
   /** Why the repair of a partition directory may not be on the disk. */
@@ -60,18 +57,17 @@ export class LockedRoots {
   }
 
   /**
-   * The log directory as a partition finds it that was not planned ahead.
+   * Brings a log directory up to date for a partition that has no plan.
    * @param dir undefined if the partition is in no log directory
    */
-  settled(dir: string | undefined): LockedRoot | undefined {
+  settle(dir: string | undefined): void {
     this.#enter(dir)
     this.#dryPoints?.write()
     this.#locked?.settle()
-    return this.#locked
   }
 
   /**
-   * Carries out a plan. Some of its files may wait for {@link nameDrafts}.
+   * Carries out a plan. Some of its files may wait for `LockedRoot.nameDrafts`.
    * @returns undefined, with nothing changed, if the partition has changed since it was planned
    */
   apply(target: PartitionPath, { result, write, point }: SidePlan): RepairResult | undefined {
@@ -104,10 +100,6 @@ export class LockedRoots {
     // Every writer of a partition first takes the lock of its log directory.
     root.lock(options)
     return change()
-  }
-
-  nameDrafts(): void {
-    this.#locked?.nameDrafts()
   }
 
   close(): void {

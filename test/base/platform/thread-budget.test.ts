@@ -139,9 +139,17 @@ test('with enough memory, the cores and the job decide', () => {
   const root = machine({})
   const all = () => Object.fromEntries(JOBS.map((it) => [it, allowedThreads(it, undefined, root)]))
   useHost()
-  expect(all()).toEqual({ codec: 4, parquet: 9, piece: 9, repair: 64, stats: 64, verify: 64 })
+  expect(all()).toEqual({
+    codec: 4,
+    parquet: 9,
+    piece: 9,
+    plan: 9,
+    repair: 64,
+    stats: 64,
+    verify: 64,
+  })
   useHost({ cores: 2 })
-  expect(all()).toEqual({ codec: 2, parquet: 2, piece: 2, repair: 2, stats: 2, verify: 2 })
+  expect(all()).toEqual({ codec: 2, parquet: 2, piece: 2, plan: 2, repair: 2, stats: 2, verify: 2 })
 })
 
 test.each([0, 150, 400, 1000, 5000])(

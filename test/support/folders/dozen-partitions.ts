@@ -33,8 +33,12 @@ export const DAMAGES = {
   'no indexes': (fs, dir) => {
     for (const name of fs.list(dir)) if (name.endsWith('index')) fs.remove(join(dir, name))
   },
-  'a wrong index': (fs, dir) =>
-    replaceFile(fs, beside(nth(logsOf(dir, fs), -1), 'timeindex'), Buffer.alloc(12, 1)),
+  'a wrong index': (fs, dir) => {
+    const log = nth(logsOf(dir, fs), -1)
+    replaceFile(fs, beside(log, 'timeindex'), Buffer.alloc(12, 1))
+    // Unlike the time index, this one gets a backup after a crash too.
+    replaceFile(fs, beside(log, 'txnindex'), Buffer.alloc(34).fill(1, 2))
+  },
 } satisfies Record<string, Damage>
 
 export function pointsOf(fs: FaultFileSystem): Map<string, bigint> {
