@@ -8,6 +8,7 @@ import type { FileSystem } from './file-system.ts'
 import {
   LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
+  logFileName,
   parseFileName,
   parsePartitionFolder,
   UNSHARED_DRAFT_END,
@@ -160,12 +161,20 @@ function ofFile(path: string): Permissions | undefined {
   const suffix = [REPLACING, UNSHARED_DRAFT_END].find((each) => each.test(path))
   const replaced = suffix && fileAt(path.replace(suffix, ''))
   // The directory above is the log directory of a new partition, or the partition of a backup.
-  const like = replaced ?? fileIn(dir, path) ?? fileIn(dirname(dir), path)
+  const like = replaced ?? logOf(path) ?? fileIn(dir, path) ?? fileIn(dirname(dir), path)
   if (like === undefined) return undefined
   const folder = fs.statSync(dir)
   // A file of root in another user's directory was left there by mistake.
   const { uid, gid } = like.uid === 0 && folder.uid !== 0 ? folder : like
   return { uid, gid, mode: (like.mode & 0o777) | 0o600 }
+}
+
+/** The log of the segment that an index or a snapshot belongs to, which is found without listing its partition. */
+function logOf(path: string): fs.Stats | undefined {
+  const dir = dirname(path)
+  const { kind, baseOffset } = parseFileName(basename(path)) ?? {}
+  if (kind === 'log' || baseOffset === undefined) return undefined
+  return parsePartitionFolder(basename(dir)) && fileAt(join(dir, logFileName(baseOffset)))
 }
 
 function ofDirectory(path: string): Permissions | undefined {
