@@ -11,9 +11,7 @@ import type { FileSystem, OpenFile } from './file-system.ts'
 import { isOutOfSpace } from './io-errors.ts'
 import { UNSHARED_DRAFT_END, unsharedDraftPath } from './names.ts'
 import type { FileChange } from './overlay-file-system.ts'
-import { isZeroBytes } from './zeros.ts'
-
-const COPY_BYTES = 256 * 1024
+import { copyWithHoles } from './zeros.ts'
 
 /** A file with another hard link could not be copied, and is as it was. */
 export class SharedFileError extends StorageIoError {
@@ -86,7 +84,7 @@ function writeDraft(
   try {
     const copy = fs.open(draft, 'create-new')
     try {
-      copySparsely(file, copy)
+      copyWithHoles({ file, range: [0, file.size()], isIndex: false }, copy, 0)
       // Retention goes by the time of the last change if records have none.
       if (stat !== undefined) restoreModified(fs, draft, stat.mtimeMs)
       if (options.sync) copy.sync()
@@ -108,15 +106,4 @@ function writeDraft(
       },
     )
   }
-}
-
-/** Zeros are left out, so that a preallocated file takes no more space than before. */
-function copySparsely(from: OpenFile, to: OpenFile): void {
-  const size = from.size()
-  const buffer = Buffer.allocUnsafe(Math.min(size, COPY_BYTES))
-  for (let position = 0; position < size; position += buffer.length) {
-    const bytes = buffer.subarray(0, from.read(buffer, 0, buffer.length, position))
-    if (!isZeroBytes(bytes)) to.write(bytes, position)
-  }
-  to.truncate(size)
 }
