@@ -119,13 +119,14 @@ export async function prepareErasures(
     ({ dir }) => segmentBases(SwapView.over(given.fs, dir), dir).length > 0,
   )
   const sources = search.sourcesOf(logs.map((target) => folderSource(target)))
+  const sourcesByTarget = new Map(logs.map((target, i) => [target, sources[i]]))
   const partitions = []
   const selected = new Map<RecordSource, OffsetSet>()
   for (const target of targets) {
     await yieldToEventLoop()
     const options = { ...given, config: settingsOf(target.dir, given.config).applied }
     refuseErasure(target, options)
-    const searched = sources[logs.indexOf(target)]
+    const searched = sourcesByTarget.get(target)
     const prepared = await prepare(target, searched, selection, options, onNote)
     if (searched !== undefined) selected.set(searched, prepared.offsets)
     partitions.push({ target, options, searched, prepared })

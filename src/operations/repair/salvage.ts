@@ -143,6 +143,7 @@ function salvageInto(
           highWatermark: 'logEndOffset',
           maxDecompressedBytes: undefined,
         })
+  log?.leaderEpochs.assignAllLater()
   const salvage = new Salvage(target, { ...options, fs: source }, log)
   try {
     for (const baseOffset of bases) salvage.segment(baseOffset)

@@ -1,5 +1,6 @@
 import { basename, join } from 'node:path'
 import { parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
+import { weaklyMemoized } from '../../base/collections/memoized.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { type CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
@@ -28,12 +29,14 @@ import {
   knownTopicId,
   noTopicIdHint,
   rewriteTopicId,
+  type Siblings,
   siblingsOn,
   topicIdProblem,
   topicIdsBeside,
   type TopicIdSource,
 } from '../../sources/locate/topic-ids.ts'
 import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { missingTopicIdHint } from '../../sources/start-checks/remedy.ts'
 import { knownEpochs } from '../../sources/scan/header-check.ts'
@@ -114,7 +117,7 @@ export function rebuildPartitionMetadata(
   const path = join(target.dir, PARTITION_METADATA_NAME)
   const problem = topicIdProblem(overlay, target.dir)
   if (problem === undefined) return undefined
-  const topicId = knownTopicId(overlay, target.dir, topicIdOf) ?? given
+  const topicId = knownTopicId(overlay, target.dir, topicIdOf, siblingsOf(target)) ?? given
   const damage = rewriteTopicId(overlay, target.dir, topicId)
   if (topicId === undefined) return damage
   rebuilt.set(path, {
@@ -123,6 +126,13 @@ export function rebuildPartitionMetadata(
   })
   return undefined
 }
+
+/** A repair gives no topic another id, so all partitions of a command share one listing. */
+function siblingsOf({ node }: RepairTarget): Siblings | undefined {
+  return node && siblingsInNode(node)
+}
+
+const siblingsInNode = weaklyMemoized(({ fs }: NodeLayout) => siblingsOn(fs))
 
 /** What is said of a `partition.metadata` that is missing; brokers with ZooKeeper did without it. */
 export function missingTopicId(
@@ -136,7 +146,13 @@ export function missingTopicId(
     return undefined
   const root = dataRootOf(fs, dir)
   if (root === undefined || metadataModeOf(fs, root) !== 'kraft') return undefined
-  const { hint } = missingTopicIdHint(fs, shown, topicIdOf, undefined, node?.metadata.found?.state)
+  const { hint } = missingTopicIdHint(
+    fs,
+    shown,
+    topicIdOf,
+    siblingsOf(target),
+    node?.metadata.found?.state,
+  )
   return {
     file: join(shown, PARTITION_METADATA_NAME),
     message: `the file stays missing, so a broker would rename the directory as a stray partition: ${hint}`,

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { countWhile } from '../../base/collections/count-while.ts'
 import {
   type BackupManifest,
   type FileSystem,
@@ -69,8 +70,9 @@ function overlappingSegment(
   logs: readonly string[],
 ): string | undefined {
   for (const [file, size] of Object.entries(sizesAfter)) {
-    if (size === null || logs.includes(file)) continue
-    const earlier = logs.findLast((name) => name < file)
+    const at = countWhile(logs.length, (n) => (logs[n] ?? '') < file)
+    if (size === null || logs[at] === file) continue
+    const earlier = logs[at - 1]
     if (earlier === undefined || earlier in sizesAfter) continue
     const end = endOfBatches(fs, join(dir, earlier)) ?? 0n
     if (end > (offsetOfFileName(file) ?? 0n)) return earlier

@@ -1,3 +1,4 @@
+import { countWhile } from '../../base/collections/count-while.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type CheckpointLine,
@@ -40,6 +41,7 @@ export class LeaderEpochs {
   /** The entries are known to be in the file, in just this form. */
   #isWritten = false
   #isFileBehind = false
+  #assignsLater = false
   readonly #write: (entries: readonly EpochEntry[]) => void
 
   /**
@@ -51,13 +53,7 @@ export class LeaderEpochs {
     write: (entries: readonly EpochEntry[]) => void = () => undefined,
   ) {
     this.#write = write
-    for (const { epoch, startOffset } of entries) {
-      const { latest } = this
-      const rises = latest !== undefined && epoch > latest.epoch && startOffset > latest.startOffset
-      // An assignment copies all, and there may be tens of thousands.
-      if (rises) this.#entries.push({ epoch, startOffset })
-      else this.#assign(epoch, startOffset)
-    }
+    for (const { epoch, startOffset } of entries) this.#assignInPlace(epoch, startOffset)
   }
 
   /** Epochs kept in a file, which is created empty when absent. */
@@ -113,7 +109,27 @@ export class LeaderEpochs {
    * @throws InvalidArgumentError when either is negative
    */
   assign(epoch: number, startOffset: bigint): void {
-    if (this.#assign(epoch, startOffset)) this.#save()
+    if (this.#assignsLater) this.assignLater(epoch, startOffset)
+    else if (this.#assign(epoch, startOffset)) this.#save()
+  }
+
+  /**
+   * As {@link assign}, for a caller that may meet tens of thousands of epochs, and calls
+   * {@link catchUp} afterwards. Nothing may be written aside meanwhile.
+   * @internal
+   */
+  assignLater(epoch: number, startOffset: bigint): void {
+    if (!this.#assignInPlace(epoch, startOffset)) return
+    this.#isWritten = false
+    this.#isFileBehind = true
+  }
+
+  /**
+   * For a new log that is of no use unless it is closed, which writes the file.
+   * @internal
+   */
+  assignAllLater(): void {
+    this.#assignsLater = true
   }
 
   #save(): void {
@@ -155,6 +171,14 @@ export class LeaderEpochs {
     this.#isFileBehind = false
   }
 
+  /** {@link #assign} without a copy of all entries. */
+  #assignInPlace(epoch: number, startOffset: bigint): boolean {
+    const { latest } = this
+    const rises = latest !== undefined && epoch > latest.epoch && startOffset > latest.startOffset
+    if (rises) this.#entries.push({ epoch, startOffset })
+    return rises || this.#assign(epoch, startOffset)
+  }
+
   #assign(epoch: number, startOffset: bigint): boolean {
     if (epoch < 0 || startOffset < 0n) {
       throw new InvalidArgumentError(
@@ -185,7 +209,7 @@ export class LeaderEpochs {
   endOffsetFor(epoch: number, logEndOffset: bigint): EpochEndOffset {
     if (epoch === UNDEFINED.epoch) return UNDEFINED
     if (epoch === this.latestEpoch) return { epoch, endOffset: logEndOffset }
-    const higher = this.#entries.findIndex((entry) => entry.epoch > epoch)
+    const higher = countWhile(this.#entries.length, (n) => (this.#entries[n]?.epoch ?? 0) <= epoch)
     const next = this.#entries[higher]
     if (next === undefined) return UNDEFINED
     const found = this.#entries[higher - 1]
@@ -194,7 +218,9 @@ export class LeaderEpochs {
 
   /** The epoch that an offset belongs to; undefined below the first. */
   epochForOffset(offset: bigint): number | undefined {
-    return this.#entries.findLast((entry) => entry.startOffset <= offset)?.epoch
+    const entries = this.#entries
+    const count = countWhile(entries.length, (n) => (entries[n]?.startOffset ?? 0n) <= offset)
+    return entries[count - 1]?.epoch
   }
 
   /** Forgets what starts at or above `endOffset`; a negative one changes nothing. */

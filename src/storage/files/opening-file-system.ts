@@ -13,8 +13,8 @@ import { ForwardingFileSystem } from './forwarding.ts'
 /**
  * Another file system during the opening of a log. It remembers every file that it opens, so that an opening that fails
  * leaves none of them open, wherever it failed. And it asks for the directory and each file once, until something is changed: the
- * steps of an opening ask for the same again and again, and nobody else changes the directory meanwhile. A file that is made or removed,
- * as each recovery does with a snapshot, does not make it list the directory again.
+ * steps of an opening ask for the same again and again, and nobody else changes the directory meanwhile. A file that is made, renamed or removed,
+ * as recovery does for each segment, does not make it list the directory again.
  */
 export class OpeningFileSystem extends ForwardingFileSystem {
   readonly #dir: string
@@ -135,9 +135,18 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   }
 
   override rename(from: string, to: string): void {
+    const [old, name] = [this.#nameOf(from), this.#nameOf(to)]
+    const listed = this.#listed
     this.#forget()
     if (this.#writable.has(from)) this.#writable.add(to)
     super.rename(from, to)
+    // Renaming a file to another link of itself keeps both names.
+    if (old === undefined || name === undefined || super.exists(from)) return
+    const kind = listed?.get(old)
+    if (listed === undefined || kind === undefined) return
+    listed.delete(old)
+    this.#listed = listed.set(name, kind)
+    this.#isSorted = false
   }
 
   override remove(path: string): void {

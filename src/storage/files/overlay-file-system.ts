@@ -59,8 +59,11 @@ export class OverlayFileSystem implements FileSystem {
   readonly #names = new Map<string, Node | undefined>()
   /** The same names by their directory. */
   readonly #folders = new Map<string, Set<string>>()
-  /** Directories that were listed: recovery lists a directory again for each of its segments. */
-  readonly #listings = new Map<string, string[]>()
+  /** The names in the directories that were listed. They are sorted only when somebody asks. */
+  readonly #listings = new Map<
+    string,
+    { readonly names: Set<string>; sorted?: string[] | undefined }
+  >()
   /** Nodes of files below, by the name they have there. */
   readonly #originals = new Map<string, Node>()
 
@@ -78,7 +81,11 @@ export class OverlayFileSystem implements FileSystem {
     const names = this.#folders.get(folder) ?? new Set()
     this.#folders.set(folder, names.add(basename(path)))
     const listing = this.#listings.get(folder)
-    if (listing !== undefined) updateSorted(listing, basename(path), node !== undefined)
+    if (listing !== undefined && listing.names.has(basename(path)) !== (node !== undefined)) {
+      if (node === undefined) listing.names.delete(basename(path))
+      else listing.names.add(basename(path))
+      listing.sorted = undefined
+    }
     // What was listed of an earlier directory of this name is gone with it.
     this.#listings.delete(path)
   }
@@ -235,15 +242,14 @@ export class OverlayFileSystem implements FileSystem {
     const isNew = this.#names.get(absolute)?.isDirectory === true
     if (!isNew && this.#names.has(absolute)) throw refusal('list', dir, 'ENOENT')
     const listed = this.#listings.get(absolute)
-    if (listed !== undefined) return listed.slice()
+    if (listed !== undefined) return (listed.sorted ??= [...listed.names].sort()).slice()
     const names = new Set(isNew ? [] : this.#below.list(absolute))
     for (const name of this.#folders.get(absolute) ?? []) {
       if (this.#names.get(join(absolute, name)) === undefined) names.delete(name)
       else names.add(name)
     }
-    const listing = [...names].sort()
-    this.#listings.set(absolute, listing)
-    return listing.slice()
+    this.#listings.set(absolute, { names })
+    return this.list(dir)
   }
 
   makeDirectory(dir: string): void {
@@ -311,20 +317,6 @@ export class OverlayFileSystem implements FileSystem {
   syncDirectory(dir: string): void {
     if (!this.exists(dir)) throw refusal('sync directory', dir, 'ENOENT')
   }
-}
-
-/** Adds a name to a sorted list, or removes it. */
-function updateSorted(names: string[], name: string, isThere: boolean): void {
-  let from = 0
-  let to = names.length
-  while (from < to) {
-    const middle = (from + to) >>> 1
-    if ((names[middle] ?? '') < name) from = middle + 1
-    else to = middle
-  }
-  const isListed = names[from] === name
-  if (isThere && !isListed) names.splice(from, 0, name)
-  else if (!isThere && isListed) names.splice(from, 1)
 }
 
 function newNode(

@@ -92,6 +92,8 @@ export class LogLoader {
   /** Of the segment that was recovered last, until something else removes a snapshot. */
   #replayed: ProducerState | undefined
   #endsBelowStart = false
+  /** Of rebuilt offset indexes, which wait until the file has the leader epochs of their segments. */
+  readonly #renames: (() => void)[] = []
 
   constructor(params: LoadParams) {
     this.#params = params
@@ -181,9 +183,10 @@ export class LogLoader {
       }
     }
     const finished = finishedSwaps(names)
+    const isFinished = new Set(finished)
     for (const suffix of [SWAP_SUFFIX, CLEANED_SUFFIX]) {
       for (const name of names) {
-        if (!name.endsWith(suffix) || finished.includes(name)) continue
+        if (!name.endsWith(suffix) || isFinished.has(name)) continue
         this.#remove(name, 'its compaction did not finish')
       }
     }
@@ -225,7 +228,7 @@ export class LogLoader {
   *#retryOnOffsetOverflow<T>(work: () => Steps<T>): Steps<T> {
     for (;;) {
       try {
-        return yield* work()
+        return yield* this.#thenWriteEpochs(work())
       } catch (error) {
         if (!(error instanceof OffsetOverflowError) || error.file === undefined) throw error
         const { segments, context, producerState } = this.#params
@@ -244,6 +247,27 @@ export class LogLoader {
         )
       }
     }
+  }
+
+  /**
+   * Kafka writes all leader epochs again for each one that recovery finds. Here they are written
+   * once. After a crash before that, the same segments are recovered again: the recovery point has
+   * not risen, and the offset indexes are still missing.
+   */
+  *#thenWriteEpochs<T>(work: Steps<T>): Steps<T> {
+    const finish = (): void => {
+      this.#params.leaderEpochs.catchUp()
+      for (const rename of this.#renames.splice(0)) rename()
+    }
+    let result: T
+    try {
+      result = yield* work
+    } catch (error) {
+      if (!(error instanceof StorageIoError)) finish()
+      throw error
+    }
+    finish()
+    return result
   }
 
   *#loadSegmentFiles(): Steps<void> {
@@ -271,7 +295,10 @@ export class LogLoader {
             error.file ?? segment.logPath,
             `${error.message}: its segment was checked and its indexes were rebuilt`,
           )
-          yield* segment.rebuildAtomically(this.#recoverSegment(segment))
+          yield* segment.rebuildAtomically(this.#recoverSegment(segment), (rename) => {
+            if (this.#params.leaderEpochs.isFileBehind) this.#renames.push(rename)
+            else rename()
+          })
         }
         segments.add(segment)
         this.#loading = undefined

@@ -18,10 +18,8 @@ import type { LogSegments } from './segments.ts'
 
 /** Renames the files of segments to `.deleted`, takes them out of the log, and removes them, in the order given. */
 export function deleteSegments(segments: LogSegments, doomed: readonly LogSegment[]): void {
-  for (const segment of doomed) {
-    segments.remove(segment.baseOffset)
-    segment.closeHandles() // all at once: nothing closes them if a rename fails
-  }
+  segments.removeAll(doomed)
+  for (const segment of doomed) segment.closeHandles() // all at once: nothing closes them if a rename fails
   for (const segment of doomed) segment.changeSuffix(DELETED_SUFFIX)
   for (const segment of doomed) segment.deleteFiles()
 }
@@ -47,7 +45,7 @@ export function replaceSegments(
   const news = [...created].sort(byBase)
   const olds = replaced.filter(({ baseOffset }) => segments.get(baseOffset)).sort(byBase)
   // Nothing else closes what is not in the log.
-  for (const segment of replaced) if (!olds.includes(segment)) segment.closeHandles()
+  for (const segment of replaced) if (!segments.get(segment.baseOffset)) segment.closeHandles()
   try {
     const gone = putInPlace(segments, news, olds)
     if (syncsFolder) context.fs.syncDirectory(context.dir)
@@ -70,12 +68,9 @@ function putInPlace(
     segments.add(segment)
   }
   const newBases = new Set(news.map(({ baseOffset }) => baseOffset))
-  const gone: LogSegment[] = []
+  const gone = olds.filter(({ baseOffset }) => !newBases.has(baseOffset))
+  segments.removeAll(gone)
   for (const segment of olds) {
-    if (!newBases.has(segment.baseOffset)) {
-      segments.remove(segment.baseOffset)
-      gone.push(segment)
-    }
     segment.changeSuffix(DELETED_SUFFIX)
     segment.deleteFiles()
   }

@@ -93,8 +93,9 @@ export class SegmentIndexes {
   /**
    * For a rebuild that no recovery point would make the next opening repeat. The offset index has another name until all three are
    * durable, so that opening finds it missing. Kafka trusts the empty files, and retention takes the segment for one of 1970.
+   * @param commit gives the index its name, at once or later
    */
-  *rebuildAtomically(rebuild: Steps<unknown>): Steps<void> {
+  *rebuildAtomically(rebuild: Steps<unknown>, commit: (rename: () => void) => void): Steps<void> {
     const { fs, dir } = this.#context
     const path = this.#path(offsetIndexFileName)
     const draft = path + CLEANED_SUFFIX
@@ -105,8 +106,10 @@ export class SegmentIndexes {
     this.#offset = OffsetIndex.open(fs, draft, this.#options())
     const finish = (): void => {
       this.flush()
-      fs.rename(draft, path)
-      this.offset.updatePath(path)
+      commit(() => {
+        fs.rename(draft, path)
+        this.offset.updatePath(path)
+      })
     }
     try {
       yield* rebuild

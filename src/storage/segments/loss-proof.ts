@@ -1,3 +1,4 @@
+import { firstAbove } from '../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -46,7 +47,7 @@ export function provingFilesIn(names: readonly string[], logStartOffset = 0n): P
   // Retention and compaction rename a log before its indexes.
   const known = new Set([...bases, ...offsetsOf(LOG_SUFFIX + DELETED_SUFFIX)])
   const isDeleted = (base: bigint): boolean =>
-    (bases.find((each) => each > base) ?? MAX_INT64) <= logStartOffset
+    (firstAbove(bases, base) ?? MAX_INT64) <= logStartOffset
   return {
     lostSegments: offsetsOf(OFFSET_INDEX_SUFFIX).filter(
       (base) => !known.has(base) && !isDeleted(base),

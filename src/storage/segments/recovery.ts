@@ -42,6 +42,7 @@ export interface RecoveryParams {
   /** The position of the first batch to check. The indexes have the entries of those before it. */
   readonly start: number
   readonly producerState: ProducerState
+  /** The caller writes their file. */
   readonly leaderEpochs: LeaderEpochs
   /** Called with the number of bytes about to be cut, and what is wrong with the first of them. */
   readonly beforeCut: (bytes: number, reason: string) => void
@@ -103,7 +104,7 @@ export function* recoverSegment(
         highestEpoch = Math.max(highestEpoch, epoch)
         const { latestEpoch } = leaderEpochs
         if (epoch >= 0 && (latestEpoch === undefined || epoch > latestEpoch)) {
-          leaderEpochs.assign(epoch, batch.baseOffset)
+          leaderEpochs.assignLater(epoch, batch.baseOffset)
         }
         if (batch.hasProducerId) {
           hasProducers = true

@@ -55,6 +55,13 @@ export class LogSegments {
       this.#segments = this.#segments.toSpliced(at, 1)
   }
 
+  /** As {@link remove} for each, but in one pass. */
+  removeAll(doomed: readonly LogSegment[]): void {
+    if (doomed.length === 0) return
+    const bases = new Set(doomed.map(({ baseOffset }) => baseOffset))
+    this.#segments = this.#segments.filter(({ baseOffset }) => !bases.has(baseOffset))
+  }
+
   clear(): void {
     this.#segments = []
   }
@@ -83,9 +90,7 @@ export class LogSegments {
   range(from: bigint, to?: bigint): readonly LogSegment[] {
     if (to !== undefined && from >= to) return []
     const start = Math.max(this.#floorIndex(from), 0)
-    return this.#segments
-      .slice(start)
-      .filter((segment) => to === undefined || segment.baseOffset < to)
+    return this.#segments.slice(start, to === undefined ? undefined : this.#floorIndex(to - 1n) + 1)
   }
 
   /** Index of the greatest base at or below `offset`, -1 if there is none. */

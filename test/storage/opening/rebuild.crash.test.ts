@@ -57,3 +57,41 @@ it.each([
     again.abandon()
   }
 })
+
+it.each([0n, 3n])(
+  'leader epochs are rebuilt after a crash at any operation, with the recovery point %s',
+  (recoveryPoint) => {
+    const config = { 'segment.index.bytes': '120' }
+    const options = {
+      config,
+      now: () => NOW,
+      rootIsLocked: true,
+      cleanShutdown: false,
+      recoveryPoint,
+    }
+    const fs = new FaultFileSystem()
+    const log = Log.open(DIR, { ...options, fs })
+    for (const leaderEpoch of [1, 2, 3]) {
+      const builder = new BatchBuilder({})
+      builder.append(NOW, { key: null, value: null })
+      log.appendAsLeader(builder.build() ?? expect.fail('no batch'), { leaderEpoch })
+      log.roll()
+    }
+    const epochs = [...log.leaderEpochs.entries]
+    log.close()
+    for (const name of fs.list(DIR)) if (/index$|epoch/.test(name)) fs.remove(`${DIR}/${name}`)
+    fs.syncDirectory(DIR)
+    const crashes: FaultFileSystem[] = []
+    fs.onOperation = (_operation, seed) => {
+      crashes.push(fs.processDeath(), fs.powerLoss({ data: 'none', names: 'all', seed }))
+    }
+    Log.open(DIR, { ...options, fs }).close()
+    expect(epochs).toHaveLength(3)
+    expect(crashes.length).toBeGreaterThan(10)
+    for (const crashed of crashes) {
+      const again = Log.open(DIR, { ...options, fs: crashed })
+      expect(again.leaderEpochs.entries).toEqual(epochs)
+      again.abandon()
+    }
+  },
+)
