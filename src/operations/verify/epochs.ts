@@ -1,3 +1,4 @@
+import { countWhile } from '../../base/collections/count-while.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import {
@@ -131,8 +132,8 @@ export class EpochCheck {
       return
     }
     this.#lastWrong = epoch
-    const listed = entries.find((entry) => entry.epoch === epoch)
-    if (listed === undefined) {
+    const listed = entries[countWhile(entries.length, (n) => (entries[n]?.epoch ?? 0) < epoch)]
+    if (listed?.epoch !== epoch) {
       const isDropped = (entries[this.#current + 1]?.epoch ?? epoch) < epoch
       const says = current === undefined ? 'no epoch' : `epoch ${current.epoch}`
       this.#reporter.report(

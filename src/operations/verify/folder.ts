@@ -23,7 +23,11 @@ import {
   txnIndexFileName,
 } from '../../storage/index.ts'
 import { type FindingReporter, NEXT_START } from '../../sources/finding.ts'
-import { findGzipped, gunzipHint } from '../../sources/locate/losses/gzipped-segments.ts'
+import {
+  findGzipped,
+  gunzipHint,
+  hasGzipped,
+} from '../../sources/locate/losses/gzipped-segments.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
@@ -141,12 +145,15 @@ export function listPartition(
   // A broker removes the files of a deleted partition in any order.
   const isDeleted = parsePartitionFolder(basename(resolve(dir)))?.suffix === '-delete'
   let missing: MissingOffsets | undefined
+  let isAnyGzipped: boolean | undefined
   for (const { name, kind, base } of orphans) {
     if (logs.has(base)) continue
     missing ??= new MissingOffsets({ fs: fileSystem, dir })
     const isOfLost = !isDeleted && missing.isLostSegment(base)
     const isLost = isOfLost && kind === 'offset-index'
-    const gzipped = findGzipped({ fs: fileSystem, dir }, { from: base, to: base + 1n })
+    const gzipped = (isAnyGzipped ??= hasGzipped(missing.former.names))
+      ? findGzipped({ fs: fileSystem, dir }, { from: base, to: base + 1n })
+      : undefined
     const message = isLost
       ? `its log ${logFileName(base)} is missing`
       : `an index without its log ${logFileName(base)}`

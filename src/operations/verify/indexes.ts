@@ -1,13 +1,13 @@
 import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
+import { memoized, weaklyMemoized } from '../../base/collections/memoized.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
-import { dirname, join } from 'node:path'
+import { PartitionListing } from '../../sources/scan/partition-listing.ts'
+import { join } from 'node:path'
 import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
 import {
   ABORTED_TXN_BYTES,
   type FileSystem,
-  LOG_SUFFIX,
   OFFSET_INDEX_ENTRY_BYTES,
-  offsetOfFileName,
   snapshotFileName,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
@@ -82,6 +82,7 @@ export function checkIndexes(
 function walk(fs: FileSystem, segment: SegmentFiles, reporter: FindingReporter): void {
   const { baseOffset } = segment
   const replay = replayFrom(fs, segment)
+  const headers = headerCheckOf(fs, segment)
   const task = {
     files: {
       ...segment,
@@ -89,15 +90,12 @@ function walk(fs: FileSystem, segment: SegmentFiles, reporter: FindingReporter):
       hasTimeIndex: fs.exists(segment.timeIndex),
       hasTxnIndex: fs.exists(segment.txnIndex),
     },
-    nextBaseOffset: nextBaseOffset(fs, segment),
+    nextBaseOffset: headers.baseAfter(baseOffset),
     expectedOffset: baseOffset,
     wasClosed: false,
     mayLackTimeIndex: false,
     deep: false,
-    headers:
-      segment.suffix === ''
-        ? HeaderCheck.ofPartition(fs, segment.folder)
-        : HeaderCheck.ofLog(fs, segment.log, baseOffset),
+    headers,
     ahead: undefined,
   }
   const follower = { batch: replay.apply.bind(replay), damaged: () => undefined }
@@ -105,7 +103,7 @@ function walk(fs: FileSystem, segment: SegmentFiles, reporter: FindingReporter):
     const steps = verifySegment(fs, task, follower, reporter)
     while (steps.next().done !== true);
   } finally {
-    task.headers.close()
+    headers.close()
   }
 }
 
@@ -124,16 +122,19 @@ function replayFrom(fs: FileSystem, { folder, baseOffset, suffix }: SegmentFiles
   return replay
 }
 
-/** Undefined for the last segment, and for one that is not part of the log. */
-function nextBaseOffset(fs: FileSystem, segment: SegmentFiles): bigint | undefined {
-  if (segment.suffix !== '') return undefined
-  let next: bigint | undefined
-  for (const name of fs.list(dirname(segment.log))) {
-    const base = name.endsWith(LOG_SUFFIX) ? offsetOfFileName(name) : undefined
-    if (base === undefined || base <= segment.baseOffset) continue
-    if (next === undefined || base < next) next = base
-  }
-  return next
+/** All segments of one listing share what the check reads of their directory. */
+const checkOfListing = weaklyMemoized((fs: PartitionListing) =>
+  memoized((folder: string) => HeaderCheck.ofPartition(fs, folder)),
+)
+
+function headerCheckOf(
+  fs: FileSystem,
+  { folder, log, baseOffset, suffix }: SegmentFiles,
+): HeaderCheck {
+  if (suffix !== '') return HeaderCheck.ofLog(fs, log, baseOffset)
+  return fs instanceof PartitionListing
+    ? checkOfListing(fs)(folder).anew()
+    : HeaderCheck.ofPartition(fs, folder)
 }
 
 /** Findings as problems and notes. */

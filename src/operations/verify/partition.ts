@@ -1,4 +1,5 @@
 import { basename, join, resolve } from 'node:path'
+import { positionAmong } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
 import {
@@ -377,7 +378,7 @@ class PartitionVerification {
     }
     const last = bases.at(-1)
     for (const base of bases) {
-      if (base <= start || snapshots.includes(base)) continue
+      if (base <= start || positionAmong(snapshots, base) >= 0) continue
       this.#reporter.report(
         base === last ? 'S5-snapshot-missing' : 'S5-older-snapshot-missing',
         { file: snapshotPath(dir, base), offset: base },

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { countWhile, firstAbove, positionAmong } from '../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
@@ -71,7 +72,6 @@ export class HeaderCheck {
   readonly #fs: FileSystem
   readonly #around: Surroundings
   readonly #later: LaterBatches
-  readonly #epochAt: ReadonlyMap<bigint, number>
   /** Number of the segment that was asked for last. */
   #log = 0
   /** Of the batch before. */
@@ -83,7 +83,6 @@ export class HeaderCheck {
     this.#fs = fs
     this.#around = around
     this.#later = new LaterBatches(fs, around.logs)
-    this.#epochAt = new Map(around.epochs.map(({ epoch, startOffset }) => [startOffset, epoch]))
   }
 
   static ofPartition(fs: FileSystem, dir: string): HeaderCheck {
@@ -96,9 +95,19 @@ export class HeaderCheck {
     })
   }
 
+  /** A check for another walk over the same files, which are not listed again. */
+  anew(): HeaderCheck {
+    return new HeaderCheck(this.#fs, this.#around)
+  }
+
   /** For a log without its directory. */
   static ofLog(fs: FileSystem, path: string, segment: bigint): HeaderCheck {
     return new HeaderCheck(fs, { bases: [segment], logs: [path], snapshots: [], epochs: [] })
+  }
+
+  /** The base offset of the next segment; undefined for the last one. */
+  baseAfter(segment: bigint): bigint | undefined {
+    return firstAbove(this.#around.bases, segment)
   }
 
   /** Undefined if nothing speaks against the offsets of a batch. A gap alone does not, because compaction and `erase` leave gaps. */
@@ -185,7 +194,7 @@ export class HeaderCheck {
     const end = first + lastOffset - baseOffset + 1n
     if (end !== snapshots.at(-1) || end < (bases.at(-1) ?? 0n)) return false
     // A broker that truncates inside a batch or a gap leaves a snapshot there too, and continues in a new epoch.
-    return epoch === undefined || this.#epochAt.get(baseOffset) !== epoch
+    return epoch === undefined || epochBegunAt(this.#around.epochs, baseOffset) !== epoch
   }
 
   /**
@@ -202,7 +211,7 @@ export class HeaderCheck {
     if ((flipped & (flipped - 1n)) !== 0n) return undefined
     const after = first + lastOffset - baseOffset + 1n
     const [next] = this.#later.after(log, end)
-    const isEnd = next === undefined && this.#around.snapshots.includes(after)
+    const isEnd = next === undefined && positionAmong(this.#around.snapshots, after) >= 0
     return next?.baseOffset === after || isEnd ? first : undefined
   }
 
@@ -223,16 +232,18 @@ export class HeaderCheck {
       const log = this.#logOf(segment)
       return log < 0 ? [] : this.#later.after(log, end)
     }
-    const right = rightEpoch(claim, this.#epoch, later, this.#epochAt)
+    const right = rightEpoch(claim, this.#epoch, later, epochs)
     this.#epoch = right ?? epoch
-    this.#begun = epochs.findIndex(({ startOffset }) => startOffset > claim.lastOffset)
-    if (this.#begun < 0) this.#begun = epochs.length
+    this.#begun = countWhile(
+      epochs.length,
+      (n) => (epochs[n]?.startOffset ?? 0n) <= claim.lastOffset,
+    )
     return right
   }
 
   #logOf(segment: bigint): number {
     const { bases } = this.#around
-    if (bases[this.#log] !== segment) this.#log = bases.indexOf(segment)
+    if (bases[this.#log] !== segment) this.#log = positionAmong(bases, segment)
     return this.#log
   }
 
@@ -318,38 +329,44 @@ function offsetsContradict(
  * decrease along a log.
  *
  * @param before the epoch of the batch before; undefined for the first
- * @param known what `leader-epoch-checkpoint` lists: the epochs by their first offset. A broker adds an epoch there before it
+ * @param known what `leader-epoch-checkpoint` lists. A broker adds an epoch there before it
  *   writes a batch with it.
  */
 function rightEpoch(
   { baseOffset, epoch }: BatchClaim,
   before: number | undefined,
   later: () => readonly BatchClaim[],
-  known: ReadonlyMap<bigint, number>,
+  known: readonly EpochEntry[],
 ): number | undefined {
-  const listed = known.get(baseOffset)
+  const listed = epochBegunAt(known, baseOffset)
   if (epoch === undefined || epoch === NO_PARTITION_LEADER_EPOCH) return undefined
   if (epoch === (listed ?? before)) return undefined
   const batches = later()
   const next = batches.flatMap((batch) => batch.epoch ?? [])
   if (listed !== undefined && next[0] === listed) return listed
   if (epoch === before) return undefined
-  const epochs = [...known.values()]
   const [firstListed] = known
   // A broker forgets the epochs below the log start offset, whose batches may still be in their segment.
   const isForgotten =
-    firstListed === undefined || (baseOffset < firstListed[0] && epoch < firstListed[1])
+    firstListed === undefined || (baseOffset < firstListed.startOffset && epoch < firstListed.epoch)
   const isTooHigh =
     next.length > 0
       ? mostRising(next, before ?? 0) > mostRising(next, epoch)
-      : !isForgotten && !epochs.includes(epoch)
+      : !isForgotten && !known.some((entry) => entry.epoch === epoch)
   const first = batches.find((batch) => batch.epoch === epoch)
   // DeleteRecords moves the first entry to the new log start, and leaves the batches before it in their segment.
   const beginsLater =
-    first !== undefined && known.get(first.baseOffset) === epoch && epoch !== epochs[0]
+    first !== undefined &&
+    epochBegunAt(known, first.baseOffset) === epoch &&
+    epoch !== firstListed?.epoch
   if (epoch >= (before ?? 0) && !isTooHigh && !beginsLater) return undefined
-  const right = before ?? next.find((each) => each >= 0) ?? epochs.at(-1)
+  const right = before ?? next.find((each) => each >= 0) ?? known.at(-1)?.epoch
   return right === epoch ? undefined : right
+}
+
+function epochBegunAt(epochs: readonly EpochEntry[], offset: bigint): number | undefined {
+  const entry = epochs[countWhile(epochs.length, (n) => (epochs[n]?.startOffset ?? 0n) < offset)]
+  return entry?.startOffset === offset ? entry.epoch : undefined
 }
 
 /** How many of the epochs, at most, are at least `from` and do not decrease. */

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { countUpTo } from '../../base/collections/count-while.ts'
 import { CorruptBatchError, NotAPartitionError, StorageIoError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
@@ -106,6 +107,8 @@ export interface PartitionWalkOptions {
     ((claim: BatchClaim, place: BatchPlace, expected: bigint) => boolean) | undefined
   /** The base offsets of all segments, from a caller that makes many walks. By default the directory is listed. */
   readonly bases?: readonly bigint[] | undefined
+  /** From such a caller too. The walk only takes what this check has read of the directory. */
+  readonly headers?: HeaderCheck | undefined
   /** Segment to begin in, by its base offset; the one that holds `startOffset` by default. */
   readonly fromSegment?: bigint | undefined
   /** Segments from this base offset on are left out. */
@@ -176,7 +179,7 @@ export class PartitionWalk {
       throw new NotAPartitionError(`${context.dir} holds no .log file`, { file: context.dir })
     }
     const from = options.fromSegment ?? options.startOffset
-    const index = this.#bases.findLastIndex((base) => base <= from)
+    const index = countUpTo(this.#bases, from) - 1
     try {
       this.#enter(Math.max(index, 0))
     } catch (error) {
@@ -529,7 +532,8 @@ export class PartitionWalk {
   }
 
   get #headers(): HeaderCheck {
-    return (this.#check ??= HeaderCheck.ofPartition(this.#context.fs, this.#context.dir))
+    return (this.#check ??=
+      this.#options.headers?.anew() ?? HeaderCheck.ofPartition(this.#context.fs, this.#context.dir))
   }
 
   #placeIn(log: Pick<LogWalk, 'position'>): BatchPlace {

@@ -1,3 +1,4 @@
+import { positionAmong } from '../../../base/collections/count-while.ts'
 import { highest, lowest } from '../../../base/collections/highest.ts'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
@@ -183,7 +184,7 @@ export class HoleFiller {
   /** Damaged bytes at the log end prove the batches that can be recognized in them, though no other file names their offsets. */
   #withLastBatches(hole: Hole, others: readonly Replica[], remains: Remains): Hole {
     const { from, end, isTail, segment } = hole
-    const wasClosed = from > segment && this.#examined.former.snapshots.includes(from)
+    const wasClosed = from > segment && positionAmong(this.#examined.former.snapshots, from) >= 0
     const heldBatch = end > hole.position && !isTail && !wasClosed
     let to = highest(hole.to, heldBatch ? from + 1n : from)
     let { position } = hole
@@ -294,7 +295,7 @@ export class HoleFiller {
 
   *#batchesOf(other: Replica, hole: Hole, followsIsr: boolean): Generator<PlacedBatch, void> {
     const { log } = this.#examined
-    const isStart = hole.before === undefined && !log.bases.includes(hole.segment)
+    const isStart = hole.before === undefined && positionAmong(log.bases, hole.segment) < 0
     for (const batch of other.batches(hole.from, hole.to)) {
       if (batch.endOffset > hole.to || (batch.baseOffset < hole.from && !isStart)) continue
       const problem = epochProblem(log, hole, batch)

@@ -1,4 +1,4 @@
-import { countWhile } from '../../../base/collections/count-while.ts'
+import { countWhile, lastUpTo } from '../../../base/collections/count-while.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import type { Batch } from '../../../records/batch.ts'
 import { readEndTransactionMarker } from '../../../records/control-record.ts'
@@ -65,7 +65,7 @@ function insertionsInto(
   const coordinatorEpochs = new Map<bigint, number | undefined>()
   let lastEpoch: number | undefined
   const insert = (marker: LostMarker): void => {
-    const segment = log.bases.findLast((base) => base <= marker.lastOffset) ?? 0n
+    const segment = lastUpTo(log.bases, marker.lastOffset) ?? 0n
     const position = ends.get(segment) ?? 0
     const leader = log.listedEpoch(marker.lastOffset) ?? lastEpoch
     const coordinator = coordinatorEpochs.get(marker.producerId)

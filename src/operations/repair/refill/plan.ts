@@ -1,4 +1,5 @@
 import { basename, dirname, join } from 'node:path'
+import { firstAbove } from '../../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
 import {
@@ -143,7 +144,7 @@ function isMisplaced({ batch, from }: LoneBatch, others: readonly Replica[]): bo
   const isTwin = (other: PlacedBatch | undefined): boolean =>
     other?.baseOffset === batch.baseOffset && (other.isRewritten || haveSameRecords(batch, other))
   if (claimed.some(isTwin)) return false
-  const segmentEnd = batch.replica.bases.find((base) => base > batch.segment) ?? MAX_INT64
+  const segmentEnd = firstAbove(batch.replica.bases, batch.segment) ?? MAX_INT64
   return others.some((other) => {
     for (const each of other.batches(from, segmentEnd))
       if (haveSameRecords(batch, each)) return true

@@ -65,6 +65,8 @@ export class Replica implements RepairTarget {
   readonly isr: IsrMembership
   readonly #context: SegmentContext
   #former: FormerLog | undefined
+  /** Each hole needs a walk, and all share what this has read of the directory. */
+  #headers: HeaderCheck | undefined
 
   constructor(
     fs: FileSystem,
@@ -138,12 +140,14 @@ export class Replica implements RepairTarget {
   ): Generator<PlacedBatch | DamagedBytes, void> {
     const active = this.bases.at(-1)
     if (active === undefined) return
-    const headers = HeaderCheck.ofPartition(this.fs, this.dir)
+    const headers = (this.#headers ??= HeaderCheck.ofPartition(this.fs, this.dir)).anew()
     let [name, segment] = ['', 0n]
     try {
       for (const event of new PartitionWalk(this.#context, {
         read: 'whole',
         startOffset,
+        bases: this.bases,
+        headers,
         doubtsGaps: true,
         isMisplaced: (claim, place, expected) =>
           this.#nextContradicts(claim, place, expected) ||

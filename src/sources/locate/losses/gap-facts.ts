@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
-import { countUpTo } from '../../../base/collections/count-while.ts'
+import { countUpTo, lastUpTo } from '../../../base/collections/count-while.ts'
 import { highest } from '../../../base/collections/highest.ts'
 import { memoized } from '../../../base/collections/memoized.ts'
 import { GAP_MARK_MODIFIED_MS } from '../../../internal-topics/placement/compaction.ts'
@@ -108,7 +108,8 @@ export class GapEvidence {
     const former = this.#former
     const { fs, dir, lostBases } = former
     const isThere = (base: bigint): boolean => fs.exists(join(dir, offsetIndexFileName(base)))
-    if (lostBases.some((base) => base >= from && base < to && isThere(base))) return true
+    const inGap = lostBases.slice(countUpTo(lostBases, from - 1n), countUpTo(lostBases, to - 1n))
+    if (inGap.some(isThere)) return true
     const segment = this.segmentOf(from)
     const indexed = former.indexedBeyond(segment, from)
     if (indexed === undefined || indexed > to) return false
@@ -244,7 +245,7 @@ export class GapEvidence {
     const { cleanedTo, compactedBelow, snapshots } = this.#former
     if (compactedBelow >= to) return 'after'
     if (cleanedTo === undefined) return 'none'
-    return cleanedTo >= from && snapshots.includes(cleanedTo) ? 'in' : 'before'
+    return cleanedTo >= from && lastUpTo(snapshots, cleanedTo) === cleanedTo ? 'in' : 'before'
   }
 
   /** The snapshot of a segment that is still there says nothing of a missing one. */

@@ -31,6 +31,11 @@ export function findGzipped(
   return others.length === 0 ? first : `*${GZIP_SUFFIX}`
 }
 
+/** Whether {@link findGzipped} can find anything in a directory with these names. */
+export function hasGzipped(names: readonly string[]): boolean {
+  return names.some((name) => name.endsWith(GZIP_SUFFIX))
+}
+
 /** @param gzipped a result of {@link findGzipped} */
 export function gunzipHint(dir: string, gzipped: string): string {
   const shown = shellQuoted(dir.replace(/^-/, './-').replace(/[/\\]$/, ''))

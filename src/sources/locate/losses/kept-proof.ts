@@ -1,4 +1,5 @@
 /** Opening a log removes the indexes and snapshots that have no segment. Those that prove a loss can be kept. */
+import { firstAbove } from '../../../base/collections/count-while.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import type { LogPlace } from '../former-log.ts'
 import { MissingOffsets } from './missing-offsets.ts'
@@ -22,7 +23,7 @@ export function proofToKeep(
     const isStray = (offset: bigint): boolean =>
       !present.has(offset) && offset < (bases.at(-1) ?? 0n)
     const isLost = (offset: bigint): boolean => {
-      const absence = missing.before(bases.find((base) => base > offset) ?? offset)
+      const absence = missing.before(firstAbove(bases, offset) ?? offset)
       return absence?.fate === 'lost' && absence.where === 'between' && absence.from <= offset
     }
     return [

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { firstAbove, positionAmong } from '../../../base/collections/count-while.ts'
 import { highest } from '../../../base/collections/highest.ts'
 import { type ConfigProperties, hasLiveWriter } from '../../../storage/index.ts'
 import { segmentEndOf, wholeEndOf } from '../../scan/segment-probes.ts'
@@ -6,6 +7,7 @@ import { type Absence, type OffsetSpan, reportedPart, withGzipped } from './abse
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
 import { FormerLog, type LogPlace } from '../former-log.ts'
 import { GapEvidence } from './gap-facts.ts'
+import { hasGzipped } from './gzipped-segments.ts'
 import { type GapFacts, judgeEnd, judgeGap, judgeStart } from './loss-rules.ts'
 import { isRepairBackup } from '../repair-backup.ts'
 import {
@@ -46,6 +48,9 @@ export class MissingOffsets {
   readonly #former: FormerLog
   readonly #evidence: GapEvidence
   #knownPolicy: GapFacts['policy'] | undefined
+  #hasGzipped: boolean | undefined
+  /** From the last listing of {@link #isInFirstPass}, and the time of the directory before it. */
+  #relisted: { readonly mtimeMs: number | undefined; readonly evidence: GapEvidence } | undefined
   #ownPolicy: GapFacts['policy'] | undefined
 
   constructor(
@@ -133,11 +138,11 @@ export class MissingOffsets {
       policy === 'delete' && judgeGap(facts).fate === 'lost' && this.#isInFirstPass(gap)
     const verdict = judgeGap({ ...facts, mayBeInPass: mayBeInPass || isInFirstPass() })
     if (verdict.fate === 'removed' || facts.isIndexed)
-      return withGzipped(this.#log, { from, to, where, ...verdict })
+      return this.#withGzipped({ from, to, where, ...verdict })
     if (this.#former.isCleanedByNow(to))
       return { from, to, where, ...judgeGap({ ...facts, checkpoint: 'after' }) }
     if (this.#log.isChosen === true) return { from, to, where, fate: 'unknown', evidence: 'chosen' }
-    return withGzipped(this.#log, { from, to, where, ...verdict })
+    return this.#withGzipped({ from, to, where, ...verdict })
   }
 
   /**
@@ -159,8 +164,8 @@ export class MissingOffsets {
   /** Whether an offset index without a log is that of a lost segment, and not left over from one that was removed. */
   isLostSegment(base: bigint): boolean {
     const { bases, lostBases } = this.#former
-    if (!lostBases.includes(base)) return false
-    const [before, to] = [this.#evidence.segmentOf(base), bases.find((each) => each > base)]
+    if (positionAmong(lostBases, base) < 0) return false
+    const [before, to] = [this.#evidence.segmentOf(base), firstAbove(bases, base)]
     // A segment with too many offsets reaches beyond the base offset of an index that its unfinished split has left.
     const from = (before < 0n ? undefined : this.#evidence.endOf(before)?.nextOffset) ?? base
     if (from > base) return false
@@ -170,7 +175,7 @@ export class MissingOffsets {
         : before < 0n
           ? this.atStart()
           : this.between({ from, to })
-    const next = lostBases.find((each) => each > base)
+    const next = firstAbove(lostBases, base)
     return absence?.fate === 'lost' && (next === undefined || next > absence.from)
   }
 
@@ -203,6 +208,12 @@ export class MissingOffsets {
     return mayBe ? 'possible' : undefined
   }
 
+  /** The directory is not listed again for each gap unless it has gzipped files. */
+  #withGzipped(absence: Absence): Absence {
+    this.#hasGzipped ??= hasGzipped(this.#former.names)
+    return this.#hasGzipped ? withGzipped(this.#log, absence) : absence
+  }
+
   /** Such a directory is not expected to have the start or the end of its log. */
   get #isPart(): boolean {
     return this.#log.isChosen === true || isRepairBackup(this.#log)
@@ -213,12 +224,16 @@ export class MissingOffsets {
     return (this.#knownPolicy ??= policyOf(this.#log, this.#options.config))
   }
 
-  /** The directory is listed again, because a pass may have begun meanwhile. */
+  /** The directory is listed again, because a pass may have begun meanwhile. Further gaps share that listing until it changes. */
   #isInFirstPass(gap: OffsetSpan): boolean {
     if (hasPolicy(this.#log, this.#options.config)) return false
     if (this.#evidence.isInFirstPass(gap)) return true
-    const former = new FormerLog(this.#log)
-    return new GapEvidence(former, this.#options.lastRewritten).isInFirstPass(gap)
+    const mtimeMs = this.#log.fs.stat(this.#log.dir)?.mtimeMs
+    if (this.#relisted === undefined || this.#relisted.mtimeMs !== mtimeMs) {
+      const evidence = new GapEvidence(new FormerLog(this.#log), this.#options.lastRewritten)
+      this.#relisted = { mtimeMs, evidence }
+    }
+    return this.#relisted.evidence.isInFirstPass(gap)
   }
 
   #readEnd(): bigint | undefined {

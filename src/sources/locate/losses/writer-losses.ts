@@ -1,4 +1,5 @@
 import { basename, join, resolve } from 'node:path'
+import { lastUpTo } from '../../../base/collections/count-while.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
 import { GAP_MARK_MODIFIED_MS } from '../../../internal-topics/placement/compaction.ts'
@@ -95,7 +96,7 @@ export class WriterLosses {
     for (const { from, where, gzipped } of this.proven.filter(isAsked)) {
       if (where === 'start' || gzipped !== undefined) continue
       // Opening rebuilds an index that is missing, but trusts one that names lost offsets.
-      const base = former.bases.findLast((each) => each <= from)
+      const base = lastUpTo(former.bases, from)
       if (base !== undefined && former.indexedBeyond(base, from) !== undefined)
         fs.remove(join(dir, offsetIndexFileName(base)))
       if (where === 'end') {
