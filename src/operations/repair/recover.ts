@@ -16,6 +16,7 @@ import {
 } from '../../sources/locate/losses/absence.ts'
 import type { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
+import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
@@ -38,8 +39,9 @@ export interface RecoverOptions extends RepairOptions {
 export const RECOVERY: SideRepairKind<RecoverOptions> = {
   name: 'recover',
   repair: recoverPartition,
-  isLarge: ({ dir }, { fs, recoveryPoint = rootsRecoveryPoint(fs, dir) }) =>
-    needsThreads(dir, { fs, recoveryPoint, withoutIndexes: false }),
+  needsWholeRepair: ({ dir }, { fs, recoveryPoint = rootsRecoveryPoint(fs, dir) }) =>
+    needsThreads(dir, { fs, recoveryPoint, withoutIndexes: false }) ||
+    segmentEndOf(fs, dir, segmentBases(fs, dir).at(-1) ?? 0n)?.isClean !== true,
   inspect: withUnmendedDamage,
 }
 

@@ -84,7 +84,8 @@ export const REINDEXING: SideRepairKind<ReindexOptions> = {
   name: 'reindex',
   // After a refusal, the files of a log directory that was named are changed at once.
   repair: (target, options) => reindexPartition(target, { ...options, isRootNamed: false }),
-  isLarge: ({ dir }, { fs }) => needsThreads(dir, { fs, recoveryPoint: 0n, withoutIndexes: true }),
+  needsWholeRepair: ({ dir }, { fs }) =>
+    needsThreads(dir, { fs, recoveryPoint: 0n, withoutIndexes: true }),
 }
 
 /**

@@ -7,7 +7,6 @@ import { basename, dirname, join } from 'node:path'
 import type { Done } from '../../base/platform/work-ahead.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
-import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   checkpointedName,
   CLEANED_SUFFIX,
@@ -16,6 +15,7 @@ import {
   type FileSystem,
   findCheckpointed,
   isShared,
+  LOG_SUFFIX,
   OWN_CHECKPOINT_NAME,
   parseFileName,
   PARTITION_LOCK_NAME,
@@ -25,7 +25,6 @@ import {
   RootAsFound,
   type RootFiles,
   type RootState,
-  segmentBases,
   type SideChange,
   type SideFile,
   StillFileSystem,
@@ -43,8 +42,8 @@ export interface SideRepairKind<O extends RepairOptions> {
   readonly name: 'recover' | 'reindex'
   /** Changes files only through `runRepair`. */
   readonly repair: (target: RepairTarget, options: O) => RepairResult
-  /** Whether the partition keeps all threads busy by itself. */
-  readonly isLarge: (target: RepairTarget, options: O) => boolean
+  /** Whether a quick look shows that a plan would be in vain, or that the partition keeps all threads busy by itself. */
+  readonly needsWholeRepair: (target: RepairTarget, options: O) => boolean
   /** Adds what the partition shows after its repair. */
   readonly inspect?: (result: RepairResult, target: RepairTarget, options: O) => RepairResult
 }
@@ -134,7 +133,7 @@ function planPartition<O extends RepairOptions>(
   options: O,
 ): SidePlan | undefined {
   const { fs, dryRun } = options
-  if (!looksWhole(fs, target.dir) || kind.isLarge(target, options)) return undefined
+  if (!hasPlainFiles(fs, target.dir) || kind.needsWholeRepair(target, options)) return undefined
   const notes: string[] = []
   const plans: RepairPlan[] = []
   const repaired = kind.repair(target, {
@@ -158,19 +157,15 @@ function planPartition<O extends RepairOptions>(
   }
 }
 
-/**
- * A torn end shows before any checksum is computed that a plan would be in vain. Only the engine
- * knows the order in which a writer's lock and the files of a compaction must go.
- */
-function looksWhole(fs: FileSystem, dir: string): boolean {
+/** Only the engine knows the order in which a writer's lock and the files of a compaction must go. */
+function hasPlainFiles(fs: FileSystem, dir: string): boolean {
   if (fs.stat(dir)?.isDirectory !== true) return false
   const isLeftOver = (name: string): boolean =>
     name.startsWith(PARTITION_LOCK_NAME) ||
     name.endsWith(SWAP_SUFFIX) ||
     name.endsWith(CLEANED_SUFFIX)
-  if (fs.list(dir).some(isLeftOver)) return false
-  const base = segmentBases(fs, dir).at(-1)
-  return base !== undefined && segmentEndOf(fs, dir, base)?.isClean === true
+  const names = fs.list(dir)
+  return names.some((name) => name.endsWith(LOG_SUFFIX)) && !names.some(isLeftOver)
 }
 
 function raisedPointOf(
