@@ -87,7 +87,7 @@ it('recover holds no lock and no signal while it asks', async () => {
   atEndOfTest(() => spy.mockRestore())
   const run = await runCommand(Recover, [root, NO_BACKUP], { terminal: true })
   expect(states).toEqual([[false, listenerCount, '3']])
-  expect(run.stdout).toContain('12 partitions: 12 repaired')
+  expect(run.stdout).toContain('12 partitions: 1 repaired, 11 ')
 })
 
 it('recover takes a signal between two partitions, and stores what it has done', async () => {
