@@ -152,7 +152,7 @@ describe('copy of a dozen partitions', () => {
   const COPIES = DIRS.map((dir) => join('/copy', basename(dir)))
   const copy: Run = (fs) =>
     copyEach(
-      copiedSources(new Source(fs, [ROOT]), undefined),
+      copiedSources(new Source(fs, [ROOT]), undefined, false),
       { path: '/copy', fs },
       { signal: new AbortController().signal, onNote: (text) => expect.fail(text) },
       (source, _, to) =>
