@@ -16,13 +16,16 @@ import {
 } from '../../sources/locate/losses/absence.ts'
 import type { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
+import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
 import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { isRoutine } from './routine.ts'
-import { RepairThreads } from './threads.ts'
+import { withUnmendedDamage } from './remaining-damage.ts'
+import type { SideRepairKind } from './side-plan.ts'
+import { needsThreads, RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withWriter } from './writer-pass.ts'
 import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
@@ -30,6 +33,16 @@ import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
 export interface RecoverOptions extends RepairOptions {
   /** Offsets below it are trusted; by default the log directory's recovery point, else 0. */
   readonly recoveryPoint?: bigint | undefined
+}
+
+/** `recover` of one partition among many. */
+export const RECOVERY: SideRepairKind<RecoverOptions> = {
+  name: 'recover',
+  repair: recoverPartition,
+  needsWholeRepair: ({ dir }, { fs, recoveryPoint = rootsRecoveryPoint(fs, dir) }) =>
+    needsThreads(dir, { fs, recoveryPoint, withoutIndexes: false }) ||
+    segmentEndOf(fs, dir, segmentBases(fs, dir).at(-1) ?? 0n)?.isClean !== true,
+  inspect: withUnmendedDamage,
 }
 
 /**
@@ -111,10 +124,13 @@ export function recoveryWork(
       fs,
       target,
       options,
-      ({ log: { logStartOffset, loadFindings } }) => ({
+      ({ log: { logStartOffset, logEndOffset, segments, loadFindings } }) => ({
         logStartOffset,
         loaded: loadFindings,
         findings: [],
+        ...(loadFindings.length === 0 && {
+          state: { logStartOffset, logEndOffset, segments: segments.length },
+        }),
       }),
       { cleanShutdown: false, recoveryPoint: options.recoveryPoint, verifiedLogs },
     )
@@ -133,6 +149,7 @@ export function recoveryWork(
       }
     },
     act: recover,
+    isRecovery: true,
     defers: (loaded) => deferralOfRecovery(target, options, loaded),
     isRoutine: (change, context) => isRoutine(change, context) || validFiles.has(change, context),
     verifiedLogs,

@@ -59,7 +59,8 @@ import {
   type RebuiltSideFiles,
   type TopicIds,
 } from './side-files.ts'
-import { RepairThreads } from './threads.ts'
+import type { SideRepairKind } from './side-plan.ts'
+import { needsThreads, RepairThreads } from './threads.ts'
 import { opensAsTiered } from './tiered.ts'
 import { ValidFiles } from './valid-files.ts'
 import { withLocks } from './locks.ts'
@@ -77,6 +78,15 @@ const DERIVED = ['offset-index', 'time-index', 'txn-index', 'snapshot']
 const NEVER = 2n ** 62n
 const PRODUCER_EXPIRATION_MS = 86_400_000n
 const MAX_DERIVED_BYTES = 0x7fff_ffff
+
+/** `reindex` of one partition among many. */
+export const REINDEXING: SideRepairKind<ReindexOptions> = {
+  name: 'reindex',
+  // After a refusal, the files of a log directory that was named are changed at once.
+  repair: (target, options) => reindexPartition(target, { ...options, isRootNamed: false }),
+  needsWholeRepair: ({ dir }, { fs }) =>
+    needsThreads(dir, { fs, recoveryPoint: 0n, withoutIndexes: true }),
+}
 
 /**
  * Rebuilds indexes and producer snapshots from the logs, as recovery would if there were none, and replaces those
@@ -215,6 +225,7 @@ function rebuild(
     verifiedLogs,
   })
   const { logStartOffset, logEndOffset, loadFindings } = log
+  const state = { logStartOffset, logEndOffset, segments: log.segments.length }
   log.close()
   const changedLog = changedLogIn(overlay)
   const [lost] = losses.atStake(undefined)
@@ -251,13 +262,14 @@ function rebuild(
     left.push({ file, message })
   }
   const { fs: before, now } = options
-  const context = { before, after: overlay, logStartOffset, logEndOffset, now }
+  const context = { dir, before, after: overlay, logStartOffset, logEndOffset, now }
   const findings = overlay
     .changes()
     .filter(({ path }) => isDerived(basename(path)))
     .map((change) => findingOf(target, change, options.isValid(change, context)))
   return {
     logStartOffset,
+    state,
     findings: [...sideFiles.values(), ...left, ...findings],
     ...(stray !== undefined && logEndOffset > logStartOffset && { isStillDamaged: true }),
     isLogWhole: true,
@@ -462,8 +474,8 @@ function findingOf(
   isValid: boolean,
 ): RepairFinding {
   const file = shownPath(target, path)
-  if (isValid) return { file, message: 'it is valid, but a rebuilt one has other entries' }
   if (sizeBefore === undefined) return { file, message: 'it is missing' }
+  if (isValid) return { file, message: 'it is valid, but a rebuilt one has other entries' }
   if (sizeAfter === undefined) return { file, message: 'it belongs to no part of the log' }
   return { file, message: 'it differs from the log' }
 }

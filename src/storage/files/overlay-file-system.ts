@@ -44,6 +44,7 @@ interface Node {
   /** Bytes that differ, a page each, by page number. */
   readonly pages: Map<number, Buffer>
   isModified: boolean
+  isSynced?: true
   /** See {@link OverlayFileSystem.versionOf}. */
   version?: object | undefined
 }
@@ -59,8 +60,11 @@ export class OverlayFileSystem implements FileSystem {
   readonly #names = new Map<string, Node | undefined>()
   /** The same names by their directory. */
   readonly #folders = new Map<string, Set<string>>()
-  /** Directories that were listed: recovery lists a directory again for each of its segments. */
-  readonly #listings = new Map<string, string[]>()
+  /** The names in the directories that were listed. They are sorted only when somebody asks. */
+  readonly #listings = new Map<
+    string,
+    { readonly names: Set<string>; sorted?: string[] | undefined }
+  >()
   /** Nodes of files below, by the name they have there. */
   readonly #originals = new Map<string, Node>()
 
@@ -78,7 +82,11 @@ export class OverlayFileSystem implements FileSystem {
     const names = this.#folders.get(folder) ?? new Set()
     this.#folders.set(folder, names.add(basename(path)))
     const listing = this.#listings.get(folder)
-    if (listing !== undefined) updateSorted(listing, basename(path), node !== undefined)
+    if (listing !== undefined && listing.names.has(basename(path)) !== (node !== undefined)) {
+      if (node === undefined) listing.names.delete(basename(path))
+      else listing.names.add(basename(path))
+      listing.sorted = undefined
+    }
     // What was listed of an earlier directory of this name is gone with it.
     this.#listings.delete(path)
   }
@@ -108,6 +116,11 @@ export class OverlayFileSystem implements FileSystem {
       .filter(([path, node]) => node !== undefined && (node.isModified || node.source !== path))
       .map(([path]) => path)
       .filter((path) => this.#below.stat(path)?.isFile === true)
+  }
+
+  /** @internal The files that were synced, under the names that they have now. */
+  synced(): readonly string[] {
+    return [...this.#names].flatMap(([path, node]) => (node?.isSynced === true ? path : []))
   }
 
   /** @internal */
@@ -153,8 +166,8 @@ export class OverlayFileSystem implements FileSystem {
     const file = this.#below.open(path, 'read')
     const overlay = new OverlayFile(this.#below, path, node, false)
     try {
-      const a = Buffer.allocUnsafe(COMPARE_BYTES)
-      const b = Buffer.allocUnsafe(COMPARE_BYTES)
+      const a = Buffer.allocUnsafe(Math.min(COMPARE_BYTES, length))
+      const b = Buffer.allocUnsafe(a.length)
       for (let at = 0; at < length; at += COMPARE_BYTES) {
         const n = Math.min(COMPARE_BYTES, length - at)
         if (node.source === path && at + n <= node.sourceBytes && !hasPage(node, at, n)) continue
@@ -235,15 +248,14 @@ export class OverlayFileSystem implements FileSystem {
     const isNew = this.#names.get(absolute)?.isDirectory === true
     if (!isNew && this.#names.has(absolute)) throw refusal('list', dir, 'ENOENT')
     const listed = this.#listings.get(absolute)
-    if (listed !== undefined) return listed.slice()
+    if (listed !== undefined) return (listed.sorted ??= [...listed.names].sort()).slice()
     const names = new Set(isNew ? [] : this.#below.list(absolute))
     for (const name of this.#folders.get(absolute) ?? []) {
       if (this.#names.get(join(absolute, name)) === undefined) names.delete(name)
       else names.add(name)
     }
-    const listing = [...names].sort()
-    this.#listings.set(absolute, listing)
-    return listing.slice()
+    this.#listings.set(absolute, { names })
+    return this.list(dir)
   }
 
   makeDirectory(dir: string): void {
@@ -311,20 +323,6 @@ export class OverlayFileSystem implements FileSystem {
   syncDirectory(dir: string): void {
     if (!this.exists(dir)) throw refusal('sync directory', dir, 'ENOENT')
   }
-}
-
-/** Adds a name to a sorted list, or removes it. */
-function updateSorted(names: string[], name: string, isThere: boolean): void {
-  let from = 0
-  let to = names.length
-  while (from < to) {
-    const middle = (from + to) >>> 1
-    if ((names[middle] ?? '') < name) from = middle + 1
-    else to = middle
-  }
-  const isListed = names[from] === name
-  if (isThere && !isListed) names.splice(from, 0, name)
-  else if (!isThere && isListed) names.splice(from, 1)
 }
 
 function newNode(
@@ -474,7 +472,7 @@ class OverlayFile implements OpenFile {
   }
 
   sync(): void {
-    this.#opened('sync')
+    this.#opened('sync').isSynced = true
   }
 
   size(): number {

@@ -1,0 +1,129 @@
+import { dirname, join } from 'node:path'
+import { KafkatsError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { THREAD_JOBS } from '../../base/platform/thread-budget.ts'
+import { WorkAhead } from '../../base/platform/work-ahead.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import {
+  checkpointedName,
+  diskFileSystem,
+  lockDataRoot,
+  OverlayFileSystem,
+  readRootFiles,
+  type RootFiles,
+} from '../../storage/index.ts'
+import type { RepairOptions } from './run.ts'
+import { type SideJob, type SidePlan, sidePlanner, type SideRepairKind } from './side-plan.ts'
+
+/** Each worker reads the metadata logs itself. With more records than this, it would outgrow its share of the memory. */
+const MAX_METADATA_RECORDS = 200_000
+
+/** A worker loads and compiles the engine anew, which pays for so many partitions or so many bytes of logs. */
+export const WORK_PER_WORKER = { partitions: 200, bytes: 256 * 1024 * 1024 }
+
+/** What a worker needs to plan as the command does. */
+export interface WorkerJob extends SideJob {
+  readonly kind: SideRepairKind<RepairOptions>['name']
+  readonly paths: readonly string[]
+  /** What {@link metadataRecordsOf} gives in the command, by log directory. */
+  readonly metadataRecords: ReadonlyMap<string, number | undefined>
+}
+
+/** Plans the partitions of a command in all threads, ahead of their turns. The owner awaits {@link close}. */
+export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan | undefined> {
+  constructor(
+    kind: SideRepairKind<O>,
+    source: Source,
+    targets: readonly PartitionPath[],
+    options: O,
+  ) {
+    const { fs, threads } = options
+    const nodes = new Map(
+      targets.flatMap(({ root, node }) => (root && node ? [[root, node] as const] : [])),
+    )
+    const roots = new Map(
+      [...nodes].flatMap(([dir, node]) => {
+        const files = plannableRoot(dir, node, options)
+        return files === undefined ? [] : [[dir, files] as const]
+      }),
+    )
+    const plannable = withoutRepeats(targets).map((each) =>
+      each?.root === undefined || roots.has(each.root) ? each : undefined,
+    )
+    const job: WorkerJob = {
+      kind: kind.name,
+      paths: source.paths,
+      metadataRecords: new Map([...nodes].map(([dir, node]) => [dir, metadataRecordsOf(node)])),
+      roots,
+      targets: plannable.map(
+        (each) => each && { dir: each.dir, shown: each.shown, root: each.root },
+      ),
+      ...plainOptions(options),
+    }
+    const records = [...job.metadataRecords.values()].reduce(
+      (sum: number, each) => sum + (each ?? 0),
+      0,
+    )
+    const hasWorkers = fs === diskFileSystem && records <= MAX_METADATA_RECORDS
+    super({
+      count: targets.length,
+      task: sidePlanner(kind, job, { fs, nodes }),
+      workers: hasWorkers
+        ? { kind: 'plan', job, most: worthWorkers(plannable.filter((each) => each !== undefined)) }
+        : undefined,
+      threads,
+    })
+  }
+}
+
+function worthWorkers(targets: readonly PartitionPath[]): number {
+  let worth = targets.length / WORK_PER_WORKER.partitions
+  for (const target of targets) {
+    if (worth >= THREAD_JOBS.plan.maxWorkers) break
+    worth += (ifReadable(() => logBytesOf(target)) ?? 0) / WORK_PER_WORKER.bytes
+  }
+  return Math.floor(worth)
+}
+
+/** Shows whether two threads have read the same metadata log, which the command may cut meanwhile. */
+export function metadataRecordsOf(node: NodeLayout): number | undefined {
+  return node.metadata.found?.state.changes
+}
+
+/** Undefined if the log directory itself needs a repair or a refusal, which each of its partitions then sees to. */
+function plannableRoot(
+  dir: string,
+  node: NodeLayout,
+  options: RepairOptions,
+): RootFiles | undefined {
+  if (node.metadata.error !== undefined) return undefined
+  try {
+    // The plans do not see the lock, so it is tried here in memory, as a repair first does.
+    lockDataRoot(new OverlayFileSystem(options.fs), dir, options).release()
+    return readRootFiles(options.fs, dir)
+  } catch (error) {
+    if (error instanceof KafkatsError) return undefined
+    throw error
+  }
+}
+
+/** A partition gets no plan if an earlier one has its line in the checkpoints, as when it is named twice. */
+function withoutRepeats(targets: readonly PartitionPath[]): (PartitionPath | undefined)[] {
+  const seen = new Set<string>()
+  return targets.map((target) => {
+    const line = join(dirname(target.dir), checkpointedName(target.name))
+    if (seen.has(line)) return undefined
+    seen.add(line)
+    return target
+  })
+}
+
+function plainOptions(options: RepairOptions): Pick<SideJob, 'options' | 'callbacks'> {
+  const entries = Object.entries(options).filter(([name]) => name !== 'fs' && name !== 'lockProbe')
+  return {
+    options: Object.fromEntries(entries.filter(([, value]) => typeof value !== 'function')),
+    callbacks: entries.filter(([, value]) => typeof value === 'function').map(([name]) => name),
+  }
+}
