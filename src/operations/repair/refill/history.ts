@@ -34,8 +34,11 @@ export function historyProblem(log: Replica, other: Replica, hole: Hole): string
     after &&
     (compare([after], other.batches(after.baseOffset, after.endOffset)) ??
       compare(log.batches(after.endOffset, MAX_INT64), other.batches(after.endOffset, MAX_INT64)))
+  // Without an intact batch before the hole, each hole would only walk over all those before it.
   const any =
-    earlier ?? later ?? compare(log.batches(otherStart, hole.from), other.batches(0n, hole.from))
+    earlier ??
+    later ??
+    (before && compare(log.batches(otherStart, hole.from), other.batches(0n, hole.from)))
   const differing = [any, later].find((each) => each?.isSame === false)
   if (differing !== undefined)
     return `has diverged, with another batch at offset ${differing.offset}`
