@@ -1,5 +1,5 @@
 import { parse } from 'csv-parse/sync'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parquetMetadata, parquetSchema, type SchemaTree } from 'hyparquet'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -88,7 +88,7 @@ test('the columns are those of Parquet, and each cell has its field', async () =
   }))
   const pathsOf = ({ element, children, path }: SchemaTree): string[][] =>
     children.length === 0 || element.converted_type === 'LIST' ? [path] : children.flatMap(pathsOf)
-  const property = fc.asyncProperty(fc.array(json, { minLength: 1, maxLength: 3 }), async (all) => {
+  const property = fc.property(fc.array(json, { minLength: 1, maxLength: 3 }), async (all) => {
     const dir = await partitionOf(...all.map((each) => JSON.stringify(each)))
     const file = join(temporaryFolder(), 'out.parquet')
     await runCommand(Export, [dir, ...DECODED, '-o', file])

@@ -120,7 +120,7 @@ test.each([...PAGES, 'docs/reference/library.md', 'docs/platforms.md'])(
       'npm install --global "./$(npm pack --silent)"\n',
       'npm run archive -- kafkats.tar.gz\n',
       // scripts/check-archive.ts unpacks and runs an archive, but without another Node, sudo or a pod.
-      'npm run archive -- kafkats.tar.gz --node node-v24.24.0-linux-arm64/bin/node --target linux-arm64\n',
+      'npm run archive -- kafkats.tar.gz --node node-v26.15.1-linux-arm64/bin/node --target linux-arm64\n',
       'sudo tar -xzf kafkats.tar.gz -C /opt\nsudo -u kafka /opt/kafkats/bin/kafkats verify /var/lib/kafka/data\n',
       'kubectl exec -i kafka-0 -- tar -xzf - -C /tmp <kafkats.tar.gz\nkubectl exec kafka-0 -- /tmp/kafkats/bin/kafkats verify /var/lib/kafka/data\n',
       // A test below runs these.
