@@ -1,4 +1,3 @@
-import { groupBy } from '../../src/base/collections/group-by.ts'
 import { caseOf, type Sample } from '../peers/results.ts'
 import { median, spreadOf, threeDigits, twoDigits } from '../peers/statistics.ts'
 import { type Cells, markdown, origin, otherMachine, spread, text } from '../peers/tables.ts'
@@ -72,7 +71,7 @@ export function directorySection(page: string, results: ScaleResults): string | 
     }),
   }
   // Rows that were recorded apart may differ in their directory or their machine.
-  const origins = groupBy(jobs, (job) => {
+  const origins = Map.groupBy(jobs, (job) => {
     const { partitionCount = 0, bytes = 0 } = samplesOf(job, 'kafkats')[0] ?? {}
     const size = `${partitionCount.toLocaleString('en-US')} partitions with ${twoDigits(bytes / 2 ** 30)} GiB`
     const machine = results.groups[job.id]?.machine ?? results.machine

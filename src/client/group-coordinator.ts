@@ -1,5 +1,4 @@
 import { ZERO_UUID } from '../base/bytes/uuid.ts'
-import { groupBy } from '../base/collections/group-by.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import type { BrokerRefusedError } from '../base/errors.ts'
 import type { Cluster } from './cluster.ts'
@@ -44,7 +43,7 @@ export function commitGroupOffsets(
     groupInstanceId: null,
     retentionTimeMs: -1n,
     topics: Array.from(
-      groupBy(offsets, ({ topic }) => topic),
+      Map.groupBy(offsets, ({ topic }) => topic),
       ([name, own]) => ({
         name,
         topicId: ZERO_UUID,

@@ -1,4 +1,3 @@
-import { groupBy } from '../base/collections/group-by.ts'
 import { mapInChunks } from '../base/concurrency/map-in-chunks.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import type { KafkatsError } from '../base/errors.ts'
@@ -70,7 +69,7 @@ async function readOnce(cluster: Cluster, seen: Set<string>): Promise<GroupCommi
   })
 
   const commits: GroupCommit[][] = []
-  for (const [coordinator, own] of groupBy(located, (each) => each.coordinator)) {
+  for (const [coordinator, own] of Map.groupBy(located, (each) => each.coordinator)) {
     for (let at = 0; at < own.length; at += MAX_GROUPS) {
       const ids = own.slice(at, at + MAX_GROUPS).map(({ groupId }) => groupId)
       const fetched = await fetchOffsets(cluster, coordinator, ids).catch(clusterError)

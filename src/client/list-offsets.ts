@@ -1,4 +1,3 @@
-import { groupBy } from '../base/collections/group-by.ts'
 import { ERROR_CODES, errorName, RETRIABLE_ERRORS } from '../base/error-codes.ts'
 import { KafkatsError } from '../base/errors.ts'
 import type { ListOffsetsPartitionResponse } from '../protocol/messages/list-offsets-response.ts'
@@ -83,7 +82,7 @@ export async function listOffsets(
     }
     await Promise.all(
       Array.from(
-        groupBy(open, (place) => known.get(nameOf(place))?.leaderId ?? -1),
+        Map.groupBy(open, (place) => known.get(nameOf(place))?.leaderId ?? -1),
         fromLeader,
       ),
     )
@@ -113,7 +112,7 @@ async function listAt(
         isolationLevel: Number(isCommitted),
         timeoutMs: 0,
         topics: Array.from(
-          groupBy(places, ({ topic }) => topic),
+          Map.groupBy(places, ({ topic }) => topic),
           ([name, own]) => ({
             name,
             partitions: own.map(({ partition }) => ({

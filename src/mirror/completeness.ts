@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { groupBy } from '../base/collections/group-by.ts'
 import { CorruptBatchError, type KafkatsError } from '../base/errors.ts'
 import {
   type LostOffsets,
@@ -150,7 +149,7 @@ export class Completeness {
   record({ copies, isBehind, listedMs, unreadGroups = this.#state.unreadGroups }: Progress): void {
     this.#folder.flush()
     let completeMs = listedMs ?? -Infinity
-    for (const [topic, own] of groupBy(copies, (copy) => copy.topic)) {
+    for (const [topic, own] of Map.groupBy(copies, (copy) => copy.topic)) {
       const ms = own.reduce((min, copy) => Math.min(min, copy.completeMs ?? -Infinity), Infinity)
       completeMs = Math.min(completeMs, ms)
       this.#change(topic, {

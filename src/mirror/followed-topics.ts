@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { groupBy } from '../base/collections/group-by.ts'
 import { type Catalog, type ClusterTopic, readSettings } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
 import { refusal } from '../client/refusal.ts'
@@ -161,7 +160,10 @@ export class FollowedTopics {
 
   /** The last note of a topic has the command that restores all of its directories. */
   #noteStrays(strays: readonly StrayFolder[]): void {
-    for (const [topic, own] of groupBy(strays, ({ name }) => parsePartitionFolder(name)?.topic)) {
+    for (const [topic, own] of Map.groupBy(
+      strays,
+      ({ name }) => parsePartitionFolder(name)?.topic,
+    )) {
       const dirs = own.map(({ aside }) => join(this.#folder.root, aside))
       const remedy = `; ${restoreCommand(dirs, topic ?? '')} restores the earlier records`
       for (const each of own) {

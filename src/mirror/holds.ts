@@ -1,4 +1,3 @@
-import { groupBy } from '../base/collections/group-by.ts'
 import type { TopicImage } from '../internal-topics/metadata/image.ts'
 import {
   hasLapsed,
@@ -74,7 +73,7 @@ export class Holds {
 
   /** One sentence for each unfinished restore of these topics. */
   notes(topics: Iterable<TopicImage>): string[] {
-    return [...groupBy([...topics], ({ topicId }) => this.pathOf(topicId))].flatMap(
+    return [...Map.groupBy([...topics], ({ topicId }) => this.pathOf(topicId))].flatMap(
       ([path, own]) =>
         path === undefined
           ? []

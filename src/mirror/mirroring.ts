@@ -2,7 +2,6 @@ import { type Catalog, readCatalog } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
 import { clusterError, isOfCluster } from '../client/refusal.ts'
 import { isPassing, ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
-import { groupBy } from '../base/collections/group-by.ts'
 import { Condition } from '../base/concurrency/condition.ts'
 import type { KafkatsError } from '../base/errors.ts'
 import { groupNotes } from '../internal-topics/placement/mirror-state.ts'
@@ -259,7 +258,7 @@ export class Mirroring {
     const { error, sinceMs = Infinity } = this.#refreshFailure ?? {}
     const { unreadGroups = [] } = this.#commits ?? {}
     // A broker that does not answer is one problem of many partitions.
-    const failing = groupBy([...this.#following.failing(forMs)], ([, { message }]) => message)
+    const failing = Map.groupBy([...this.#following.failing(forMs)], ([, { message }]) => message)
     const texts = new Set([
       ...Array.from(failing, ([message, own]) => {
         const others = own.length === 1 ? 'is' : `and ${own.length - 1} more are`

@@ -3,7 +3,6 @@ import { paint, type Style } from './color.ts'
 import { isAtLeast, type Finding, type Severity } from '../sources/finding.ts'
 import { consequencesAmong } from './consequences.ts'
 import { type ShownFinding, withFoldedWarnings } from './folded-warnings.ts'
-import { groupBy } from '../base/collections/group-by.ts'
 import { caveatsText, countOf, notesText } from './notes-text.ts'
 import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
@@ -63,7 +62,7 @@ export function findingsText(
   const shown = verbose ? inFull : withFoldedWarnings(inFull, folderOf)
   const most = verbose ? Infinity : MAX_OF_KIND
   let text = ''
-  for (const [file, findings] of worstFirst(groupBy(shown, ({ file }) => file)))
+  for (const [file, findings] of worstFirst(Map.groupBy(shown, ({ file }) => file)))
     text += `${fileText(file, findings, { color, width, most })}\n`
   const leftOut = [
     ...(shown.length < inFull.length ? ['--verbose lists each warning.'] : []),

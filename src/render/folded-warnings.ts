@@ -1,5 +1,4 @@
 import { basename, extname } from 'node:path'
-import { groupBy } from '../base/collections/group-by.ts'
 import type { Finding } from '../sources/finding.ts'
 import { formatCount } from './format.ts'
 import { countOf } from './notes-text.ts'
@@ -23,7 +22,7 @@ export function withFoldedWarnings(
   // The files of a log directory have findings about different partitions.
   const isFoldable = ({ severity, code }: Finding): boolean =>
     severity === 'warning' && !code.startsWith('K')
-  const groups = groupBy(findings, (each) =>
+  const groups = Map.groupBy(findings, (each) =>
     isFoldable(each) ? [folderOf(each), each.code, each.hint].join('\0') : each,
   )
   return [...groups.values()].flatMap((group): ShownFinding[] => {
@@ -32,7 +31,9 @@ export function withFoldedWarnings(
     const foldedCount = countOf(group)
     if (group.every(({ file }) => file === first.file)) return [{ ...first, foldedCount }]
     const { code, severity, message, hint } = first
-    const lines = [...groupBy(group, ({ file }) => extname(file)).values()].flatMap(kindOfFileText)
+    const lines = [...Map.groupBy(group, ({ file }) => extname(file)).values()].flatMap(
+      kindOfFileText,
+    )
     const file = folderOf(first)
     return [{ code, severity, file, message, ...(hint && { hint }), foldedCount, lines }]
   })

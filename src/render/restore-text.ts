@@ -1,4 +1,3 @@
-import { groupBy } from '../base/collections/group-by.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import type {
   ClusterRestore,
@@ -37,7 +36,7 @@ export function restorePlanText(
     ]),
     ...layout,
   })
-  const configs = [...groupBy(topics, ({ config }) => pairsOf(config).join(', '))]
+  const configs = [...Map.groupBy(topics, ({ config }) => pairsOf(config).join(', '))]
     .filter(([text]) => text !== '')
     .map(([text, own]) =>
       wrap(`${own.map(({ topic }) => topic).join(', ')}: ${text}`, textWidth(layout.width)),
@@ -46,7 +45,7 @@ export function restorePlanText(
     head: ['group', 'offsets', 'plan'],
     align: ['left', 'right', 'left'],
     rows: Array.from(
-      groupBy(offsets, ({ groupId }) => groupId),
+      Map.groupBy(offsets, ({ groupId }) => groupId),
       ([groupId, own]) => [groupId, String(own.length), groupPlanText(own)],
     ),
     ...layout,
@@ -86,7 +85,9 @@ export function restoredText(
     ...(compared ? ['The records in the cluster equal those of the source.'] : []),
   ]
   const advised = topics.filter((each) => retentionFlags(each) !== '')
-  const advice = [...groupBy(advised, ({ expiringRecords: count }) => count && count > 0).values()]
+  const advice = [
+    ...Map.groupBy(advised, ({ expiringRecords: count }) => count && count > 0).values(),
+  ]
   const unknown = topics.filter(
     (each) =>
       !each.hasSourceConfigs && each.config['retention.ms'] === '-1' && retentionFlags(each) === '',
@@ -118,7 +119,7 @@ function retentionLines(
   const namesOf = (own: readonly RestoredTopic[]): string[] => own.map(({ topic }) => topic)
   const flagsOf = (topic: RestoredTopic): string =>
     topic.expiringRecords === 0 ? retentionFlags(topic) : placeholderFlags(topic.retention)
-  const commands = Array.from(groupBy(topics, flagsOf), ([flags, own]) =>
+  const commands = Array.from(Map.groupBy(topics, flagsOf), ([flags, own]) =>
     configsCommand(connection, namesOf(own), flags, width),
   )
   return [

@@ -1,5 +1,4 @@
 /** The file is the only state of an incremental export: each partition continues after its last row. */
-import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
@@ -37,7 +36,7 @@ export async function resumedSources(
   const { path, isLabelled, wasComplete, onNote, selection } = options
   const sources = rows.hasFirstLayout ? given.toSorted((a, b) => (a.name < b.name ? -1 : 1)) : given
   // Several sources have one name if they are segments of a partition.
-  const byLabel = groupBy(sources, ({ name }) => (isLabelled ? name : UNLABELLED))
+  const byLabel = Map.groupBy(sources, ({ name }) => (isLabelled ? name : UNLABELLED))
   const others = [...rows.last.keys()].filter((label) => !byLabel.has(label))
   if (others.length > 0) {
     const text = `${path} holds records of ${namesText(others) || 'one partition'}, which ${others.length === 1 ? 'is' : 'are'} not among those to export`

@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from './notes.ts'
@@ -93,11 +92,15 @@ function strayNotes(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): str
   const strays = root.partitions.filter(
     (each) => each.name.endsWith(STRAY_FOLDER_SUFFIX) && isWanted(each.topic),
   )
-  return [...groupBy(strays, (each) => each.topic)].flatMap(([name, own]) => {
-    const byId = groupBy(own, (each) => ifReadable(() => topicIdIn(fs, join(root.dir, each.name))))
+  return [...Map.groupBy(strays, (each) => each.topic)].flatMap(([name, own]) => {
+    const byId = Map.groupBy(own, (each) =>
+      ifReadable(() => topicIdIn(fs, join(root.dir, each.name))),
+    )
     const sets = [...byId.values()].flatMap((same) => {
-      const byPartition = groupBy(same, ({ partition }) => partition)
-      return [...groupBy(same, (each) => byPartition.get(each.partition)?.indexOf(each)).values()]
+      const byPartition = Map.groupBy(same, ({ partition }) => partition)
+      return [
+        ...Map.groupBy(same, (each) => byPartition.get(each.partition)?.indexOf(each)).values(),
+      ]
     })
     return sets.map((set, i) => {
       const names = namesText(set.map(({ partition }) => `${name}-${partition}`))

@@ -1,5 +1,4 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import {
   type FileSystem,
   MIRROR_NAME,
@@ -146,7 +145,7 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
   )
   return [
     ...(state.isComplete || isExplained ? [] : ['the last run of the mirror has not finished']),
-    ...[...groupBy(topics, ({ records }) => REASONS[records])].flatMap(([reason, own]) =>
+    ...[...Map.groupBy(topics, ({ records }) => REASONS[records])].flatMap(([reason, own]) =>
       reason === undefined ? [] : incompleteText(own, reason),
     ),
     ...missingRecordNotes(topics, options.isLost),

@@ -1,7 +1,6 @@
 import type { Cluster } from '../../client/cluster.ts'
 import { commitGroupOffsets, type OffsetToCommit } from '../../client/group-coordinator.ts'
 import { isOfCluster } from '../../client/refusal.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 
@@ -11,7 +10,7 @@ export async function commitToCluster(
   offsets: readonly (OffsetToCommit & { readonly groupId: string })[],
 ): Promise<ReadonlyMap<string, KafkatsError>> {
   const failures = new Map<string, KafkatsError>()
-  await mapInChunks([...groupBy(offsets, ({ groupId }) => groupId)], ([groupId, own]) =>
+  await mapInChunks([...Map.groupBy(offsets, ({ groupId }) => groupId)], ([groupId, own]) =>
     commitGroupOffsets(cluster, groupId, own).catch((error: unknown) => {
       if (!isOfCluster(error)) throw error
       failures.set(groupId, error)

@@ -1,5 +1,4 @@
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { TopicGoneError } from '../../client/refusal.ts'
 import type { TopicPartition } from '../../client/topic-partition.ts'
 import { changeNote } from '../../sources/read/change-notes.ts'
@@ -27,7 +26,7 @@ export class FollowedTopics {
 
   /** Takes the result of a lookup, and returns the partitions that no earlier one had. */
   newOf(found: readonly TopicPartition[]): TopicPartition[] {
-    return [...groupBy(found, ({ topic }) => topic)].flatMap(([name, partitions]) => {
+    return [...Map.groupBy(found, ({ topic }) => topic)].flatMap(([name, partitions]) => {
       const topic = this.#found(name, partitions[0]?.topicId ?? ZERO_UUID)
       const added = partitions.filter(({ partition }) => !topic.partitions.has(partition))
       for (const each of added) {

@@ -9,7 +9,6 @@ import {
   NEWEST,
   type Place,
 } from '../../client/list-offsets.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { consumerGroups, namedGroup } from '../groups/choose-groups.ts'
 import type { LogLookup, LogOffsets } from '../groups/new-offset.ts'
@@ -82,7 +81,7 @@ export function resetOffsetsInCluster(
 function toReset(group: ClusterGroup): ClusterGroup & GroupToReset {
   const committed = new Map(
     Array.from(
-      groupBy(group.positions, ({ topic }) => topic),
+      Map.groupBy(group.positions, ({ topic }) => topic),
       ([topic, own]) => [topic, new Map(own.map((each) => [each.partition, each]))],
     ),
   )

@@ -1,4 +1,3 @@
-import { groupBy } from '../../base/collections/group-by.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import type { RecordFeed } from '../append/sink.ts'
 import { LogReader, type LogReaderOptions } from './log-reader.ts'
@@ -35,7 +34,7 @@ export interface MergeOptions extends Pick<
  */
 export function recordsOf(sources: readonly RecordSource[], options: MergeOptions): RecordFeed {
   const { selection = {}, maxRecordsOf, maxTotal = Infinity, staysOpen, sent } = options
-  const logs = [...groupBy(sources, (source) => source.joined?.reader ?? source).values()]
+  const logs = [...Map.groupBy(sources, (source) => source.joined?.reader ?? source).values()]
   const queueBytes = Math.min(MAX_QUEUE_BYTES, Math.ceil(QUEUED_BYTES / logs.length))
   return async (sink) => {
     let doneBytes = 0

@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -143,7 +142,7 @@ function notesOn(cluster: ClusterPaths, chosen: readonly PartitionReplicas[]): r
   const unnamed = chosen.flatMap((each) =>
     placementOf(each, cluster).unnamed.map((broker) => ({ broker, name: each.name })),
   )
-  for (const [broker, all] of groupBy(unnamed, ({ broker }) => broker)) {
+  for (const [broker, all] of Map.groupBy(unnamed, ({ broker }) => broker)) {
     const names = namesText(all.map(({ name }) => name))
     notes.push(
       `broker ${broker} has ${names} in a log directory that was not named, and may have more records`,

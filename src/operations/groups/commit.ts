@@ -1,5 +1,4 @@
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { offsetRecord } from '../../internal-topics/groups/offset-record.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
@@ -49,15 +48,17 @@ export function commitOffsets(
     const config = settingsOf(home.dir).applied
     const { maxMessageBytes, segmentBytes } = parseLogConfig(config)
     const maxBytes = Math.min(maxMessageBytes, segmentBytes)
-    const batches = [...groupBy(offsets, ({ groupId }) => groupId)].flatMap(([groupId, own]) => {
-      const bytes = batchOf(own, emptied.get(groupId), level, options.now)
-      if (bytes === undefined) return []
-      if (bytes.length <= maxBytes) return [bytes]
-      throw new InvalidArgumentError(
-        `nothing was changed, because the offsets of the group ${groupId} take ${bytes.length} bytes, and a batch of ${home.topic} may have ${maxBytes}`,
-        { hint: 'reset fewer partitions at a time' },
-      )
-    })
+    const batches = [...Map.groupBy(offsets, ({ groupId }) => groupId)].flatMap(
+      ([groupId, own]) => {
+        const bytes = batchOf(own, emptied.get(groupId), level, options.now)
+        if (bytes === undefined) return []
+        if (bytes.length <= maxBytes) return [bytes]
+        throw new InvalidArgumentError(
+          `nothing was changed, because the offsets of the group ${groupId} take ${bytes.length} bytes, and a batch of ${home.topic} may have ${maxBytes}`,
+          { hint: 'reset fewer partitions at a time' },
+        )
+      },
+    )
     const { opening, notes } = appendLosses(home)
     const writing = {
       config,

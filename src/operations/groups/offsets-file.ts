@@ -7,7 +7,6 @@
  * Kafka: tools/consumer/group/CsvUtils.java
  */
 import { asBuffer, Views } from '../../base/bytes/views.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { TopicPartition } from '../../storage/index.ts'
 import { readTextFile } from '../../base/text/text-file.ts'
@@ -111,10 +110,10 @@ export function rowsByGroup(
   readonly others: readonly string[]
 } {
   // A script with Windows line ends leaves a carriage return in a group's name, and readTextFile makes a line feed of it.
-  const byName = groupBy(groupIds, (id) => (hasGroups ? id.replace(/\r\n?/g, '\n') : ''))
+  const byName = Map.groupBy(groupIds, (id) => (hasGroups ? id.replace(/\r\n?/g, '\n') : ''))
   const chosen = new Map<string, readonly OffsetRow[]>()
   const others: string[] = []
-  for (const [name, own] of groupBy(rows, ({ groupId }) => groupId)) {
+  for (const [name, own] of Map.groupBy(rows, ({ groupId }) => groupId)) {
     const [groupId, twin] = byName.get(name) ?? []
     if (groupId === undefined) others.push(name)
     else if (twin === undefined) chosen.set(groupId, own)

@@ -1,4 +1,3 @@
-import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import { ensureNoBroker } from '../../storage/index.ts'
@@ -52,7 +51,7 @@ export function resetOffsets(named: NodePaths, request: ResetRequest): OffsetRes
   const selections = selectTargets(request, groups, (topic) => named.node.topic(topic)?.partitions)
   const { offsets, notes } = planOffsets(selections, storedLogLookup(stopped, timestampOf(request)))
   // A dry run needs this too, because it refuses the groups whose partition has other replicas.
-  const byHome = groupBy(offsets, ({ groupId }) => homeOf(groupId, stopped))
+  const byHome = Map.groupBy(offsets, ({ groupId }) => homeOf(groupId, stopped))
   const level = found.image.features.get(METADATA_VERSION_FEATURE)
   const losses = commitOffsets(byHome, groups.groups, level, request)
   return { offsets, executed: execute, notes: [...notes, ...losses] }

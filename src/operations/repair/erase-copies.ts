@@ -1,6 +1,5 @@
 /** With `--no-backup` the records must be gone, so the files that earlier commands have left beside the log are searched too. */
 import { join } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { repairCommand } from '../../sources/hints.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -80,7 +79,7 @@ export function remainingErrors(
   copies: readonly RemainingCopy[],
 ): KafkatsError[] {
   return Array.from(
-    groupBy(copies, ({ backup }) => backup),
+    Map.groupBy(copies, ({ backup }) => backup),
     ([backup, own]) => {
       const dir = join(partition, backup ?? '')
       const count = own.reduce((sum, { records }) => sum + records, 0)

@@ -1,5 +1,4 @@
 /** A condition selects only JSON, so it misses records in Avro or Protobuf that no decoder has read. */
-import { groupBy } from '../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { unframe } from '../../formats/decode/framing.ts'
 import { hasGlueHeader } from '../../formats/decode/glue.ts'
@@ -53,7 +52,7 @@ export async function refuseUnparsed(
 ): Promise<ReadonlySet<RecordSource>> {
   const tried: (TriedValues & { readonly source: RecordSource })[] = []
   for (const source of sources) tried.push({ source, ...(await triedValues(source, selection)) })
-  for (const [topic, own] of groupBy(tried, ({ source }) => source.topic)) {
+  for (const [topic, own] of Map.groupBy(tried, ({ source }) => source.topic)) {
     const encoded = own.find(({ encodedAt }) => encodedAt !== undefined)
     const isUntried = own.some((it) => it.hasOther) && !own.some((it) => it.hasJson)
     if (encoded === undefined && !isUntried) continue

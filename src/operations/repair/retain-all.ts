@@ -1,6 +1,5 @@
 /** Retention over many partitions: all are planned before one is changed. */
 import { dirname } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { nodeLookup } from '../../internal-topics/placement/node-layout.ts'
@@ -127,7 +126,7 @@ export function retentionTargets(
 
 /** The log directories of which these partitions have every topic, as a shell's pattern names them. */
 function rootsNamedInParts(named: readonly PartitionPath[]): ReadonlySet<string | undefined> {
-  const whole = [...groupBy(named, ({ root }) => root)].filter(([root, own]) => {
+  const whole = [...Map.groupBy(named, ({ root }) => root)].filter(([root, own]) => {
     const topics = new Set(own.map(({ topic }) => topic))
     const isLeftOut = (name: string): boolean => {
       const { topic = '', suffix } = parsePartitionFolder(name) ?? {}

@@ -1,5 +1,4 @@
 /** Words what the sums of `replica-sizes.ts` lack. */
-import { groupBy } from '../../base/collections/group-by.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -68,7 +67,7 @@ function omissionsOf(
     const own = obstacles.length > 0 || absent.length === 0 ? obstacles : [absenceOf(absent)]
     return own.map((obstacle) => ({ id, obstacle }))
   })
-  const groups = groupBy(all, ({ obstacle }) => `${obstacle.part ?? ''} ${obstacle.reason}`)
+  const groups = Map.groupBy(all, ({ obstacle }) => `${obstacle.part ?? ''} ${obstacle.reason}`)
   return [...groups.values()].flatMap((group) =>
     group.slice(0, 1).map(({ obstacle: { part, reason, pluralReason = reason, cause } }) => {
       const ids = group.flatMap(({ id }) => (id === null ? [] : String(id)))

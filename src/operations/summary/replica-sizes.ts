@@ -7,7 +7,6 @@
  *
  * Kafka: core/server/ReplicaManager.scala, describeLogDirs
  */
-import { groupBy } from '../../base/collections/group-by.ts'
 import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
 import {
   brokerOmissions,
@@ -112,10 +111,10 @@ export function sumByTopic(sizes: ReplicaSizes): {
   readonly notes: readonly string[]
 } {
   const { brokers, assignments } = sizes
-  const replicas = groupBy(brokers.flatMap(replicasOn), ({ topic }) => topic)
+  const replicas = Map.groupBy(brokers.flatMap(replicasOn), ({ topic }) => topic)
   const assigned = new Set(assignments?.map(({ topic }) => topic))
   const unmeasured = withoutAnonymous(unmeasuredIn(sizes), brokers)
-  const lacking = groupBy(unmeasured, ({ topic }) => topic)
+  const lacking = Map.groupBy(unmeasured, ({ topic }) => topic)
   // Without metadata, the sum of one node says nothing about the other replicas.
   const hasSum = (topic: string): boolean =>
     replicas.has(topic) && (assignments === undefined ? brokers.length > 1 : assigned.has(topic))
@@ -142,8 +141,8 @@ export function sumByBroker(
 ): { readonly brokers: readonly BrokerSummary[]; readonly omissions: readonly Omission[] } {
   const { assignments } = sizes
   const unmeasured = unmeasuredIn(sizes)
-  const lacking = groupBy(unmeasured, ({ broker }): number | null => broker)
-  const led = groupBy(assignments ?? [], ({ leader }): number | null => leader)
+  const lacking = Map.groupBy(unmeasured, ({ broker }): number | null => broker)
+  const led = Map.groupBy(assignments ?? [], ({ leader }): number | null => leader)
   const isShort = ({ id, obstacles }: SizedBroker): boolean =>
     lacking.has(id) || (obstacles.length > 0 && (isAll || assignments === undefined))
   const sorted = sizes.brokers.toSorted(byId)
@@ -189,8 +188,8 @@ function withoutAnonymous(
   brokers: readonly SizedBroker[],
 ): readonly Unmeasured[] {
   const anonymous = brokers.filter(({ id }) => id === null).flatMap(replicasOn)
-  const held = groupBy(anonymous.filter(isCurrent), nameOf)
-  return [...groupBy(unmeasured, nameOf)].flatMap(([name, own]) =>
+  const held = Map.groupBy(anonymous.filter(isCurrent), nameOf)
+  return [...Map.groupBy(unmeasured, nameOf)].flatMap(([name, own]) =>
     own.length > (held.get(name)?.length ?? 0) ? own : [],
   )
 }

@@ -1,4 +1,3 @@
-import { groupBy } from '../../base/collections/group-by.ts'
 import { COMPRESSION_TYPES, type CompressionType } from '../../records/compression.ts'
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
@@ -34,7 +33,7 @@ export async function topicStatsOf(
 ): Promise<SegmentSummaries<TopicStats>> {
   const all = segmentsOfSource(source, oneReplicaEach(source))
   const { results, errors } = await statsOf(source, { ...options, countsKeys: false }, all)
-  const byTopic = groupBy(
+  const byTopic = Map.groupBy(
     results,
     ({ partition }) => parsePartitionFolder(partition)?.topic ?? partition,
   )
@@ -47,7 +46,7 @@ export async function topicStatsOf(
 function oneReplicaEach(source: Source): ResolvedPath[] {
   const best = source.best()
   const named = best.filter((found) => found.kind === 'partition')
-  const replicas = groupBy(named, ({ fs, dir, name }) => `${name} ${topicIdIn(fs, dir) ?? ''}`)
+  const replicas = Map.groupBy(named, ({ fs, dir, name }) => `${name} ${topicIdIn(fs, dir) ?? ''}`)
   const smaller = new Set<ResolvedPath>(
     [...replicas.values()].flatMap((same) =>
       same.toSorted((a, b) => usedBytesOf(b) - usedBytesOf(a)).slice(1),

@@ -1,6 +1,5 @@
 import { realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
@@ -28,7 +27,7 @@ export function pathsToVerify(fs: FileSystem, paths: readonly string[]): readonl
     if (entries === undefined) return path
     return path === entries[0] ? dirname(path) : []
   })
-  const same = groupBy([...joined.entries()], ([at, path]) => realLogDirectory(fs, path) ?? at)
+  const same = Map.groupBy([...joined.entries()], ([at, path]) => realLogDirectory(fs, path) ?? at)
   return [...same.values()]
     .flatMap(([first]) => first?.[1] ?? [])
     .flatMap((path) => logsOfBackup(fs, path) ?? path)
@@ -45,7 +44,7 @@ function wholeDirectories(
   paths: readonly string[],
 ): ReadonlyMap<string, readonly string[]> {
   return new Map(
-    [...groupBy(paths, dirname)].filter(([dir, entries]) =>
+    [...Map.groupBy(paths, dirname)].filter(([dir, entries]) =>
       ifReadable(() => areAllEntries(fs, dir, entries)),
     ),
   )
@@ -53,7 +52,7 @@ function wholeDirectories(
 
 /** What the verdict on the result of {@link pathsToVerify} does not cover, one sentence each. */
 export function pathNotes(fs: FileSystem, checked: readonly string[]): readonly string[] {
-  const logs = groupBy(
+  const logs = Map.groupBy(
     checked.filter((path) => path.endsWith(LOG_SUFFIX)),
     dirname,
   )

@@ -1,5 +1,4 @@
 import { dirname } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
@@ -25,10 +24,10 @@ export function verifiedNodes(source: Source): readonly (readonly string[])[] | 
   if (source.clusters.length === 0)
     return areWholeNodes(roots, source) ? roots.map(({ shown }) => [shown]) : undefined
   const disks = roots.map((root) => diskOf(root, source))
-  const byParent = groupBy(disks, ({ root }) => dirname(root.dir))
+  const byParent = Map.groupBy(disks, ({ root }) => dirname(root.dir))
   const hosts = new Map(Array.from(byParent, ([parent, beside]) => [parent, onlyBrokerIn(beside)]))
   const only = onlyBrokerIn(disks)
-  const nodes = groupBy(disks, (disk) => {
+  const nodes = Map.groupBy(disks, (disk) => {
     const host = only ?? hosts.get(dirname(disk.root.dir))
     return host ?? hostOf(disk, disks) ?? disk.node ?? disk.nodeId ?? disk.root.dir
   })
@@ -45,7 +44,7 @@ function areWholeNodes(roots: readonly DataRootPath[], { fs }: Source): boolean 
     logDirectoryAt(fs, dir).meta?.nodeId !== undefined && isOfZooKeeper(fs, dir)
   if (others.length > 1 || !others.every(isWhole)) return false
   const metas = roots.map(({ dir }) => logDirectoryAt(fs, dir).meta)
-  return [...groupBy(metas, (meta) => meta?.clusterId).values()].every(([first, ...rest]) =>
+  return [...Map.groupBy(metas, (meta) => meta?.clusterId).values()].every(([first, ...rest]) =>
     rest.every(
       (meta) => meta?.directoryId !== undefined && meta.directoryId === first?.directoryId,
     ),
@@ -82,7 +81,7 @@ function registeredBy({ brokers, nodeId = -1 }: Disk): readonly string[] | undef
 
 /** The broker among some disks, if the others cannot be nodes by themselves. */
 function onlyBrokerIn(disks: readonly Disk[]): string | undefined {
-  const nodes = [...groupBy(disks, ({ node }) => node).values()]
+  const nodes = [...Map.groupBy(disks, ({ node }) => node).values()]
   const [whole = [], other] = nodes.filter((own) => mayBeNode(own, disks))
   const isBroker = whole.some((disk) => namesIn(disk).some((name) => name !== METADATA_FOLDER))
   return other === undefined && isBroker ? whole[0]?.node : undefined

@@ -55,7 +55,6 @@ import { checkPlacement } from '../../sources/start-checks/placement.ts'
 import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import {
   type ListedPartition,
   PartitionDeletedError,
@@ -509,7 +508,7 @@ class VerifyRun {
 
   /** What several log directories of one broker must have in common, and what not. */
   compareRoots(): void {
-    for (const disks of groupBy(this.#roots, ({ dir }) => this.#nodeOf(dir)).values())
+    for (const disks of Map.groupBy(this.#roots, ({ dir }) => this.#nodeOf(dir)).values())
       this.#compareDisks(disks)
     this.#reporter.flush()
   }
@@ -517,7 +516,7 @@ class VerifyRun {
   #compareDisks(disks: readonly RootFiles[]): void {
     const isOneBroker = compareRoots(disks, this.#reporter)
     // No broker starts on a directory of copied partitions, so those may repeat the partitions of another.
-    const groups = groupBy(disks, (root) => (isOneBroker && root.isBrokers ? 'broker' : root))
+    const groups = Map.groupBy(disks, (root) => (isOneBroker && root.isBrokers ? 'broker' : root))
     for (const roots of groups.values()) {
       // A broker may have moved a partition to a log directory that was checked later.
       const isThere = (dir: string): boolean =>

@@ -6,7 +6,6 @@ import { metadataLogs } from '../../sources/start-checks/metadata-log.ts'
 import { checkPlacement } from '../../sources/start-checks/placement.ts'
 import { isChosen, type Source } from '../../sources/locate/source.ts'
 import { RootFiles } from './root.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 
 /** Reports the partitions of a chosen topic that a node has lost or has twice, which a walk over their directories cannot see. */
 export function checkTopicPlacement(source: Source, onFinding: FindingSink): void {
@@ -25,7 +24,7 @@ export function checkTopicPlacement(source: Source, onFinding: FindingSink): voi
     }))
     .filter(({ files }) => files.meta !== undefined)
   // Only the ids decide here. `groupByNode` takes directories that share a partition for copies of each other.
-  const nodes = groupBy(roots, ({ files: { meta } }) => `${meta?.clusterId} ${meta?.nodeId}`)
+  const nodes = Map.groupBy(roots, ({ files: { meta } }) => `${meta?.clusterId} ${meta?.nodeId}`)
   for (const node of nodes.values()) {
     const dirs = node.flatMap(({ partitions }) => partitions.map(({ shown }) => shown))
     const disks = node.map(({ files }) => files)

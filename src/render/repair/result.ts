@@ -10,7 +10,6 @@ import { DELETED_SUFFIX, parseFileName } from '../../storage/index.ts'
 import { formatCount, formatLogOffsets, formatOffsets, plural } from '../format.ts'
 import { wrap } from '../wrap.ts'
 import { escapeLine } from '../../base/text/escape.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 
 const CHANGES: Readonly<Record<ChangedFile['change'], string>> = {
   created: 'new',
@@ -79,7 +78,7 @@ function removedText({ firstOffset, lastOffset, records }: RemovedRecords, dryRu
 
 /** Files with the same finding are counted. Of many segments the first and the last are shown, and all that concerns other files. */
 function shortFindings(findings: readonly RepairFinding[], width: number): string[] {
-  const merged = [...groupBy(findings, ({ message }) => message).values()].flatMap(
+  const merged = [...Map.groupBy(findings, ({ message }) => message).values()].flatMap(
     ([first, ...others]) => {
       if (first === undefined) return []
       const isOne = others.length === 0

@@ -1,5 +1,4 @@
 import { basename } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import type { RetentionOutcome, SparedPartition } from '../../operations/repair/retain-all.ts'
 import type { RetentionPass } from '../../operations/repair/retain.ts'
@@ -35,7 +34,7 @@ export function retentionText(
 ): string {
   const { width = 80 } = layout
   const passes = outcomes.flatMap((each) => ('spared' in each ? [] : each))
-  const byTopic = groupBy(passes, topicOf)
+  const byTopic = Map.groupBy(passes, topicOf)
   const exceeding = new Set(
     [...passes, ...outcomes.filter((each) => 'excessBytes' in each)].map(topicOf),
   )
@@ -46,7 +45,9 @@ export function retentionText(
         each.spared !== 'within-limits' || 'excessBytes' in each || !exceeding.has(topicOf(each)),
     )
   const reasons = Array.from(
-    groupBy(spared, (each) => (each.excessBytes === undefined ? SPARED[each.spared] : ABOVE_LIMIT)),
+    Map.groupBy(spared, (each) =>
+      each.excessBytes === undefined ? SPARED[each.spared] : ABOVE_LIMIT,
+    ),
     ([why, all]) => `${why}: ${namesText([...new Set(all.map(topicOf))])}.`,
   )
   const parts = [

@@ -1,5 +1,4 @@
 import { dirname } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { DamagedOffsets } from '../../operations/diff/replica-log.ts'
 import type { Loss } from '../../operations/diff/replica-losses.ts'
@@ -155,7 +154,7 @@ function namesOf(partitions: readonly PartitionStates[]): string {
 }
 
 function brokerLines(replicas: readonly ReplicaState[]): string[] {
-  return [...groupBy(replicas, ({ broker }) => broker)]
+  return [...Map.groupBy(replicas, ({ broker }) => broker)]
     .sort(([a], [b]) => (a ?? Infinity) - (b ?? Infinity))
     .map(([broker, own]) => {
       const counts = Object.entries(STATE_TEXTS).flatMap(([state, text]) => {

@@ -1,4 +1,3 @@
-import { groupBy } from '../../base/collections/group-by.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { SetAsideLog } from '../../operations/summary/set-aside.ts'
 import { escapeLine } from '../../base/text/escape.ts'
@@ -41,7 +40,7 @@ const SET_ASIDE_KINDS: Readonly<Record<SetAsideLog['suffix'], string>> = {
 /** A sentence for each kind of directory that fills the disk too, although no row counts it. */
 export function setAsideNotes(logs: readonly SetAsideLog[]): string[] {
   return Array.from(
-    groupBy(logs, ({ suffix }) => suffix),
+    Map.groupBy(logs, ({ suffix }) => suffix),
     ([suffix, all]) => {
       const total = formatBytes(all.reduce((sum, { bytes }) => sum + bytes, 0))
       const names = all.map(({ path, bytes }) =>

@@ -1,4 +1,3 @@
-import { groupBy } from '../../base/collections/group-by.ts'
 import { type Comparison, inField, type Problem, problem } from '../comparison.ts'
 import { printJson } from '../json-tree.ts'
 import { shortName } from '../short-name.ts'
@@ -88,7 +87,7 @@ function namesakesIn(branches: readonly AvroType[], writer: AvroType): AvroType[
     'name' in type ? [type.name, ...type.aliases].map(shortName) : ['']
   const index =
     indexes.get(branches) ??
-    groupBy(
+    Map.groupBy(
       branches.flatMap((branch) => namesOf(branch).map((name) => ({ name, branch }))),
       ({ name }) => name,
     )

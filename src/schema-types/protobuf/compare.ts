@@ -1,4 +1,3 @@
-import { groupBy } from '../../base/collections/group-by.ts'
 import { cannotJudge, type Comparison, inField, type Problem, problem } from '../comparison.ts'
 import {
   type Definition,
@@ -108,7 +107,7 @@ function compareMessages(own: Definition, written: Definition, comparison: Compa
 
 /** A oneof keeps only one value, so it cannot take fields that a writer may set together. */
 function joinedFields(reader: Message, written: ReadonlyMap<number, Field>): Problem[] {
-  return [...groupBy(reader.fields, ({ oneof }) => oneof?.name)].flatMap(([name, fields]) => {
+  return [...Map.groupBy(reader.fields, ({ oneof }) => oneof?.name)].flatMap(([name, fields]) => {
     const existing = fields.flatMap(({ number }) => written.get(number) ?? [])
     if (name === undefined || new Set(existing.map((field) => field.oneof ?? field)).size <= 1)
       return []

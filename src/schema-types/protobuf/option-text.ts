@@ -1,4 +1,3 @@
-import { groupBy } from '../../base/collections/group-by.ts'
 import { checkLevel } from '../limits.ts'
 import type { Option, OptionValue } from './model.ts'
 
@@ -24,7 +23,7 @@ export function normalizedOptions(options: readonly Option[], level = 0): Option
   // Parsers expect the features of an edition with dotted names.
   const split = (name: string): readonly [string, string] =>
     level === 0 && name.startsWith('features.') ? [name, ''] : splitName(name)
-  const byName = groupBy(options, ({ name }) =>
+  const byName = Map.groupBy(options, ({ name }) =>
     split(name)[0].replace(/^\((.*)\)$/, level === 0 ? '$&' : '[$1]'),
   )
   return [...byName.keys()].sort().flatMap((name): Option | Option[] => {

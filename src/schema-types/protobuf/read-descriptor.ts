@@ -1,5 +1,4 @@
 import type protobuf from 'protobufjs'
-import { groupBy } from '../../base/collections/group-by.ts'
 import {
   type Element,
   type Enum,
@@ -123,7 +122,7 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
     const fields = (given.field ?? []).map((each) =>
       field(each, nested, each.proto3Optional ? undefined : oneofs[each.oneofIndex ?? -1]),
     )
-    const extensions = groupBy(given.extension ?? [], ({ extendee = '' }) => extendee)
+    const extensions = Map.groupBy(given.extension ?? [], ({ extendee = '' }) => extendee)
     return {
       ...element(given, kind),
       messages,

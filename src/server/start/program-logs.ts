@@ -1,5 +1,4 @@
 import { randomUuid } from '../../base/bytes/uuid.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import type { MetadataStore } from '../../internal-topics/metadata/image.ts'
 import { retentionOff } from '../../internal-topics/placement/destination-configs.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -24,7 +23,7 @@ export function takeInLogs(store: MetadataStore, logs: LogManager, config: Broke
   )
   if (found.length === 0) return []
   const topics = Array.from(
-    groupBy(found, ({ topic }) => topic),
+    Map.groupBy(found, ({ topic }) => topic),
     ([topic, own]) => {
       const existing = image.topics.get(topic)
       // A broker's default policy must not compact a log whose program has not asked for that.

@@ -1,5 +1,4 @@
 import { dirname, join, resolve } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
@@ -40,7 +39,7 @@ export class ClusterPaths {
     const placed = roots.flatMap((root) =>
       currentPartitions(root).map((path) => ({ path, brokerId: root.node.nodeId })),
     )
-    this.#byTopic = groupBy(placed, ({ path }) => path.topic)
+    this.#byTopic = Map.groupBy(placed, ({ path }) => path.topic)
   }
 
   /** The topics that have a partition directory. */
@@ -107,7 +106,7 @@ export class ClusterPaths {
   /** The cluster as one node that has only these of its current partitions. */
   asNode(partitions: readonly PartitionPath[]): NodePaths {
     const node = this.layout
-    const byRoot = groupBy(partitions, ({ dir }) => dirname(dir))
+    const byRoot = Map.groupBy(partitions, ({ dir }) => dirname(dir))
     return {
       node,
       roots: this.roots.map((root) => ({ ...root, node, partitions: byRoot.get(root.dir) ?? [] })),

@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
@@ -50,14 +49,14 @@ function byClusterId(
 ): ReadonlyMap<string | undefined, readonly DataRootPath[]> {
   const idOf = ({ dir }: DataRootPath): string | undefined =>
     logDirectoryAt(fs, dir).meta?.clusterId
-  const ambiguous = [...groupBy(roots, idOf).values()].flatMap((group) => {
+  const ambiguous = [...Map.groupBy(roots, idOf).values()].flatMap((group) => {
     const quorums = group
       .map(({ dir }) => join(dir, METADATA_FOLDER, QUORUM_STATE_NAME))
       .map((path) => ifReadable(() => readQuorumState(fs, path))?.voters ?? [])
       .filter((voters) => voters.length > 0)
     return quorums.some((a) => quorums.some((b) => !a.some((id) => b.includes(id)))) ? group : []
   })
-  return groupBy(roots, (root) => (ambiguous.includes(root) ? undefined : idOf(root)))
+  return Map.groupBy(roots, (root) => (ambiguous.includes(root) ? undefined : idOf(root)))
 }
 
 function areOfSeveralNodes(roots: readonly DataRootPath[]): boolean {

@@ -1,6 +1,5 @@
 /** Says which files are taken for one log, or kept apart, where no name confirms that. `joined-log.ts` does so for named files. */
 import { basename, dirname, resolve } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { type FileSystem, isConfirmedLog, offsetOfFileName } from '../../storage/index.ts'
 import { isRepairBackup } from './repair-backup.ts'
@@ -29,11 +28,11 @@ interface Part {
 export function archiveGuessNotes(fs: FileSystem, named: readonly ResolvedPath[]): string[] {
   if (fs.mounts === undefined || named.length < 2) return []
   const parts = named.flatMap((found) => partsOf(fs, found))
-  return [...groupBy(parts, ({ place }) => dirname(place)).values()].flatMap((beside) => {
+  return [...Map.groupBy(parts, ({ place }) => dirname(place)).values()].flatMap((beside) => {
     // A name or a base offset can show that two archives are not of one log.
     const nameOf = ({ partition, isArchive }: Part): string =>
       isArchive && partition.partition >= 0 ? partition.name : ''
-    const groups = groupBy(beside, nameOf)
+    const groups = Map.groupBy(beside, nameOf)
     const nameless = groups.get('') ?? []
     const related = [...groups]
       .map(([name, own]) => (name === '' ? own : [...own, ...nameless]))

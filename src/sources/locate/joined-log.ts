@@ -1,7 +1,6 @@
 /** The one place that decides which files are the segments of one log. */
 import { basename, dirname, join, resolve } from 'node:path'
 import { countUpTo } from '../../base/collections/count-while.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -70,7 +69,7 @@ export function arrange(files: readonly SegmentFile[]): Arrangement {
  */
 function limitsAmong(files: readonly SegmentFile[]): (file: SegmentFile) => bigint | undefined {
   const limits = new Map<SegmentFile, bigint | undefined>()
-  for (const [partition, own] of groupBy(files, ({ partition }) => partition)) {
+  for (const [partition, own] of Map.groupBy(files, ({ partition }) => partition)) {
     if (own.length < 2 || !isOfWriter(partition)) continue
     const sorted = own.toSorted((a, b) => Number(a.segment - b.segment))
     for (const [at, file] of sorted.entries()) {
@@ -93,7 +92,7 @@ export interface JoinedFiles {
 export function joinFiles(fs: FileSystem, files: readonly SegmentFile[]): JoinedFiles {
   const logs = new Map<SegmentFile, JoinedLog>()
   const notes: string[] = []
-  for (const group of groupBy(files, (file) => resolve(dirname(ownPathOf(file)))).values()) {
+  for (const group of Map.groupBy(files, (file) => resolve(dirname(ownPathOf(file)))).values()) {
     if (group.length < 2) continue
     const { placed, overlapping, unplaced } = arrange(withoutReplaced(fs, group))
     if (overlapping.length > 0)

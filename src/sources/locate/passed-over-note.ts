@@ -1,5 +1,4 @@
 import { basename, dirname, join, sep } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -80,7 +79,7 @@ export function takingCommand(
 
 /** A pattern stands for the segments of a directory on the disk, if it matches no other entry. */
 function wordsOf(fs: FileSystem, found: readonly PassedOver[]): string[] {
-  const groups = groupBy(found, ({ path, kind }) =>
+  const groups = Map.groupBy(found, ({ path, kind }) =>
     kind === 'segment' ? join(dirname(path), `*${endingOf(path)}`) : path,
   )
   return [...groups].flatMap(([pattern, own]) => {

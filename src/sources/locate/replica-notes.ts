@@ -1,5 +1,4 @@
 import { dirname } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -135,7 +134,7 @@ export function deletedTopicNotes(leftOut: readonly PartitionReplicas[]): string
 function chosenNote(all: readonly PartitionReplicas[]): string[] {
   const chosen = all.flatMap(({ replicas, best }) => (replicas.length > 1 && best?.path) || [])
   const parts = Array.from(
-    groupBy(chosen, ({ shown }) => dirname(shown)),
+    Map.groupBy(chosen, ({ shown }) => dirname(shown)),
     ([root, paths]) => `${namesText(paths.map(({ name }) => name))} from ${root}`,
   )
   return parts.length === 0
@@ -178,7 +177,7 @@ export function namedReplicaNotes(
 ): string[] {
   const byHand = new Set(named.map((each) => (each.kind === 'file' ? each.partition : each).dir))
   const partitions = new Map(logs.map(({ partition }) => [partition.dir, partition]))
-  const names = [...groupBy([...partitions.values()], ({ name }) => name)].flatMap(
+  const names = [...Map.groupBy([...partitions.values()], ({ name }) => name)].flatMap(
     ([name, same]) => {
       if (same.length === 1 || !same.some(({ dir }) => byHand.has(dir))) return []
       const ids = new Set(same.flatMap(({ fs, dir }) => topicIdIn(fs, dir) ?? []))
@@ -193,7 +192,7 @@ export function namedReplicaNotes(
 
 /** Says which partitions come more than once, from log directories among which no replica is chosen. */
 export function repeatNotes(partitions: readonly PartitionPath[]): string[] {
-  const names = [...groupBy(partitions, ({ name }) => name)]
+  const names = [...Map.groupBy(partitions, ({ name }) => name)]
     .filter(([, same]) => same.length > 1)
     .map(([name]) => name)
   if (names.length === 0) return []

@@ -1,4 +1,3 @@
-import { groupBy } from '../../base/collections/group-by.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { segmentBases, topicIdIn, type TopicPartition } from '../../storage/index.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -75,7 +74,7 @@ export function rankReplicas(
   const id = currentTopicId(found, known?.topicId)
   const all = found.map((each) => ({ ...each, isOfOtherTopic: (each.topicId ?? id) !== id }))
   const states = (id ?? known?.topicId) === known?.topicId ? known?.partitions : undefined
-  return [...groupBy(all, ({ path }) => path.partition)]
+  return [...Map.groupBy(all, ({ path }) => path.partition)]
     .flatMap(([number, own]) => {
       const current = own.filter((each) => !each.isOfOtherTopic)
       const isrOf = isrMembership(states?.get(number), current)
@@ -151,7 +150,7 @@ export function takenPath({ path, logStartOffset, keptStartOffset }: Replica): P
 
 /** If the metadata log does not decide, the topic that was written last counts, or else the one that more brokers have. */
 function currentTopicId(found: readonly Found[], knownId: string | undefined): string | undefined {
-  const byId = groupBy(
+  const byId = Map.groupBy(
     found.filter(({ topicId }) => topicId !== undefined),
     ({ topicId }) => topicId,
   )

@@ -1,5 +1,4 @@
 import { dirname, resolve } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
@@ -293,7 +292,7 @@ export class Source implements TopicChoice {
 
   /** {@link logs} for those who write or send a log in one piece: the files of one log are a partition that has only them. */
   wholeLogs(): readonly NamedLog[] {
-    const logs = groupBy(this.logs(), (each) => each.joined?.log ?? each)
+    const logs = Map.groupBy(this.logs(), (each) => each.joined?.log ?? each)
     return [...logs].flatMap(([log, files]) => {
       if (!(log instanceof JoinedLog)) return log
       // A file without a place has no batch, but its damage must still be reported.
@@ -553,7 +552,7 @@ export class Source implements TopicChoice {
     if (this.allReplicas) return
     cluster.requireMetadataFor(this.#replicasIn(cluster))
     const { layout } = cluster
-    const byFate = groupBy(this.#replicasIn(cluster), (each) => this.#leavesOut(cluster, each))
+    const byFate = Map.groupBy(this.#replicasIn(cluster), (each) => this.#leavesOut(cluster, each))
     this.#noteOnce([
       ...layout.metadataNotes,
       ...choiceNotes(byFate.get(false) ?? [], layout),

@@ -1,5 +1,4 @@
 import { basename, dirname, join } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { CorruptCheckpointError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
@@ -70,7 +69,7 @@ export type Siblings = (parent: string) => {
 export function siblingsOn(fs: FileSystem): Siblings {
   return memoized((parent: string) => {
     const names = fs.list(parent).filter(isLivePartitionFolder)
-    const byTopic = groupBy(names, (name) => parsePartitionFolder(name)?.topic)
+    const byTopic = Map.groupBy(names, (name) => parsePartitionFolder(name)?.topic)
     return {
       // Of the live partitions only that of the metadata log is in no checkpoint.
       hasMetadataLog: names.some((name) => !isCheckpointedFolder(name)),

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countUpTo, countWhile } from '../../base/collections/count-while.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
@@ -46,7 +45,7 @@ export class ListedAborts {
     this.#bases = [...bases].sort((a, b) => (a < b ? -1 : 1))
     for (const base of indexed) this.#indexes.set(base, this.#read(base))
     this.#all = [...this.#indexes.values()].flatMap((entries) => entries ?? [])
-    this.#byProducer = groupBy(this.#all, ({ producerId }) => producerId)
+    this.#byProducer = Map.groupBy(this.#all, ({ producerId }) => producerId)
   }
 
   /** The offset after the last abort marker. */

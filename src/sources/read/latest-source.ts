@@ -9,7 +9,6 @@ import type { LatestJob } from './latest-keys.ts'
 import type { OutputJob } from './pieces/cut.ts'
 import type { RecordWindow } from './record-window.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { chainedSource } from './chained-source.ts'
 import { isDamage } from './damage.ts'
 import type { JoinedPart, JoinedReader } from './joined-reader.ts'
@@ -34,7 +33,7 @@ export function latestSources(
   const job: LatestJob = { kind: 'latest', keepsTombstones, listsKeyless, keyDecoder }
   const inWorkers = inPieces?.(sources, job)
   const chooserOf = memoized((topic: string) => new TopicChooser(topic, job, options))
-  const byLog = groupBy(sources, ({ joined }) => joined?.reader)
+  const byLog = Map.groupBy(sources, ({ joined }) => joined?.reader)
   const choices = new Map<JoinedReader | RecordSource, Promise<Choice>>()
   return sources.map((source, index) => {
     const { joined } = source

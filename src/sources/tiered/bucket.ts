@@ -1,4 +1,3 @@
-import { groupBy } from '../../base/collections/group-by.ts'
 import { parseUuid } from '../../base/bytes/uuid.ts'
 import { CorruptObjectError, NotAPartitionError, StoreError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
@@ -110,7 +109,7 @@ export class Bucket {
     const all = this.#directories
       .filter(({ label }) => label.includes(only ?? ''))
       .flatMap((each) => each.partitions())
-    const topics = groupBy(groupBy(all, ({ topicId }) => topicId).values(), topicOf)
+    const topics = Map.groupBy(Map.groupBy(all, ({ topicId }) => topicId).values(), topicOf)
     const found = new Map<string, readonly BucketPartition[]>()
     for (const [topic, ids] of topics) {
       if (topic === undefined || (only !== undefined && topic !== only)) continue
@@ -122,7 +121,7 @@ export class Bucket {
           `the topic ${topic} was created more than once; the id ${newest[0]?.topicId} has the newest upload and is read, and ${others} can be read by naming its directory`,
         )
       }
-      for (const [number, partitions] of groupBy(newest, ({ partition }) => partition)) {
+      for (const [number, partitions] of Map.groupBy(newest, ({ partition }) => partition)) {
         found.set(partitionFolderName(topic, number), partitions)
       }
     }

@@ -1,7 +1,6 @@
 /** Who may use a new file or directory. The broker often runs as another user than the operator who repairs its log. */
 import * as fs from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
-import { groupBy } from '../../base/collections/group-by.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { isSystemError } from '../../base/platform/system-errors.ts'
 import type { FileSystem } from './file-system.ts'
@@ -88,7 +87,7 @@ export function limitForCopy(
 ): (dir: string) => void {
   /** The groups that can read one file or another, where not everybody can. Undefined stands for no group. */
   const groups = new Set<number | undefined>()
-  for (const [dir, files] of groupBy(sources.flatMap(originalsOf), dirname)) {
+  for (const [dir, files] of Map.groupBy(sources.flatMap(originalsOf), dirname)) {
     const passed = new Map<number, number>()
     for (const file of files) {
       ifAllowed(() => {

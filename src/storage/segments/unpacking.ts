@@ -1,5 +1,3 @@
-import type * as Threads from 'node:worker_threads'
-import { nodeRequire } from '../../base/platform/packaged-files.ts'
 import { DecompressedTooLargeError, type Place } from '../../base/errors.ts'
 import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
@@ -75,11 +73,7 @@ function smallPayload(batch: RecordBatch | LegacyBatch): Buffer | undefined {
   }
 }
 
-/** The collector would let several of 100 MB wait. What is sent to a closed port is freed at once. */
+/** The collector would let several of 100 MB wait. */
 export function free({ buffer }: Buffer): void {
-  // Every command loads this file, and few of them need threads.
-  const { MessageChannel } = nodeRequire('node:worker_threads') as typeof Threads
-  const { port1 } = new MessageChannel()
-  port1.close()
-  port1.postMessage(null, [buffer as ArrayBuffer])
+  void (buffer as ArrayBuffer).transfer(0)
 }

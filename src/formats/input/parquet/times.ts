@@ -3,8 +3,6 @@ import { int64ToNumber } from '../../../base/bytes/int64.ts'
 import { IsoTimeFormat } from '../../../base/text/iso-time.ts'
 import { RowBuffer } from '../row-buffer.ts'
 
-export { dateText } from '../../../base/text/iso-time.ts'
-
 const FORMATS = {
   6: { local: new IsoTimeFormat(6, false), utc: new IsoTimeFormat(6, true) },
   9: { local: new IsoTimeFormat(9, false), utc: new IsoTimeFormat(9, true) },

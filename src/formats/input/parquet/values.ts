@@ -7,7 +7,8 @@ import { compactJson } from '../../../base/text/compact-json.ts'
 import { JsonValue, jsonTextOf } from '../../decode/json-text.ts'
 import { shortestFloat } from '../../decode/shortest-float.ts'
 import type { RowBuffer } from '../row-buffer.ts'
-import { dateText, FineTime, timeOfDayText } from './times.ts'
+import { dateText } from '../../../base/text/iso-time.ts'
+import { FineTime, timeOfDayText } from './times.ts'
 
 /**
  * The values of Parquet with all their digits, and their JSON. The library makes doubles of decimals and milliseconds of all times,

@@ -19,7 +19,8 @@
  * Parquet: parquet-format, VariantEncoding.md
  */
 import { DEFAULT_PARSERS } from 'hyparquet/src/convert.js'
-import { dateText, FineTime, timeOfDayText } from './times.ts'
+import { dateText } from '../../../base/text/iso-time.ts'
+import { FineTime, timeOfDayText } from './times.ts'
 import {
   Decimal,
   hasTimesOfDayAsText,

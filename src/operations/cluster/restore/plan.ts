@@ -1,7 +1,6 @@
 import { KafkatsError } from '../../../base/errors.ts'
 import type { Cluster } from '../../../client/cluster.ts'
 import { nameOf } from '../../../client/list-offsets.ts'
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { mapInChunks } from '../../../base/concurrency/map-in-chunks.ts'
 import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
 import { lackNotes } from '../../../internal-topics/placement/mirror-state.ts'
@@ -88,7 +87,7 @@ export async function planRestore(
 
   const groups =
     options.restoresGroups && around !== undefined ? sourceOffsets(around, onNote) : undefined
-  const byPartition = groupBy(groups?.offsets ?? [], nameOf)
+  const byPartition = Map.groupBy(groups?.offsets ?? [], nameOf)
   const onRead = readProgress(
     chosen.flatMap(({ partitions }) => partitions),
     options,

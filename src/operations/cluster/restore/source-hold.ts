@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto'
 import { dirname, join } from 'node:path'
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { StorageIoError } from '../../../base/errors.ts'
 import { throwIfMachineFailure } from '../../../base/machine-failure.ts'
 import {
@@ -53,7 +52,7 @@ export class SourceHold {
 
   /** Call this before the records are read. A dry run only gets the notes. */
   take(topics: readonly SourceTopic[], clusterId: string): void {
-    for (const [root, own] of groupBy(topics, ({ partitions }) => partitions[0]?.root)) {
+    for (const [root, own] of Map.groupBy(topics, ({ partitions }) => partitions[0]?.root)) {
       // No mirror runs in an archive or a bucket.
       const origin =
         root === undefined ? undefined : readMirrorFile(diskFileSystem, join(root, MIRROR_NAME))

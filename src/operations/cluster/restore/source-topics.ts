@@ -1,5 +1,4 @@
 import { TopicPattern } from '../../../internal-topics/topic-pattern.ts'
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import {
   byTopicAndNumber,
@@ -113,7 +112,7 @@ export function sourceTopics(
 ): SourceTopic[] {
   const mirror = mirrorStateOf(source, around)
   const mirrored = new Map(mirror?.topics.map((each) => [each.topic, each]))
-  const byName = groupBy(chosenPartitions(source, isWanted), ({ topic }) => topic)
+  const byName = Map.groupBy(chosenPartitions(source, isWanted), ({ topic }) => topic)
   const topics = Array.from(byName, ([name, partitions]): SourceTopic => {
     const id = onlyTopicId(partitions)
     const current = around?.node.topic(name)
@@ -243,7 +242,7 @@ function chosenPartitions(source: Source, isWanted: (topic: string) => boolean):
 }
 
 function onlyTopicId(partitions: readonly PartitionPath[]): string | undefined {
-  const byId = groupBy(partitions, ({ fs, dir }) => topicIdIn(fs, dir))
+  const byId = Map.groupBy(partitions, ({ fs, dir }) => topicIdIn(fs, dir))
   const [first, second] = [...byId].filter(([id]) => id !== undefined)
   if (first === undefined || second === undefined) return first?.[0]
   const [a, b] = [first, second].map(([, own]) => own[0]?.shown)
@@ -258,7 +257,7 @@ function checkNames(topics: readonly SourceTopic[], { renames }: TopicSelection)
     throw new InvalidArgumentError(
       `--rename names ${unused}, which is not among the topics to restore`,
     )
-  for (const [name, own] of groupBy(topics, ({ targetName }) => targetName)) {
+  for (const [name, own] of Map.groupBy(topics, ({ targetName }) => targetName)) {
     if (!isValidTopicName(name) || isKafkasOwn(name))
       throw new InvalidArgumentError(`a restored topic cannot have the name "${name}"`)
     if (own.length > 1)

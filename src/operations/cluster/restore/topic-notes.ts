@@ -1,4 +1,3 @@
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 
 /** A sentence that may concern many topics. */
@@ -13,7 +12,7 @@ export function joinedNotes(
   topics: readonly (readonly [name: string, notes: readonly TopicNote[]])[],
 ): string[] {
   const all = topics.flatMap(([name, notes]) => notes.map((note) => ({ ...note, name })))
-  return Array.from(groupBy(all, ({ text }) => text('')).values(), (own) => {
+  return Array.from(Map.groupBy(all, ({ text }) => text('')).values(), (own) => {
     const text = own[0]?.text(namesText(own.map(({ name }) => name)))
     return [text, own[0]?.reason ?? []].flat().join(', because ')
   })

@@ -1,6 +1,5 @@
 import { crc32c } from '../../../base/bytes/checksum.ts'
 import { countWhile } from '../../../base/collections/count-while.ts'
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { StorageIoError } from '../../../base/errors.ts'
 import {
   acquireIoBuffer,
@@ -54,7 +53,7 @@ export class RefilledSegment implements FileContents {
       segments.set(base, segment)
       return segment
     }
-    for (const [base, own] of groupBy(fills, ({ segment }) => segment)) {
+    for (const [base, own] of Map.groupBy(fills, ({ segment }) => segment)) {
       const changes = own.some(
         ({ position, end, runs, omitted }) =>
           end > position ||

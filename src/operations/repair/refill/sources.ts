@@ -1,4 +1,3 @@
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { topicIdIn } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
@@ -25,7 +24,7 @@ export function refillEach(
 ): Promise<OneOrList<RepairResult>> {
   const found = from.named.flatMap(partitionsAt).filter(({ hasLog }) => hasLog)
   const all = [...new Map(found.map((each) => [each.dir, each])).values()]
-  const byName = groupBy(all, nameOf)
+  const byName = Map.groupBy(all, nameOf)
   const cluster = new ClusterView(source, from)
   // A broker fetches a replica again that is not in sync, so it is no fault if no source has it.
   const lost = cluster

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { highest } from '../../../base/collections/highest.ts'
 import type { KafkatsError } from '../../../base/errors.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
@@ -116,7 +115,7 @@ function emptiedWithoutMetadata(root: DataRootPath, isWanted: PartitionFilter): 
 }
 
 function hasAllReplicas({ roots, layout }: ClusterPaths, isWanted: PartitionFilter): boolean {
-  const byNode = groupBy(roots, ({ node }) => node.nodeId ?? -1)
+  const byNode = Map.groupBy(roots, ({ node }) => node.nodeId ?? -1)
   return [...byNode].every(([id, own]) => {
     const logs = own.flatMap(currentPartitions).filter((each) => isWanted(each) && each.hasLog)
     const names = new Set(logs.map(({ name }) => name))

@@ -1,6 +1,5 @@
 /** What a mirror has recorded of the records that it lacks. */
 import { join } from 'node:path'
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import {
@@ -14,7 +13,7 @@ import type { PartitionPath } from '../resolve-path.ts'
 
 /** The sentences on the gaps and losses of those partitions that are in a mirror. */
 export function mirrorGapNotes(fs: FileSystem, partitions: readonly PartitionPath[]): string[] {
-  return [...groupBy(partitions, ({ root }) => root)].flatMap(([root, own]) => {
+  return [...Map.groupBy(partitions, ({ root }) => root)].flatMap(([root, own]) => {
     const state = root === undefined ? undefined : readMirrorState(fs, root)
     if (root === undefined || state === undefined) return []
     const topics = new Set(own.map(({ topic }) => topic))

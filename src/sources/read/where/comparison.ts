@@ -1,4 +1,3 @@
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { compareDecimals, type Decimal, parseDecimal } from '../../../base/text/decimal-order.ts'
 import { type JsonField, WantedString } from '../../../base/text/json-fields.ts'
 import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
@@ -96,7 +95,7 @@ function timestampTest(
   const held = new JsonTimestamp(wanted.isTimeOfDay)
   const { kind } = comparison
   if (kind === 'in') {
-    const bySeconds = groupBy(
+    const bySeconds = Map.groupBy(
       all.filter((it) => it.isTimeOfDay === held.isTimeOfDay),
       (it) => it.seconds,
     )

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../base/collections/group-by.ts'
 import { parseDecimal } from '../../../base/text/decimal-order.ts'
 import { type JsonField, WantedString } from '../../../base/text/json-fields.ts'
 import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
@@ -98,8 +97,8 @@ interface ComparedField {
 /** One check for each kind of value in the comparison. */
 export function kindChecksOf(compared: ComparedField): KindCheck[] {
   if (compared.comparison.kind === '~') return [new KindCheck(compared, 'pattern', [])]
-  return [...groupBy(operandsOf(compared.comparison), kindOfOperand)].flatMap(([kind, operands]) =>
-    kind === undefined ? [] : new KindCheck(compared, kind, operands),
+  return [...Map.groupBy(operandsOf(compared.comparison), kindOfOperand)].flatMap(
+    ([kind, operands]) => (kind === undefined ? [] : new KindCheck(compared, kind, operands)),
   )
 }
 
