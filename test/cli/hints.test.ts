@@ -185,7 +185,9 @@ it.each([
 
 it('a flag of other commands is not taken for the beginning of a longer one', async () => {
   const { stderr } = await runBin(['dump', DAMAGED, '--key', 'a'])
-  expect(stderr).toContain('Hint: --key is a flag of append, erase, export, read; dump takes --')
+  expect(stderr).toContain(
+    'Hint: --key is a flag of append, copy, erase, export, read; dump takes --',
+  )
 })
 
 it.each([

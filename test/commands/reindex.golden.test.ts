@@ -41,10 +41,11 @@ const DERIVED_DAMAGES = [
 describe('reindex writes the indexes and snapshots that Kafka wrote, and touches nothing else', () => {
   const found = DAMAGES.filter(({ name }) => DERIVED_DAMAGES.includes(name))
   expect(found.length).toBe(DERIVED_DAMAGES.length)
-  it.each(found)('$name', async ({ before, after, config }) => {
+  it.each(found)('$name', async ({ name, before, after, config }) => {
     const dir = copyFixture(before)
     const dry = await runCommand(Reindex, [dir, '--dry-run', ...flagsFor(config)])
-    expect(dry.exitStatus).toBe(3)
+    // A kill alone leaves only what a broker rebuilds at its start.
+    expect(dry.exitStatus).toBe(name === 'as-is' ? 0 : 3)
     expect(folderBytes(dir)).toEqual(folderBytes(before))
     const run = await runCommand(Reindex, [dir, '--json', ...flagsFor(config)])
     expect(run.exitStatus).toBe(0)

@@ -47,7 +47,7 @@ test('every command with both flags is listed here', () => {
     'dry-run' in flags && 'broker-is-stopped' in flags ? id : [],
   )
   // These are not planned as repairs are, and take over the lock as append does.
-  const others = ['groups', 'import', 'restore']
+  const others = ['copy', 'groups', 'import', 'restore']
   expect(ids.sort()).toEqual([...Object.keys(REPAIRS), ...others].sort())
 })
 
@@ -89,6 +89,15 @@ test.each(['@/keyed-0', '@ --topic keyed'])(
     }
   },
 )
+
+test('after a crash, a replay and its dry run both work without the flag', async () => {
+  const root = crashed()
+  for (const flag of ['--dry-run', '']) {
+    const line = `copy @ @ --from-topic keyed --topic keyed --max-messages 1 ${flag}`
+    const { exitStatus, output } = await run(line, root)
+    expect([exitStatus, output]).toEqual([0, expect.not.stringContaining(FLAG)])
+  }
+})
 
 test('after a crash, the repairs that verify proposes work as they are printed', async () => {
   const hintsOf = async (root: string) =>

@@ -5,7 +5,7 @@ import { findHint, type SpelledCommand } from './spellings.ts'
 /** oclif's error for a value that a flag does not offer has the value only in its message. */
 const REFUSED_VALUE = /^Expected (--\S+) to be one of/
 
-const MAX_NAMED_COMMANDS = 4
+const MAX_NAMED_COMMANDS = 5
 
 /**
  * What to do about an error of the parser: use our flag for what was meant, or read the help.

@@ -6,9 +6,9 @@ import Read from '../../../src/commands/read.ts'
 import { readRecords } from '../../../src/operations/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { startS3Server } from '../../support/remote/s3-server.ts'
+import { runBin } from '../../support/run-bin.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
-import { trustOnSystem } from '../../support/system-authority.ts'
 
 const top = temporaryFolder()
 const certificate = makeCertificate(top)
@@ -45,15 +45,18 @@ it('takes the region from AWS_REGION, then AWS_DEFAULT_REGION, then the profile'
   expect(await count()).toContain('AWS_REGION')
 })
 
-it.each(['AWS_CA_BUNDLE', 'the system', 'ca_bundle'])(
-  'trusts the authority in %s',
-  async (name) => {
-    if (name === 'ca_bundle') useProfile(`${name} = ${certificate.certFile}`)
-    else if (name === 'the system') trustOnSystem(certificate.certFile)
-    else vi.stubEnv(name, certificate.certFile)
-    expect(await count(secure)).toBe('2\n')
-  },
-)
+it.each(['AWS_CA_BUNDLE', 'ca_bundle'])('trusts the authority in %s', async (name) => {
+  if (name === 'ca_bundle') useProfile(`${name} = ${certificate.certFile}`)
+  else vi.stubEnv(name, certificate.certFile)
+  expect(await count(secure)).toBe('2\n')
+})
+
+// Node reads this variable only once in a process.
+it('trusts the authority in SSL_CERT_FILE', async () => {
+  const argv = ['read', 's3://data/t-0', '--count', '--s3-endpoint', secure.endpoint]
+  const run = await runBin(argv, { env: { SSL_CERT_FILE: certificate.certFile } })
+  expect(run.stdout).toBe('2\n')
+})
 
 it('names a bundle that is missing, and a certificate that is not trusted', async () => {
   vi.stubEnv('AWS_CA_BUNDLE', 'absent.pem')
