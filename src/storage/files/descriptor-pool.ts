@@ -193,7 +193,7 @@ export class DescriptorPool extends ForwardingFileSystem {
     if (this.#isSyncingAhead) return
     this.#isSyncingAhead = true
     const ended = (): void => void (this.#isSyncingAhead = false)
-    file.syncAhead().then(ended, ended)
+    file.syncEarly().then(ended, ended)
   }
 
   /** Its name goes at once; what a large file has on the disk is freed in the background, where nobody waits for it. */
@@ -426,23 +426,42 @@ class PooledFile implements OpenFile {
   async syncAhead(): Promise<void> {
     const changes = this.#changes
     if (changes !== this.#syncedChanges) {
-      this.#unsyncedBytes = 0
-      // Of two syncs at the same time only one learns of a failure.
-      const both = Promise.all([this.syncing, this.#syncHeld()])
-      const syncing: Promise<void> = (this.syncing = both.then(() => {
-        if (this.syncing === syncing) this.syncing = undefined
-      }))
-      await syncing
+      await this.#beginSync(() => syncAside(this.#use()))
     }
     if (this.#failure !== undefined) throw this.#failure as Error
     this.#syncedChanges = changes
   }
 
-  async #syncHeld(): Promise<void> {
+  /**
+   * A sync that nobody waits for, and that makes nothing count as durable. Linux reports a failed
+   * write once to each descriptor, so on that of the file it could hide one from {@link sync}.
+   */
+  async syncEarly(): Promise<void> {
+    this.#unsyncedBytes = 0
+    const other = this.#pool.openBelow(this.path, this.#mode)
+    try {
+      await this.#beginSync(() => syncAside(other))
+    } finally {
+      other.close()
+    }
+  }
+
+  /** Never rejects. */
+  #beginSync(sync: () => Promise<void>): Promise<void> {
+    this.#unsyncedBytes = 0
+    // Of two syncs at the same time only one learns of a failure.
+    const both = Promise.all([this.syncing, this.#syncHeld(sync)])
+    const syncing: Promise<void> = (this.syncing = both.then(() => {
+      if (this.syncing === syncing) this.syncing = undefined
+    }))
+    return syncing
+  }
+
+  async #syncHeld(sync: () => Promise<void>): Promise<void> {
     try {
       const release = this.hold()
       try {
-        await syncAside(this.#use())
+        await sync()
       } finally {
         release()
       }

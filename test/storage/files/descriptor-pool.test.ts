@@ -199,6 +199,29 @@ describe('a file that grows', () => {
     expect(() => file.sync()).toThrow('the disk is broken')
     file.close()
   })
+
+  it('learns of a failed write while the sync in the background is still running', async () => {
+    /** As Linux does, it reports a failed write to the first sync on each descriptor. */
+    class BrokenDisk extends ForwardingFileSystem {
+      override open(path: string, mode: OpenMode): OpenFile {
+        let isReported = false
+        const sync = (): void => {
+          if (isReported) return
+          isReported = true
+          throw new Error('the disk is broken')
+        }
+        const syncAhead = (): Promise<void> => Promise.try(sync)
+        return Object.assign(super.open(path, mode), { sync, syncAhead })
+      }
+    }
+    const pool = new DescriptorPool(new BrokenDisk(diskFileSystem), MAX_OPEN)
+    const file = pool.open(join(temporaryFolder(), 'log'), 'create-new')
+    file.write(Buffer.alloc(32 * 1024 * 1024), 0)
+    expect(file.syncing).toBeDefined()
+    expect(() => file.sync()).toThrow('the disk is broken')
+    await file.syncing
+    file.close()
+  })
 })
 
 describe('a large file that is removed', () => {
