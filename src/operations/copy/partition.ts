@@ -88,14 +88,15 @@ export async function copyPartition(
     now,
     highWatermark: 'logEndOffset',
   })
+  log.leaderEpochs.assignAllLater()
   const gathered = new GatheredBatches(log)
-  const epochs = [...knownEpochs(folder.fs, folder.dir)]
+  const epochs = knownEpochs(folder.fs, folder.dir).toReversed()
   /** A leader that wrote nothing has an epoch too, which no batch carries. */
   const assignEpochs = (toOffset: bigint): void => {
-    for (let [next] = epochs; next !== undefined && next.startOffset <= toOffset; [next] = epochs) {
+    for (let next = epochs.at(-1); next && next.startOffset <= toOffset; next = epochs.at(-1)) {
       gathered.write()
       log.assignEpochStartOffset(next.epoch, next.startOffset < first ? first : next.startOffset)
-      epochs.shift()
+      epochs.pop()
     }
   }
   const fs = options.skipDamaged ? withRightNames(folder.fs, folder.dir) : folder.fs
