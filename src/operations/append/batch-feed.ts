@@ -4,7 +4,8 @@ import { batchAt } from '../../records/batches.ts'
 import type { BatchAppender, Log } from '../../storage/index.ts'
 import type { Input } from '../../formats/input/input.ts'
 import type { InputFiles } from '../../formats/input/input-files.ts'
-import { BatchSplitter } from './batches.ts'
+import { BatchSplitter, type GroupSize } from './batches.ts'
+import { sizeAhead, writeEpochsAhead } from './epochs-ahead.ts'
 import type { FolderFeed } from './folder.ts'
 import type { ThroughputLimit } from './throughput.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
@@ -32,13 +33,17 @@ export function batchFeed(
   const append = async (input: Input, appender: BatchAppender, log: Log): Promise<void> => {
     const { segmentBytes, maxMessageBytes } = log.config
     const splitter = new BatchSplitter(input.name, Math.max(segmentBytes, maxMessageBytes))
+    const groupSize = (): GroupSize => (as === 'follower' ? sizeAhead(log, input) : { bytes: 0 })
+    const chunks = untilAborted(input.chunks(), options.signal)
     let nextPosition = 0
     try {
-      for await (const chunk of untilAborted(input.chunks(), options.signal)) {
-        // The splitter keeps the end of a chunk, whose memory the input uses again.
-        for (const bytes of splitter.push(Buffer.from(chunk))) {
+      for await (const group of splitter.groups(chunks, groupSize)) {
+        let writtenAhead = 0
+        for (const [index, bytes] of group.entries()) {
           if (as === 'follower' && !allowLowerEpoch) refuseLowerEpoch(log, bytes)
           if (limit !== undefined) await waitUntilDue(limit, appender)
+          if (as === 'follower' && index >= writtenAhead)
+            writtenAhead = writeEpochsAhead(log, group, index)
           const place = { file: input.name, position: nextPosition }
           nextPosition += bytes.length
           appender.appendBatch(bytes, as, (error) =>
@@ -53,7 +58,6 @@ export function batchFeed(
     } finally {
       appender.appendReady()
     }
-    splitter.end()
   }
   return async (appender, log) => {
     for (const input of files) await append(input, appender, log)

@@ -1,5 +1,14 @@
 import { CorruptBatchError } from '../../base/errors.ts'
+import { performance } from '../../base/platform/timers.ts'
+import { isSlower } from '../../formats/input/is-slower.ts'
 import { LOG_OVERHEAD_BYTES, MIN_SIZE_FIELD, SIZE_POSITION } from '../../records/layout.ts'
+
+/** How much input is gathered before its batches are used. */
+export interface GroupSize {
+  readonly bytes: number
+  /** The longest wait for them; undefined for a file, which waits for no writer. */
+  readonly waitMs?: number | undefined
+}
 
 /** Cuts a stream into batches by their size fields; it reads nothing else of them. */
 export class BatchSplitter {
@@ -19,6 +28,41 @@ export class BatchSplitter {
   constructor(name: string, maxBytes: number) {
     this.#name = name
     this.#maxBytes = maxBytes
+  }
+
+  /**
+   * The batches of a whole input, in groups of at least one chunk. A failure is thrown after the
+   * batches before it. The caller closes the input.
+   * @param sizeOfNext is asked when the group before has been used
+   */
+  async *groups(
+    chunks: AsyncIterator<Buffer>,
+    sizeOfNext: () => GroupSize,
+  ): AsyncGenerator<readonly Buffer[], void, void> {
+    for (let next = chunks.next(); (await next).done !== true;) {
+      const { bytes, waitMs } = sizeOfNext()
+      const end = this.#position + bytes
+      const endMs = waitMs === undefined ? undefined : performance.now() + waitMs
+      const group: Buffer[] = []
+      let isAsked = false
+      try {
+        for (let chunk = await next; chunk.done !== true; chunk = await next) {
+          // The input uses the memory of a chunk again.
+          for (const batch of this.push(Buffer.from(chunk.value))) group.push(batch)
+          isAsked = this.#position < end
+          if (!isAsked) break
+          next = chunks.next()
+          if (endMs !== undefined && (await isSlower(next, Math.max(0, endMs - performance.now()))))
+            break
+        }
+      } catch (error) {
+        yield group
+        throw error
+      }
+      yield group
+      if (!isAsked) next = chunks.next()
+    }
+    this.end()
   }
 
   /** The batches that are complete with this chunk: views of the chunk if they are whole in it. */

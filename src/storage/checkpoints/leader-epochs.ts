@@ -42,6 +42,8 @@ export class LeaderEpochs {
   #isWritten = false
   #isFileBehind = false
   #assignsLater = false
+  /** What the file has beyond the entries, with the next one last. */
+  #ahead: EpochEntry[] = []
   readonly #write: (entries: readonly EpochEntry[]) => void
 
   /**
@@ -109,8 +111,28 @@ export class LeaderEpochs {
    * @throws InvalidArgumentError when either is negative
    */
   assign(epoch: number, startOffset: bigint): void {
-    if (this.#assignsLater) this.assignLater(epoch, startOffset)
+    const next = this.#ahead.at(-1)
+    if (next?.epoch === epoch && next.startOffset === startOffset) {
+      this.#entries.push(next)
+      this.#ahead.pop()
+      this.#isFileBehind = this.#ahead.length > 0
+    } else if (this.#assignsLater) this.assignLater(epoch, startOffset)
     else if (this.#assign(epoch, startOffset)) this.#save()
+  }
+
+  /**
+   * Writes the file with epochs that are about to be assigned, so that {@link assign} need not
+   * write it for each. {@link catchUp} removes those that were not assigned, and so does the
+   * opening after a crash. Nothing may be written aside meanwhile.
+   * @param coming they rise from the latest on, and start at or above the log end
+   * @internal
+   */
+  writeAhead(coming: readonly EpochEntry[]): void {
+    this.#ahead = []
+    this.#isWritten = false
+    this.#isFileBehind = true
+    this.#write([...this.#entries, ...coming])
+    this.#ahead = coming.toReversed()
   }
 
   /**
@@ -133,13 +155,14 @@ export class LeaderEpochs {
   }
 
   #save(): void {
+    this.#ahead = []
     this.#isWritten = false // it may fail
     this.#write(this.#entries)
     this.#isWritten = true
     this.#isFileBehind = false
   }
 
-  /** Writing the file was put off, or begun aside and not finished. */
+  /** Writing the file was put off, or begun aside and not finished, or it has epochs that are not assigned yet. */
   get isFileBehind(): boolean {
     return this.#isFileBehind
   }
