@@ -19,8 +19,12 @@ it('takes the preallocated indexes of a stopped metadata log for no damage', asy
   expect(await succeeds(Recover, await stopped(), '--dry-run')).toContain('This is not damage')
 })
 
-it('still finds work in a metadata log that was not closed', async () => {
+it('closes a metadata log that was not closed, and finds damage only if there is some', async () => {
   const dir = await stopped()
-  for (const name of readdirSync(dir)) if (name.endsWith('.snapshot')) rmSync(join(dir, name))
+  const namesOf = (suffix: string) => readdirSync(dir).filter((name) => name.endsWith(suffix))
+  const snapshots = namesOf('.snapshot')
+  for (const name of snapshots) rmSync(join(dir, name))
+  expect(await succeeds(Recover, dir, '--dry-run', '--verbose')).toContain(snapshots.at(-1))
+  for (const name of namesOf('.index')) rmSync(join(dir, name))
   expect((await runCommand(Recover, [dir, '--dry-run'])).exitStatus).toBe(3)
 })
