@@ -116,6 +116,7 @@ export class ArchiveStore implements Store {
     let directory = this.#directories.get(key)
     if (directory === undefined) {
       this.#count()
+      this.reserve(heapBytesOf(key))
       this.#directories.set(key, (directory = { objects: new Map(), directories: new Set() }))
       const { dir, name } = splitKey(key)
       if (key !== '') this.#directory(dir).directories.add(name)
@@ -125,8 +126,8 @@ export class ArchiveStore implements Store {
 
   #keptKey(path: string): string | undefined {
     const key = keyOfEntry(path)
-    // The path is kept beside the key, and a character outside Latin-1 doubles both.
-    if (key !== undefined) this.reserve((/[\u0100-\uffff]/.test(path) ? 4 : 2) * path.length)
+    // The path is kept beside the key.
+    if (key !== undefined) this.reserve(2 * heapBytesOf(path))
     return key
   }
 
@@ -138,6 +139,11 @@ export class ArchiveStore implements Store {
       hint: 'unpack the part that you need',
     })
   }
+}
+
+/** A character outside Latin-1 doubles the size of a string. */
+function heapBytesOf(text: string): number {
+  return (/[\u0100-\uffff]/.test(text) ? 2 : 1) * text.length
 }
 
 /**

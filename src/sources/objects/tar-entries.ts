@@ -49,19 +49,24 @@ export type ReadTar = (position: number, length: number) => Buffer
  */
 export function* tarEntries(read: ReadTar, name: string): Generator<TarEntry, void, void> {
   const blocks = new Blocks(read, name)
-  let extended: { pax?: string; path?: string; linkPath?: string } = {}
+  let extended: { pax?: Buffer; path?: string; linkPath?: string } = {}
   for (let block; (block = blocks.header()) !== undefined;) {
     const header = parseHeader(block, extended.pax)
     if (header === undefined) throw blocks.damaged('has no valid header')
     const { type, size = 0 } = header
-    if (type === 'ExtendedHeader') extended.pax = blocks.text(size)
+    if (type === 'ExtendedHeader') extended.pax = blocks.extension(size)
     else if (type === 'NextFileHasLongPath') extended.path = blocks.text(size)
     else if (type === 'NextFileHasLongLinkpath') extended.linkPath = blocks.text(size)
     else {
-      const { pax = '', path = header.path ?? '', linkPath = header.linkpath ?? '' } = extended
+      const { pax, path = header.path ?? '', linkPath = header.linkpath ?? '' } = extended
       const sparse = type === 'SparseFile' ? gnuSparse(block, blocks) : undefined
       const end = blocks.position + size
-      const file = { size, extents: undefined, path, ...(sparse ?? paxSparse(pax, blocks)) }
+      const file = {
+        size,
+        extents: undefined,
+        path,
+        ...(sparse ?? paxSparse(pax?.toString() ?? '', blocks)),
+      }
       const stored = { position: blocks.position, length: end - blocks.position }
       if (file.extents !== undefined && !fits(file.extents, file.size, stored.length)) {
         throw blocks.damaged(`has a wrong map of the sparse file ${file.path}`)
@@ -109,9 +114,15 @@ class Blocks {
     return bytes
   }
 
-  text(length: number): string {
+  /** The body of an entry that describes the next one. */
+  extension(length: number): Buffer {
     if (length > MAX_EXTENDED_HEADER_BYTES) throw this.damaged(`has a header of ${length} bytes`)
-    return this.take(length)
+    // The next read may use the same memory.
+    return Buffer.from(this.take(length))
+  }
+
+  text(length: number): string {
+    return this.extension(length)
       .toString()
       .replace(/\0[^]*/, '')
   }
@@ -130,15 +141,16 @@ class Blocks {
   }
 }
 
-function parseHeader(block: Buffer, pax: string | undefined): Header | undefined {
+function parseHeader(block: Buffer, pax: Buffer | undefined): Header | undefined {
   try {
-    const extended = pax === undefined ? undefined : Pax.parse(pax)
+    // Its lengths count bytes, and an extended attribute need not be text.
+    const extended = pax && Pax.parseBytes(pax)
     const header = new Header(block, 0, extended)
     // The library puts the header's own prefix before a path that is whole already.
     if (extended?.path !== undefined) header.path = extended.path
     return header.cksumValid ? header : undefined
   } catch {
-    return undefined // a number that cannot be decoded
+    return undefined // a number or a pax record that cannot be decoded
   }
 }
 

@@ -44,7 +44,11 @@ it.each([
   ['many directories', deep, /^Error: the list of the files in/],
   [
     'long sparse maps',
-    () => ['GNU.sparse.size=0', `GNU.sparse.map=0${',0'.repeat(49_999)}`],
+    () => [
+      'GNU.sparse.size=0',
+      'GNU.sparse.numblocks=25000',
+      `GNU.sparse.map=0${',0'.repeat(49_999)}`,
+    ],
     /^Error: the list of the files in/,
   ],
 ])('does not run out of a small heap with %s', async (_, settings, output) => {

@@ -214,6 +214,17 @@ it('verifies a file whose time no date can hold', async () => {
   expect(run).toMatchObject({ exitStatus: 0, stderr: '' })
 })
 
+it('reads a file with a binary extended attribute, as macOS and SELinux add them', async () => {
+  const record = (text: string): string => `${text.length + 4} ${text}\n`
+  const body = record('SCHILY.xattr.a=\x01\x00\xff') + record(`path=t-0/${'0'.repeat(20)}.log`)
+  const blocks = Buffer.alloc(5 * 512)
+  new Header({ path: 'pax', size: body.length, type: 'ExtendedHeader' }).encode(blocks)
+  blocks.write(body, 512, 'latin1')
+  new Header({ path: 'short', size: 0, type: 'File' }).encode(blocks, 1024)
+  const run = await runCommand(Read, [written('attributes.tar', blocks), '--count'])
+  expect(run.output).toBe('0\n')
+})
+
 it('limits what an entry inflates to', async () => {
   const name = 'orders-0/00000000000000000000.log'
   const header = new Header({ path: name, size: 2 ** 32, type: 'File' })
