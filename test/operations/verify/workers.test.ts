@@ -56,7 +56,10 @@ async function expectSame(
   expect(threaded.totals).toEqual(totals)
   const { progress } = threaded
   expect(progress).toEqual([...progress].sort((a, b) => a - b))
-  expect(progress.at(-1)).toBeLessThanOrEqual(totals.bytes)
+  // The zeros that end a log are read, but are no part of its size.
+  const zeros = findings.filter(({ code }) => code === 'L1-zero-tail')
+  const readBytes = zeros.reduce((sum, { message }) => sum + parseInt(message), totals.bytes)
+  expect(progress.at(-1)).toBeLessThanOrEqual(readBytes)
   return findings.length
 }
 
