@@ -5,7 +5,6 @@ import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Read from '../../src/commands/read.ts'
 import { ThroughputLimit } from '../../src/operations/append/throughput.ts'
-import type { ProduceRequest } from '../../src/protocol/messages/produce-request.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { newTarget, recordsIn, writtenLog } from '../support/restore.ts'
 import { type CommandRun, runCommand, shellWords } from '../support/run-command.ts'
@@ -197,7 +196,7 @@ test('after a refusal, it goes on at the first record that was not acknowledged'
   const { broker, copy, records } = await prepare('a cluster')
   let requests = 0
   const hook = broker.intercept('Produce', ({ body }) => {
-    const [topic] = (body as ProduceRequest).topicData
+    const [topic] = body.topicData
     return topic?.name === 'orders' && ++requests > 7
       ? { error: 'TOPIC_AUTHORIZATION_FAILED' }
       : 'pass'

@@ -263,7 +263,7 @@ describe('JSON Schema', () => {
 
   it.each([
     ['FORWARD', open({}), open({ a: text })],
-    ['BACKWARD', closed({}), closed({ a: text, constructor: text })],
+    ['BACKWARD', closed({}), closed({ a: text, ['constructor' as string]: text })],
     ['FORWARD', closed({ a: text }), closed({ a: text }, { required: ['a'] })],
     ['BACKWARD', closed({}), closed({ a: { default: 0 } }, { required: ['a'] })],
     ['BACKWARD', integer, { type: ['null', 'number'] }],

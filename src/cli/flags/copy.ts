@@ -92,7 +92,7 @@ const replayFlags = {
     isolation: rangeFlags.isolation,
     'max-decompressed-bytes': rangeFlags['max-decompressed-bytes'],
     throughput: appendFlags.throughput,
-    'dry-run': Flags.boolean({
+    'dry-run': Flags.boolean<boolean>({
       summary: 'Check everything and count the records, but send nothing.',
       helpGroup: 'SAFETY',
     }),
