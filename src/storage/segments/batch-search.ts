@@ -58,7 +58,8 @@ export function mayBeBatch(
   end: number,
   bounds: OffsetBounds,
 ): boolean {
-  const header = Buffer.alloc(Math.min(RECORD_BATCH_OVERHEAD, end - position))
+  // A buffer this small from `alloc` lies in V8's heap, and a copy into it can abort Node 26.15.
+  const header = Buffer.allocUnsafe(Math.min(RECORD_BATCH_OVERHEAD, end - position))
   const length = file.read(header, 0, header.length, position)
   const bytes = header.subarray(0, length)
   if (length <= MAGIC_POSITION) return false
