@@ -131,8 +131,8 @@ function readNdjson(partition: string): string[] {
   return ['read', partition, '--format', 'ndjson']
 }
 
-function exportDecoded(partition: string, output: string): string[] {
-  return ['export', partition, '-o', join(output, 'orders.parquet'), '--value-as', 'decoded']
+function exportDecoded(partition: string, output: string, format = 'parquet'): string[] {
+  return ['export', partition, '-o', join(output, `orders.${format}`), '--value-as', 'decoded']
 }
 
 function importing(file: (inputs: Inputs) => string): (place: Workplace) => string[] {
@@ -240,6 +240,43 @@ function appendCompressed(codec: string): CommandRow {
       command: async ({ kafka }) => [...producing(await kafka.empty()), '-z', codec],
     },
   }
+}
+
+function appendingToKafka(
+  row: { readonly id: string; readonly work: string; readonly atMost: number },
+  partitions: number,
+): CommandRow {
+  return {
+    id: row.id,
+    warmUps: 3,
+    work: `\`append -K\` to Kafka, ${row.work}`,
+    args: async ({ kafka }) => [
+      'append',
+      ...clusterArgs(await kafka.empty(partitions)),
+      '-K',
+      '\t',
+    ],
+    stdin: (inputs) => inputs.lines,
+    peer: {
+      name: 'kcat, idempotent',
+      by: 'wall',
+      atMost: row.atMost,
+      command: async ({ kafka }) => [
+        ...producing(await kafka.empty(partitions)),
+        ...['-X', 'enable.idempotence=true'],
+      ],
+    },
+  }
+}
+
+/** The command with which one kcat passes so many records of a topic to another kcat. */
+function kcatPipe(from: Topic, to: Topic, count: number): string[] {
+  const consuming = [
+    ...['kcat', '-C', '-q', ...from.args, ...LARGE_QUEUE],
+    ...['-o', 'beginning', '-c', String(count), '-K', '\t'],
+  ]
+  const pipe = [consuming, producing(to)].map((words) => words.map(shellQuoted).join(' '))
+  return ['bash', '-o', 'pipefail', '-c', pipe.join(' | ')]
 }
 
 /** Six million records are about 1 GB. */
@@ -448,6 +485,14 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     ),
   },
   {
+    id: 'export-fields',
+    work: 'decoded `export` to CSV',
+    args: ({ inputs, output }) => exportDecoded(inputs.partition, output, 'csv'),
+    peer: ownCommand('the same to Parquet', 1.5, ({ inputs, output }) =>
+      exportDecoded(inputs.partition, output),
+    ),
+  },
+  {
     id: 'export-singles',
     work: 'decoded `export`, batches of 1 record',
     args: ({ inputs, output }) => exportDecoded(inputs.singlesPartition, output),
@@ -569,23 +614,8 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
       ],
     },
   },
-  {
-    id: 'cluster-append',
-    warmUps: 3,
-    work: '`append -K` to Kafka, 24 partitions',
-    args: async ({ kafka }) => ['append', ...clusterArgs(await kafka.empty(24)), '-K', '\t'],
-    stdin: (inputs) => inputs.lines,
-    peer: {
-      name: 'kcat, idempotent',
-      by: 'wall',
-      atMost: 1.3,
-      command: async ({ kafka }) => [
-        ...producing(await kafka.empty(24)),
-        '-X',
-        'enable.idempotence=true',
-      ],
-    },
-  },
+  appendingToKafka({ id: 'cluster-append-one', work: 'one partition', atMost: 1 }, 1),
+  appendingToKafka({ id: 'cluster-append', work: '24 partitions', atMost: 1.3 }, 24),
   {
     id: 'cluster-read',
     work: '`read --template` from Kafka, 24 partitions',
@@ -621,20 +651,28 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
       name: '`kcat -C` into `kcat -P`',
       by: 'wall',
       atMost: 1,
-      command: async (place) => {
-        const consuming = [
-          ...['kcat', '-C', '-q', ...(await backupTopic(place)).args, ...LARGE_QUEUE],
-          ...['-o', 'beginning', '-c', String(BACKUP_COPIES * place.inputs.rows), '-K', '\t'],
-        ]
-        const both = [consuming, producing(await place.kafka.empty(24))]
-        return [
-          'bash',
-          '-o',
-          'pipefail',
-          '-c',
-          both.map((words) => words.map(shellQuoted).join(' ')).join(' | '),
-        ]
-      },
+      command: async (place) =>
+        kcatPipe(
+          await backupTopic(place),
+          await place.kafka.empty(24),
+          BACKUP_COPIES * place.inputs.rows,
+        ),
+    },
+  },
+  {
+    id: 'cluster-replay',
+    warmUps: 1,
+    work: '`copy --from-topic` within Kafka, 24 partitions',
+    args: async ({ kafka }) => [
+      ...['copy', '--from-topic', (await kafka.filled('full', 24)).name],
+      ...clusterArgs(await kafka.empty(24)),
+    ],
+    peer: {
+      name: '`kcat -C` into `kcat -P`',
+      by: 'wall',
+      atMost: 1,
+      command: async ({ inputs, kafka }) =>
+        kcatPipe(await kafka.filled('full', 24), await kafka.empty(24), inputs.rows),
     },
   },
   {
