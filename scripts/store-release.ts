@@ -5,7 +5,7 @@
  *   npm run store-release -- NAME [BUILD_DIR]
  */
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
-import { execFile, execFileSync, spawn } from 'node:child_process'
+import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,6 +21,8 @@ import {
   COMMITTED,
   COMPACTED,
   FIRST_TIMESTAMP,
+  FORMULAS,
+  KILLED_COPY,
   NOW,
   OWN_CONFIGS,
   RECORDS,
@@ -73,11 +75,15 @@ function storeExports(): void {
   for (const format of ['parquet', 'csv', 'tsv', 'json', 'ndjson']) {
     kafkats(`export plain/none-0 --output exports/bytes.${format}`)
   }
+  kafkats('export plain/none-0 --output exports/bytes.base64.ndjson --encoding base64')
+  const formulas = FORMULAS.map((value) => ({ timestamp: FIRST_TIMESTAMP, value }))
+  kafkats(`append formulas-0 --input ndjson ${SMALL}`, formulas)
+  kafkats('export formulas-0 --output exports/formulas.csv')
   for (const [file, path] of [
     ['exports/one.ndjson', 'plain/none-0'],
     ['exports/all.ndjson', 'plain'],
   ] as const) {
-    kafkats(`export ${path} --output ${file}`)
+    kafkats(`export ${path} --output ${file} --isolation read_uncommitted`)
     fs.renameSync(file, `${file}.partial`)
     fs.truncateSync(`${file}.partial`, 3000)
   }
@@ -87,11 +93,29 @@ function storeBackups(): void {
   fs.cpSync('plain/none-0', 'repaired/recover-0', { recursive: true })
   const log = `repaired/recover-0/${'0'.repeat(20)}.log`
   fs.truncateSync(log, fs.statSync(log).size - 30)
-  kafkats(`recover repaired/recover-0 ${SMALL}`)
+  kafkats(`recover repaired/recover-0 --accept-loss ${SMALL}`)
   fs.cpSync('plain/none-0', 'repaired/truncate-0', { recursive: true })
   kafkats(`truncate repaired/truncate-0 --to-offset 20 ${SMALL}`)
   fs.cpSync('plain/none-0', 'repaired/erase-0', { recursive: true })
   kafkats(`erase repaired/erase-0 --offset 7 --yes ${SMALL}`)
+}
+
+/** No signal from outside can be timed to fall between two renames, so the command kills itself. */
+function storeKilledCopy(): void {
+  const hook = `
+    import fs from 'node:fs'
+    import { syncBuiltinESMExports } from 'node:module'
+    const rename = fs.renameSync
+    fs.renameSync = (from, to) => {
+      rename(from, to)
+      if (fs.existsSync('half-copied/t-1')) process.kill(process.pid, 'SIGKILL')
+    }
+    syncBuiltinESMExports()`
+  const { signal } = spawnSync(process.execPath, [
+    ...['--import', `data:text/javascript,${encodeURIComponent(hook)}`],
+    ...[bin, 'copy', ...KILLED_COPY.split(' ')],
+  ])
+  if (signal !== 'SIGKILL') throw new Error('the copy was not killed')
 }
 
 /** Fills a topic in a transaction, and commits offsets of a group. */
@@ -255,6 +279,7 @@ try {
   storePartitions()
   storeExports()
   storeBackups()
+  storeKilledCopy()
   fs.writeFileSync(
     'bench.json',
     kafkats('bench write --size 256KiB --rounds 1 --fsync never --json'),

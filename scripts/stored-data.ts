@@ -21,6 +21,12 @@ export const RECORDS = Array.from({ length: 40 }, (_, i) => ({
       : [],
 }))
 
+/** The values of `formulas-0`, of which a spreadsheet would compute the first. */
+export const FORMULAS = ['=1+1', "'=1+1", '-1']
+
+/** The arguments of a `copy` that was killed when two of its partitions had their names. */
+export const KILLED_COPY = 'plain/none-0 half-copied --topic t --partitions 4'
+
 /** The login that the file `users` has as a SCRAM verifier. */
 export const USER = { mechanism: 'scram-sha-256', username: 'bob', password: 'test two' } as const
 

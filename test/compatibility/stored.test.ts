@@ -9,6 +9,8 @@ import {
   CODECS,
   COMMITTED,
   COMPACTED,
+  FORMULAS,
+  KILLED_COPY,
   NOW,
   OWN_CONFIGS,
   RECORDS,
@@ -18,6 +20,7 @@ import {
 import Append from '../../src/commands/append.ts'
 import Bench from '../../src/commands/bench/index.ts'
 import BenchWrite from '../../src/commands/bench/write.ts'
+import Copy from '../../src/commands/copy.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
@@ -47,6 +50,8 @@ const BEFORE_REGISTRY = [...BEFORE_JOURNAL, 'ceb0cac.tar.gz']
 const BEFORE_OPEN_LOG = [...BEFORE_REGISTRY, '924ce6d.tar.gz']
 const BEFORE_CHECKPOINT = [...BEFORE_OPEN_LOG, '0.3.0.tar.gz']
 const BEFORE_LEVELS = BEFORE_CHECKPOINT
+/** These releases escaped no formulas by default, listed no unfinished copy, and recorded no replicas in a mirror. */
+const BEFORE_FORMAT_9 = [...BEFORE_CHECKPOINT, '0.4.0.tar.gz', '0.5.0.tar.gz', '0.6.0.tar.gz']
 /** Above the highest process id that Linux gives. */
 const DEAD_PID = 2 ** 22 + 1
 
@@ -200,6 +205,31 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
       expect(await restoredCount()).toBe(31)
     },
   )
+
+  describe.skipIf(BEFORE_FORMAT_9.includes(archive))('format 9', () => {
+    test('an import takes the escapes of formulas away', async () => {
+      const file = at('exports/formulas.csv')
+      expect(readFileSync(file, 'utf8')).toContain('escaped')
+      await stdoutOf(Import, [at('imported/formulas-0'), file, ...NOW])
+      expect((await read(at('imported/formulas-0'))).map(({ value }) => value)).toEqual(FORMULAS)
+    })
+
+    test('a killed copy is refused until the same command has replaced it', async () => {
+      const refused = await runCommand(Read, [at('half-copied')])
+      expect([refused.exitStatus, refused.stdout]).toEqual([1, ''])
+      expect(refused.stderr).toContain('unfinished')
+      const args = KILLED_COPY.split(' ').map((word, i) => (i < 2 ? at(word) : word))
+      await stdoutOf(Copy, args)
+      const times = (await read(at('half-copied'))).map(({ timestamp }) => timestamp)
+      expect(times.toSorted()).toEqual(RECORDS.map(({ timestamp }) => timestamp))
+    })
+
+    test('a mirror knows the number of replicas', () => {
+      expect(readMirrorState(diskFileSystem, at('mirror'))?.topics).toContainEqual(
+        expect.objectContaining({ topic: 'orders', replicationFactor: 1 }),
+      )
+    })
+  })
 
   test.skipIf(BEFORE_REGISTRY.includes(archive))('schemas keep their texts and ids', async () => {
     const { ask } = await servedRegistry({ dir: at('registry') })
