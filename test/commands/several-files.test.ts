@@ -1,5 +1,12 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { createSync } from 'tar'
@@ -132,7 +139,10 @@ describe.each(Object.entries(FORMS).filter((_, at) => isTaken(at, 2)))(
       expect([stdout.split('\n'), exitStatus]).toEqual([decided, 0])
       expect(stderr).toContain('offsets 154 to 171 are in doubt')
       const copy = join(temporaryFolder(), 'payments-0')
-      await printed('copy', [...paths, copy])
+      const refused = await run('copy', [...paths, copy])
+      expect([refused.exitStatus, existsSync(copy)]).toEqual([2, false])
+      expect(refused.stderr).toMatch(/offset 154 .* is undecided.* --skip-damaged/)
+      await printed('copy --skip-damaged', [...paths, copy])
       expect(await printed(COMMITTED, [copy])).toBe(stdout)
       await printed('verify', paths)
     })
@@ -168,9 +178,9 @@ describe.each(['named', 'gzipped', 'renamed in a directory'])('a compacted log, 
   )
 
   it.each([
-    ['commits no transaction across a gap that the cleaner has not reached', 4n, '0 2 3 10 '],
-    ['keeps a transaction at a gap if the cleaner has kept it', 5n, '0 2 3 5 10 '],
-  ])('%s', async (_, offset, expected) => {
+    ['commits no transaction across a gap that the cleaner has not reached', 4n, '0 2 3 10 ', 2],
+    ['keeps a transaction at a gap if the cleaner has kept it', 5n, '0 2 3 5 10 ', 0],
+  ])('%s', async (_, offset, expected, status) => {
     const paths =
       FORMS[form]?.([
         { name: FIRST, bytes: Buffer.concat([record(0n), record(2n)]) },
@@ -178,7 +188,8 @@ describe.each(['named', 'gzipped', 'renamed in a directory'])('a compacted log, 
         { name: logFileName(10n), bytes: Buffer.concat([record(10n, true), commit]) },
       ]) ?? []
     const copy = join(temporaryFolder(), 'payments-0')
-    await printed('copy', [...paths, copy])
+    expect((await run('copy', [...paths, copy])).exitStatus).toBe(status)
+    if (status !== 0) await printed('copy --skip-damaged', [...paths, copy])
     for (const input of [paths, [copy]])
       expect((await printed(COMMITTED, input)).replaceAll('\n', ' ')).toBe(expected)
   })

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
@@ -20,6 +21,7 @@ import {
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { appendMarker, doubtText, type LostMarker } from '../../sources/outcomes/lost-marker.ts'
 import { TransactionOutcomes } from '../../sources/outcomes/transaction-outcomes.ts'
+import { mayBePart, undecidedText } from '../../sources/read/committed-records.ts'
 import { consume } from '../../sources/read/consume.ts'
 import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
@@ -108,6 +110,13 @@ export async function copyPartition(
   })
   const replaceMarkers = (markers: readonly LostMarker[]): void => {
     for (const marker of markers) {
+      // In the copy, a guessed marker would decide the transaction for good.
+      const isGuessed = marker.isInDoubt && !outcomes.isAtLoss(marker) && mayBePart(folder)
+      if (isGuessed && !options.skipDamaged) {
+        throw new InvalidArgumentError(undecidedText(folder.shown, marker.firstOffset), {
+          hint: `name all segments, or their partition; with --skip-damaged the copy has a marker that ${marker.outcome}s it`,
+        })
+      }
       gathered.write()
       assignEpochs(marker.lastOffset)
       appendMarker(log, marker)

@@ -93,7 +93,7 @@ export class TransactionOutcomes {
   }
 
   /** Whether damage or a proven loss may have taken a marker. Otherwise it may be in a file that was not given, or compacted. */
-  isAtLoss({ firstOffset }: TransactionInDoubt): boolean {
+  isAtLoss({ firstOffset }: Pick<TransactionInDoubt, 'firstOffset'>): boolean {
     return this.#lossEnd > firstOffset
   }
 

@@ -66,6 +66,11 @@ export function mayBePart(partition: PartitionPath): boolean {
   return logBytesOf({ ...partition, logNames: logNames.slice(-1) }) === 0
 }
 
+/** Says why the outcome of a transaction is unknown in a log that {@link mayBePart}. */
+export function undecidedText(shown: string, offset: bigint): string {
+  return `the transaction at offset ${offset} of ${shown} is undecided, because its marker may be in a file that was not given`
+}
+
 /** The note of a read that does not pass an open transaction. */
 export function stopNote(name: string, offset: bigint, follow = false): Notice {
   const text = `reading of ${name} ${follow ? 'waits' : 'stops'} at offset ${offset}, where a transaction is open; --isolation read_uncommitted reads on`
@@ -160,7 +165,7 @@ export class CommittedRecords {
   }
 
   #undecided({ baseOffset }: TransactionPart): Verdict {
-    const text = `the transaction at offset ${baseOffset} of ${this.#place.shown} is undecided, because its marker may be in a file that was not given`
+    const text = undecidedText(this.#place.shown, baseOffset)
     if (this.#selection.showsUndecided !== true) {
       throw new InvalidArgumentError(text, {
         hint: 'name the partition in its log directory; or, for read, export and copy, give --isolation read_committed to take only what is certain, or read_uncommitted to take all records',
