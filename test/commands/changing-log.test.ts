@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { cpSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { readRecords } from '../../src/operations/index.ts'
@@ -353,5 +353,60 @@ describe.each(Object.entries(CHANGES))('while a broker %s', (name, changeOf) => 
         if (record.topic === TOPIC) offsets.push(placeOf(record.value))
       return () => faultsOf(offsets, notes, change, isCommitted)
     })
+  })
+})
+
+describe('--latest-per-key beside a compaction', () => {
+  const KEYS = ['a', 'b', 'c']
+  const run = async (dir: string, line: string, stdin = ''): Promise<CommandRun> => {
+    const [name = '', ...flags] = line.split(' ')
+    return runCommand(await commandNamed(name), [dir, ...flags], { stdin })
+  }
+  /** Each record gets a segment. */
+  const append = (dir: string, keys: string[]) =>
+    run(
+      dir,
+      'append -K : --batch-size 1 --config segment.bytes=100',
+      keys.map((key) => `${key}:v\n`).join(''),
+    )
+
+  /** The sorted keys and the status of each run in which the log is compacted before another call of the file system. */
+  async function outcomesWith(laterKeys: string[]): Promise<Set<string>> {
+    const [before = '', after = '', dir = ''] = [1, 2, 3].map(() => join(temporaryFolder(), 't-0'))
+    await append(before, [...KEYS, ...KEYS])
+    cpSync(before, after, { recursive: true })
+    await append(after, laterKeys)
+    const compacted = await run(after, 'compact --config cleanup.policy=compact --no-backup')
+    expect(compacted.exitStatus).toBe(0)
+    const paths = new Set([dir, ...readdirSync(before).map((name) => join(dir, name))])
+    const outcomes = new Set<string>()
+    const compact = () => {
+      rmSync(dir, { recursive: true })
+      mkdirSync(dir)
+      for (const name of readdirSync(after)) linkSync(join(after, name), join(dir, name))
+    }
+    for (let at = 0, calls = 1; at < calls; at++) {
+      rmSync(dir, { recursive: true, force: true })
+      cpSync(before, dir, { recursive: true })
+      calls = await intercepted(
+        paths,
+        (n) => n === at && compact(),
+        async () => {
+          const { stdout, stderr, exitStatus } = await run(dir, 'read --latest-per-key --json')
+          if (exitStatus !== 0) expect(stdout + stderr).toContain('run the command again')
+          const keys = Array.from(stdout.matchAll(/"key":\s*"([a-c])"/g), ([, key]) => key)
+          outcomes.add(exitStatus === 0 ? keys.toSorted().join('') : `status ${exitStatus}`)
+        },
+      )
+    }
+    return outcomes
+  }
+
+  it('gives every key or fails, if newer records replace those that it has yet to read', async () => {
+    expect(await outcomesWith([...KEYS, 'z'])).toEqual(new Set(['abc', 'status 1']))
+  })
+
+  it('gives every key if the newer records are in the active segment', async () => {
+    expect(await outcomesWith(['a'])).toEqual(new Set(['abc']))
   })
 })

@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
-import { offsetOfFileName, topicIdIn } from '../../storage/index.ts'
+import { topicIdIn } from '../../storage/index.ts'
 import {
   type ListedPartition,
   type LivePartition,
@@ -16,7 +16,6 @@ import type { Cut } from './pieces/cut.ts'
 import type { ReadEvent, SourcePass, SourceSelection } from './record-pass.ts'
 import type { RecordWindow } from './record-window.ts'
 import { changeNote, deletedNote, removedNote } from './change-notes.ts'
-import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 
 /** A pass over one listing of a partition directory. */
@@ -327,7 +326,7 @@ export class FolderPass implements SourcePass {
     } else if (
       before !== undefined &&
       !isMoved &&
-      hasLostBytes(before, highest(from, startOffset), this.#endOffset)
+      before.fs.hasLostOffsets(highest(from, startOffset), this.#endOffset)
     )
       this.#noteRemoved(listed, highest(from, startOffset))
   }
@@ -357,14 +356,4 @@ function hasRolled({ fs, dir }: ListedPartition): boolean {
   const last = fs.logNames.at(-1) ?? ''
   const names = ifReadable(() => fs.current.list(dir))
   return logNamesIn(names ?? []).at(-1) !== last || fs.hasLostBytes(last) || fs.wasReplaced(last)
-}
-
-/** Whether a listed segment with offsets of a range has lost bytes. */
-function hasLostBytes({ fs }: ListedPartition, from: bigint, to: bigint | undefined): boolean {
-  const names = fs.logNames
-  const baseAt = (at: number): bigint => offsetOfFileName(names[at] ?? '') ?? MAX_INT64
-  if (to !== undefined && from >= to) return false
-  return names.some(
-    (name, at) => baseAt(at + 1) > from && baseAt(at) < (to ?? MAX_INT64) && fs.hasLostBytes(name),
-  )
 }

@@ -24,6 +24,7 @@ import { mayBePart, type ReadPlace } from './committed-records.ts'
 import { deletedNote, removedNote } from './change-notes.ts'
 import { type Continuation, FolderPass, type ListedPass } from './folder-pass.ts'
 import { LossWatch, type ReplicaHint } from './loss-watch.ts'
+import { TableWatch } from './overtaken-table.ts'
 import type { ReadEvent, RecordPass, SourceSelection } from './record-pass.ts'
 import { RecordReader } from './record-reader.ts'
 import { storedStartOf } from '../locate/log-start.ts'
@@ -46,6 +47,7 @@ export class FolderReader {
   /** The log has had the offsets between these two while the command ran, so none of them is out of range. */
   readonly #knownStart: bigint
   #knownEnd = 0n
+  readonly #table = new TableWatch()
 
   constructor(partition: PartitionPath, options: FolderOptions) {
     this.#live = options.joined?.reader.liveOf(partition) ?? new LivePartition(partition)
@@ -118,6 +120,7 @@ export class FolderReader {
         : isDeleted || isTruncated
           ? reader.nearest(asked)
           : (losses?.startFor(asked) ?? asked)
+    this.#watchTable(listed, reader, selection, startOffset ?? logStartOffset)
     const pass = reader.read({ ...selection, startOffset }, this.#placeOf(listed))
     this.#knownEnd = highest(this.#knownEnd, logEndOffset)
     if (isDeleted && pass.startOffset === logStartOffset && segment === undefined && last !== 0) {
@@ -158,6 +161,7 @@ export class FolderReader {
       from.endOffset === undefined
         ? selection.endOffset
         : lowest(from.endOffset, selection.endOffset)
+    this.#watchTable(listed, reader, selection, startOffset)
     const pass = reader.read(
       { ...selection, last: undefined, startOffset, endOffset },
       this.#placeOf(listed),
@@ -165,6 +169,17 @@ export class FolderReader {
     const losses = segment === undefined ? new LossWatch(listed, reader, replicaHint) : undefined
     const next = losses?.watch(pass, { ...selection, startAt: startOffset, wantsEarlier: false })
     return listedPass(listed, pass, selection, { notes: [], next, endOffset: from.endOffset })
+  }
+
+  /** A segment that was named is a table of only its own records. */
+  #watchTable(
+    listed: ListedPartition,
+    { logEndOffset }: RecordReader,
+    { isOfTable }: SourceSelection,
+    startOffset: bigint,
+  ): void {
+    if (isOfTable === true && this.#options.segment === undefined)
+      this.#table.check(listed, { startOffset, logEndOffset })
   }
 
   #placeOf(listed: ListedPartition): ReadPlace {

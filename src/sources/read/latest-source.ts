@@ -128,6 +128,7 @@ class LatestPass implements SourcePass {
       ...selection,
       startAt,
       chosen: new ChosenOffsets(offsets),
+      isOfTable: true,
     })
     if (!this.#isClosed) return this.next()
     this.#pass.close()

@@ -85,6 +85,11 @@ export interface SourceSelection extends Omit<Selection, 'startOffset'> {
    */
   readonly onRemoved?: ((from: bigint) => void) | undefined
   /**
+   * The pass is one of those that find the latest record of each key, and fails if a compaction overtakes them.
+   * @internal
+   */
+  readonly isOfTable?: boolean | undefined
+  /**
    * The reader takes the events `cut` and `piece`.
    * @internal
    */

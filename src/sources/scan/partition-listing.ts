@@ -1,4 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import {
@@ -97,6 +98,14 @@ export class PartitionListing extends ForwardingFileSystem {
     if (seen === undefined || seen.size === 0) return false
     const now = this.below.stat(join(this.dir, name))
     return now === undefined || isReplaced(seen, now) || !this.#mayBecome(name, seen.size, now.size)
+  }
+
+  /** {@link hasLostBytes} for the segments with offsets of a range, which excludes its end. */
+  hasLostOffsets(from: bigint, to = MAX_INT64): boolean {
+    const names = this.logNames
+    const baseAt = (at: number): bigint => offsetOfFileName(names[at] ?? '') ?? MAX_INT64
+    const isInRange = (at: number): boolean => baseAt(at + 1) > from && baseAt(at) < to
+    return from < to && names.some((name, at) => isInRange(at) && this.hasLostBytes(name))
   }
 
   /** Whether another file has taken the name of one that a reader has seen. */
