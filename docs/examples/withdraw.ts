@@ -21,5 +21,6 @@ async function withdraw(amount = 0) {
   }
 }
 
-console.log(await Promise.all([withdraw(70), withdraw(70)]))
+const results = await Promise.all([withdraw(70), withdraw(70)])
+console.log(results.sort())
 await log.close()
