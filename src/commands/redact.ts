@@ -24,7 +24,8 @@ each run. Give the same --secret to keep the copies of two replicas comparable.`
     {
       description:
         'Copy a log directory; with the same secret, copies of replicas can be compared.',
-      command: '<%= config.bin %> redact data --output redacted --secret 7f3a',
+      command:
+        'head -c 24 /dev/urandom | base64 > secret; <%= config.bin %> redact data --output redacted --secret "$(cat secret)"',
     },
   ]
   static override strict = false
@@ -42,7 +43,10 @@ each run. Give the same --secret to keep the copies of two replicas comparable.`
       helpValue: 'DIR',
       required: true,
     }),
-    secret: Flags.string({ summary: 'Derive the letters from this secret.', helpValue: 'TEXT' }),
+    secret: Flags.string({
+      summary: 'Derive the letters from this secret, which must be long and random.',
+      helpValue: 'TEXT',
+    }),
     ...topicFlags,
   }
 
