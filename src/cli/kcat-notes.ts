@@ -14,7 +14,8 @@ export function notingKeys(create: PartitionerFactory, tools: OtherTools): Parti
     let isDue = options.partitions > 1
     return {
       partitionFor: (table, row, hasRoom) => {
-        if (isDue && table.hasKey(row)) {
+        // An exported row may return to its partition.
+        if (isDue && table.hasKey(row) && table.partitionOf(row) === undefined) {
           isDue = false
           tools.noteOnce(
             "keys go to the partitions that Kafka's Java producer chooses; --partitioner crc32 chooses those of kcat",

@@ -18,8 +18,9 @@ import { encodingsOf, nowOf, threadsFlag } from '../cli/flags/common.ts'
 import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
 import { notingKeys } from '../cli/kcat-notes.ts'
 import { withProgress } from '../cli/progress.ts'
-import { InvalidArgumentError } from '../base/errors.ts'
+import { InvalidArgumentError, InvalidInputError } from '../base/errors.ts'
 import { batchFeed } from '../operations/append/batch-feed.ts'
+import { ExportedRows } from '../operations/append/exported-rows.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { refuseOwnInput } from '../operations/append/own-input.ts'
 import type { RecordFeed } from '../operations/append/sink.ts'
@@ -28,6 +29,7 @@ import { Inputs } from '../sources/locate/inputs.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { decodeText } from '../formats/encoding.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
+import { InvalidLineError } from '../formats/input/record.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 
 export default class Append extends AppendCommand {
@@ -57,7 +59,8 @@ in a log directory it always flushes at the end. Ctrl-C and SIGTERM close the lo
 leave a transaction open.
 
 With --topic, DIR is a log directory, and the records are spread over the topic's partitions as by Kafka's \
-producer. With --bootstrap-server and --topic, they are sent to a running cluster with acks=all, and all \
+producer. Exported rows of --input ndjson that name their partitions are placed as by "kafkats import". \
+With --bootstrap-server and --topic, they are sent to a running cluster with acks=all, and all \
 arguments are files. Old records and --config are then treated as by "kafkats import".`
   static override examples = [
     {
@@ -131,8 +134,12 @@ arguments are files. Old records and --config are then treated as by "kafkats im
     }
     if (target.kind !== 'cluster')
       refuseOwnInput(target, new Inputs(inputs), 'append a copy of that file')
+    const named = flags.partitioner ?? (this.otherTools.has('-P') ? 'crc32' : undefined)
+    const isSpread = flags.topic !== undefined && flags.partition === undefined
+    const mayReturn = isSpread && named === undefined && flags.input === 'ndjson'
+    const rows = mayReturn ? new ExportedRows() : undefined
     const partitioner = notingKeys(
-      await partitionerOf(flags.partitioner ?? (this.otherTools.has('-P') ? 'crc32' : 'murmur2')),
+      rows?.partitioner ?? (await partitionerOf(named ?? 'murmur2')),
       this.otherTools,
     )
     const headers = headersOf(flags)
@@ -153,8 +160,27 @@ arguments are files. Old records and --config are then treated as by "kafkats im
     const isHidden = isTyped || limit !== undefined
     const mayWait = files?.sizeInBytes === undefined || limit !== undefined
     const options = { text: 'Appending', totalBytes: files?.sizeInBytes, isHidden }
+    const now = (): bigint => nowOf(flags.now)
+    const readAgain: RecordFeed = async (sink) => {
+      const quiet = { onNote: (): void => undefined, onProgress: (): void => undefined }
+      const again = await openAppendInput(paths, flags, this.otherTools, { ...reading, ...quiet })
+      try {
+        const { signal } = this.interruption
+        const records = await recordFeed(again.groups, { now, signal, ...quiet })
+        await records(sink)
+      } catch (error) {
+        // The append itself ends at that record, and keeps those before it.
+        if (!(error instanceof InvalidLineError || error instanceof InvalidInputError)) throw error
+      } finally {
+        again.files?.close()
+      }
+    }
+    const isOfFiles = files?.sizeInBytes !== undefined && !inputs.includes('-')
+    const preview =
+      isOfFiles && flags.input === 'ndjson' ? () => Promise.resolve(readAgain) : undefined
     const outcome = await withProgress(options, async (onProgress) => {
-      const lines = await recordFeed(groups, {
+      const input = rows !== undefined && !isOfFiles ? rows.countingAhead(groups) : groups
+      const records = await recordFeed(input, {
         headers,
         key,
         emptyAsNull: flags['empty-as-null'],
@@ -166,6 +192,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         onProgress: () => onProgress(files?.doneBytes ?? 0),
         onNote,
       })
+      const lines = rows !== undefined && isOfFiles ? rows.holding(records, preview) : records
       if (target.kind === 'cluster') {
         const { appendToTopic, copyToCluster } = await import('../operations/cluster/append.ts')
         const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
@@ -173,23 +200,6 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         // Only JSON has timestamps of its own.
         if (flags.input !== 'ndjson' && flags.config === undefined)
           return appendToTopic(target.cluster, topicOptions, feed)
-        const now = (): bigint => nowOf(flags.now)
-        const quiet = { onNote: (): void => undefined, onProgress: (): void => undefined }
-        const readAgain: RecordFeed = async (sink) => {
-          const again = await openAppendInput(paths, flags, this.otherTools, {
-            ...reading,
-            ...quiet,
-          })
-          const records = await recordFeed(again.groups, {
-            now,
-            signal: this.interruption.signal,
-            ...quiet,
-          })
-          await records(sink).finally(() => again.files?.close())
-        }
-        const isOfFiles = files?.sizeInBytes !== undefined && !inputs.includes('-')
-        const preview =
-          isOfFiles && flags.input === 'ndjson' ? () => Promise.resolve(readAgain) : undefined
         const destination = {
           configs: folderOptions.config,
           mayCompress: false,

@@ -64,11 +64,20 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
       .sort()
   }
 
-  describe.each(['a file', 'a pipe'])('the rows of %s', (how) => {
-    const imported = (to: string[], rows: string): Promise<CommandRun> =>
-      how === 'a file'
-        ? runCommand(Import, [...to, fileOf(rows)])
-        : runCommand(Import, to, { stdin: rows })
+  describe.each([
+    ['a file', 'import'],
+    ['a pipe', 'import'],
+    ['a file', 'append'],
+    ['a pipe', 'append'],
+  ])('the rows of %s in %s', (how, command) => {
+    const imported = (to: string[], rows: string): Promise<CommandRun> => {
+      const argv = how === 'a file' ? [...to, fileOf(rows)] : to
+      const options = how === 'a file' ? {} : { stdin: rows }
+      return command === 'import'
+        ? runCommand(Import, argv, options)
+        : runCommand(Append, [...argv, '--input', 'ndjson'], options)
+    }
+    const isAllOrNothing = how === 'a file' && command === 'import'
 
     test.each([
       ['prices', 4, 'used', crc32],
@@ -95,7 +104,7 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
       expect(await placesIn(to)).toEqual(placesOf(murmur2(6)))
       const grown = exportOf(murmur2(4)) + exportOf(murmur2(3))
       expect((await imported(other, grown)).stderr).toContain('--partitioner exported')
-      if (how === 'a file') expect(await placesIn(other)).toEqual([])
+      if (isAllOrNothing) expect(await placesIn(other)).toEqual([])
     })
 
     test('without keys return', async () => {
@@ -117,11 +126,19 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
         const to = await topicOf(topic, partitions, 'used')
         const { exitStatus, stderr } = await imported(to, exportOf(crc32))
         expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(`--partitioner ${name}`)])
-        if (how === 'a file') expect(await placesIn(to)).toEqual([])
+        if (isAllOrNothing) expect(await placesIn(to)).toEqual([])
         expect((await imported([...to, '--partitioner', name], exportOf(crc32))).exitStatus).toBe(0)
         expect([...new Set(await placesIn(to))]).toEqual(placesOf(place))
       },
     )
+  })
+
+  test.each(['a file', 'a pipe'])('append returns the rows before a bad one of %s', async (how) => {
+    const to = await topicOf('prices', 4, 'used')
+    const stdin = `${exportOf(crc32)}no JSON\n`
+    const argv = [...to, '--input', 'ndjson', ...(how === 'a file' ? [fileOf(stdin)] : [])]
+    expect((await runCommand(Append, argv, { stdin })).exitStatus).toBe(1)
+    expect(await placesIn(to)).toEqual(placesOf(crc32))
   })
 
   test('--partitioner exported writes nothing if a partition is missing', async () => {

@@ -1,4 +1,6 @@
 import { memoized } from '../../base/collections/memoized.ts'
+import { lookAhead } from '../../formats/input/look-ahead.ts'
+import { type RecordGroups, withFirst } from '../../formats/input/record.ts'
 import { TableFiller } from '../../formats/input/table-filler.ts'
 import {
   type InputRecord,
@@ -34,7 +36,7 @@ interface Target {
 }
 
 /**
- * Chooses the partitions of an import that names no partitioner. The producers of a topic may hash keys in another way than
+ * Chooses the partitions of exported rows if the user names no partitioner. The producers of a topic may hash keys in another way than
  * Kafka's own, so a new value must go where the old one is. The rules compare the topic with the highest partition of the rows.
  *
  *   the topic has   their topic's name            another name
@@ -100,6 +102,23 @@ export class ExportedRows {
   }
 
   /**
+   * The same records, whose partitions are counted before the first one passes. This takes the place of {@link holding} for a pipe
+   * whose records are appended when it pauses, because a pause does not show that all rows are counted.
+   */
+  async *countingAhead(pipe: RecordGroups): RecordGroups {
+    const { first, groups } = await withFirst(pipe)
+    if (this.#target?.partitions === 1 || this.#parse(first?.partition ?? '') === undefined)
+      return yield* groups
+    const count = (name = ''): false => {
+      this.#countOne(this.#parse(name))
+      return false
+    }
+    const ahead = await lookAhead(groups, count, MAX_HELD_BYTES)
+    this.#counted = ahead.isFound === undefined ? 'some' : 'all'
+    yield* ahead.groups
+  }
+
+  /**
    * The same feed, which holds rows back from the first one whose partition depends on the count until that is known. So an input
    * whose keys agree with its partitions is read only once.
    * @param preview undefined for a pipe
@@ -159,10 +178,13 @@ export class ExportedRows {
     let last: TopicPartition | undefined
     for (let row = start; row < end; row++) {
       const from = this.#originOf(table, row)
-      if (from === undefined || from === last) continue
-      last = from
-      this.#counts.set(from.topic, Math.max(this.#counts.get(from.topic) ?? 0, from.partition + 1))
+      if (from !== last) this.#countOne((last = from))
     }
+  }
+
+  #countOne(from: TopicPartition | undefined): void {
+    if (from === undefined) return
+    this.#counts.set(from.topic, Math.max(this.#counts.get(from.topic) ?? 0, from.partition + 1))
   }
 
   #originOf(table: InputTable, row: number): TopicPartition | undefined {
