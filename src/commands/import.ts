@@ -25,7 +25,6 @@ import { limitOf } from '../operations/append/throughput.ts'
 import { type ImportOptions, openImport } from '../formats/input/import.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
 import { type PreviewRecord, withPreview } from '../formats/input/preview.ts'
-import { isStdin } from '../formats/input/input.ts'
 import { destinationOf } from '../sources/locate/destination.ts'
 import { plural } from '../render/format.ts'
 import { type ImportDryRun, previewText } from '../render/import-text.ts'
@@ -131,7 +130,7 @@ batches are kept and reported.`
       now: () => nowOf(flags.now),
     }
     const isFile = input.sizeInBytes !== undefined
-    const preview = isFile && !isStdin(paths[0]) ? previewOf(paths, reading, feeding) : undefined
+    const preview = isFile ? previewOf(paths, reading, feeding) : undefined
     const { format, files } = input.decisions
     if (files === 1)
       this.noteUnused([format === 'parquet' ? 'charset' : 'time-of-day'], `on ${format}`)

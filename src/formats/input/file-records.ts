@@ -3,7 +3,7 @@ import type { ImportDecisions } from './decisions.ts'
 import type { ImportFile } from './files.ts'
 import type { ImportFormat } from './format-names.ts'
 import { formatOf, type TextOptions, textRecords } from './formats.ts'
-import { Input } from './input.ts'
+import { Input, isStdin } from './input.ts'
 import type { ValueOptions } from './parquet/values.ts'
 import { namingErrors, type RecordGroups } from './record.ts'
 
@@ -65,7 +65,7 @@ export class FileRecords {
     const file = this.#options.namesFiles === true ? path : undefined
     const options = { ...this.#options, file, pathColumns, onDecided }
     if (format !== 'parquet') return yield* textRecords(input, format, options)
-    if (sizeInBytes === undefined) throw parquetFromPipe()
+    if (sizeInBytes === undefined || isStdin(path)) throw parquetFromPipe()
     const { parquetRecords } = await import('./parquet/reader.ts')
     this.#parquetBytes = 0
     yield* parquetRecords(path, options, (bytes) => (this.#parquetBytes = bytes))

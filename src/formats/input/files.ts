@@ -3,14 +3,14 @@ import { basename, dirname, extname, join, relative, resolve, sep } from 'node:p
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { naturalOrder } from '../../base/text/natural-order.ts'
 import { formatOfName } from './format-names.ts'
-import { isStdin } from './input.ts'
+import { isStdin, makeStdinRepeatable } from './input.ts'
 import { type PathColumn, pathColumnsOf } from './path-columns.ts'
 import { listed, quoted } from './record.ts'
 
 export interface ImportFile {
   /** `-` for stdin. */
   readonly path: string
-  /** Undefined for stdin and for a pipe, which can be read only once. */
+  /** Undefined for a pipe or a terminal, which can be read only once. */
   readonly sizeInBytes: number | undefined
   readonly pathColumns: readonly PathColumn[]
 }
@@ -31,8 +31,9 @@ export function filesOf(
   options: { readonly format: string | undefined; readonly onNote: (text: string) => void },
 ): ImportFile[] {
   const files = (paths.length === 0 ? ['-'] : paths).flatMap((path): ImportFile[] => {
-    const stat = isStdin(path) ? undefined : statSync(path)
-    if (stat?.isFile() !== true && stat?.isDirectory() !== true)
+    if (isStdin(path)) return [{ path, sizeInBytes: makeStdinRepeatable(), pathColumns: [] }]
+    const stat = statSync(path)
+    if (!stat.isFile() && !stat.isDirectory())
       return [{ path, sizeInBytes: undefined, pathColumns: [] }]
     const [outer] = pathColumnsOf([[basename(resolve(path, stat.isFile() ? '..' : '.'))]]).flat()
     if (outer !== undefined)
@@ -43,7 +44,10 @@ export function filesOf(
       ? [{ path, sizeInBytes: stat.size, pathColumns: [] }]
       : tableIn(path, options)
   })
-  if (files.length > 1 && files.some(({ sizeInBytes }) => sizeInBytes === undefined))
+  if (
+    files.length > 1 &&
+    files.some(({ path, sizeInBytes }) => isStdin(path) || sizeInBytes === undefined)
+  )
     throw new InvalidArgumentError('stdin or a pipe cannot be one of several files', {
       hint: 'import it by itself',
     })

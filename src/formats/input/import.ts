@@ -8,7 +8,7 @@ import { type FileOptions, FileRecords, parquetFromPipe } from './file-records.t
 import { filesOf, type ImportFile } from './files.ts'
 import { formatOfName } from './format-names.ts'
 import { FORMAT_BYTES } from './formats.ts'
-import { Input } from './input.ts'
+import { Input, isStdin } from './input.ts'
 import { NotJsonError } from './json/items.ts'
 import { lookAhead } from './look-ahead.ts'
 import {
@@ -64,7 +64,7 @@ export async function openImport(
   if (options.format === 'parquet' && piped !== undefined) throw parquetFromPipe()
   if (files.length > 1) await refuseUnlikeFiles(files, quiet)
   const pipe = piped && Input.open(piped.path)
-  const name = pipe?.name ?? (paths.length > 1 ? 'the input' : paths.join())
+  const name = paths.length > 1 ? 'the input' : isStdin(paths[0]) ? 'stdin' : paths[0]
   const records = new FileRecords(files, options, pipe)
   try {
     const isOfOne = options.partitions.take === 'one-partition'
@@ -90,7 +90,7 @@ export async function openImport(
       groups,
       isWithoutTopic: first !== undefined && !isOfTopic(first.partition),
       decisions: { files: files.length, ...records.decisions },
-      sizeInBytes: pipe === undefined ? total : pipe.sizeInBytes,
+      sizeInBytes: pipe === undefined ? total : undefined,
       doneBytes: () => records.doneBytes,
       close: () => records.close(),
     }

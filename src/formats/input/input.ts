@@ -117,24 +117,48 @@ export function isStdin(path: string | undefined): path is undefined | '-' {
   return path === undefined || path === '-'
 }
 
+/** Where the file on stdin begins, once {@link makeStdinRepeatable} has found that out. */
+let stdinStart: number | undefined
+
+/**
+ * Lets every later reading of a file on stdin begin where its descriptor stands now. Node cannot ask for that position, so the
+ * bytes behind it are counted. Returns their number, or undefined for a pipe or a terminal.
+ */
+export function makeStdinRepeatable(): number | undefined {
+  const size = process.stdin instanceof ReadStream ? sizeOfFile(0) : undefined
+  if (size === undefined) return undefined
+  if (stdinStart === undefined) {
+    const buffer = Buffer.allocUnsafe(CHUNK_BYTES)
+    let start = size
+    for (let length; (length = readSync(0, buffer)) > 0;) start -= length
+    stdinStart = Math.max(start, 0)
+  }
+  return size - stdinStart
+}
+
 /** Node reads a file on stdin in small chunks, each of which is handed over by another thread. */
 function stdinStream(): Chunks {
   const stdin: Readable = process.stdin
   if (!(stdin instanceof ReadStream)) return stdin
-  return chunksOf(0, { autoClose: false })
+  return chunksOf(0, { autoClose: false, start: stdinStart })
 }
 
 /** A regular file waits for no writer, so this thread reads it, into one buffer. */
-function chunksOf(fd: number, { autoClose }: { readonly autoClose: boolean }): Chunks {
+function chunksOf(
+  fd: number,
+  { autoClose, start }: { readonly autoClose: boolean; readonly start?: number | undefined },
+): Chunks {
   if (sizeOfFile(fd) === undefined)
     return createReadStream('', { fd, autoClose, highWaterMark: CHUNK_BYTES })
   let buffer: Buffer | undefined = acquireIoBuffer()
   return {
     async *[Symbol.asyncIterator]() {
       const pause = yieldEvery(YIELD_EVERY_MS)
+      let position = start ?? null
       while (buffer !== undefined) {
-        const length = readSync(fd, buffer, 0, CHUNK_BYTES, null)
+        const length = readSync(fd, buffer, 0, CHUNK_BYTES, position)
         if (length === 0) return
+        if (position !== null) position += length
         yield buffer.subarray(0, length)
         await pause()
       }
