@@ -12,6 +12,18 @@ const [MIN_PLAIN, MAX_PLAIN] = [10n ** 12n, 10n ** 13n]
 const SECONDS = /^\d{9,10}$/
 const COMPACT_DATE =
   /^((?:19|20)\d\d)(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(?:([01]\d|2[0-3])([0-5]\d)([0-5]\d)?)?$/
+const [MONTH, DAY] = ['(?:0[1-9]|1[0-2])', String.raw`(?:0[1-9]|[12]\d|3[01])`]
+const TIME_OF_DAY = String.raw`(?:[01]\d|2[0-3])[0-5]\d[0-5]\d`
+/** Many numbers have one of these forms by chance, so only a column of them shows dates. A spreadsheet drops a leading zero. */
+const OTHER_DATE = new RegExp(
+  `^(?:${[
+    String.raw`\d\d${MONTH}${DAY}`,
+    String.raw`2\d${MONTH}${DAY}${TIME_OF_DAY}`,
+    String.raw`(?:19|20)\d\d${MONTH}`,
+    String.raw`(?:${DAY}${MONTH}|${MONTH}${DAY})(?:19|20)?\d\d`,
+    String.raw`[1-9]${DAY}(?:19|20)\d\d`,
+  ].join('|')})$`,
+)
 /** A spreadsheet counts the days from 2009 to 2036 with these numbers. */
 const DAY_NUMBER = /^4\d{4}$/
 /** A text with this may be a time in a form that is not read, so it is never passed over. */
@@ -96,26 +108,31 @@ export class TimeColumn {
   }
 
   #refuseOtherUnit(row: Row, column: number, time: bigint): void {
-    const digits = String(time)
-    const isOfDays =
-      this.#firstWithTime === undefined &&
-      [digits, ...this.#sample].every((cell) => cell === '' || DAY_NUMBER.test(cell))
-    const [unit, remedy] = SECONDS.test(digits)
-      ? ['seconds since 1970', `multiply the times by 1000, as in ${digits}000`]
-      : COMPACT_DATE.test(digits)
-        ? [
-            'a date',
-            `write it as ${digits.replace(COMPACT_DATE, '$1-$2-$3 $4:$5:$6').replace(/[ :]+$/, '')}`,
-          ]
-        : isOfDays
-          ? ['the day number of a spreadsheet', 'format the column as dates before you save it']
-          : []
+    const text = textOf(row, column).trim()
     // A date in January 1970 is as small, and means what it says.
-    if (unit === undefined || Number.isNaN(Number(textOf(row, column)))) return
+    if (Number.isNaN(Number(text))) return
+    const digits = /^\d+$/.test(text) ? text : String(time)
+    const [unit, remedy] = this.#otherUnitOf(digits) ?? []
+    if (unit === undefined) return
     throw new InvalidArgumentError(
       `timestamp ${digits} looks like ${unit}, but numbers are milliseconds`,
       { hint: this.#options.columns === undefined ? remedy : `${remedy}; ${NO_TIMES_HINT}` },
     )
+  }
+
+  #otherUnitOf(digits: string): readonly [unit: string, remedy: string] | undefined {
+    if (SECONDS.test(digits))
+      return ['seconds since 1970', `multiply the times by 1000, as in ${digits}000`]
+    if (COMPACT_DATE.test(digits)) {
+      const date = digits.replace(COMPACT_DATE, '$1-$2-$3 $4:$5:$6').replace(/[ :]+$/, '')
+      return ['a date', `write it as ${date}`]
+    }
+    if (this.#firstWithTime !== undefined) return undefined
+    const areAll = (form: RegExp): boolean =>
+      [digits, ...this.#sample].every((cell) => cell === '' || form.test(cell))
+    if (areAll(DAY_NUMBER))
+      return ['the day number of a spreadsheet', 'format the column as dates before you save it']
+    return areAll(OTHER_DATE) ? ['a date', 'write dates as in 2026-01-31 12:00'] : undefined
   }
 }
 
