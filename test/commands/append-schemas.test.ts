@@ -11,6 +11,15 @@ import { avroRecord, SchemaLog } from '../support/schema-log.ts'
 
 const ORDER = avroRecord({ id: 'int' })
 
+test('a table is refused if its keys have a schema, but no column', async () => {
+  const log = new SchemaLog('avro', ORDER)
+  const argv = [log.file('a.csv', 'id\n7\n'), '--key-schema', log.file('8.avsc', '"int"')]
+  const { exitStatus, stderr } = await log.import(...argv)
+  expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('--key-column')])
+  expect(existsSync(log.dir)).toBe(false)
+  expect((await log.import(...argv, '--key-column', 'id')).exitStatus).toBe(0)
+})
+
 describe('with _schemas', () => {
   /** The versions get the ids from 1 on. */
   async function logWith(...versions: (object & { subject: string; version: number })[]) {
@@ -49,7 +58,12 @@ describe('with _schemas', () => {
     [{}, ['--already-encrypted']],
     [{ disabled: true }, []],
     [{ tags: ['PI'] }, []],
-  ])('an encryption rule with %j and the flags %j', async (more, flags, refusal) => {
+    [{ kind: 'TRANSFORM', type: 'CEL_FIELD' }, [], 'changes fields'],
+    [{ kind: 'TRANSFORM', type: 'CEL', tags: [] }, [], 'add --already-encrypted'],
+    [{ kind: 'TRANSFORM', type: 'CEL_FIELD' }, ['--already-encrypted']],
+    [{ kind: 'TRANSFORM', type: 'CEL_FIELD', mode: 'READ' }, []],
+    [{ kind: 'TRANSFORM', type: 'CEL_FIELD', tags: ['PI'] }, []],
+  ])('a rule with %j and the flags %j', async (more, flags, refusal) => {
     const ruleSet = { domainRules: [{ name: 'hide', type: 'ENCRYPT', tags: ['PII'], ...more }] }
     const schema = { ...ORDER, fields: [{ name: 'a', type: 'string', 'confluent:tags': ['PII'] }] }
     const metadata = { tags: { 'Order.a': ['IN_METADATA'] } }

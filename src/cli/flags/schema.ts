@@ -53,7 +53,7 @@ export const schemaFlags = {
   }),
   'already-encrypted': Flags.boolean({
     summary:
-      'Write with a schema that has an encryption rule; the input must have those fields encrypted.',
+      'Write with a schema whose rules encrypt or change fields; the input must have that done.',
     helpGroup: 'SCHEMA',
   }),
 }

@@ -11,13 +11,13 @@ import { type FindTagged, tagTest, withReferences } from './tagged/tags.ts'
 /** A rule of Confluent's data contracts. Its serializers run these, and kafkats does not. */
 type Rule = Readonly<Record<string, unknown>>
 
-/** Takes an encoded key or value without its id. Throws Mismatch if a rule would have encrypted any of it. */
+/** Takes an encoded key or value without its id. Throws Mismatch if a rule would have encrypted or changed any of it. */
 export type RuleCheck = (bytes: Buffer) => void
 
 /**
- * A check for each rule that encrypts. Other rules get a note.
+ * A check for each rule that encrypts or changes fields, as one that masks them does. Other rules leave the bytes as they are, and get a note.
  *
- * @param isEncrypted the user says that the fields are encrypted already
+ * @param isEncrypted the user says that the fields are encrypted or changed already
  */
 export async function ruleChecksOf(
   version: SchemaWithId,
@@ -30,9 +30,12 @@ export async function ruleChecksOf(
     .filter(isRecord)
     .filter((rule) => rule['disabled'] !== true && rule['mode'] !== 'READ')
   const ofType = (type: string): Rule[] => rules.filter((rule) => typeOf(rule) === type)
-  const others = rules.filter((rule) => !typeOf(rule).startsWith('ENCRYPT')).map(nameOf)
+  const transforms = rules.filter((rule) => !encrypts(rule) && rule['kind'] === 'TRANSFORM')
+  const others = rules.filter((rule) => !encrypts(rule) && !transforms.includes(rule)).map(nameOf)
   if (others.length > 0) onNote(`the schema has rules that kafkats does not run: ${listed(others)}`)
-  const ofFields = isEncrypted ? [] : ofType('ENCRYPT').filter((it) => maySelectFields(it, version))
+  const ofFields = isEncrypted
+    ? []
+    : [...ofType('ENCRYPT'), ...transforms].filter((it) => maySelectFields(it, version))
   return [
     ...ofType('ENCRYPT_PAYLOAD').map(payloadCheck),
     ...(await Promise.all(ofFields.map((rule) => fieldCheck(rule, version)))),
@@ -62,15 +65,20 @@ async function fieldCheck(rule: Rule, { schema, metadata }: SchemaWithId): Promi
       return () => []
     },
   )
+  const [does, done] = encrypts(rule) ? ['encrypts', 'encrypted'] : ['changes', 'changed']
   return (bytes) => {
     const path = find(bytes)
     if (path === undefined) return
     throw new Mismatch(
-      `the rule ${quoted(nameOf(rule))} of its schema encrypts fields, which kafkats cannot do`,
-      'if the input has those fields encrypted already, add --already-encrypted',
+      `the rule ${quoted(nameOf(rule))} of its schema ${does} fields, which kafkats cannot do`,
+      `if the input has those fields ${done} already, add --already-encrypted`,
       path,
     )
   }
+}
+
+function encrypts(rule: Rule): boolean {
+  return typeOf(rule).startsWith('ENCRYPT')
 }
 
 function tagsOf({ tags }: Rule): readonly unknown[] {

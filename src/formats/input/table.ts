@@ -55,6 +55,7 @@ export class Table {
   readonly #withPathColumns: ((row: Row) => Row) | undefined
   readonly #origin: TableOrigin | undefined
   #isAnnounced = false
+  #hasHadHeaders = false
   readonly #times: TimeColumn
   readonly #options: TableOptions
   readonly #headerEncoding: Encoding
@@ -96,12 +97,20 @@ export class Table {
     return this.#names.includes(name)
   }
 
-  /** Tells the user what becomes of the columns, once. Throws if that would lose data. */
-  announce(dropped = this.#layout.dropped): void {
+  /**
+   * Tells the user what becomes of the columns, once. Throws if that would lose data.
+   * @param isFirst false for a later object of JSON, which may omit a null key
+   */
+  announce(dropped = this.#layout.dropped, isFirst = true): void {
     if (this.#isAnnounced) return
     if (this.#layout.dropsData) throw droppedData(this.#layout.dropped)
-    this.#isAnnounced = true
     const { isWholeRow, hasKeysAlone, key, value, timestamp, headers } = this.#layout
+    if (isFirst && isWholeRow && key === -1 && this.#options.schemas?.key === true) {
+      throw new InvalidArgumentError('the keys have a schema, but no column', {
+        hint: '--key-column NAME names their column; for null keys, give no schema of keys',
+      })
+    }
+    this.#isAnnounced = true
     const [keyColumn, valueColumn, timestampColumn, headersColumn] = [
       key,
       value,
@@ -119,8 +128,6 @@ export class Table {
       this.#options.onNote(
         'a key without a column of values gets a null value, which deletes it from a compacted topic; --whole-row makes a JSON value of each row',
       )
-    if (isWholeRow && key === -1 && this.#options.schemas?.key === true)
-      this.#options.onNote('the keys have a schema, but are null; --key-column names their column')
     this.#noteDropped(dropped)
   }
 
@@ -222,8 +229,9 @@ export class Table {
   #placeHeaders(row: Row, column: number, to: InputTable): void {
     const encoding = this.#headerEncodingOf(row)
     const areUnchanged = encoding === 'utf8' && this.#options.schemas === undefined
-    if (areUnchanged && row.placeHeaders?.(column, to) === true) return
-    to.setHeaders(to.count, this.#headersOf(row, column, encoding))
+    if (!areUnchanged || row.placeHeaders?.(column, to) !== true)
+      to.setHeaders(to.count, this.#headersOf(row, column, encoding))
+    this.#hasHadHeaders ||= row.kindOf(column) !== 'null'
   }
 
   #headerEncodingOf(row: Row): Encoding {
@@ -237,11 +245,12 @@ export class Table {
     try {
       return withoutSchemaIds(parseHeaders(row.bytesOf(column), encoding), this.#options.schemas)
     } catch (error) {
-      if (!(error instanceof InvalidArgumentError) || !this.#layout.areHeadersGuessed) throw error
+      const isGuess = this.#layout.areHeadersGuessed && !this.#hasHadHeaders
+      if (!(error instanceof InvalidArgumentError) || !isGuess) throw error
       // The column is not what its name suggested.
       const hint = error.hint === undefined ? '' : `; ${error.hint}`
       this.#options.onNote(
-        `${error.message}, so the column ${quoted(this.#names[column] ?? '')} is left out from that row on${hint}`,
+        `${error.message}, so the column ${quoted(this.#names[column] ?? '')} is left out${hint}`,
       )
       this.#options.onDecided?.({ headersColumn: undefined })
       this.#layout = { ...this.#layout, headers: -1 }

@@ -153,6 +153,13 @@ test.each(['Timestamp', 'Headers'])(
   },
 )
 
+test('a column Headers that has held headers is refused at a row with something else', async () => {
+  const text = 'Headers,body\n"{""a"":""b""}",1\nsoon,2\n'
+  await expect(readText(text, 'csv', { columns: { value: 'body' } })).rejects.toThrow(
+    'line 3: headers "soon" is not',
+  )
+})
+
 describe('dates with the year last', () => {
   async function timesOf(texts: readonly string[], dates?: YearLastDates): Promise<string[]> {
     const table = `value,timestamp\n${texts.map((text) => `x,"${text}"\n`).join('')}`

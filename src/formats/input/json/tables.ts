@@ -117,7 +117,7 @@ export class JsonTables {
     const hasRoom = this.#noted.size < MAX_NOTED_COLUMNS
     const dropped = hasRoom ? table.layout.dropped.filter((name) => !this.#noted.has(name)) : []
     for (const name of dropped) this.#noted.add(name)
-    table.announce(dropped)
+    table.announce(dropped, this.#last === undefined)
   }
 }
 
