@@ -21,6 +21,14 @@ async function keysOf(root: string, partition: number): Promise<string[]> {
 }
 
 describe('append to a topic of a root', () => {
+  test('names adopt, and not --partitions, for a topic that the metadata log lacks', async () => {
+    const root = join(temporaryFolder(), 'data')
+    cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
+    const { exitStatus, stderr } = await runCommand(Append, [root, '--topic=new', '--value=a'])
+    expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('kafkats adopt')])
+    expect(stderr).not.toContain('--partitions')
+  })
+
   test('puts each key where producers do, in a new topic and an existing one', async () => {
     const root = join(temporaryFolder(), 'data')
     const argv = [root, '--topic', 'orders', '-K', ':']

@@ -14,7 +14,7 @@ import {
   VerifiedLogs,
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
-import { logBytesOf, partitionPath } from '../../sources/locate/resolve-path.ts'
+import { logBytesOf, nodeAround, partitionPath } from '../../sources/locate/resolve-path.ts'
 import { refuseUnfinished } from '../../sources/locate/unfinished-copy.ts'
 import { FolderAppender, type FolderAppendOptions, leaderOptionsOf } from './folder.ts'
 import { ensureOpensAsLeader } from './leader.ts'
@@ -26,6 +26,7 @@ import {
   type RecordFeed,
   type RecordSink,
 } from './sink.ts'
+import { refuseUnknownPartition } from './unknown-partitions.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { NodeLayout, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
@@ -172,6 +173,11 @@ function partitionCount(
   const count = Math.max(known - 1, ...numbers) + 1
   if (partitions !== undefined && partitions >= count) return partitions
   if (partitions === undefined && count > 0) return count
+  if (count === 0) {
+    // In a broker's directory, --partitions cannot create the topic either.
+    const [fs, dir] = [diskFileSystem, join(root, partitionFolderName(topic, 0))]
+    refuseUnknownPartition({ fs, dir, node: nodeAround(fs, dir) }, false)
+  }
   throw new InvalidArgumentError(
     count === 0
       ? `${root} has no partition of the topic ${topic}`
