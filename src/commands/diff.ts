@@ -21,7 +21,7 @@ interface ClusterResult {
 const DAMAGED = 'at least one of the compared logs is damaged'
 
 export default class Diff extends ReadingCommand<PairResult | ClusterResult> {
-  static override summary = 'Compare two replicas, two log directories, or a cluster.'
+  static override summary = 'Compare two replicas, or the log directories of brokers.'
   static override description = `Compares the batches of two partition directories byte for byte, including their \
 leader epochs. Segment boundaries do not matter, and offsets below the log start offset are ignored.
 

@@ -151,6 +151,7 @@ it.each([
   ['ROOT --deep true', Verify, '--deep takes no value', 1],
   ['ROOT keyed', Read, '--topic keyed', 1],
   ['NEW hello!', Append, "--value 'hello!'", 1],
+  ['NEW --rate 5', Append, '--throughput N', 2],
   ['NEW --segment-bytes 5', Append, '--config segment.bytes=', 2],
   ['NEW --key-field id', Append, '--key-column NAME', 2],
   ['NEW --key-column id', Append, 'kafkats import', 2],

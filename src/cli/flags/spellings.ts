@@ -323,6 +323,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     'append import',
     '--config compression.zstd.level=N or compression.gzip.level=N sets the level in a local log',
   ),
+  hint('--rate', '--throughput', '--throughput N limits the records per second'),
   hint('--segment-bytes', 'bench:open', '--segment-size SIZE sets the size of segments'),
   hint(
     '--segment-bytes --segment-size --roll',
