@@ -10,6 +10,7 @@ const VALUES = ['a', 'b', 'c']
 const COMPACT = { 'cleanup.policy': 'compact' }
 const OFF = { 'retention.ms': '-1' }
 const MARKER = 'min.compaction.lag.ms=9223372036854775806'
+const WEEK = '604800000'
 const MONTH = '2592000000'
 
 function logOf(values: readonly string[]) {
@@ -86,6 +87,25 @@ describe.each([
     ])
     expect(JSON.parse(stdout)).toHaveProperty('topics.0.config', expected)
     expect(JSON.parse(stdout)).toHaveProperty('topics.0.retention', {})
+  })
+
+  test.each([
+    ['forbids -1', WEEK, []],
+    ['forbids every limit', WEEK, []],
+    ['lowers -1', MONTH, []],
+    ['lowers --config', MONTH, ['--config', 'retention.ms=-1']],
+    ['cannot change configs', WEEK, []],
+  ])('gets no record that retention would delete if the cluster %s', async (how, limit, flags) => {
+    const [dir, target] = [logOf(VALUES), await newTarget({ topics })]
+    if (how.startsWith('lowers')) rewriteConfigs({ 'retention.ms=-1': MONTH })
+    else forbid(target.broker, how === 'forbids -1' ? /^retention.ms=-1/ : /^retention.ms/)
+    if (how === 'cannot change configs') withoutAlterConfigs(target.broker)
+    const { exitStatus, stderr } = await target.restore(dir, '--retry-timeout', '1', ...flags)
+    expect([exitStatus, await target.values()]).toEqual([1, []])
+    expect(stderr).toContain(`retention.ms=${limit} would delete the oldest records of t at once`)
+    const hinted = /--config retention.ms=\d+(?= restores them anyway)/.exec(stderr)?.[0] ?? ''
+    const meant = await target.restore(dir, '--retry-timeout', '1', ...hinted.split(' '))
+    expect([meant.exitStatus, await target.values()], meant.stderr).toEqual([0, VALUES])
   })
 
   test('is restored where configs cannot be changed', async () => {

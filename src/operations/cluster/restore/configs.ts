@@ -1,3 +1,4 @@
+import { isSameConfig } from '../../../client/topic-admin.ts'
 import {
   hasPolicy,
   POLICY,
@@ -11,7 +12,13 @@ import { leftConfigs } from './left-configs.ts'
 import type { RestoredTopic } from './result.ts'
 import type { SourceTopic } from './source-topics.ts'
 import type { TargetTopic } from './target-topic.ts'
-import { MARKER, obstacleIn, risksIn, temporaryConfigs } from './temporary-configs.ts'
+import {
+  exceededRetention,
+  MARKER,
+  obstacleIn,
+  risksIn,
+  temporaryConfigs,
+} from './temporary-configs.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 import type { TopicNote } from './topic-notes.ts'
 
@@ -43,7 +50,8 @@ export interface ConfigPlan {
  * configs, or one without which the records cannot arrive.
  */
 export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
-  const { source, target, given, needs, hasRecordsToSend } = facts
+  const { source, target, needs, hasRecordsToSend } = facts
+  const given = await configsToSet(facts)
   const { own } = target.configs
   const left = leftConfigs(target, needs)
   const leftNames = [...left.replaced.keys()]
@@ -106,6 +114,15 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
   return { during, after, replaced: Object.fromEntries(replaced), notes }
 }
 
+/** A user who repeats the topic's `retention.ms` accepts what it deletes, also where the cluster does not let anybody set it. */
+async function configsToSet({ target, given }: ConfigFacts): Promise<ConfigProperties> {
+  const { own, effective } = target.configs
+  const limit = given['retention.ms']
+  if (limit === undefined || !isSameConfig(limit, effective['retention.ms'])) return given
+  const { refused } = await target.accepted(own, { ...own, 'retention.ms': limit })
+  return without(given, [...refused.keys()])
+}
+
 /**
  * Throws InvalidArgumentError for records without a key if the topic will be compacted, and its source was not.
  * @param values all configs of the topic after the restore
@@ -133,17 +150,21 @@ export function retentionAdvice({ after, replaced }: ConfigPlan): RestoredTopic[
 }
 
 /**
- * What it risks to send the records under these configs. Throws BrokerRefusedError if they cannot arrive.
+ * What it risks to send the records under these configs. Throws BrokerRefusedError if they cannot arrive, or if a retention that
+ * the user has not given would delete some of them at once.
  * @param reasonFor why the cluster does not have the value that the restore asked for
  */
 export function riskNotes(
   values: ConfigProperties,
-  { target, needs }: Pick<ConfigFacts, 'target' | 'needs'>,
+  { target, needs, given }: Pick<ConfigFacts, 'target' | 'needs' | 'given'>,
   reasonFor: (name: string) => string | undefined,
 ): TopicNote[] {
   const [name, effect] = obstacleIn(values, needs) ?? []
   if (name !== undefined)
     throw target.cannotSuspend(name, `${name}=${values[name]} ${effect}`, reasonFor(name))
+  const limit = exceededRetention(values, needs)
+  if (limit !== undefined && !isSameConfig(limit, given['retention.ms']))
+    throw target.cannotKeep(limit, reasonFor('retention.ms'))
   return Array.from(risksIn(values, needs), ([each, text]) => ({ text, reason: reasonFor(each) }))
 }
 

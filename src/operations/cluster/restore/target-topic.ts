@@ -181,6 +181,14 @@ export class TargetTopic {
     })
   }
 
+  /** The error for a `retention.ms` that cannot be turned off, and that the oldest records are beyond. */
+  cannotKeep(limit: string, reason: string | undefined): BrokerRefusedError {
+    const message = `no record was sent, because retention.ms=${limit} would delete the oldest records of ${this.name} at once`
+    return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
+      hint: `give --config the highest retention.ms that the cluster allows, or leave the topic out with --exclude-topic ${this.#source.name}; --config retention.ms=${limit} restores them anyway`,
+    })
+  }
+
   /** Configs that have the brokers' defaults of these names, as far as the cluster tells them. */
   async defaultsOf(names: readonly string[]): Promise<ConfigProperties> {
     const { own, effective } = this.configs

@@ -73,6 +73,13 @@ export function obstacleIn(
   return undefined
 }
 
+/** The `retention.ms` of the topic if the oldest records are beyond it; undefined if they are not, or if it is unknown. */
+export function exceededRetention(values: ConfigProperties, needs: TopicNeeds): string | undefined {
+  const limit = values['retention.ms']
+  const isExceeded = Number(limit) >= 0 && Number(limit) < needs.ageMs
+  return isExceeded && hasPolicy(values, 'delete') ? limit : undefined
+}
+
 /** What may happen to the records if they are sent under these configs, by the name of the config. */
 export function risksIn(
   values: ConfigProperties,

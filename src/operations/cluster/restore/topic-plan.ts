@@ -24,6 +24,8 @@ export interface TopicPlan {
   readonly target: TargetTopic
   readonly partitions: readonly PartitionPlan[]
   readonly needs: TopicNeeds
+  /** The configs of `--config`. */
+  readonly given: ConfigProperties
   readonly configs: ConfigPlan
   /** See {@link countExpiring}. */
   readonly expiringRecords: number | null
@@ -105,7 +107,7 @@ export async function planTopic(
     ([, value]) => value !== null || source.configState === 'known',
   )
   const expiringRecords = await countExpiring(target, logs, Object.fromEntries(advice), nowMs)
-  return { source, target, partitions, needs, configs, expiringRecords }
+  return { source, target, partitions, needs, given: options.config, configs, expiringRecords }
 }
 
 async function planPartition(
