@@ -285,11 +285,34 @@ test.each([{}, { orders: {} }])(
     const failing = forbid(broker, /./, 'REQUEST_TIMED_OUT')
     expect((await runCommand(Copy, argv)).exitStatus).toBe(1)
     failing.remove()
+    for (const error of ['POLICY_VIOLATION', 'TOPIC_AUTHORIZATION_FAILED'] as const) {
+      const policy = forbid(broker, /^segment/, error)
+      for (const flags of [['--dry-run'], []]) {
+        const refused = await runCommand(Copy, [...argv, ...flags])
+        expect([refused.exitStatus, configsIn(broker)]).toEqual([1, {}])
+        expect(refused.stderr).toMatch(
+          error === 'POLICY_VIOLATION' ? /not take --config segment.ms=5000:/ : /ACLs must allow/,
+        )
+      }
+      expect([...broker.services.metadata.image.topics.keys()]).toEqual(Object.keys(topics))
+      policy.remove()
+    }
     forbid(broker, /^segment/)
     rewriteConfigs({ 'flush.ms=7': '100' })
-    const { exitStatus, stderr } = await runCommand(Copy, argv)
-    expect(stderr).toMatch(/segment.ms=5000 has no effect.*flush.ms=7, but the topic has 100/s)
+    const rest = argv.toSpliced(argv.indexOf('segment.ms=5000') - 1, 2)
+    const { exitStatus, stderr } = await runCommand(Copy, rest)
+    expect(stderr).toContain('flush.ms=7, but the topic has 100')
     expect([exitStatus, await valuesIn(broker)]).toEqual([0, '1'])
     expect(configsIn(broker)).toEqual({ 'retention.ms': '-1', 'flush.ms': '100' })
   },
 )
+
+test('--config is no obstacle for a user who may only write, and cannot tell what the topic has', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  for (const api of ['DescribeConfigs', 'IncrementalAlterConfigs'] as const)
+    broker.intercept(api, () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
+  const root = await directoryOf({ 'orders-0': 'a:1' })
+  const run = await runCommand(Copy, [root, ...to(broker), '--config', 'retention.ms=-1'])
+  expect(run.stderr).toContain('--config has no effect')
+  expect([run.exitStatus, await valuesIn(broker)]).toEqual([0, '1'])
+})

@@ -19,10 +19,10 @@ import { acceptedConfigs, objectionTo } from './accepted-configs.ts'
 type OnNote = (text: string) => void
 
 /**
- * Creates a missing topic: with `--partitions` and the configs of `--config`, or else as a producer does, which the cluster may forbid. Notes say what
- * ACLs or a policy forbid, and what the cluster changes.
+ * Creates a missing topic: with `--partitions` and the configs of `--config`, or else as a producer does, which the cluster may forbid. Notes say
+ * what the cluster changes.
  * @returns false if it existed
- * @throws BrokerRefusedError for an invalid config, and if the cluster keeps failing
+ * @throws BrokerRefusedError for a config that is invalid or forbidden, and if the cluster keeps failing
  */
 export async function createIfMissing(
   cluster: Cluster,
@@ -30,50 +30,57 @@ export async function createIfMissing(
   onNote: OnNote,
 ): Promise<boolean> {
   if (!(await isMissing(cluster, topic.name))) return false
-  const isDescribed = topic.partitions !== undefined || Object.keys(topic.configs).length > 0
-  if (isDescribed && (await ifPossible(topic, create(cluster, topic, onNote), onNote)) === false)
-    return false
+  if (isDescribed(topic) && !(await create(cluster, topic, onNote))) return false
   await cluster.leadersOf(topic.name, { create: true })
   return true
 }
 
 /** What {@link createIfMissing} would make of a missing topic, if the cluster tells. It throws alike, and changes nothing. */
-export function planCreation(cluster: Cluster, topic: NewTopic): Promise<CreatedTopic | undefined> {
-  const quiet = (): undefined => undefined
-  const planned = allowedOf(cluster, topic, quiet).then((each) =>
-    createTopic(cluster, each, { validateOnly: true }),
-  )
-  return ifPossible(topic, planned, quiet)
+export async function planCreation(
+  cluster: Cluster,
+  topic: NewTopic,
+): Promise<CreatedTopic | undefined> {
+  await requireCreatable(cluster, topic)
+  try {
+    return await createTopic(cluster, topic, { validateOnly: true })
+  } catch (error) {
+    // A cluster may create a topic for a producer, and still refuse this request.
+    if (isDescribed(topic) || !isForbidden(error)) throw error
+    return undefined
+  }
 }
 
-/** The topic that a producer makes can do without configs, but not without its partitions, which decide where keys go. */
-function ifPossible<T>(
-  topic: NewTopic,
-  request: Promise<T>,
-  onNote: OnNote,
-): Promise<T | undefined> {
-  return topic.partitions === undefined ? unlessForbidden(request, onNote) : request
+function isDescribed({ partitions, configs }: NewTopic): boolean {
+  return partitions !== undefined || Object.keys(configs).length > 0
 }
 
 /**
- * Those configs of `--config` that an existing topic lacks and the cluster allows. It changes nothing.
+ * Those configs of `--config` that an existing topic lacks. It changes nothing.
+ * @param before undefined if the user may not see the configs
  * @throws InvalidArgumentError if one of them could remove records that the topic has, and as {@link createIfMissing}
  */
 export async function planChanges(
   cluster: Cluster,
   topic: string,
   configs: ConfigProperties,
-  before: ConfigProperties,
+  before: ConfigProperties | undefined,
   onNote: OnNote,
 ): Promise<ConfigProperties> {
-  const wanted = Object.entries(configs).filter(
-    ([name, value]) => !isSameConfig(value, before[name]),
+  const changes = Object.fromEntries(
+    Object.entries(configs).filter(([name, value]) => !isSameConfig(value, before?.[name])),
   )
-  const validated = allowed(Object.fromEntries(wanted), onNote, (each) =>
-    alterTopicConfigs(cluster, topic, each, { validateOnly: true }),
-  )
-  const changes = (await unlessForbidden(validated, onNote)) ?? {}
-  const removing = findRemovingChange(topic, changes, before)
+  try {
+    await requireAllowed(changes, (each) =>
+      alterTopicConfigs(cluster, topic, each, { validateOnly: true }),
+    )
+  } catch (error) {
+    const lacksAcl = isForbidden(error) && error.kafkaError === 'TOPIC_AUTHORIZATION_FAILED'
+    // A user who may only write cannot tell whether the topic has these configs already.
+    if (!lacksAcl || before !== undefined) throw error
+    onNote(`--config has no effect, because ${error.message}`)
+    return {}
+  }
+  const removing = findRemovingChange(topic, changes, before ?? {})
   if (removing !== undefined && (await hasRecords(cluster, topic))) throw removing
   return changes
 }
@@ -105,15 +112,13 @@ export function changeNotes(
   })
 }
 
-async function unlessForbidden<T>(request: Promise<T>, onNote: OnNote): Promise<T | undefined> {
-  try {
-    return await request
-  } catch (error) {
-    if (!(error instanceof BrokerRefusedError)) throw error
-    if (error.kafkaError === 'INVALID_CONFIG' || isRetriable(error)) throw error
-    onNote(`--config has no effect, because ${error.message}`)
-    return undefined
-  }
+/** Whether ACLs or a policy stand against a request that is valid. */
+function isForbidden(error: unknown): error is BrokerRefusedError {
+  return (
+    error instanceof BrokerRefusedError &&
+    error.kafkaError !== 'INVALID_CONFIG' &&
+    !isRetriable(error)
+  )
 }
 
 export async function isMissing(cluster: Cluster, topic: string): Promise<boolean> {
@@ -128,8 +133,8 @@ export async function isMissing(cluster: Cluster, topic: string): Promise<boolea
 }
 
 /** @returns false if the topic exists already */
-async function create(cluster: Cluster, wanted: NewTopic, onNote: OnNote): Promise<boolean> {
-  const topic = await allowedOf(cluster, wanted, onNote)
+async function create(cluster: Cluster, topic: NewTopic, onNote: OnNote): Promise<boolean> {
+  await requireCreatable(cluster, topic)
   if ((await createTopic(cluster, topic)) === undefined) return false
   const described = await configsIfDescribed(cluster, topic.name)
   for (const config of Object.entries(topic.configs)) {
@@ -139,27 +144,26 @@ async function create(cluster: Cluster, wanted: NewTopic, onNote: OnNote): Promi
   return true
 }
 
-async function allowedOf(cluster: Cluster, topic: NewTopic, onNote: OnNote): Promise<NewTopic> {
-  const configs = await allowed(topic.configs, onNote, (configs) =>
+function requireCreatable(cluster: Cluster, topic: NewTopic): Promise<void> {
+  return requireAllowed(topic.configs, (configs) =>
     createTopic(cluster, { ...topic, configs }, { validateOnly: true }),
   )
-  return { ...topic, configs }
 }
 
-/** The configs that no policy forbids, after a note on each other one. */
-async function allowed(
+/** Throws BrokerRefusedError for configs that are invalid, or that a policy forbids. */
+async function requireAllowed(
   wanted: ConfigProperties,
-  onNote: OnNote,
   validate: (configs: ConfigProperties) => Promise<unknown>,
-): Promise<ConfigProperties> {
-  const { configs, refused } = await acceptedConfigs({}, wanted, (each) =>
-    objectionTo(validate(each)),
+): Promise<void> {
+  const { refused } = await acceptedConfigs({}, wanted, (each) => objectionTo(validate(each)))
+  const [error] = refused.values()
+  if (error === undefined) return
+  if (error.kafkaError === 'INVALID_CONFIG') throw error
+  const flags = Array.from(refused.keys(), (name) => `--config ${name}=${wanted[name]}`)
+  throw new BrokerRefusedError(
+    `no record was sent, because the cluster does not take ${flags.join(' and ')}: ${error.message}`,
+    { kafkaError: error.kafkaError, hint: 'give a value that the cluster allows, or leave it out' },
   )
-  for (const [name, error] of refused) {
-    if (error.kafkaError === 'INVALID_CONFIG') throw error
-    onNote(`--config ${name}=${wanted[name]} has no effect, because ${error.message}`)
-  }
-  return configs
 }
 
 function deviationText(

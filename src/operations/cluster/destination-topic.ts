@@ -192,7 +192,7 @@ export class DestinationTopic {
     const { configs: given, onNote } = this.#options
     const before = this.#described
     this.#earlier = before?.effective
-    const changes = await planChanges(this.#cluster, this.#name, given, this.configs, onNote)
+    const changes = await planChanges(this.#cluster, this.#name, given, this.#earlier, onNote)
     const after = { ...this.configs, ...changes }
     await this.#options.check(before && after)
     this.#checkSurvey(after)
