@@ -39,9 +39,10 @@ topic, the command names the keys whose older value becomes current again. \
 If no record matches, nothing is changed.
 
 The old segments are backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" puts them \
-back. With --no-backup, the older backups and the .deleted files in that directory are searched too. If they have \
-such records, the command names them and exits with 1. Brokers do not replicate an erasure, so each replica needs \
-the same command. A topic with tiered storage is refused.`
+back. With --no-backup, the older backups and the .deleted files in that directory are searched too, and so are the \
+partition's -stray, -delete and -future directories. If they have such records, the command names them and exits \
+with 1. Brokers do not replicate an erasure, so each replica needs the same command. \
+A topic with tiered storage is refused.`
   static override examples = [
     {
       description: 'Show what one offset and a range would remove.',

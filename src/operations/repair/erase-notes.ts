@@ -1,4 +1,4 @@
-import { basename, dirname, join } from 'node:path'
+import { basename, join } from 'node:path'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
   BACKUP_FOLDER_PREFIX,
@@ -44,23 +44,17 @@ export function leftovers({ dir, shown }: RepairTarget, { fs, backup }: RepairOp
   ]
 }
 
-/** Backups of earlier commands unless they were searched, and directories of the same partition that a broker has set aside or is moving. */
+/** Backups of earlier commands, and directories of the same partition that a broker has set aside or is moving, unless they were searched. */
 export function unsearchedCopies(
-  { dir, shown, node }: RepairTarget,
+  { dir, shown }: RepairTarget,
   { fs, backup }: RepairOptions,
+  setAside: readonly string[],
 ): string[] {
   const backups = fs
     .list(dir)
     .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
     .filter((name) => backup || !isFolder(fs, join(dir, name)))
-  const beside = node?.foldersIn(dirname(dir)) ?? []
-  const prefix = `${basename(dir)}.`
-  const paths = [
-    ...backups.map((name) => join(shown, name)),
-    ...beside
-      .filter((name) => name.startsWith(prefix) && parsePartitionFolder(name)?.suffix !== undefined)
-      .map((name) => join(shown, '..', name)),
-  ]
+  const paths = [...backups.map((name) => join(shown, name)), ...(backup ? setAside : [])]
   if (paths.length === 0) return []
   return [`older copies of the partition's segments were not searched: ${namesText(paths)}`]
 }

@@ -1,4 +1,4 @@
-import { basename } from 'node:path'
+import { basename, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { type Erasure, type FileSystem, segmentBases, SwapView } from '../../storage/index.ts'
@@ -35,6 +35,7 @@ import {
   requireSelection,
   revivedKeys,
 } from './erase-search.ts'
+import { setAsideFolders } from './erase-set-aside.ts'
 import { refuseUnparsed } from './erase-unparsed.ts'
 import { type OffsetRange, OffsetSet } from './offset-set.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -51,7 +52,7 @@ export interface EraseResult extends RepairResult {
   readonly moreRanges: number
   /** Nothing matched a condition, because no value of this partition is JSON, unlike in others of its topic. */
   readonly isUnparsed?: true
-  /** With `--no-backup`: the older backups and leftover files of the partition that still have selected records, or may have. */
+  /** With `--no-backup`: the older backups, leftover files and stray, future or deleted directories of the partition that still have selected records, or may have. */
   readonly remainingCopies?: readonly RemainingCopy[]
   /** Where the records may still be, and what follows from their absence, one sentence each. */
   readonly notes: readonly string[]
@@ -78,6 +79,8 @@ export interface PreparedErasure extends Matches {
   readonly revivedKeys: readonly Buffer[]
   /** There were values to try the conditions on, and none was JSON. */
   readonly isUnparsed: boolean
+  /** The stray, future and deleted directories of the partition that the command does not erase from. */
+  readonly setAside?: readonly string[]
   /** Old copies are searched only if no backup is made. */
   readonly remaining?: readonly RemainingCopy[]
 }
@@ -149,13 +152,17 @@ export async function prepareErasures(
   await search.noteFindings()
   if (note !== undefined) onNote(note)
   const erasures: PartitionErasure[] = []
+  const dirs = new Set(targets.map(({ dir }) => dir))
   const decoded: SourcesWrapper = (stored) => search.sourcesOf(stored)
   for (const { target, options, searched, prepared } of partitions) {
     const isDamaged = prepared.damage.length > 0
+    const setAside = setAsideFolders(target).filter((path) => !dirs.has(resolve(path)))
+    const copySearch = { selection, decoded, isDamaged, setAside }
     const found = {
       ...prepared,
+      setAside,
       isUnparsed: searched !== undefined && unparsed.has(searched),
-      remaining: given.backup ? [] : await findRemaining(target, { selection, decoded, isDamaged }),
+      remaining: given.backup ? [] : await findRemaining(target, copySearch),
     }
     erasures.push({
       ...target,
@@ -193,7 +200,7 @@ export function erasePartition(
 ): EraseResult {
   const erased = new CountedErasure(prepared.offsets)
   const epochs = knownEpochs(options.fs, target.dir)
-  const copies = unsearchedCopies(target, options)
+  const copies = unsearchedCopies(target, options, prepared.setAside ?? [])
   const erase = (fs: FileSystem, erasure: Erasure): RepairOutcome =>
     withWriter(
       fs,
@@ -238,7 +245,9 @@ export function erasePartition(
         ]
   // An erasure opens the log, which recovers it and removes the leftover files.
   const remaining =
-    prepared.remaining?.filter((it) => it.backup !== null || erased.records === 0) ?? []
+    prepared.remaining?.filter(
+      (it) => it.directory !== undefined || it.backup !== null || erased.records === 0,
+    ) ?? []
   const erasedOffsets = erased.offsets.ranges(MAX_LISTED_RANGES)
   return {
     ...result,

@@ -1,6 +1,7 @@
 import {
   appendFileSync,
   copyFileSync,
+  cpSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -109,6 +110,50 @@ it.each(['deleted', 'cleaned'])(
     expect((await forGood(dir, '--key=eve')).exitStatus).toBe(0)
   },
 )
+
+const UNIQUE_ID = '0123456789abcdef'.repeat(2)
+
+it.each(['stray', 'delete', 'future'])(
+  'fails for a -%s directory of the partition, until that is erased too',
+  async (suffix) => {
+    const root = copyFixture('broker-4.1.0')
+    const [dir, aside] = [join(root, 'payments-0'), join(root, `payments-0.${UNIQUE_ID}-${suffix}`)]
+    cpSync(dir, aside, { recursive: true })
+    cpSync(dir, join(root, `payments-0.eu-0.${UNIQUE_ID}-stray`), { recursive: true })
+    const before = folderState(aside)
+    expect((await forGood(dir, '--key=zed')).exitStatus).toBe(0)
+    for (const filter of ['--offset=7', '--key=customer-38', '--key=customer-38']) {
+      const { exitStatus, stdout, stderr } = await forGood(dir, filter)
+      expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(`still in ${aside}: `)])
+      expect(stdout).not.toContain('not searched')
+    }
+    expect(folderState(aside)).toEqual(before)
+    expect((await forGood(dir, aside, '--offset=7')).exitStatus).toBe(0)
+    expect((await runCommand(Erase, [dir, '--key=zed'])).stdout).toContain(`searched: ${aside}`)
+    expect((await forGood(aside, '--key=customer-38')).exitStatus).toBe(0)
+    expect((await forGood(dir, '--key=customer-38')).exitStatus).toBe(0)
+  },
+)
+
+it('searches an earlier topic of the same name for a key, but not for an offset', async () => {
+  const root = copyFixture('broker-4.1.0')
+  const [dir, aside] = [join(root, 'payments-0'), join(root, `payments-0.${UNIQUE_ID}-delete`)]
+  cpSync(dir, aside, { recursive: true })
+  writeFileSync(join(aside, 'partition.metadata'), 'version: 0\ntopic_id: DntIhl4yQ1e6iqjoYQMLwQ')
+  expect((await forGood(dir, '--offset=7')).exitStatus).toBe(0)
+  expect((await forGood(dir, '--key=customer-38')).exitStatus).toBe(1)
+})
+
+it('searches the future replica in another log directory of the node', async () => {
+  const [root, other] = [copyFixture('broker-4.1.0'), temporaryFolder()]
+  const meta = readFileSync(join(root, 'meta.properties'), 'utf8')
+  const otherMeta = meta.replace(/directory\.id=.*/, 'directory.id=DntIhl4yQ1e6iqjoYQMLwQ')
+  writeFileSync(join(other, 'meta.properties'), otherMeta)
+  const future = join(other, `payments-0.${UNIQUE_ID}-future`)
+  cpSync(join(root, 'payments-0'), future, { recursive: true })
+  const { exitStatus, stderr } = await forGood(root, other, '--topic=payments', '--key=customer-38')
+  expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(`still in ${future}: `)])
+})
 
 it('names the segment that an interrupted erasure has not yet replaced', async () => {
   const [dir, erased] = [await partition(), await partition()]
