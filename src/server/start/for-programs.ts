@@ -1,5 +1,5 @@
 /** What differs when a program starts a broker, and no operator reads its log. */
-import { InvalidArgumentError } from '../../base/errors.ts'
+import { InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { warn } from '../../base/platform/warn.ts'
 import type { BrokerOptions } from '../broker-options.ts'
@@ -17,6 +17,18 @@ export function refuseReplicas({ topics = {}, lenientReplication }: BrokerOption
       },
     )
   }
+}
+
+const OPTIONS: Readonly<Record<string, string>> = {
+  '--accept-loss': 'acceptLoss: true',
+  '--read-only': 'readOnly: true',
+}
+
+/** Puts the options in place of the flags of `serve` in the hint of a refusal. A command in quotes keeps its flags. */
+export function withOptionsInHint(error: unknown): unknown {
+  if (!(error instanceof KafkatsError)) return error
+  const hint = error.hint?.replace(/"[^"]*"|--[a-z-]+/g, (text) => OPTIONS[text] ?? text)
+  return Object.assign(error, { hint })
 }
 
 export function warnOfOffline(partition: string, reason: unknown): void {

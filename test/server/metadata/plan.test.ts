@@ -104,7 +104,7 @@ describe('a directory that is refused keeps every byte', () => {
     [
       'a newer metadata.version',
       /metadata\.version of a newer Kafka has version 34/,
-      /metadata versions 7 \(3\.3-IV3\) to 33 \(4\.4-IV2\).*--read-only/,
+      /metadata versions 7 \(3\.3-IV3\) to 33 \(4\.4-IV2\).*readOnly: true/,
       () => {
         const root = kafkaRoot()
         const value = { name: 'metadata.version', featureLevel: 34 }
@@ -118,7 +118,7 @@ describe('a directory that is refused keeps every byte', () => {
     [
       'records of a newer Kafka',
       /metadata record of type 99 has version 0/,
-      /2 of the unknown type 99, 1 TopicRecord of version 1 \(known: up to 0\).*--read-only/,
+      /2 of the unknown type 99, 1 TopicRecord of version 1 \(known: up to 0\).*readOnly: true/,
       () => {
         const root = kafkaRoot()
         append(root, [
@@ -132,7 +132,7 @@ describe('a directory that is refused keeps every byte', () => {
     [
       'a metadata.version before 3.3-IV3',
       /metadata\.version of an older Kafka has version 6/,
-      /--read-only/,
+      /readOnly: true/,
       () => {
         const root = kafkaRoot()
         const value = { name: 'metadata.version', featureLevel: 6 }
@@ -143,7 +143,7 @@ describe('a directory that is refused keeps every byte', () => {
     [
       'a metadata log of Kafka 3.2, which names no metadata.version',
       /metadata\.version of an older Kafka has version 1/,
-      /--read-only.*--adopt/,
+      /readOnly: true.*--adopt/,
       () => {
         const root = kafkaRoot()
         const dir = join(root, '__cluster_metadata-0')
@@ -160,7 +160,7 @@ describe('a directory that is refused keeps every byte', () => {
     [
       'a cluster with ZooKeeper',
       /meta\.properties has version 0/,
-      /ZooKeeper; --read-only/,
+      /ZooKeeper; readOnly: true/,
       () => {
         const root = newRoot()
         writeFileSync(join(root, 'meta.properties'), 'version=0\nbroker.id=3\n')
@@ -171,7 +171,7 @@ describe('a directory that is refused keeps every byte', () => {
     [
       'another node of the cluster',
       /controllers 1, but this is node 2/,
-      /--read-only/,
+      /readOnly: true/,
       () => {
         const root = kafkaRoot()
         const path = join(root, 'meta.properties')

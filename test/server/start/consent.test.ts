@@ -47,7 +47,7 @@ describe('a directory that Kafka ran last, and whose records are old', () => {
     }
     const { message, hint } = await refusal(root)
     expect(message).toMatch(/retention would delete up to \d{5} records and empty appendtime-0, /)
-    expect(hint).toMatch(/^--read-only .* "kafkats adopt .* --accept-loss /)
+    expect(hint).toMatch(/^readOnly: true .* "kafkats adopt .* acceptLoss: true /)
     await start(root, { readOnly: true })
     await refusal(root)
     await start(root, { acceptLoss: true })
@@ -134,7 +134,9 @@ describe.each(LOSSES)('after the loss of %s', (_, lose, offsets) => {
     const dir = lost()
     const { message, hint } = await refusal(dir, FOREVER)
     expect(message).toMatch(new RegExp(`^${text}.* up to \\d+ records`))
-    expect(hint).toMatch(/^"kafkats recover .* --from REPLICA".* --read-only .* --accept-loss /)
+    expect(hint).toMatch(
+      /^"kafkats recover .* --from REPLICA".* readOnly: true .* acceptLoss: true /,
+    )
     const broker = await Broker.start({ dir, port: 0, ...FOREVER, acceptLoss: true })
     await broker.halt('crash')
     expect(broker.losses.join()).toContain(text)
