@@ -42,15 +42,8 @@ async function lookForCopiers(): Promise<ReadonlyMap<ClientName, Copier>> {
   const copiers = new Map<ClientName, Copier>([
     ['java', (protocol) => ['java', ...JAVA, '-cp', classPaths[protocol], 'Copier']],
     ['librdkafka', () => [...librdkafka, 'copy']],
-    [
-      'platformatic',
-      () => [
-        process.execPath,
-        '--import',
-        'tsx',
-        fileURLToPath(new URL('platformatic/copier.ts', import.meta.url)),
-      ],
-    ],
+    // Node runs it without tsx, under which the client loads a class twice and then sends no request.
+    ['platformatic', () => [process.execPath, join(CLIENTS, 'platformatic/copier.ts')]],
   ])
   const franzGo = await buildFranzGo()
   if (franzGo !== undefined) copiers.set('franz-go', () => [franzGo])
