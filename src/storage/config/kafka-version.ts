@@ -17,6 +17,11 @@ export interface EngineRules {
    * Kafka: TransactionIndex.iterable
    */
   readonly readsWholeTxnVersion: boolean
+  /**
+   * A transactional batch with an old producer epoch is refused for that epoch, before its verification and its marker are checked.
+   * Kafka: UnifiedLog.analyzeAndValidateProducerState
+   */
+  readonly checksProducerEpochFirst: boolean
 }
 
 /** What kafka-dump-log.sh of the releases prints differently. Kafka: DumpLogSegments */
@@ -33,11 +38,14 @@ const ENGINE_4_1: EngineRules = {
   closeEndsActiveSegment: false,
   cleanerKeepsBatchAtHighWatermark: false,
   readsWholeTxnVersion: false,
+  checksProducerEpochFirst: false,
 }
+const ENGINE_4_2: EngineRules = { ...ENGINE_4_1, checksProducerEpochFirst: true }
 const ENGINE_4_4: EngineRules = {
   closeEndsActiveSegment: true,
   cleanerKeepsBatchAtHighWatermark: true,
   readsWholeTxnVersion: true,
+  checksProducerEpochFirst: true,
 }
 const DUMP_3_9: DumpRules = {
   hasBraceAfterCrc: true,
@@ -59,8 +67,8 @@ const RELEASES = {
   '3.9': { engine: undefined, dump: DUMP_3_9 },
   '4.0': { engine: undefined, dump: DUMP_3_9 },
   '4.1': { engine: ENGINE_4_1, dump: DUMP_3_9 },
-  '4.2': { engine: ENGINE_4_1, dump: DUMP_3_9 },
-  '4.3': { engine: ENGINE_4_1, dump: DUMP_4_3 },
+  '4.2': { engine: ENGINE_4_2, dump: DUMP_3_9 },
+  '4.3': { engine: ENGINE_4_2, dump: DUMP_4_3 },
   '4.4': { engine: ENGINE_4_4, dump: DUMP_4_4 },
 } as const satisfies Readonly<
   Record<string, { readonly engine: EngineRules | undefined; readonly dump: DumpRules }>

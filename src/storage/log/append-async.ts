@@ -167,7 +167,8 @@ export class AsyncAppends {
   #writeAhead(plan: AppendPlan): Promise<void> | undefined {
     const state = this.#state
     if (changesEpochs(state, plan.batches)) return undefined
-    if ('duplicate' in checkProducers(state.producerState, plan.batches, plan)) return undefined
+    const checked = checkProducers(state.producerState, plan.batches, plan, state.context.rules)
+    if ('duplicate' in checked) return undefined
     this.#flusher.settleTopicId()
     state.local.activeSegment.unshareForAppends()
     const { file, size } = state.local.activeSegment

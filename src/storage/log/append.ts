@@ -131,7 +131,7 @@ class GatheredAppends {
     assignEpochs(state, batches)
     ensureFitsSegment(state, plan)
     const rolled = this.#maybeRoll(plan)
-    const checked = checkProducers(this.#knownProducers(), batches, plan)
+    const checked = checkProducers(this.#knownProducers(), batches, plan, state.context.rules)
     const info = {
       firstOffset: plan.firstOffset,
       lastOffset,

@@ -38,6 +38,19 @@ export interface StartedTxn {
   readonly firstOffset: bigint
 }
 
+/** Throws ProducerFencedError for an epoch below the one that the log knows of a producer. */
+export function refuseOldEpoch(
+  known: ProducerStateEntry | undefined,
+  producerEpoch: number,
+  offset?: bigint,
+): void {
+  if (known === undefined || producerEpoch >= known.producerEpoch) return
+  throw new ProducerFencedError(
+    `producer ${known.producerId} sends epoch ${producerEpoch}, but the log has already seen ${known.producerEpoch}`,
+    { offset },
+  )
+}
+
 /**
  * Gathers and checks what one append does to one producer, before any of it takes effect.
  *
@@ -156,13 +169,7 @@ export class ProducerAppendInfo {
   }
 
   #checkEpoch(producerEpoch: number, offset: bigint): void {
-    const known = this.#updated.producerEpoch
-    if (producerEpoch < known && this.#origin !== 'replication') {
-      throw new ProducerFencedError(
-        `producer ${this.producerId} sends epoch ${producerEpoch}, but the log has already seen ${known}`,
-        { offset },
-      )
-    }
+    if (this.#origin !== 'replication') refuseOldEpoch(this.#updated, producerEpoch, offset)
   }
 
   /**

@@ -1,7 +1,13 @@
 import { InvalidTxnStateError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
+import type { EngineRules } from '../config/kafka-version.ts'
 import { JavaLongHashMap } from './java-long-hash-map.ts'
-import type { AppendOrigin, CompletedTxn, ProducerAppendInfo } from './append-info.ts'
+import {
+  type AppendOrigin,
+  type CompletedTxn,
+  type ProducerAppendInfo,
+  refuseOldEpoch,
+} from './append-info.ts'
 import type { BatchMetadata, ProducerStateEntry } from './state-entry.ts'
 import type { VerificationGuard, Verifications } from './verification.ts'
 
@@ -44,6 +50,7 @@ export function checkProducers(
   known: KnownProducers,
   batches: readonly Batch[],
   { origin, requireVerified = false, transactionVersion }: ProducerCheckOptions,
+  rules: EngineRules | undefined,
 ): ProducerCheck {
   let producers: JavaLongHashMap<ProducerAppendInfo> | undefined
   const completed: CompletedTxn[] = []
@@ -56,6 +63,12 @@ export function checkProducers(
       const duplicate = known.producer(producerId)?.findDuplicateBatch(batch)
       if (duplicate !== undefined) return { duplicate }
     }
+    if (
+      rules?.checksProducerEpochFirst === true &&
+      origin !== 'replication' &&
+      batch.isTransactional
+    )
+      refuseOldEpoch(known.producer(producerId), batch.producerEpoch, batch.baseOffset)
     if (requireVerified !== false) checkVerified(known, batch, requireVerified)
     // No Kafka compresses a marker. It is unpacked with the append, and with each replay of the producers.
     if (origin === 'replication' && batch.isControl && batch.compressionType !== 'none')

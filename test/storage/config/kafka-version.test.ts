@@ -26,8 +26,8 @@ function openLog(kafkaVersion: KafkaVersion): { readonly dir: string; readonly l
   }
 }
 
-function batch(key: string): Buffer {
-  const builder = new BatchBuilder({})
+function batch(key: string, options = {}): Buffer {
+  const builder = new BatchBuilder(options)
   builder.append(NOW, { key: Buffer.from(key), value: Buffer.from('v') })
   return builder.build() ?? Buffer.alloc(0)
 }
@@ -59,6 +59,21 @@ describe('where releases differ', () => {
       log.close()
     },
   )
+
+  it.each([
+    ['4.1', 'UNKNOWN_SERVER_ERROR'],
+    ['4.2', 'INVALID_PRODUCER_EPOCH'],
+    ['4.4', 'INVALID_PRODUCER_EPOCH'],
+  ] as const)('%s: a control batch with an old epoch and no marker', (version, kafkaError) => {
+    const { log } = openLog(version)
+    const producer = { producerId: 7n, baseSequence: 0 }
+    const control = { ...producer, producerEpoch: 0, isTransactional: true, isControl: true }
+    log.appendAsLeader(batch('key-0', { ...producer, producerEpoch: 1 }))
+    expect(() => log.appendAsLeader(batch('key-0', control), { origin: 'coordinator' })).toThrow(
+      expect.objectContaining({ kafkaError }),
+    )
+    log.close()
+  })
 })
 
 describe('an index of aborted transactions with version 9 in its first entry', () => {
