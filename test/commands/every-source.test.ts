@@ -159,7 +159,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   'tiered storage': {
     named: { paths: [tiered.path('broker-1')], remote: tiered.bucket },
     dirs: partitionsIn(untiered),
-    refusals: ONE_PARTITION,
+    refusals: { ...ONE_PARTITION, 'recover()': 'has no option remote' },
   },
   'a running cluster': {
     named: {
