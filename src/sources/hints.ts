@@ -21,16 +21,8 @@ import {
   partsOf,
 } from '../base/text/advice.ts'
 
-/** What to do where a whole segment is lost. */
-export function refillHint(dirs?: readonly string[]): Advice {
-  return advice`${kafkats('recover', { dirs, needsReplica: true })} repairs it from a replica or a backup`
-}
-
 /** What to do where a partition directory is lost. */
 export const REBUILD_HINT: Advice = advice`before the broker starts, rebuild it with ${kafkats('recover', { needsReplica: true })}`
-
-/** What to do where records are lost. */
-export const FROM_REPLICA_HINT: Advice = advice`${refillHint()}; without one, copy all that can be read with ${kafkats('recover', { flags: ['--salvage', 'DIR'] })}`
 
 /** What happens to the log directory of a broker with ZooKeeper after a switch to KRaft. */
 export const KRAFT_WARNING =

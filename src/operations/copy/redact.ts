@@ -9,6 +9,7 @@ import {
   copyAndSync,
   type FileSystem,
   LOG_SUFFIX,
+  LogWalk,
   OFFSET_INDEX_ENTRY_BYTES,
   OFFSET_INDEX_SUFFIX,
   offsetOfFileName,
@@ -19,7 +20,6 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { walkToEnd } from '../../sources/operation.ts'
 import { isDamage } from '../../sources/read/damage.ts'
-import { LogWalk } from '../../sources/scan/log-walk.ts'
 import { Redaction } from './redaction.ts'
 import { copyEach, type CopyPlace } from './each.ts'
 import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'

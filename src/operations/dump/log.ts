@@ -8,11 +8,14 @@ import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import {
+  type DamagedBatch,
   type FileSystem,
   hasLeaderEpochs,
   KRAFT_SNAPSHOT_SUFFIX,
   LOG_SUFFIX,
   logFileName,
+  LogWalk,
+  type LostRange,
   type OffsetBounds,
   offsetOfFileName,
   segmentBases,
@@ -25,7 +28,6 @@ import {
   type OffsetProblem,
   type Predecessor,
 } from '../../sources/scan/header-check.ts'
-import { type DamagedBatch, LogWalk, type LostRange } from '../../sources/scan/log-walk.ts'
 import { isLastSegment } from '../../sources/scan/segment-walk.ts'
 import { unprovenBatches } from '../../sources/scan/unproven-batches.ts'
 import { type FileRange, overlaps } from './range.ts'

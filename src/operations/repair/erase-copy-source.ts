@@ -7,9 +7,7 @@ import type { ReadEvent, SourceSelection } from '../../sources/read/record-pass.
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { RecordWindow } from '../../sources/read/record-window.ts'
 import { mayHoldSelected, SelectedRecords } from '../../sources/read/selected-records.ts'
-import type { LogWalk } from '../../sources/scan/log-walk.ts'
-import { openWalk } from '../../sources/scan/segment-walk.ts'
-import type { OpenFile } from '../../storage/index.ts'
+import { type LogWalk, type OpenFile, openWalk } from '../../storage/index.ts'
 import { mayHoldRecord } from './erase-damaged-bytes.ts'
 import type { OffsetSet } from './offset-set.ts'
 

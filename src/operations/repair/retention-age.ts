@@ -1,7 +1,6 @@
 /** How old a segment is for `retain`. A broker believes the time index, which a copy or a crash can leave wrong. */
 import { type NewestRecord, newestRecord } from '../../sources/scan/segment-age.ts'
-import { openWalk } from '../../sources/scan/segment-walk.ts'
-import type { FileSystem, LogSegment } from '../../storage/index.ts'
+import { type FileSystem, type LogSegment, openWalk } from '../../storage/index.ts'
 
 export interface SegmentAge {
   readonly timestamp: bigint

@@ -10,6 +10,7 @@ import {
   Log,
   LOG_SUFFIX,
   logFileName,
+  LogWalk,
   OFFSET_INDEX_SUFFIX,
   type OffsetBounds,
   offsetOfFileName,
@@ -32,7 +33,6 @@ import {
 } from '../../sources/outcomes/lost-marker.ts'
 import { TransactionOutcomes } from '../../sources/outcomes/transaction-outcomes.ts'
 import { withRightNames } from '../../sources/scan/false-names.ts'
-import { LogWalk } from '../../sources/scan/log-walk.ts'
 import { claimOf, type BatchPlace, HeaderCheck } from '../../sources/scan/header-check.ts'
 import { withOffset, withRightSize } from '../../sources/scan/header-correction.ts'
 import { countUnproven } from '../../sources/scan/unproven-batches.ts'

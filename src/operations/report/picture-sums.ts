@@ -1,6 +1,6 @@
 import type { Batch } from '../../records/batch.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import type { LogWalk } from '../../sources/scan/log-walk.ts'
+import type { LogWalk } from '../../storage/index.ts'
 import type { CompletedTransaction } from '../../sources/scan/open-transactions.ts'
 import { type OnCountedBatch, SegmentSums } from '../summary/segment-stats.ts'
 import { addRate, newRate } from '../summary/stats-rate.ts'

@@ -1,6 +1,6 @@
 import type { Batch } from '../../records/batch.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import type { LogWalk } from '../../sources/scan/log-walk.ts'
+import type { LogWalk } from '../../storage/index.ts'
 
 export class TimeSpan {
   first: bigint | null = null

@@ -1,9 +1,8 @@
 import { basename, dirname } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
 import { usedSizeOf } from '../../sources/locate/used-sizes.ts'
-import { type LogWalkOptions, ZerosError } from '../../sources/scan/log-walk.ts'
 import { isLastSegment, walkSegment } from '../../sources/scan/segment-walk.ts'
-import type { FileSystem } from '../../storage/index.ts'
+import { type FileSystem, type LogWalkOptions, ZerosError } from '../../storage/index.ts'
 
 interface WalkedSegment {
   /** In bytes, without the zeros that end a log. */

@@ -12,11 +12,11 @@ import {
 import {
   ABORTED_TXN_BYTES,
   type FileSystem,
+  type LogWalk,
   OFFSET_INDEX_ENTRY_BYTES,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
 import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
-import type { LogWalk } from '../../sources/scan/log-walk.ts'
 import { walkSegmentAt } from './segment-batches.ts'
 import { IndexEntries } from '../verify/entry-reader.ts'
 import { firstTimestampOf } from './record-count.ts'

@@ -11,7 +11,16 @@ import {
   SIZE_POSITION,
 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import { hasRightCrc, type OffsetBounds, type OpenFile } from '../../storage/index.ts'
+import {
+  type DamagedBatch,
+  hasRightCrc,
+  headerProblem,
+  type LogProblem,
+  LogWalk,
+  type LostRange,
+  type OffsetBounds,
+  type OpenFile,
+} from '../../storage/index.ts'
 import { type FindingCode, type FindingReporter, offsetsAre } from '../../sources/finding.ts'
 import type { BatchesAhead } from '../../sources/parallel/chunks.ts'
 import {
@@ -25,13 +34,6 @@ import {
   type HeaderCheck,
   type OffsetProblem,
 } from '../../sources/scan/header-check.ts'
-import {
-  type DamagedBatch,
-  headerProblem,
-  type LogProblem,
-  LogWalk,
-  type LostRange,
-} from '../../sources/scan/log-walk.ts'
 import type { PartitionWatcher } from './watcher.ts'
 
 const MAX_OFFSET = 0x7fffffffffffffffn

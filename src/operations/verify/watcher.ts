@@ -1,5 +1,5 @@
 import type { Batch } from '../../records/batch.ts'
-import type { LogWalk } from '../../sources/scan/log-walk.ts'
+import type { LogWalk } from '../../storage/index.ts'
 
 /** Sees the batches that `verify` checks in one partition, and so needs no walk of its own. */
 export interface PartitionWatcher {

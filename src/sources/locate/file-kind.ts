@@ -9,6 +9,8 @@ import {
   ABORTED_TXN_BYTES,
   isZeroBytes,
   LEADER_EPOCH_CHECKPOINT_NAME,
+  LogWalk,
+  type LogWalkOptions,
   mayBeBatch,
   META_PROPERTIES_NAME,
   OFFSET_INDEX_ENTRY_BYTES,
@@ -20,7 +22,6 @@ import {
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
 import { FIXED_NAMES } from './file-target.ts'
-import { LogWalk, type LogWalkOptions } from '../scan/log-walk.ts'
 
 export const SEGMENT_SUFFIXES = ['.log', '.index', '.timeindex', '.txnindex'] as const
 export type SegmentSuffix = (typeof SEGMENT_SUFFIXES)[number]

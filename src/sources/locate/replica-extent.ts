@@ -6,13 +6,17 @@ import { join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
-import { logFileName, segmentBases, type SegmentContext } from '../../storage/index.ts'
+import {
+  logFileName,
+  type LogWalkOptions,
+  segmentBases,
+  type SegmentContext,
+} from '../../storage/index.ts'
 import { claimOf, HeaderCheck, knownEpochs } from '../scan/header-check.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { MissingOffsets } from './losses/missing-offsets.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 import { endOfSegmentAt, type SegmentEndOptions } from '../scan/segment-end.ts'
-import type { LogWalkOptions } from '../scan/log-walk.ts'
 import { onListing } from './live-partition.ts'
 
 /** How far the log of a replica reaches. */

@@ -6,9 +6,12 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { MAX_OFFSET_DELTA, OFFSET_POSITION, SIZE_POSITION } from '../../records/layout.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'
 import {
+  type DamagedBatch,
   type FileSystem,
   logFileName,
   LogSegment,
+  LogWalk,
+  type LostRange,
   type OffsetBounds,
   type OpenFile,
   readingContext,
@@ -25,7 +28,6 @@ import {
   type OffsetProblem,
 } from './header-check.ts'
 import { type CorrectedBatch, withOffset, withRightSize } from './header-correction.ts'
-import { type DamagedBatch, LogWalk, type LostRange } from './log-walk.ts'
 import { countUnproven, type DamagedRange } from './unproven-batches.ts'
 import { findWalkStart } from './walk-start.ts'
 import {

@@ -1,8 +1,14 @@
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
-import { LogSegment, type OffsetPosition, type SegmentContext } from '../../storage/index.ts'
-import type { LogWalk, LogWalkOptions } from './log-walk.ts'
-import { earlyEndAt, type EarlyEnd, openWalk } from './segment-walk.ts'
+import {
+  LogSegment,
+  type LogWalk,
+  type LogWalkOptions,
+  type OffsetPosition,
+  openWalk,
+  type SegmentContext,
+} from '../../storage/index.ts'
+import { earlyEndAt, type EarlyEnd } from './segment-walk.ts'
 
 /** The batch of the last index entry may be torn, and a walk with checksums begins at the one before. */
 const TRIED_ENTRIES = 3

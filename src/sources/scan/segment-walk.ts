@@ -1,16 +1,17 @@
 import { basename, dirname } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
-import { batchAt, offsetAfter } from '../../records/batches.ts'
-import { MAX_OFFSET_DELTA, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
+  type DamagedBatch,
   type FileSystem,
   LOG_SUFFIX,
-  type OffsetBounds,
+  type LogWalk,
+  type LostRange,
   offsetOfFileName,
   type OpenFile,
+  openWalk,
+  type WalkRange,
 } from '../../storage/index.ts'
-import { type DamagedBatch, LogWalk, type LogWalkOptions, type LostRange } from './log-walk.ts'
 
 const YIELD_EVERY_BYTES = 8 * 1024 * 1024
 
@@ -19,17 +20,6 @@ export interface EarlyEnd {
   /** A torn tail is the end of the log. After damage, records are missing. */
   readonly kind: 'tail' | 'damage'
   readonly error: KafkatsError
-}
-
-type WalkRange = Pick<LogWalkOptions, 'read' | 'start' | 'end' | 'isFollowed'>
-
-/** A walk over one `.log` file by itself. Close it. */
-export function openWalk(file: OpenFile, options: WalkRange): LogWalk {
-  const walk: LogWalk = new LogWalk(file, {
-    ...options,
-    bounds: () => boundsAfter(file, walk.batchPosition),
-  })
-  return walk
 }
 
 export function earlyEndAt(fault: DamagedBatch | LostRange): EarlyEnd {
@@ -73,15 +63,4 @@ export function isLastSegment(fs: FileSystem, path: string): boolean {
     const base = name.endsWith(LOG_SUFFIX) ? offsetOfFileName(name) : undefined
     return base === undefined || own === undefined || base <= own
   })
-}
-
-/** The header is read again, so that a walk without damage need not look at any offset. */
-function boundsAfter(file: OpenFile, batchPosition: number): OffsetBounds {
-  let first = offsetOfFileName(basename(file.path)) ?? 0n
-  if (batchPosition >= 0) {
-    const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
-    file.read(header, 0, header.length, batchPosition)
-    first = offsetAfter(batchAt(header))
-  }
-  return { first, last: first + BigInt(MAX_OFFSET_DELTA) }
 }

@@ -4,10 +4,14 @@ import { highest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import { ifReadable, isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
-import type { LogSegment, SegmentContext, TimestampOffset } from '../../storage/index.ts'
-import type { LogWalk } from './log-walk.ts'
+import {
+  type LogSegment,
+  type LogWalk,
+  openWalk,
+  type SegmentContext,
+  type TimestampOffset,
+} from '../../storage/index.ts'
 import { PartitionWalk, type PartitionWalkOptions } from './partition-walk.ts'
-import { openWalk } from './segment-walk.ts'
 
 export interface TimeSearch {
   /** The first intact record with the time or a later one; undefined if there is none. */

@@ -3,9 +3,14 @@ import { lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, UnsupportedCompressionError } from '../../base/errors.ts'
 import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
-import { findNextBatch, type LogSegment, type OpenFile, searchBudget } from '../../storage/index.ts'
+import {
+  findNextBatch,
+  type LogSegment,
+  type OpenFile,
+  openWalk,
+  searchBudget,
+} from '../../storage/index.ts'
 import { claimOf } from './header-check.ts'
-import { openWalk } from './segment-walk.ts'
 
 /** The batch that a search has found may have an index entry itself, and the one before needs a predecessor too. */
 const ENTRIES_BACK = 3

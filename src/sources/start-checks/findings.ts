@@ -1,7 +1,11 @@
 import { basename, dirname, join } from 'node:path'
-import { type FileSystem, foreignName, logFileName } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  foreignName,
+  FROM_REPLICA_HINT,
+  logFileName,
+} from '../../storage/index.ts'
 import { METADATA_FOLDER, snapshotHint } from '../../internal-topics/metadata/log.ts'
-import { FROM_REPLICA_HINT } from '../hints.ts'
 import { remedyFor, rebuildOf } from './remedy.ts'
 import { namedIds } from './data-root.ts'
 import { heldBySnapshot } from './metadata-files.ts'

@@ -1,7 +1,7 @@
 import { highest, lowest } from '../../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../../base/errors.ts'
 import { offsetsAre } from '../../finding.ts'
-import { refillHint } from '../../hints.ts'
+import { refillHint, type Verdict } from '../../../storage/index.ts'
 import { findGzipped, gunzipHint } from './gzipped-segments.ts'
 
 /** The offsets from `from` on and below `to`. */
@@ -11,16 +11,13 @@ export interface OffsetSpan {
 }
 
 /** Offsets that no segment of a log has, as `MissingOffsets` judges them. */
-export interface Absence extends OffsetSpan {
+export interface Absence extends OffsetSpan, Verdict {
   readonly where: 'start' | 'between' | 'end'
-  /** `removed` is on purpose. `unknown` is neither proven nor explained. */
-  readonly fate: 'lost' | 'removed' | 'unknown'
-  readonly evidence: keyof typeof REASONS
   /** Its segment was gzipped in place: see {@link findGzipped}. */
   readonly gzipped?: string
 }
 
-const REASONS = {
+const REASONS: Readonly<Record<Verdict['evidence'], string>> = {
   'log-start': 'the local log begins after them',
   compaction: 'the log is compacted there',
   index: 'an index names them, and no segment has them',
@@ -40,7 +37,7 @@ const REASONS = {
   'cut-in-batch': 'the log was closed after them, as it also is after a truncation inside a batch',
   'high-watermark': 'the checkpointed high watermark counts them as committed',
   directory: 'its whole log is gone, though retention may have removed its start before',
-} as const
+}
 
 const GZIPPED_REASON = 'a segment with them is gzipped, and a broker would not read it'
 

@@ -5,16 +5,17 @@ import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import {
   type ConfigProperties,
+  type EndFacts,
   isLivePartitionFolder,
   logFileName,
   offsetIndexFileName,
   readSnapshotFile,
   snapshotFileName,
+  type StartFacts,
   timeIndexFileName,
 } from '../../../storage/index.ts'
 import type { OffsetSpan } from './absence.ts'
 import type { FormerLog, LogPlace } from '../former-log.ts'
-import type { EndFacts, StartFacts } from './loss-rules.ts'
 import { hasRemoteOffsets, isInSync, topicOf } from './replica-facts.ts'
 
 /** Retention removes the indexes of a segment, and its leader epochs. If they are still there, the log began earlier. */

@@ -8,6 +8,8 @@ import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   compareBackups,
   DELETED_SUFFIX,
+  type GapFacts,
+  GAPS_OF_CLEANER,
   logFileName,
   offsetIndexFileName,
   snapshotFileName,
@@ -19,7 +21,6 @@ import type { OffsetSpan } from './absence.ts'
 import { type Backup, backupsIn } from '../backup-manifests.ts'
 import { hasProducerFrom } from './edge-facts.ts'
 import type { FormerLog } from '../former-log.ts'
-import { type GapFacts, GAPS_OF_CLEANER } from './loss-rules.ts'
 import { findCleanerLimit } from './repeated-key.ts'
 
 /** A few records in a row are no sign that the cleaner has been absent, so the segments beyond a short one count as nearby too. */

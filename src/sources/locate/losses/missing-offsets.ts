@@ -1,14 +1,20 @@
 import { resolve } from 'node:path'
 import { firstAbove, positionAmong } from '../../../base/collections/count-while.ts'
 import { highest } from '../../../base/collections/highest.ts'
-import { type ConfigProperties, hasLiveWriter } from '../../../storage/index.ts'
+import {
+  type ConfigProperties,
+  type GapFacts,
+  hasLiveWriter,
+  judgeEnd,
+  judgeGap,
+  judgeStart,
+} from '../../../storage/index.ts'
 import { segmentEndOf, wholeEndOf } from '../../scan/segment-probes.ts'
 import { type Absence, type OffsetSpan, reportedPart, withGzipped } from './absence.ts'
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
 import { FormerLog, type LogPlace } from '../former-log.ts'
 import { GapEvidence } from './gap-facts.ts'
 import { hasGzipped } from './gzipped-segments.ts'
-import { type GapFacts, judgeEnd, judgeGap, judgeStart } from './loss-rules.ts'
 import { isRepairBackup } from '../repair-backup.ts'
 import {
   hasPolicy,

@@ -9,8 +9,8 @@ import {
   hasLiveWriter,
   logFileName,
   segmentBases,
+  ZerosError,
 } from '../../../storage/index.ts'
-import { ZerosError } from '../../scan/log-walk.ts'
 import type { LogPlace } from '../former-log.ts'
 import { nodeAround } from '../resolve-path.ts'
 import { MissingOffsets } from './missing-offsets.ts'

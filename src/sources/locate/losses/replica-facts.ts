@@ -12,11 +12,11 @@ import { isTiered, remoteOffsetsOf } from '../../../internal-topics/placement/ti
 import {
   type ConfigProperties,
   type EpochEntry,
+  type GapFacts,
   MIRROR_NAME,
   parsePartitionFolder,
 } from '../../../storage/index.ts'
 import type { LogPlace } from '../former-log.ts'
-import type { GapFacts } from './loss-rules.ts'
 
 export function topicOf({ dir }: LogPlace): string {
   return parsePartitionFolder(basename(dir))?.topic ?? ''

@@ -15,10 +15,10 @@ import {
   isLivePartitionFolder,
   lockDataRoot,
   parsePartitionFolder,
+  refillHint,
   type TopicPartition,
 } from '../../../storage/index.ts'
 import { type Absence, absenceNote, type OffsetSpan, reportedPart } from './absence.ts'
-import { refillHint } from '../../hints.ts'
 import { isAtStake, lostOffsetsOf, WriterLosses } from './writer-losses.ts'
 import { FormerLog } from '../former-log.ts'
 import { lostLogs } from './loss-report.ts'

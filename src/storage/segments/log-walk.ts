@@ -1,28 +1,32 @@
+import { basename } from 'node:path'
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import type { Batch } from '../../records/batch.ts'
+import { batchAt, offsetAfter } from '../../records/batches.ts'
 import {
   HEADER_SIZE_UP_TO_MAGIC,
   LEGACY_HEADER_V0_BYTES,
   LEGACY_HEADER_V1_BYTES,
   MAGIC_POSITION,
   MAGIC_VALUE_V2,
+  MAX_OFFSET_DELTA,
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'
 import { crcMismatch } from '../../records/batch-view.ts'
+import type { OpenFile } from '../files/file-system.ts'
+import { offsetOfFileName } from '../files/names.ts'
+import { isZero } from '../files/zeros.ts'
+import { BatchScanner } from './batch-scanner.ts'
 import {
-  BatchScanner,
   findNextBatch,
   hasRightCrc,
-  isZero,
   mayBeBatch,
   type OffsetBounds,
-  type OpenFile,
   searchBudget,
   type SearchBudget,
-} from '../../storage/index.ts'
-import { FROM_REPLICA_HINT } from '../hints.ts'
+} from './batch-search.ts'
+import { FROM_REPLICA_HINT } from './loss-hints.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /** Of a key and a value that are both null. */
@@ -391,6 +395,28 @@ export class LogWalk {
       ...hint,
     })
   }
+}
+
+export type WalkRange = Pick<LogWalkOptions, 'read' | 'start' | 'end' | 'isFollowed'>
+
+/** A walk over one `.log` file by itself. Close it. */
+export function openWalk(file: OpenFile, options: WalkRange): LogWalk {
+  const walk: LogWalk = new LogWalk(file, {
+    ...options,
+    bounds: () => boundsAfter(file, walk.batchPosition),
+  })
+  return walk
+}
+
+/** The header is read again, so that a walk without damage need not look at any offset. */
+function boundsAfter(file: OpenFile, batchPosition: number): OffsetBounds {
+  let first = offsetOfFileName(basename(file.path)) ?? 0n
+  if (batchPosition >= 0) {
+    const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+    file.read(header, 0, header.length, batchPosition)
+    first = offsetAfter(batchAt(header))
+  }
+  return { first, last: first + BigInt(MAX_OFFSET_DELTA) }
 }
 
 /** What makes a header impossible whatever its checksum. */

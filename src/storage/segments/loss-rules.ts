@@ -1,11 +1,34 @@
 /** Decides the fate of offsets that no segment has. docs/reference/losses.md has the outline for users. */
-import type { Absence } from './absence.ts'
 
-export type Verdict = Pick<Absence, 'fate' | 'evidence'>
+/** What shows the fate of offsets. */
+export type Evidence =
+  | 'log-start'
+  | 'compaction'
+  | 'index'
+  | 'epochs'
+  | 'epochs-alone'
+  | 'policy'
+  | 'snapshot'
+  | 'replica'
+  | 'gap'
+  | 'mark'
+  | 'chosen'
+  | 'cleaning'
+  | 'conflict'
+  | 'closed'
+  | 'cut-in-batch'
+  | 'high-watermark'
+  | 'directory'
 
-const lost = (evidence: Absence['evidence']): Verdict => ({ fate: 'lost', evidence })
-const removed = (evidence: Absence['evidence']): Verdict => ({ fate: 'removed', evidence })
-const unknown = (evidence: Absence['evidence']): Verdict => ({ fate: 'unknown', evidence })
+export interface Verdict {
+  /** `removed` is on purpose. `unknown` is neither proven nor explained. */
+  readonly fate: 'lost' | 'removed' | 'unknown'
+  readonly evidence: Evidence
+}
+
+const lost = (evidence: Evidence): Verdict => ({ fate: 'lost', evidence })
+const removed = (evidence: Evidence): Verdict => ({ fate: 'removed', evidence })
+const unknown = (evidence: Evidence): Verdict => ({ fate: 'unknown', evidence })
 
 /** What is known of the offsets before the first segment, above the log start offset. */
 export interface StartFacts {

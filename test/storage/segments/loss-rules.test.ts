@@ -7,7 +7,7 @@ import {
   judgeStart,
   type StartFacts,
   type Verdict,
-} from '../../../../src/sources/locate/losses/loss-rules.ts'
+} from '../../../src/storage/segments/loss-rules.ts'
 
 const textOf = ({ fate, evidence }: Verdict): string => `${fate} ${evidence}`
 
