@@ -94,7 +94,6 @@ describe('the offset for a time', () => {
       '--timestamp',
       wanted.timestamp.toString(),
     ])
-    // Only the first segment that reaches the time is searched; it holds the first such record.
     const first = records.find(({ timestamp }) => timestamp >= wanted.timestamp)
     expect(found).toEqual({
       timestamp: Number(first?.timestamp),

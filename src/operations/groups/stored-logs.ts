@@ -58,7 +58,7 @@ function findOffsetAtTime(name: string, timestamp: bigint, log: Log): bigint | u
       { hint: 'name that storage with --remote LOCATION, or give --to-offset' },
     )
   }
-  // Kafka finds nothing if the first records of that time lie below the log start. The group would then skip all records.
+  // The engine believes the indexes. After a wrong one, the group would skip records.
   const { found, damage } = searchTime(readOnlyContext(log.fs, log.dir), timestamp, {
     startOffset: log.logStartOffset,
   })

@@ -83,7 +83,7 @@ function checkedByLog(
   result: PartitionOffsets,
   timestamp: bigint | undefined,
 ): Pick<InspectedOffsets, 'result' | 'damage' | 'gaps'> {
-  const { fs, dir, logStartOffset: startOffset, segments } = log
+  const { fs, dir, logStartOffset: startOffset } = log
   const search = (time: bigint): TimeSearch =>
     searchTime(readOnlyContext(fs, dir), time, { startOffset })
   if (result.found === undefined || timestamp === undefined) return { result }
@@ -91,14 +91,8 @@ function checkedByLog(
     return { result, damage: search(result.found?.timestamp ?? 0n).damage?.error }
   if (timestamp < 0n) return { result }
   const { found, gaps, damage } = search(timestamp)
-  // Kafka looks only in the first segment that reaches the time. Those records may lie below the log start, or have no time.
-  const first = segments.find(({ largestTimestamp }) => largestTimestamp >= timestamp)
-  const isKafkasEnd =
-    result.found === null &&
-    first !== undefined &&
-    (first.baseOffset < startOffset || first.maxTimestamp < 0n)
   const answer =
-    found === undefined || isKafkasEnd
+    found === undefined
       ? null
       : { timestamp: found.timestamp, offset: found.offset, leaderEpoch: found.leaderEpoch }
   return { result: { ...result, found: answer }, damage: damage?.error, gaps }

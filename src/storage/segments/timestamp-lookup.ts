@@ -1,3 +1,5 @@
+import { countWhile } from '../../base/collections/count-while.ts'
+import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
@@ -28,7 +30,8 @@ export interface OffsetForTimestamp {
 }
 
 export interface TimestampLookupParams {
-  readonly segments: readonly LogSegment[]
+  /** Gives the present segments, which retention and compaction change between the steps. */
+  readonly segments: () => readonly LogSegment[]
   readonly leaderEpochs: LeaderEpochs
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
@@ -57,7 +60,7 @@ export function* lookupTimestamp(
   timestamp: bigint,
   params: TimestampLookupParams,
 ): Steps<OffsetForTimestamp | undefined> {
-  const { segments, leaderEpochs, logStartOffset, codecs } = params
+  const { leaderEpochs, logStartOffset } = params
   const tiered = params.remote && tieredOffset(timestamp, params.remote)
   if (tiered !== undefined && tiered >= 0n) {
     return { timestamp: -1n, offset: tiered, leaderEpoch: leaderEpochs.epochForOffset(tiered) }
@@ -82,18 +85,81 @@ export function* lookupTimestamp(
     case LATEST_TIERED_TIMESTAMP:
     case EARLIEST_PENDING_UPLOAD_TIMESTAMP:
       return { timestamp: -1n, offset: -1n, leaderEpoch: -1 }
-    case MAX_TIMESTAMP: {
-      const newest = segments.reduce((max, other) =>
-        other.maxTimestamp > max.maxTimestamp ? other : max,
-      )
-      return yield* findMaxTimestamp(newest, codecs)
+    case MAX_TIMESTAMP:
+      return yield* findNewest(params)
+    default:
+      return yield* findFirstFrom(timestamp, params)
+  }
+}
+
+/**
+ * A segment may reach a time and have no such record, because that was deleted, or because an empty segment counts with
+ * the time of its file. Kafka 4.4 ends the search there (KAFKA-21317), and this one goes on.
+ */
+function* findFirstFrom(
+  timestamp: bigint,
+  { segments, logStartOffset, codecs }: TimestampLookupParams,
+): Steps<OffsetForTimestamp | undefined> {
+  for (let from: bigint | undefined = logStartOffset; from !== undefined;) {
+    const later = segmentsFrom(segments(), from)
+    const at = later.findIndex(({ largestTimestamp }) => largestTimestamp >= timestamp)
+    const segment = later[at]
+    if (segment === undefined) break
+    const found = yield* findOffsetInSteps(segment, timestamp, from, codecs)
+    if (found !== undefined) return found
+    from = later[at + 1]?.baseOffset
+    yield* learnTimestamps(later.slice(at + 1), timestamp)
+  }
+  return undefined
+}
+
+/** The first record that has the largest timestamp among those that were not deleted. Kafka counts the deleted ones too. */
+function* findNewest(params: TimestampLookupParams): Steps<OffsetForTimestamp | undefined> {
+  const { segments, logStartOffset, codecs } = params
+  const newestFirst = (): LogSegment[] =>
+    segmentsFrom(segments(), logStartOffset).sort((a, b) => Number(b.maxTimestamp - a.maxTimestamp))
+  const [newest] = newestFirst()
+  const found = newest && (yield* findMaxTimestamp(newest, codecs))
+  if (found !== undefined && found.offset >= logStartOffset) return found
+  let largest = -1n
+  for (const segment of newestFirst()) {
+    if (segment.file.isClosed !== true && segment.maxTimestamp > largest)
+      largest = highest(largest, yield* largestFrom(segment, logStartOffset, codecs))
+  }
+  return largest < 0n ? undefined : yield* findFirstFrom(largest, params)
+}
+
+/** The segment in which an offset belongs, and the later ones. */
+function segmentsFrom(segments: readonly LogSegment[], offset: bigint): LogSegment[] {
+  const below = countWhile(segments.length, (n) => (segments[n]?.baseOffset ?? 0n) <= offset)
+  return segments.slice(Math.max(0, below - 1))
+}
+
+/** The largest timestamp of a segment's records from an offset on, which no index has; -1 if there is none. */
+function* largestFrom(segment: LogSegment, offset: bigint, codecs?: BatchCodecs): Steps<bigint> {
+  const start = segment.indexedPosition(highest(offset, segment.baseOffset))
+  const release = segment.file.hold?.()
+  const scanner = segment.scanner({ start, read: 'headers' })
+  let largest = -1n
+  let headers = 0
+  try {
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
+      if (++headers % READ_PER_STEP === 0) yield
+      if (batch.lastOffset < offset || batch.maxTimestamp <= largest) continue
+      // The header of the first batch counts its deleted records too, and that of an emptied batch counts removed ones.
+      if (largest >= 0n && batch.magic > 1 && (batch.count ?? 0) > 0) {
+        largest = batch.maxTimestamp
+        continue
+      }
+      yield* findRecord(yield* scanner.wholeInSteps(batch), codecs, (record) => {
+        if (record.offset >= offset) largest = highest(largest, record.timestamp)
+        return false
+      })
     }
-    default: {
-      const segment = segments.find((candidate) => candidate.largestTimestamp >= timestamp)
-      return segment === undefined
-        ? undefined
-        : yield* findOffsetInSteps(segment, timestamp, logStartOffset, codecs)
-    }
+    return largest
+  } finally {
+    scanner.close()
+    release?.()
   }
 }
 

@@ -70,7 +70,9 @@ test.each(SEEDS)(
     }
     const { rows: uncommitted, ...all } = await consume('read_uncommitted')
     const { rows: committed, end: stableOffset } = await consume('read_committed')
-    expectModel({ ...all, uncommitted, committed, stableOffset }, model, hasEmptiedSegment)
+    // Every lookup of Kafka ends at a segment that the cleaner has left without a timestamp.
+    const mayMiss = (time: number) => hasEmptiedSegment || model.mayMiss(time)
+    expectModel({ ...all, uncommitted, committed, stableOffset }, model, mayMiss)
   },
   120_000,
 )

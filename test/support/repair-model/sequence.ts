@@ -86,7 +86,7 @@ export class Sequence {
   async #check(): Promise<void> {
     const { dir, model } = this
     const served = withBrokerLog(dir, this.#now, (log) => servedFrom(log, model))
-    expectModel(served, model, this.hasEmptiedSegment)
+    expectModel(served, model)
     const { findings } = verified([dirname(dir)], { deep: true })
     // The steps raise the leader epoch without a controller, which verify rightly warns of.
     expect(

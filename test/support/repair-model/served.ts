@@ -67,8 +67,12 @@ export function servedFrom(log: Log, model: Model): Served {
   }
 }
 
-/** @param hasEmptiedSegment the cleaner has left a segment without a timestamp, at which every lookup of Kafka ends */
-export function expectModel(served: Served, model: Model, hasEmptiedSegment: boolean): void {
+/** @param mayMiss says for which times a lookup may find nothing, as Kafka's does */
+export function expectModel(
+  served: Served,
+  model: Model,
+  mayMiss?: (time: number) => boolean,
+): void {
   const [least, most] = model.stableOffsets
   const stableOffset = Math.min(Math.max(served.stableOffset, least), most)
   expect(served).toEqual({
@@ -78,9 +82,7 @@ export function expectModel(served: Served, model: Model, hasEmptiedSegment: boo
     uncommitted: model.records.map(rowOf),
     committed: model.committedBelow(stableOffset).map(rowOf),
     lookups: timesOf(model).map((time, i) =>
-      served.lookups[i] === null && (hasEmptiedSegment || model.mayMiss(time))
-        ? null
-        : model.offsetAt(time),
+      served.lookups[i] === null && mayMiss?.(time) === true ? null : model.offsetAt(time),
     ),
   })
 }

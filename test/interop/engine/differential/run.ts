@@ -127,6 +127,25 @@ export class DifferentialRun {
     return BigInt(Math.max(-1, Math.round(fraction * end)))
   }
 
+  /** Kafka counts deleted records, and searches only the first segment that reaches a time. Such answers differ on purpose. */
+  async #lookUp(timestamp: bigint): Promise<void> {
+    const command = { cmd: 'offsetForTimestamp', timestamp } as const
+    const theirs = await this.#oracle.call({ ...command, now: this.#now })
+    const ours = this.#engine.call({ ...command, now: this.#now })
+    const { logStartOffset, segments } = this.#engine.open
+    const first = segments.findIndex(({ largestTimestamp }) => largestTimestamp >= timestamp)
+    const next = segments[first + 1]?.baseOffset
+    const goesOn = timestamp >= 0n && theirs['offset'] === undefined && next !== undefined
+    const differs = goesOn
+      ? ours['offset'] === undefined || (ours['offset'] as bigint) >= next
+      : timestamp === -3n && BigInt((theirs['offset'] ?? -1) as bigint) < logStartOffset
+    if (!differs) return void (await this.#both(command))
+    // A truncation depends on which time indexes have been read, so both sides read them all.
+    const all = { ...command, timestamp: -3n, now: this.#now }
+    await this.#oracle.call(all)
+    this.#engine.call(all)
+  }
+
   async #perform(operation: Operation): Promise<void> {
     switch (operation.op) {
       case 'append':
@@ -170,8 +189,7 @@ export class DifferentialRun {
           operation.back < -1e14
             ? BigInt(Math.round(operation.back / 1e15))
             : this.#now - BigInt(operation.back)
-        await this.#both({ cmd: 'offsetForTimestamp', timestamp })
-        return
+        return this.#lookUp(timestamp)
       }
       case 'endOffsetForEpoch':
         await this.#both({ cmd: 'endOffsetForEpoch', epoch: operation.epoch })
