@@ -47,18 +47,9 @@ export function truncateOpenLog(
 ): void {
   const { log, offsets } = writer
   const { dir } = log
-  if (wouldEndBelowStart(log, offset)) log.truncateFullyAndStartAt(log.logStartOffset)
-  else
-    for (const { message } of cutEnd(log, { dir, shown: dir }, offset, undefined))
-      onNote(`${dir}: ${message}`)
+  offsets.beforeTruncation(offset)
+  for (const { message } of cutEnd(log, { dir, shown: dir }, offset, undefined))
+    onNote(`${dir}: ${message}`)
   offsets.lowerEnd(log.logEndOffset)
   offsets.lowerCleanerOffset()
-}
-
-/** Nothing would confirm the log start then, and a crash would bring the deleted records back. */
-function wouldEndBelowStart(log: Log, offset: bigint): boolean {
-  const { logStartOffset, segments } = log
-  if (logStartOffset <= (segments[0]?.baseOffset ?? 0n)) return false
-  const [batch] = log.uncheckedBatches({ startOffset: logStartOffset - 1n })
-  return batch !== undefined && batch.lastOffset >= offset
 }

@@ -1,12 +1,15 @@
 import { basename, join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { lowest } from '../../base/collections/highest.ts'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import {
   checkpointedName,
   type ConfigProperties,
+  dataRootOf,
   endBelow,
   type EpochEntry,
   type FileSystem,
+  identifyBatch,
   isCheckpointedFolder,
   type Log,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -59,14 +62,11 @@ export function truncatePartition(
       const removed = removeLaterSnapshots(fs, target, ({ offset, epoch }) =>
         goal.kind === 'to-epoch' ? epoch > goal.epoch : !movesStart && offset > goal.offset,
       )
+      const offset = goal.kind === 'to-epoch' ? endOfEpoch(log, epochs, goal.epoch) : goal.offset
+      if (!movesStart) writer.offsets.beforeTruncation(offset)
       const notes = movesStart
-        ? moveStart(fs, log, target, goal.offset, writer.root)
-        : cutEnd(
-            log,
-            target,
-            goal.kind === 'to-offset' ? goal.offset : endOfEpoch(log, epochs, goal.epoch),
-            tiering,
-          )
+        ? moveStart(fs, log, target, offset, writer.root)
+        : cutEnd(log, target, offset, tiering)
       const last = epochs.at(-1)
       if (
         goal.kind === 'to-epoch' &&
@@ -137,16 +137,16 @@ export function cutEnd(
   const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
   const next = segment?.translateOffsetAsKafka(offset)
   const batchEnd = segment === undefined ? offset : endBelow(segment, offset)
-  // A snapshot at an offset that no batch reaches would look like a lost end after a kill.
-  log.truncateTo(batchEnd < log.logStartOffset ? offset : batchEnd)
-  const last = log.segments.at(-1)
-  const kept = last?.readNextOffset() ?? offset
-  if (kept >= offset) return []
-  if (kept < log.logStartOffset) {
-    // All that is left was deleted before. A broker would remove it at its next start, because the log ends before its start.
-    log.truncateFullyAndStartAt(log.logStartOffset)
+  const start = lowest(offset, log.logStartOffset)
+  // All that would be left was deleted before. A broker removes a log that ends before its start, and a kill must not leave one.
+  if (batchEnd < start || losesOwnStart(log, start, offset)) {
+    log.truncateFullyAndStartAt(start)
     return []
   }
+  // A snapshot at an offset that no batch reaches would look like a lost end after a kill.
+  log.truncateTo(batchEnd)
+  const kept = log.segments.at(-1)?.readNextOffset() ?? offset
+  if (kept >= offset) return []
   // Kafka's truncateTo ends the log at the offset it was given, until the next start finds this one.
   log.truncateTo(kept)
   const why =
@@ -159,6 +159,14 @@ export function cutEnd(
       message: `the log ends at ${kept}, because ${why}`,
     },
   ]
+}
+
+/** Whether a truncation leaves no batch that confirms the start of a log outside a log directory. Its deleted records would be back. */
+function losesOwnStart(log: Log, start: bigint, offset: bigint): boolean {
+  const { fs, dir, segments } = log
+  if (start <= (segments[0]?.baseOffset ?? 0n) || dataRootOf(fs, dir) !== undefined) return false
+  const batch = identifyBatch(log, start - 1n)
+  return batch !== undefined && batch.lastOffset >= offset
 }
 
 /** What a broker makes of the remote segments after a truncation. */

@@ -284,7 +284,8 @@ export class RootFiles implements PlacedRoot {
       )
     }
     const logStart = this.#logStarts.get(name)
-    if (logStart !== undefined) {
+    // Without any segment, as in the middle of a full truncation, a broker begins one at the log start.
+    if (logStart !== undefined && report.firstBaseOffset !== undefined) {
       if (logStart > logEndOffset) {
         const message = `log start ${logStart} is beyond the log end ${logEndOffset}`
         say('K2-log-start', LOG_START_OFFSET_CHECKPOINT_NAME, logStart, message)

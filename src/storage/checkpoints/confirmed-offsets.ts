@@ -46,10 +46,16 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
   const isStart = start <= end || segmentBases(fs, dir).every((base) => base >= start)
   const upToEnd = (offset: bigint | undefined): bigint | undefined =>
     offset === undefined || end === 0n ? undefined : lowest(offset, end)
+  // A truncation can leave a compacted log without a batch that reaches this offset, and then the file names none.
+  const isUnnamed =
+    compactedBelow !== undefined &&
+    batches.every(({ lastOffset }) => lastOffset + 1n < compactedBelow)
   return {
     logStartOffset: isStart ? stored.logStartOffset : undefined,
     cleanerOffset: upToEnd(cleanerOffset),
-    compactedBelow: upToEnd(compactedBelow),
+    compactedBelow: isUnnamed
+      ? lowest(compactedBelow, ifReadable(() => segmentBases(fs, dir).at(-1)) ?? 0n)
+      : upToEnd(compactedBelow),
   }
 }
 

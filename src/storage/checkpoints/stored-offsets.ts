@@ -16,7 +16,12 @@ import {
   LOG_START_OFFSET_CHECKPOINT_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from './offset-checkpoint.ts'
-import { encodeOwnCheckpoint, type OwnOffsets, type RecoveryPoint } from './own-checkpoint.ts'
+import {
+  type BatchIdentity,
+  encodeOwnCheckpoint,
+  type OwnOffsets,
+  type RecoveryPoint,
+} from './own-checkpoint.ts'
 import { rereadOffsetCheckpoint, setCheckpointedOffsets } from './parsed-checkpoints.ts'
 import { identifyBatch } from './recovery-point.ts'
 import { lowerEndCheckpoints } from './end-checkpoints.ts'
@@ -77,6 +82,8 @@ export interface StoredOffsets {
    * @param sync makes durable what the log has when it is called
    */
   store(changes: OffsetChanges, sync: () => Promise<void>): Promise<void>
+  /** Precedes a truncation, so that the gaps of a compaction stay explained after a kill in it. */
+  beforeTruncation(offset: bigint): void
   /** Follows a truncation, because a recovery point beyond the log end would exempt new records from recovery. */
   lowerEnd(logEndOffset: bigint): void
   /** The cleaner never works on the active segment, so its offset must not lie inside it. */
@@ -129,6 +136,8 @@ export class RootOffsets implements StoredOffsets {
       atMost(before, activeBaseOf(this.#log)),
     )
   }
+
+  beforeTruncation(): void {}
 
   beforeRewrite(): void {}
 
@@ -192,6 +201,20 @@ export class PartitionOffsets implements StoredOffsets {
     }
   }
 
+  /** If the batch that confirms the compaction is about to go, the file names only that of the log start. */
+  beforeTruncation(offset: bigint): void {
+    const offsets = this.#with({})
+    const [confirming] = this.#batchesBefore([offsets.compactedBelow])
+    if (confirming === undefined || confirming.lastOffset < offset) return
+    const batches = this.#batchesBefore([offsets.logStartOffset])
+    const { recoveryPoint } = offsets
+    replaceFile(
+      this.#log.fs,
+      this.#path,
+      encodeOwnCheckpoint({ ...offsets, recoveryPoint, batches }),
+    )
+  }
+
   beforeRewrite(): void {
     if (this.#offsets.logStartOffset !== undefined) this.write()
   }
@@ -211,6 +234,7 @@ export class PartitionOffsets implements StoredOffsets {
       stored === undefined ||
       (stored.logStartOffset === offsets.logStartOffset &&
         stored.cleanerOffset === offsets.cleanerOffset &&
+        stored.compactedBelow === offsets.compactedBelow &&
         stored.batches.every((batch) => endPositionOf(fs, dir, batch) !== undefined))
     if (!isCurrent) this.write()
   }
@@ -233,10 +257,15 @@ export class PartitionOffsets implements StoredOffsets {
   #encode(offsets: OffsetChanges): Buffer {
     const { logStartOffset, compactedBelow, recoveryPoint } = offsets
     const ends = hasOffsets(offsets) ? [logStartOffset, compactedBelow, this.#log.logEndOffset] : []
-    const batches = ends
+    const batches = this.#batchesBefore(ends)
+    return encodeOwnCheckpoint({ ...offsets, recoveryPoint, batches })
+  }
+
+  /** For each offset, the first batch that reaches the offset before it. */
+  #batchesBefore(ends: readonly (bigint | undefined)[]): BatchIdentity[] {
+    return ends
       .filter((end) => end !== undefined)
       .flatMap((end) => identifyBatch(this.#log, end - 1n) ?? [])
-    return encodeOwnCheckpoint({ ...offsets, recoveryPoint, batches })
   }
 }
 

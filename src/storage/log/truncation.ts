@@ -250,7 +250,7 @@ export function truncateFullyAndStartAt(
     settle(state)
     removeSnapshotsAbove(state, -1n)
     state.proof.removeIndexes(() => true)
-    state.local.truncateFullyAndStartAt(offset)
+    state.local.truncateFullyAndStartAt(offset, state.logStartOffset)
     state.leaderEpochs.clear()
     state.producerState.truncateFullyAndStartAt(offset)
     state.logStartOffset = logStartOffset

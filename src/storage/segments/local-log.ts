@@ -1,3 +1,4 @@
+import { ifReadable } from '../../base/machine-failure.ts'
 import assert from 'node:assert'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { OpenFile } from '../files/file-system.ts'
@@ -156,9 +157,16 @@ export class LocalLog {
     return doomed.slice(1)
   }
 
-  /** Removes everything and starts again, empty, at `offset`. */
-  truncateFullyAndStartAt(offset: bigint): void {
-    this.#deleteFromEnd(this.segments.all)
+  /**
+   * Removes everything and starts again, empty, at `offset`.
+   * @param formerStart the segments that end below it go first, because a kill must not leave a log that ends before its start
+   */
+  truncateFullyAndStartAt(offset: bigint, formerStart: bigint): void {
+    const { all } = this.segments
+    const at = all.findLastIndex(({ baseOffset }) => baseOffset < formerStart)
+    const reaches = (ifReadable(() => all[at]?.readNextOffset()) ?? formerStart) >= formerStart
+    const below = all.slice(0, Math.max(0, reaches ? at : at + 1))
+    this.#deleteFromEnd([...all.slice(below.length), ...below.toReversed()])
     this.#addSegment(offset)
     this.updateLogEndOffset(offset)
   }
