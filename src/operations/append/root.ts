@@ -9,13 +9,13 @@ import {
   isValidTopicName,
   parsePartitionFolder,
   partitionFolderName,
-  RootSession,
   refuseOtherCase,
+  refuseUnfinished,
+  RootSession,
   VerifiedLogs,
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
 import { logBytesOf, nodeAround, partitionPath } from '../../sources/locate/resolve-path.ts'
-import { refuseUnfinished } from '../../sources/locate/unfinished-copy.ts'
 import { FolderAppender, type FolderAppendOptions, leaderOptionsOf } from './folder.ts'
 import { ensureOpensAsLeader } from './leader.ts'
 import type { PartitionerFactory } from './partitioner.ts'

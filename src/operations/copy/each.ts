@@ -8,16 +8,17 @@ import {
   type FileSystem,
   isDataRoot,
   isFolder,
+  isListedIn,
   isValidTopicName,
   parsePartitionFolder,
   partitionFolderName,
+  unfinishedCopiesIn,
 } from '../../storage/index.ts'
 import { isPartitionName, refuseTopicInLog } from '../../sources/locate/destination.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
 import { requireWhole, SKIPPING } from '../../sources/locate/losses/parts.ts'
-import { NewPartitions } from '../../sources/locate/new-partitions.ts'
+import { newCopies } from '../../sources/locate/new-copies.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import { isListedIn, unfinishedCopiesIn } from '../../sources/locate/unfinished-copy.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
 import { type RecordSource, wholeSourcesOf } from '../../sources/read/record-source.ts'
 import { refuseOwnInput } from '../append/own-input.ts'
@@ -46,7 +47,7 @@ export async function copyEach<S extends PartitionName & Pick<RecordSource, 'fol
   const dirs = copyFolders(sources, destination.path)
   const inputs = new Inputs(sources.map(({ folder }) => folder?.dir))
   const { fs = diskFileSystem, flag } = destination
-  const created = new NewPartitions(fs, dirs, inputs, flag)
+  const created = newCopies(fs, dirs, inputs, flag)
   const placeOf = (shown: string, from: NonNullable<RecordSource['folder']>): CopyPlace => {
     const [dir = ''] = created.begin([shown], [from])
     return { dir, shown, fs: created.fileSystemOf([dir]) }
@@ -119,7 +120,7 @@ export async function copyToTopic(
   const dirs = Array.from({ length: partitions }, (_, n) =>
     join(root, partitionFolderName(topic, n)),
   )
-  const created = new NewPartitions(fs, dirs, inputs)
+  const created = newCopies(fs, dirs, inputs)
   try {
     const staged = created.begin(
       dirs,

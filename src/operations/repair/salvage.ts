@@ -18,6 +18,7 @@ import {
   parseLogConfig,
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
+  requireEmpty,
   SwapView,
 } from '../../storage/index.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
@@ -39,7 +40,7 @@ import { countUnproven } from '../../sources/scan/unproven-batches.ts'
 import { shownPath, type RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
-import { NewPartitions, requireEmpty } from '../../sources/locate/new-partitions.ts'
+import { newCopies } from '../../sources/locate/new-copies.ts'
 import { isDamage } from '../../sources/read/damage.ts'
 
 /** Bytes of the source that are not in the new partition. */
@@ -108,7 +109,7 @@ export function salvagePartition(
   const isPartition = parsePartitionFolder(basename(resolve(folder))) !== undefined
   const salvaged = isPartition ? folder : join(folder, salvagedName(target))
   refuseStrangerInDataRoot(fs, folder, '--salvage')
-  const created = new NewPartitions(fs, [salvaged], new Inputs([target.dir]), '--salvage')
+  const created = newCopies(fs, [salvaged], new Inputs([target.dir]), '--salvage')
   requireEmpty(fs, folder)
   if (options.dryRun) return { ...salvageInto(undefined, target, salvaged, options), dryRun: true }
   try {

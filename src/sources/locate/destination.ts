@@ -15,12 +15,12 @@ import {
   type NameRefusal,
   parsePartitionFolder,
   partitionFolderName,
+  refuseUnfinished,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from './links.ts'
 import { isRepairBackup } from './repair-backup.ts'
 import { follow } from './resolve-path.ts'
 import { refuseVolume } from './below.ts'
-import { refuseUnfinished } from './unfinished-copy.ts'
 
 /**
  * The absolute path of a partition directory to append to, which may not exist yet. Links are followed as by `resolvePath`.

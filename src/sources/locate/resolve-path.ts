@@ -19,6 +19,8 @@ import {
   parsePartitionFolder,
   pathIn,
   readSideFiles,
+  refuseUnfinished,
+  refuseUnfinishedAmong,
   type RootState,
   type SideFiles,
 } from '../../storage/index.ts'
@@ -29,7 +31,6 @@ import {
 } from '../../internal-topics/placement/node-layout.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
-import { refuseUnfinished, refuseUnfinishedAmong } from './unfinished-copy.ts'
 import { logNamesIn, unlisted } from '../scan/partition-listing.ts'
 
 /** Nothing exists at the path in `file`. */

@@ -7,14 +7,9 @@ import { crc32 } from '../../base/bytes/checksum.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { isPlain } from '../../base/text/options.ts'
-import {
-  type FileSystem,
-  isFolder,
-  LOG_SUFFIX,
-  parsePartitionFolder,
-  replaceFile,
-  UNFINISHED_NAME,
-} from '../../storage/index.ts'
+import { isFolder, replaceFile } from '../files/file-operations.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { LOG_SUFFIX, parsePartitionFolder, UNFINISHED_NAME } from '../files/names.ts'
 
 const LIST_NAME = /^partitions-\d+\.json$/
 const MAX_LIST_BYTES = 256 * 1024 * 1024

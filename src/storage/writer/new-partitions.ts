@@ -1,32 +1,21 @@
 import { strict as assert } from 'node:assert'
 import { basename, dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../../base/errors.ts'
-import {
-  DeferredSyncs,
-  type FileSystem,
-  FileSystemWithoutSyncs,
-  hasLiveWriter,
-  isDataRoot,
-  isFolder,
-  isInEmptyFolder,
-  limitForCopy,
-  makeDurableDirectory,
-  MANY_PARTITIONS,
-  removeTree,
-  TMP_SUFFIX,
-  tryRemoveTree,
-  refuseOtherCase,
-  UNFINISHED_NAME,
-} from '../../storage/index.ts'
-import { refuseNewStranger } from './foreign-folder.ts'
-import { inputError, type Inputs } from './inputs.ts'
+import { DeferredSyncs, FileSystemWithoutSyncs, MANY_PARTITIONS } from '../files/deferred-syncs.ts'
+import { isFolder, makeDurableDirectory } from '../files/file-operations.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { refuseOtherCase } from '../files/letter-case.ts'
+import { isInEmptyFolder, TMP_SUFFIX, UNFINISHED_NAME } from '../files/names.ts'
+import { limitForCopy } from '../files/permissions.ts'
+import { removeTree, tryRemoveTree } from '../files/remove-tree.ts'
+import { hasLiveWriter } from '../locks/data-root-guard.ts'
 import {
   isAsListed,
   isListedIn,
   listUnfinished,
   type UnfinishedCopy,
   unfinishedCopiesIn,
-} from './unfinished-copy.ts'
+} from '../opening/unfinished.ts'
 
 /** Throws InvalidArgumentError unless the directory is absent or empty. What a killed command has left does not count. */
 export function requireEmpty(fs: FileSystem, dir: string): void {
@@ -44,6 +33,14 @@ export function requireEmpty(fs: FileSystem, dir: string): void {
 
 function isBesideData(name: string): boolean {
   return name === UNFINISHED_NAME || isInEmptyFolder(name)
+}
+
+/** What the caller of {@link NewPartitions} refuses. Each function throws. */
+export interface PlaceChecks {
+  /** Is called with each directory that will be created. */
+  readonly checkPlace?: (dir: string) => void
+  /** Is called with each path that will be removed, and with the hint for a refusal. */
+  readonly checkRemoval?: (path: string, hint: string) => void
 }
 
 /**
@@ -65,18 +62,15 @@ export class NewPartitions {
   readonly #named = new Set<string>()
   #isFinishing = false
 
-  /**
-   * Changes nothing yet. Throws InvalidArgumentError for a directory that is not empty, is named twice, or is in a log directory.
-   * @param option the flag that named them, for the hint
-   */
-  constructor(fs: FileSystem, dirs: readonly string[], inputs: Inputs, option?: string) {
+  /** Changes nothing yet. Throws InvalidArgumentError for a directory that is not empty, or is named twice. */
+  constructor(fs: FileSystem, dirs: readonly string[], checks: PlaceChecks = {}) {
     this.#fs = fs
     this.#syncs = new DeferredSyncs(fs)
-    this.#findUnfinished(dirs, inputs)
+    this.#findUnfinished(dirs, checks)
     for (const dir of dirs) {
       const path = resolve(dir)
       if (!this.#named.has(path)) requireEmpty(fs, dir)
-      refuseDestination(fs, dir, option)
+      checks.checkPlace?.(dir)
       if (this.#staged.has(path)) {
         throw new InvalidArgumentError(`two partitions would be copied to ${dir}`, {
           file: dir,
@@ -87,8 +81,10 @@ export class NewPartitions {
       const stays = fs.exists(this.#named.has(path) ? join(path, UNFINISHED_NAME) : path)
       const holder = join(stays ? path : dirname(path), UNFINISHED_NAME)
       const staged = join(holder, basename(path))
-      if (inputs.dependOn(staged))
-        throw inputError(staged, `move it out of ${UNFINISHED_NAME}, or name another destination`)
+      checks.checkRemoval?.(
+        staged,
+        `move it out of ${UNFINISHED_NAME}, or name another destination`,
+      )
       if (hasLiveWriter(fs, staged, undefined)) {
         throw new PartitionLockedError(`another command is writing ${dir}`, { file: staged })
       }
@@ -99,7 +95,7 @@ export class NewPartitions {
   }
 
   /** Throws InvalidArgumentError if an unfinished copy is in the way that cannot be replaced as a whole. */
-  #findUnfinished(dirs: readonly string[], inputs: Inputs): void {
+  #findUnfinished(dirs: readonly string[], checks: PlaceChecks): void {
     const fs = this.#fs
     const paths = dirs.map((dir) => resolve(dir))
     const names = new Set(paths.map((path) => basename(path)))
@@ -116,7 +112,7 @@ export class NewPartitions {
       const copy = copies.find((each) => isListedIn(each, path))
       if (copy === undefined || !isFolder(fs, path)) continue
       if (!isAsListed(fs, copy, path)) throw notReplaced(copy, `${path} has changed since`)
-      if (inputs.dependOn(path)) throw inputError(path, 'name another destination')
+      checks.checkRemoval?.(path, 'name another destination')
       this.#named.add(path)
     }
   }
@@ -232,16 +228,4 @@ function notReplaced({ path }: UnfinishedCopy, reason: string): InvalidArgumentE
     file: dir,
     hint: `name another destination, or remove ${path} and the partitions that it lists`,
   })
-}
-
-function refuseDestination(fs: FileSystem, dir: string, option: string | undefined): void {
-  const root = dirname(resolve(dir))
-  if (!isDataRoot(fs, root)) return refuseNewStranger(fs, dir, option)
-  throw new InvalidArgumentError(
-    `${dir} would be in the log directory ${root}, on which a broker may be running`,
-    {
-      file: dir,
-      hint: 'name a directory elsewhere, and add the partition with "kafkats adopt" when the broker is stopped',
-    },
-  )
 }

@@ -1,0 +1,36 @@
+import { dirname, resolve } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { type FileSystem, isDataRoot, NewPartitions } from '../../storage/index.ts'
+import { refuseNewStranger } from './foreign-folder.ts'
+import { inputError, type Inputs } from './inputs.ts'
+
+/**
+ * The partition directories of a copy. Throws InvalidArgumentError for one that is in a log directory or would replace an
+ * input, and what {@link NewPartitions} throws.
+ * @param option the flag that named them, for the hint
+ */
+export function newCopies(
+  fs: FileSystem,
+  dirs: readonly string[],
+  inputs: Inputs,
+  option?: string,
+): NewPartitions {
+  return new NewPartitions(fs, dirs, {
+    checkPlace: (dir) => refuseDestination(fs, dir, option),
+    checkRemoval: (path, hint) => {
+      if (inputs.dependOn(path)) throw inputError(path, hint)
+    },
+  })
+}
+
+function refuseDestination(fs: FileSystem, dir: string, option: string | undefined): void {
+  const root = dirname(resolve(dir))
+  if (!isDataRoot(fs, root)) return refuseNewStranger(fs, dir, option)
+  throw new InvalidArgumentError(
+    `${dir} would be in the log directory ${root}, on which a broker may be running`,
+    {
+      file: dir,
+      hint: 'name a directory elsewhere, and add the partition with "kafkats adopt" when the broker is stopped',
+    },
+  )
+}
