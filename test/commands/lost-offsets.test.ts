@@ -187,6 +187,29 @@ describe.each([
   })
 })
 
+describe('a log directory of ZooKeeper without any partition', () => {
+  function emptied(release: string): string {
+    const root = copyFixture(`releases/${release}`)
+    const folders = readdirSync(root).filter((name) => name.startsWith('t-'))
+    for (const name of folders) rmSync(join(root, name), { recursive: true })
+    return join(root, 't-gone-0')
+  }
+
+  it.each(['verify ROOT', 'recover ROOT', 'read ROOT --topic t-gzip'])(
+    'fails %s if its checkpoints list several',
+    async (line) => {
+      expect(await expectStatus(3, line, emptied('0.10.2.2'))).toContain('t-gzip-0')
+    },
+  )
+
+  it('may list the last one that an older release has deleted', async () => {
+    const dir = emptied('1.1.1')
+    await expectStatus(0, 'verify ROOT', dir)
+    writeFileSync(join(dirname(dir), '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":-1}')
+    expect(await expectStatus(3, 'verify ROOT', dir)).toContain('K26-partition-lost')
+  })
+})
+
 it('a partition that a broker with ZooKeeper has on its other disk is not lost', async () => {
   const dir = withZooKeeper()
   const other = temporaryFolder()

@@ -3,7 +3,7 @@ import { highest } from '../../../base/collections/highest.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import { NodeInCluster } from '../../../internal-topics/placement/cluster-layout.ts'
 import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
-import { isOfZooKeeper } from '../../../internal-topics/placement/zookeeper.ts'
+import { isOfZooKeeper, stoppedBy } from '../../../internal-topics/placement/zookeeper.ts'
 import {
   type FileSystem,
   hasLiveWriter,
@@ -94,8 +94,8 @@ export function lostPartitionsOf(
 
 /**
  * With ZooKeeper no file says which partitions belong here, so both checkpoints must still list one.
- * A broker takes a partition out of its recovery points as soon as it deletes or moves it, but older
- * releases do not write them for a log directory that is left without any partition.
+ * A broker takes a partition out of its recovery points as soon as it deletes or moves it. Older
+ * releases leave the very last one of a log directory there, so that one alone proves nothing.
  *
  * Kafka: LogManager.asyncDelete
  */
@@ -106,9 +106,12 @@ function lostWithZooKeeper({ roots, node }: NodePaths, isWanted: PartitionFilter
   // A directory that is being deleted or was set aside counts too.
   const present = new Set(roots.flatMap(({ partitions }) => partitions.map(nameOf)))
   return roots.flatMap((root) => {
-    if (currentPartitions(root).length === 0 || !isOfZooKeeper(fs, root.dir)) return []
+    if (!isOfZooKeeper(fs, root.dir)) return []
     const points = join(root.dir, RECOVERY_POINT_CHECKPOINT_NAME)
-    return [...(ifReadable(() => readOffsetCheckpoint(fs, points))?.keys() ?? [])]
+    const listed = [...(ifReadable(() => readOffsetCheckpoint(fs, points))?.keys() ?? [])]
+    const mayBeOlder = stoppedBy(fs, root.dir) === undefined
+    if (listed.length === 1 && currentPartitions(root).length === 0 && mayBeOlder) return []
+    return listed
       .filter((name) => !present.has(name) && isLivePartitionFolder(name))
       .map((name) => partitionPath(fs, join(root.dir, name), join(root.shown, name), node))
       .filter(isWanted)
