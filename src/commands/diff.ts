@@ -11,6 +11,7 @@ import { clusterDiffText } from '../render/summary/cluster-diff.ts'
 import { diffText, rootDiffText } from '../render/summary/diff.ts'
 import type { PartitionError } from '../sources/error-json.ts'
 import { repairCommand } from '../sources/hints.ts'
+import { damageInResult } from '../sources/omission.ts'
 
 type PairResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
 
@@ -83,7 +84,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
       clusterDiffOf(source, progress),
     )
     if (partitions.some(({ replicas }) => replicas.some(({ state }) => state === 'damaged')))
-      this.concludeDamaged(DAMAGED)
+      this.omissions.add(damageInResult(DAMAGED))
     else if (partitions.some(({ same }) => !same)) this.setExitStatus(EXIT.different)
     const failed = failures.map(({ partition, error }) => this.partitionError(partition, error))
     if (!this.jsonEnabled()) {
@@ -99,7 +100,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     const found = await withOperationProgress('Comparing', (progress) => diffOf(source, progress))
     const all = 'partitions' in found ? found.partitions : [found]
     if (all.some((each) => 'damage' in each && each.damage.length > 0))
-      this.concludeDamaged(DAMAGED)
+      this.omissions.add(damageInResult(DAMAGED))
     else if (all.some((each) => !('same' in each) || !each.same)) this.setExitStatus(EXIT.different)
     if (!('partitions' in found)) {
       this.print(diffText(found))

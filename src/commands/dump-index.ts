@@ -13,6 +13,7 @@ import { INDEX_TYPES } from '../sources/locate/segment-index.ts'
 import { kafkaFormat } from '../render/dump/kafka.ts'
 import { indexNdjson } from '../render/dump/index-ndjson.ts'
 import { checkTotalText, indexText } from '../render/dump/index-text.ts'
+import { damageInResult } from '../sources/omission.ts'
 
 type Format = 'text' | 'kafka' | 'ndjson'
 
@@ -83,8 +84,10 @@ that a broker preallocated are ignored.`
   ): Generator<Dumped, void, void> {
     const total = { segments: 0, damaged: 0, entries: 0, problems: 0, failures: 0 }
     const setDamaged = (): void =>
-      this.concludeDamaged(
-        `the check found ${plural(total.problems, 'problem')} in ${plural(total.damaged, 'segment')}`,
+      this.omissions.add(
+        damageInResult(
+          `the check found ${plural(total.problems, 'problem')} in ${plural(total.damaged, 'segment')}`,
+        ),
       )
     function* render(dump: IndexDump): Generator<Dumped, void, void> {
       const { checkedEntries = 0, problemCount = 0 } = dump.check ?? {}

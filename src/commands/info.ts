@@ -4,6 +4,7 @@ import { topicFlags } from '../cli/flags/topic.ts'
 import { type CheckedInfo, checkedInfoOf } from '../operations/summary/info.ts'
 import { infoText } from '../render/summary/info.ts'
 import { bashQuoted, shellQuoted } from '../base/text/shell-quoted.ts'
+import { damageInResult } from '../sources/omission.ts'
 
 export default class Info extends ReadingCommand<CheckedInfo> {
   static override summary = 'Summarize a path, and suggest what to run next.'
@@ -38,7 +39,9 @@ directories get only quick checks; "kafkats verify" checks everything. The comma
     const result = await checkedInfoOf(await this.open(argv, flags), {}, quote)
     const { found } = result
     if (found !== null && found.fatal + found.error > 0)
-      this.concludeDamaged('the data does not pass verification; see the problems above')
+      this.omissions.add(
+        damageInResult('the data does not pass verification; see the problems above'),
+      )
     const { width, color } = this
     this.print(infoText(result, { width, color }))
     return result

@@ -10,7 +10,7 @@ import { transactionNotes } from '../cli/kcat-notes.ts'
 import { yieldToEventLoop } from '../cli/progress.ts'
 import { isStdoutPiped } from '../cli/read-progress.ts'
 import { RecordPrinter } from '../cli/record-printer.ts'
-import { InvalidArgumentError, type KafkatsError } from '../base/errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { countRecords } from '../sources/read/count.ts'
 import { withDecoder } from '../sources/read/decoder-choice.ts'
 import { mergedSource } from '../sources/read/merge.ts'
@@ -21,6 +21,7 @@ import { partitionFormat, type PrintJob, RECORD_FORMATS } from '../render/record
 import { replicaFlags, severalTopicFlags } from '../cli/flags/topic.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 import { decoderNotes } from '../sources/read/internal-hint.ts'
+import type { Omission } from '../sources/omission.ts'
 
 export default class Read extends RecordsCommand {
   static override summary = 'Print the records of a partition.'
@@ -140,8 +141,9 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       ...request.options,
       // A number cannot show which records are undecided.
       selection: { ...selection, showsUndecided: !flags.count },
-      onError: (error: KafkatsError): void => {
-        this.reportError(this.stoppingError(error))
+      onOmission: (omission: Omission): void => {
+        if (omission.error !== undefined) this.stoppingError(omission.error)
+        this.omissions.onOmission(omission)
       },
     }
     // On a terminal, records that keep coming show progress themselves, and a line without its end would be drawn over.

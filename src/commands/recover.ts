@@ -26,6 +26,7 @@ import { type QuorumRevival, reviveQuorum } from '../operations/repair/quorum/re
 import { revivalText } from '../render/repair/quorum.ts'
 import type { TextLength } from '../render/repair/result.ts'
 import { storedStartOf } from '../sources/locate/log-start.ts'
+import { damageInResult } from '../sources/omission.ts'
 
 type Result = RepairResult | SalvageResult
 
@@ -154,7 +155,8 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       (acceptLoss) => reviveQuorum(plan, { ...options, acceptLoss }),
     )
     this.print(revivalText(result, layout))
-    if (options.dryRun && hasWork(result)) this.concludeDamaged('the metadata log needs repair')
+    if (options.dryRun && hasWork(result))
+      this.omissions.add(damageInResult('the metadata log needs repair'))
     return result
   }
 
@@ -189,7 +191,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
         )
       }
       if (result.batches === 0 && result.lostBytes.length > 0)
-        this.concludeDamaged(`${target.shown} has no valid batch to salvage`)
+        this.omissions.add(damageInResult(`${target.shown} has no valid batch to salvage`))
       return result
     }
     return this.printFailures((observers) => eachPartition(paths, targets, salvage, observers))

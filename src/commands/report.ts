@@ -10,6 +10,7 @@ import { withOperationProgress } from '../cli/progress.ts'
 import { collectReport } from '../operations/report/collect.ts'
 import { reportPage } from '../render/report/page.ts'
 import { reportText } from '../render/report/text.ts'
+import { damageInResult } from '../sources/omission.ts'
 
 export interface ReportResult {
   /** The page. */
@@ -86,8 +87,7 @@ The page reveals the names of topics, groups, clients and hosts, and the configs
 
   override async run(): Promise<ReportResult> {
     const { argv, flags } = await this.parse(Report)
-    // A damaged object becomes a finding.
-    const source = await this.open(argv, flags, { onDamage: () => undefined })
+    const source = await this.open(argv, flags)
     const { html: path, force, samples } = flags
     const output = outputPathOf(path, source.inputPaths)
     const isPiped = output === undefined
@@ -114,7 +114,9 @@ The page reveals the names of topics, groups, clients and hosts, and the configs
           (severity === 'fatal' || severity === 'error') && code !== 'N5-unreadable',
       )
       if (isDamaged)
-        this.concludeDamaged('the data does not pass verification; the page lists the findings')
+        this.omissions.add(
+          damageInResult('the data does not pass verification; the page lists the findings'),
+        )
       else this.setExitStatus(EXIT.failed)
     }
     const result = { file: path, bytes, ok, found: { ...counts } }

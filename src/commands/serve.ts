@@ -102,7 +102,6 @@ not start if it would ignore a config or an ACL that keeps clients out.`
   }
   static override flags = serveFlags
 
-  protected override readonly outlivesFailures = true
   #hasStarted = false
 
   protected override sourceCount({ argv, flags }: CommandLine): number {
@@ -174,6 +173,8 @@ not start if it would ignore a config or an ACL that keeps clients out.`
       source: served,
     })
     this.#hasStarted = true
+    // From here on, a read that fails is an error for the client that has asked for it.
+    this.omissions.excuse('unreadable', 'damaged')
     if ([...paths.map(String), ...moreDirs, ...addressFiles].every((path) => isAbsolute(path)))
       process.on('worker', leaveRemovedFolder)
     try {
@@ -223,7 +224,6 @@ not start if it would ignore a config or an ACL that keeps clients out.`
     }
     // The others are served, so that is no failure of this command.
     for (const { error } of refused) this.reportError(error, EXIT.ok)
-    for (const loss of from.losses.errors.splice(0)) this.reportError(loss, EXIT.ok)
     printText('stderr', adoptionText(adoption, this.width))
   }
 }

@@ -12,6 +12,7 @@ import { sendTo, type StreamResult } from '../operations/stream/send.ts'
 import { streamText } from '../render/stream-text.ts'
 import { TRANSFER_METHODS } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
+import { reportMissing } from '../sources/locate/losses/loss-report.ts'
 
 export default class Stream extends ReadingCommand<StreamResult | undefined> {
   static override summary = "Send a partition's raw batches to a socket or stdout."
@@ -90,7 +91,7 @@ An incomplete last batch counts as damage unless it is being written.`
     })
     if (segment === undefined && offset !== 'latest') {
       const range = { from: typeof offset === 'bigint' ? offset : undefined, to: plan.lastSegment }
-      source.losses.check(partition, (missing) => missing.within(range))
+      reportMissing(source.omissions, partition, (missing) => missing.within(range))
     }
     if (plan.firstOffset < plan.offset) {
       this.note(`offset ${plan.offset} is inside a batch, which begins with ${plan.firstOffset}`)

@@ -15,6 +15,7 @@ import { Output } from '../cli/output.ts'
 import { startProgress } from '../cli/progress.ts'
 import { isAtLeast, type Finding } from '../sources/finding.ts'
 import { entryTest } from '../operations/verify/named-paths.ts'
+import { damageInResult } from '../sources/omission.ts'
 
 export default class Verify extends ReadingCommand<VerifyResult> {
   static override summary = 'Check logs, indexes and checkpoints for damage.'
@@ -90,8 +91,6 @@ matter, such as records that retention is about to delete. The exit status is 3 
   async run(): Promise<VerifyResult> {
     const { argv, flags } = await this.parse(Verify)
     const source = await this.open(argv, flags, {
-      // A damaged object becomes a finding.
-      onDamage: () => undefined,
       byNameOnly: entryTest(argv.map(String)),
       ...(flags.quiet && { onNote: undefined, runWalk: (walk) => walkToEnd(walk) }),
     })
@@ -125,11 +124,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
         takeFinding,
       )
     } catch (error) {
-      if (!readerGone.signal.aborted) {
-        // What was not found may lie after the damage at which an archive ends.
-        for (const damage of source.mounted?.damage.values() ?? []) this.reportError(damage)
-        throw error
-      }
+      if (!readerGone.signal.aborted) throw error
       result = NOTHING
     } finally {
       progress?.stop()
@@ -138,7 +133,9 @@ matter, such as records that retention is about to delete. The exit status is 3 
     const { color, width } = this
     if (!lines && !quiet) {
       if (failOn === 'warning' && findings.some(({ severity }) => severity === 'warning'))
-        this.concludeDamaged('the warnings count as errors because of --fail-on warning')
+        this.omissions.add(
+          damageInResult('the warnings count as errors because of --fail-on warning'),
+        )
       const base = paths.length === 1 ? paths[0] : undefined
       const root = verifiedRoot(source)
       const hasGaps = findings.some(({ code }) => code === 'N2-offset-gap')

@@ -15,6 +15,7 @@ import {
   waitOnListing,
 } from '../../sources/locate/live-partition.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
+import { reportAbsences } from '../../sources/locate/losses/loss-report.ts'
 
 /** The result of one partition, or why it has none. */
 export type PartitionOutcome<R> = RowName & ({ readonly result: R } | { readonly error: ErrorJson })
@@ -99,7 +100,7 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
         onFound?.(found, { partition, label: row.partition, count: all.length })
         outcomes.push({ ...name, result })
         if (damage !== undefined) this.reportError(damage)
-        source.losses.add(partition, absent ?? [])
+        reportAbsences(source.omissions, partition, absent ?? [])
       } catch (error) {
         if (error instanceof PartitionDeletedError && source.isList) this.note(error.message)
         else outcomes.push({ ...name, ...this.failed(partition.name, error, source.isList) })

@@ -32,6 +32,7 @@ import { parseConfig } from '../flags/parse.ts'
 import { partitionArgs } from './partitions-command.ts'
 import type { RepairFlags } from '../flags/repair.ts'
 import { agrees, asksFirst, withConsent } from '../question.ts'
+import { damageInResult } from '../../sources/omission.ts'
 
 /** A command that repairs, cuts or removes. */
 export abstract class RepairCommand<R> extends BaseCommand<R> {
@@ -78,6 +79,7 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
       partition,
       takesLost,
       onNote: (text) => this.note(text),
+      omissions: this.omissions,
     })
   }
 
@@ -242,7 +244,9 @@ export abstract class PartitionsRepairCommand<
       const needsWork = hasWork(result) || (result.lacking ?? []).length > 0
       if (result.isStillDamaged === true || (options.dryRun && needsWork)) {
         const count = plural(++damagedCount, 'partition needs', 'partitions need')
-        this.concludeDamaged(`${count} ${options.dryRun ? 'repair' : 'another repair'}`)
+        this.omissions.add(
+          damageInResult(`${count} ${options.dryRun ? 'repair' : 'another repair'}`),
+        )
       }
       return result
     }

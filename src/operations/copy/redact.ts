@@ -23,6 +23,7 @@ import { isDamage } from '../../sources/read/damage.ts'
 import { Redaction } from './redaction.ts'
 import { copyEach, type CopyPlace } from './each.ts'
 import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
+import { reportMissing } from '../../sources/locate/losses/loss-report.ts'
 
 const MAX_SMALL_BYTES = 64 * 1024 * 1024
 /** Names of files with records, also of those that are doomed or not in their place yet. */
@@ -48,15 +49,15 @@ export function redactSource(
 ): Promise<readonly RedactedPartition[]> {
   const { output: path, signal } = options
   const redaction = new Redaction(options.secret)
+  // The user has asked for a copy that shows the losses of its source.
+  source.omissions.excuse('lost')
   const logs = source.logs()
   for (const { partition, segment } of logs) if (segment !== undefined) source.noteWhole(partition)
   source.reportLacks('files')
   const partitions = [
     ...new Set(logs.map(({ partition, joined }) => joined?.log.whole ?? partition)),
   ]
-  for (const partition of partitions) source.losses.check(partition)
-  // A redacted copy is meant to have the damage of its source.
-  source.losses.tolerate()
+  for (const partition of partitions) reportMissing(source.omissions, partition)
   const named = partitions.map((folder) => ({ ...folder, folder }))
   const onNote = (text: string): void => source.note(text)
   return copyEach(named, { path, flag: '--output' }, { signal, onNote }, (_, listed, to) =>

@@ -15,6 +15,7 @@ import {
   PartitionDeletedError,
   walkOnListings,
 } from '../../sources/locate/live-partition.ts'
+import { reportMissing } from '../../sources/locate/losses/loss-report.ts'
 
 /** The replicas of a partition in two log directories. */
 interface ReplicaPair {
@@ -58,7 +59,7 @@ export async function diffOf(
         ({ damage }) => damage[0]?.message,
       )
       const diff = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
-      for (const each of [pair.a, pair.b]) source.losses.check(each)
+      for (const each of [pair.a, pair.b]) reportMissing(source.omissions, each)
       if (!areRoots) return diff
       partitions.push({ partition, ...diff })
     } catch (error) {

@@ -23,6 +23,7 @@ import { type DumpRange, isCutOff, RangeSearch } from './range.ts'
 import type { DecodersOf } from '../../formats/decode/decoding.ts'
 import { RecordDecoder } from '../../formats/decode/record-decoder.ts'
 import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
+import { reportMissing } from '../../sources/locate/losses/loss-report.ts'
 
 export interface SourceDumpOptions extends Omit<
   FileDumpOptions,
@@ -152,7 +153,7 @@ export function* dumpSource(
   if (chosen !== undefined) ifReadable(() => source.reportLacks('files'))
   for (const found of chosen ?? [])
     for (const each of found.kind === 'file' ? [] : partitionsAt(found))
-      source.losses.check(each, (missing) =>
+      reportMissing(source.omissions, each, (missing) =>
         missing.within({ from: starts.get(each.dir), to: range?.endOffset }),
       )
 }

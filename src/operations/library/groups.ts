@@ -11,8 +11,7 @@ export async function groups(
 ): Promise<readonly GroupSummary[]> {
   options = optionsOf('groups', options)
   const { onError } = options
-  const call = { name: 'groups', path, options, onError, onDamage: onError } as const
-  return withSource(call, (source, onShownError) =>
-    listGroups(source, { ...options, onError: onShownError }),
+  return withSource({ name: 'groups', path, options, onError }, (source) =>
+    listGroups(source, options),
   )
 }

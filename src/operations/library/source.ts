@@ -1,4 +1,4 @@
-import { CorruptObjectError, KafkatsError } from '../../base/errors.ts'
+import { KafkatsError } from '../../base/errors.ts'
 import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
 import { type OpenedSource, openSource } from '../../sources/mount/open-source.ts'
 import {
@@ -9,6 +9,7 @@ import {
 } from '../../sources/operation.ts'
 import { checkedPaths, type FunctionName } from './options.ts'
 import { entryTest } from '../verify/named-paths.ts'
+import { errorOf, Omissions } from '../../sources/omission.ts'
 
 /** Options of every function that reads. Its paths may lead into archives, S3 and the buckets of tiered storage. */
 export interface ReadingOptions extends OperationOptions {
@@ -44,22 +45,30 @@ export interface Call {
   readonly options: WithTopics<ReadingOptions> & { readonly allReplicas?: boolean | undefined }
   /** What the option `topic` chooses, for a function that takes several. */
   readonly topics?: TopicSelection | undefined
-  /** Takes the damage of objects, and reading continues. Without it damage is thrown. */
-  readonly onDamage?: ((error: KafkatsError) => void) | undefined
+  /** Reading continues after a damaged object. Without it that damage is thrown. */
+  readonly skipsDamage?: boolean | undefined
+  /** The user's `skipDamaged`, by which a part of the records will do. */
+  readonly takesPart?: boolean | undefined
+  /** The user's callback, which takes each omission in place of a rejection. */
+  readonly onError?: SummaryOptions['onError']
 }
 
-/** Opens what the arguments of a call name. Close it. */
-export function sourceOfCall(call: Call): Promise<OpenedSource> {
-  const { name, path, options, topics, onDamage } = call
+/** Opens what the arguments of a call name. Close it with {@link closeSource}. */
+export async function sourceOfCall(call: Call): Promise<OpenedSource> {
+  const { name, path, options, topics, takesPart = false, onError } = call
   const paths = checkedPaths(path)
   const topic = topics === undefined ? (options as ReadingOptions).topic : undefined
   const { partition, remote, remoteKeys, s3Endpoint, signal, onNote } = options
   signal?.throwIfAborted()
-  return openSource(paths, {
+  let source: OpenedSource | undefined = undefined
+  const omissions = new Omissions((text) => onNote?.(source?.shown(text) ?? text))
+  if (takesPart) omissions.excuse('damaged', 'lost', 'elsewhere')
+  source = await openSource(paths, {
     topic,
     partition,
     onNote,
-    onDamage,
+    omissions,
+    skipsDamage: call.skipsDamage ?? (takesPart || onError !== undefined),
     signal,
     topics,
     skipsInternal: name === 'readRecords' || name === 'exportRecords',
@@ -72,47 +81,32 @@ export function sourceOfCall(call: Call): Promise<OpenedSource> {
     keyFiles: new Map(Object.entries(remoteKeys ?? {})),
     runWalk: (walk) => walkToEnd(walk, { signal }),
   })
+  return source
 }
 
-/** Reports a failed read that the operation did without. A call that skips damage or turns it into findings has dealt with that. */
-export function passFailure(
-  { failure }: OpenedSource,
-  { onDamage, onError }: Call & Pick<SummaryOptions, 'onError'>,
-): void {
-  const isDealtWith =
-    failure instanceof CorruptObjectError && onDamage !== undefined && onError === undefined
-  if (failure !== undefined && !isDealtWith) passErrors([failure], { onError })
+/**
+ * Closes the source of a call, and throws its first omission unless `onError` takes them.
+ * @param isDone false if the call ends with another error, or if its reader has left early
+ */
+export function closeSource(source: OpenedSource, { onError }: Call, isDone: boolean): void {
+  const errors = source.close(!isDone).map((each) => source.shownError(errorOf(each)))
+  if (isDone || onError !== undefined) passErrors(errors, { onError })
 }
 
-/** Reports the offsets that are lost, after all that is left of the logs was delivered. */
-export function passLosses(source: OpenedSource, { onDamage }: Call): void {
-  passErrors(
-    source.losses.errors.map((each) => source.shownError(each)),
-    { onError: onDamage },
-  )
-}
-
-/** Runs an operation on the source of a call. It rejects if a store has failed a read, unless `onError` takes that. */
+/** Runs an operation on the source of a call. */
 export async function withSource<T>(
-  call: Call & Pick<SummaryOptions, 'onError'>,
-  work: (source: OpenedSource, onError: SummaryOptions['onError']) => Promise<T>,
+  call: Call,
+  work: (source: OpenedSource) => Promise<T>,
 ): Promise<T> {
   const source = await sourceOfCall(call)
-  let hasErrors = false
-  const onError =
-    call.onError &&
-    ((error: KafkatsError): void => {
-      hasErrors = true
-      call.onError?.(source.shownError(error))
-    })
+  let isDone = false
   try {
-    const result = await work(source, onError)
-    if (!hasErrors) passFailure(source, { ...call, onError })
-    passLosses(source, call)
+    const result = await work(source)
+    isDone = true
     return result
   } catch (error) {
     throw error instanceof KafkatsError ? source.shownError(error) : error
   } finally {
-    source.close()
+    closeSource(source, call, isDone)
   }
 }

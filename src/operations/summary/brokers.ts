@@ -2,10 +2,11 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { isChosen, type Source } from '../../sources/locate/source.ts'
-import { passErrors, walkToEnd } from '../../sources/operation.ts'
+import { walkToEnd } from '../../sources/operation.ts'
 import { type BrokerSummary, sumByBroker } from './replica-sizes.ts'
 import { measureReplicas, replicaBytesOf, type StoredReplicas } from './stored-replicas.ts'
 import type { ListTopicsOptions } from './topics.ts'
+import { omissionOf } from '../../sources/omission.ts'
 
 /**
  * What each broker holds, by the log directories of one node or of a cluster. No replica is chosen
@@ -36,7 +37,8 @@ export async function listBrokers(
   ]
   for (const text of notes) options.onNote?.(source.shown(text))
   const causes = omissions.flatMap(({ cause }) => cause ?? [])
-  passErrors([stored.layout.metadata.error ?? [], causes].flat(), options)
+  for (const error of [stored.layout.metadata.error ?? [], causes].flat())
+    source.omissions.add(omissionOf(error))
   return brokers
 }
 

@@ -17,7 +17,7 @@ import {
   type Source,
   type TopicChoice,
 } from '../../sources/locate/source.ts'
-import { passErrors, type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
+import { type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -35,6 +35,8 @@ import {
   onListing,
   PartitionDeletedError,
 } from '../../sources/locate/live-partition.ts'
+import { reportAbsences, reportMissing } from '../../sources/locate/losses/loss-report.ts'
+import { omissionOf } from '../../sources/omission.ts'
 
 const SHARE_STATE_TOPIC = '__share_group_state'
 /** Kafka's default of `offsets.retention.minutes`. */
@@ -128,7 +130,7 @@ export async function listGroups(
     const records = unreadable === 1 ? 'record of a group is' : 'records of groups are'
     onNote?.(`${unreadable} ${records} of a newer Kafka, or not valid`)
   }
-  passErrors(found.errors, options)
+  for (const error of found.errors) source.omissions.add(omissionOf(error))
   const groups = groupsReading(found.groups, [source])
   const named = groups.filter(({ groupId }) => groupIds?.includes(groupId) ?? true)
   checkLosses(source, { ...found, groups: groupsReading(named, topics) })
@@ -142,8 +144,8 @@ function checkLosses(source: Source, { groups, ends }: GroupsOfRoot): void {
   )
   source.checkLostLogs(keepsGroups)
   for (const each of livePartitions(source.node())) {
-    if (keepsGroups(each)) source.losses.check(each)
-    else if (read.has(each.name)) source.losses.add(each, [ends.absenceAt(each)])
+    if (keepsGroups(each)) reportMissing(source.omissions, each)
+    else if (read.has(each.name)) reportAbsences(source.omissions, each, [ends.absenceAt(each)])
   }
 }
 

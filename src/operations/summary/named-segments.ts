@@ -20,6 +20,7 @@ import {
 } from '../../sources/locate/resolve-path.ts'
 import { attempt } from '../../sources/attempt.ts'
 import type { FileSystem } from '../../storage/index.ts'
+import { reportAbsences } from '../../sources/locate/losses/loss-report.ts'
 
 /** A result for each partition, of the segments that a source names. */
 export interface SegmentSummaries<R> {
@@ -153,7 +154,7 @@ export async function sumEach<R>(
     if (summed === undefined) continue
     if (summed.count > 0) found.set(partition.shown, summed.result)
     errors.push(...summed.errors)
-    source.losses.add(partition, summed.absences)
+    reportAbsences(source.omissions, partition, summed.absences)
   }
   const nameOf = rowNamer(source, [...found.keys()])
   return {

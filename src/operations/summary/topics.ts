@@ -9,14 +9,8 @@ import { livePartitions, type NodePaths } from '../../sources/locate/nodes.ts'
 import { placementNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
-import type { LossReport } from '../../sources/locate/losses/loss-report.ts'
 import { isChosen, notedNodeOf, type Source } from '../../sources/locate/source.ts'
-import {
-  countedAfter,
-  passErrors,
-  type SummaryOptions,
-  walkToEnd,
-} from '../../sources/operation.ts'
+import { countedAfter, type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
 import { walkSegment } from '../../sources/scan/segment-walk.ts'
 import { RecordCount, TimeSpan } from './record-count.ts'
 import { type ReplicatedSize, sumByTopic } from './replica-sizes.ts'
@@ -27,6 +21,8 @@ import type { Absence } from '../../sources/locate/losses/absence.ts'
 import { addRate, newRate, type RateSums } from './stats-rate.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
+import { reportAbsences } from '../../sources/locate/losses/loss-report.ts'
+import { omissionOf, type Omissions } from '../../sources/omission.ts'
 
 export interface TopicSummary {
   readonly topic: string
@@ -94,7 +90,7 @@ export async function listTopics(
   const walk = topicsOf(source.chosenNode(), {
     count: !fast,
     internal: internal || !isAll,
-    losses: source.losses,
+    omissions: source.omissions,
     onSoundLog: (dir, bytes) => knownBytes.set(dir, bytes),
   })
   if (!fast)
@@ -113,7 +109,7 @@ export async function listTopics(
   const guesses = source.cluster === undefined ? [] : stored.guesses
   for (const text of [...(isAll ? found.notes : []), ...guesses, ...notes])
     onNote?.(source.shown(text))
-  passErrors(found.errors, options)
+  for (const error of found.errors) source.omissions.add(omissionOf(error))
   const topics = found.topics.map((each) => ({ ...each, ...sizeOf(each.topic) }))
   return { topics, leftOut: found.leftOut }
 }
@@ -142,7 +138,7 @@ interface CountOptions {
   readonly count: boolean
   /** Lists the topics that Kafka keeps for itself too. */
   readonly internal: boolean
-  readonly losses?: LossReport
+  readonly omissions?: Omissions
   /** A partition is not walked if there is one. */
   readonly knownCount?: (partition: PartitionPath, logStartOffset: bigint) => KnownCount | undefined
   /** Takes the records over time of each partition that is counted. */
@@ -189,7 +185,8 @@ export function* topicsOf(
         if (sums === undefined) continue
         all.push(sums)
         errors.push(...sums.errors)
-        options.losses?.add(partition, sums.absences)
+        if (options.omissions !== undefined)
+          reportAbsences(options.omissions, partition, sums.absences)
         if (sums.rate !== undefined) options.onRate?.(topic, sums.rate)
         if (sums.isSound) options.onSoundLog?.(partition.dir, sums.bytes)
         done += sums.bytes
@@ -249,7 +246,7 @@ function* sumsOf(
       else ends.set(segment.baseOffset, lastOffset + 1n)
       yield (bytes += segment.size)
     }
-    const isJudged = options.count && options.losses !== undefined
+    const isJudged = options.count && options.omissions !== undefined
     const judge = (): Absence[] => (log.missing ?? new MissingOffsets(partition)).within({}, ends)
     return {
       ...(known ?? { records: counted.records, span, rate }),

@@ -24,7 +24,7 @@ import {
   shownOn,
   withTopicId,
 } from './resolve-path.ts'
-import { LossReport, lostLogErrors } from './losses/loss-report.ts'
+import { lostLogErrors } from './losses/loss-report.ts'
 import { ClusterPaths } from './cluster-paths.ts'
 import { groupByCluster, resolvePaths } from './clusters.ts'
 import {
@@ -44,6 +44,7 @@ import { archiveGuessNotes, folderGuessNotes } from './join-guesses.ts'
 import { findPassedOver } from './passed-over.ts'
 import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
 import { TopicSelection } from './topic-selection.ts'
+import { type Omission, omissionOf, Omissions } from '../omission.ts'
 
 const MAX_LISTED = 10
 
@@ -64,8 +65,9 @@ export interface SourceOptions extends TopicChoice {
   readonly takesLost?: boolean | undefined
   /** The topics that the caller chooses by itself. Like `topic`, they are taken even if the cluster has deleted them. */
   readonly namedTopics?: readonly string[] | undefined
-  /** Takes each sentence on what reading does without. */
   readonly onNote?: ((text: string) => void) | undefined
+  /** The list of the command, which all its sources share; a new one by default. */
+  readonly omissions?: Omissions | undefined
 }
 
 /** The log of a partition, or one segment of it. */
@@ -105,7 +107,8 @@ export class Source implements TopicChoice {
   readonly allReplicas: boolean
   /** The flags with which another command reaches the same buckets. */
   readonly remoteFlags: readonly string[] = []
-  #losses = new LossReport((text) => this.note(text))
+  /** What the answer from this source lacks. */
+  readonly omissions: Omissions
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
   readonly #skipsInternal: boolean
@@ -130,6 +133,7 @@ export class Source implements TopicChoice {
     this.allReplicas = options.allReplicas === true
     this.#takesLost = options.takesLost === true
     this.#onNote = options.onNote
+    this.omissions = options.omissions ?? new Omissions((text) => this.note(text))
     this.#namedTopics = options.namedTopics
     this.#givenTopics = chosenTopicsOf(options)
     this.#skipsInternal = options.skipsInternal === true && this.#givenTopics === undefined
@@ -372,19 +376,19 @@ export class Source implements TopicChoice {
       skipsInternal: this.#skipsInternal,
       namedTopics: this.#namedTopics,
       onNote: this.#onNote,
+      omissions: this.omissions,
     }
     const other = new Source(fs, paths, { ...own, ...options })
     other.#named = this.named
-    other.#losses = this.#losses
     other.#clusters = this.clusters
     return other
   }
 
   /** Other paths with the same options. */
   withPaths(paths: readonly string[]): Source {
-    const { fs, topic, partition, allReplicas } = this
-    const topics = this.#severalTopics
-    return new Source(fs, paths, { topic, topics, partition, allReplicas, onNote: this.#onNote })
+    const { fs, topic, partition, allReplicas, omissions } = this
+    const [topics, onNote] = [this.#severalTopics, this.#onNote]
+    return new Source(fs, paths, { topic, topics, partition, allReplicas, onNote, omissions })
   }
 
   /** {@link node} with only the chosen partitions. */
@@ -421,7 +425,7 @@ export class Source implements TopicChoice {
   }
 
   /**
-   * Notes what the source lacks for a use, and adds the partitions whose whole log is gone to {@link losses}.
+   * Notes what the source lacks for a use, and adds the partitions whose whole log is gone to {@link omissions}.
    * @param created partitions that the caller creates if they are absent
    */
   reportLacks(use: SourceUse, created: readonly PartitionPath[] = []): void {
@@ -461,14 +465,14 @@ export class Source implements TopicChoice {
     this.#noteOnce([...folderGuessNotes(chosen), ...archiveGuessNotes(this.fs, chosen)])
   }
 
-  /** What is proven to be lost of the chosen logs, as far as an operation has asked. */
-  get losses(): LossReport {
-    return this.#losses
+  /** Adds the partitions whose whole log is gone to {@link omissions}, for a command that chooses among them or asks after its work. */
+  checkLostLogs(isWanted = this.chooses): void {
+    for (const error of lostLogErrors(this, isWanted)) this.omissions.add(omissionOf(error, 'lost'))
   }
 
-  /** Adds the partitions whose whole log is gone to {@link losses}, for a command that chooses among them or asks after its work. */
-  checkLostLogs(isWanted = this.chooses): void {
-    this.losses.errors.push(...lostLogErrors(this, isWanted))
+  /** Returns the omissions that are not reported yet. The caller makes them its exit status or its rejection. */
+  close(): readonly Omission[] {
+    return this.omissions.take()
   }
 
   #whole(): readonly PartitionPath[] {
@@ -589,7 +593,8 @@ export class Source implements TopicChoice {
     const [lost, ...others] = lostLogErrors(this, this.chooses)
     if (lost !== undefined) {
       // It ends the command, and is not reported a second time.
-      this.losses.errors.splice(0, Infinity, ...(topics.isSeveral ? others : []))
+      this.omissions.take('lost')
+      if (topics.isSeveral) for (const each of others) this.omissions.add(omissionOf(each, 'lost'))
       throw lost
     }
     requireChosen({ topic: known.find(this.chooses)?.topic, partition }, found, where)

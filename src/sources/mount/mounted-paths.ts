@@ -1,6 +1,6 @@
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import {
-  type CorruptObjectError,
+  CorruptObjectError,
   InvalidArgumentError,
   KafkatsError,
   NotAPartitionError,
@@ -33,6 +33,7 @@ import { LooseFiles } from './loose-files.ts'
 import { findLoosePath, isKnownName, STDIN_PATH } from './loose-paths.ts'
 import { mountFolder } from './loose-folders.ts'
 import type { TopicSelection } from '../locate/topic-selection.ts'
+import { omissionOf, type Omissions } from '../omission.ts'
 
 /** Room for the chunks and indexes that a few readers are at. */
 const DECODED_CACHE_BYTES = 32 * 1024 * 1024
@@ -46,8 +47,9 @@ export interface MountOptions extends S3Options {
   readonly topics?: TopicSelection | undefined
   /** Only a few records will be read, through a `RecordSource`. */
   readonly readsLittle: boolean
-  /** Takes each damage of objects once, and reading continues after it. Without it damage is thrown. */
-  readonly onDamage?: ((error: CorruptObjectError) => void) | undefined
+  /** Reading continues after damaged objects, which become omissions. Without it their damage is thrown. */
+  readonly skipsDamage?: boolean | undefined
+  readonly omissions: Omissions
   readonly onNote: (text: string) => void
   readonly runWalk: RunWalk
   /** Ends the wait for a stream. */
@@ -64,8 +66,6 @@ export class MountedPaths implements Mounts {
   readonly damage = new Map<string, CorruptObjectError>()
   /** The log directories that were named as a whole and joined to {@link remote}. */
   readonly joinedRoots: TieredPartitions[] = []
-  /** Without `onDamage`, the streams and gzipped files that end early. Report them after their records. */
-  readonly earlyEnds: CorruptObjectError[] = []
   remote: Bucket | undefined
   readonly #options: MountOptions
   readonly #context: RemoteContext
@@ -82,12 +82,11 @@ export class MountedPaths implements Mounts {
       if (!this.#notes.has(text)) options.onNote(text)
       this.#notes.add(text)
     }
-    const onDamage =
-      options.onDamage &&
-      ((error: CorruptObjectError): void => {
-        if (!this.damage.has(error.message)) options.onDamage?.(error)
-        this.damage.set(error.message, error)
-      })
+    const omit = (error: CorruptObjectError): void => {
+      if (!this.damage.has(error.message)) options.omissions.add(omissionOf(error))
+      this.damage.set(error.message, error)
+    }
+    const onDamage = options.skipsDamage === true ? omit : undefined
     const keys = new RemoteKeys(options.keyFiles)
     const all = remote === undefined ? paths : [...paths, remote]
     this.#options = options
@@ -100,12 +99,8 @@ export class MountedPaths implements Mounts {
       onDamage,
       onNote,
     })
-    this.#loose = new LooseFiles(this.#stores, {
-      runWalk,
-      signal,
-      onNote,
-      onDamage: onDamage ?? ((error) => this.earlyEnds.push(error)),
-    })
+    // The records of a stream that ends early are always delivered.
+    this.#loose = new LooseFiles(this.#stores, { runWalk, signal, onNote, onDamage: omit })
   }
 
   /** Undefined if all paths have turned out to be those of the disk. */
@@ -137,11 +132,6 @@ export class MountedPaths implements Mounts {
   /** The partitions of tiered storage that have been looked at, by the absolute paths of their directories. */
   get views(): ReadonlyMap<string, PartitionView> {
     return this.#tiered?.views ?? new Map()
-  }
-
-  /** The first read that has failed, even if its reader did without the file. */
-  get failure(): KafkatsError | undefined {
-    return this.#stores.failure
   }
 
   /** The symbolic links in archives that stand for a partition directory or a file below the paths, named as those are. */
@@ -265,7 +255,16 @@ export class MountedPaths implements Mounts {
     return Object.assign(error, { hint: error.hint && shown(error.hint) })
   }
 
-  close(): void {
+  /** @param hasFailed the caller has an error already, which a failed read would probably repeat */
+  close(hasFailed = true): void {
+    // A reader does without a side file that it cannot read, but in a store that file may be intact.
+    const { failure } = this.#stores
+    const { omissions } = this.#options
+    const isKnown = failure instanceof CorruptObjectError && this.damage.size > 0
+    if (failure !== undefined && !isKnown && !hasFailed && omissions.isEmpty)
+      omissions.add(
+        omissionOf(failure, failure instanceof CorruptObjectError ? 'damaged' : 'unreadable'),
+      )
     this.#stores.close()
     this.#loose.close()
   }

@@ -21,12 +21,13 @@ import {
 } from './store-paths.ts'
 import { findLoosePath } from './loose-paths.ts'
 import { findTerminalNoteOfLog } from '../scan/terminal-copy.ts'
+import { type Omission, Omissions } from '../omission.ts'
 
 /** See {@link MountOptions} for each. */
 export interface OpenOptions
   extends
     SourceOptions,
-    Pick<MountOptions, 'remote' | 's3Endpoint' | 'noSignRequest' | 'onDamage' | 'runWalk'>,
+    Pick<MountOptions, 'remote' | 's3Endpoint' | 'noSignRequest' | 'skipsDamage' | 'runWalk'>,
     Partial<Pick<MountOptions, 'keyFiles' | 'readsLittle' | 'signal' | 'byNameOnly'>> {}
 
 /** A source with the buckets and archives behind its paths. Any number of them can be open at once. Close it. */
@@ -51,17 +52,11 @@ export class OpenedSource extends Source {
       ...(remote === undefined ? [] : [remote]),
       ...new Map(keyFiles).values(),
     ]
-    this.losses.errors.push(...(mounted?.earlyEnds ?? []))
     this.remoteFlags = [
       ...(remote === undefined ? [] : ['--remote', remote]),
       ...[...keyFiles].flatMap(([id, file]) => ['--remote-key', `${id}=${file}`]),
       ...(mounted?.s3Flags ?? []),
     ]
-  }
-
-  /** The first read of a store that has failed. Readers do without a side file that they cannot read, but this one may be intact. */
-  get failure(): KafkatsError | undefined {
-    return this.mounted?.failure
   }
 
   override shown(text: string): string {
@@ -94,8 +89,10 @@ export class OpenedSource extends Source {
     if (note !== undefined) this.note(note)
   }
 
-  close(): void {
-    this.mounted?.close()
+  /** @param hasFailed the caller has an error already */
+  override close(hasFailed = false): readonly Omission[] {
+    this.mounted?.close(hasFailed)
+    return super.close()
   }
 }
 
@@ -134,15 +131,17 @@ export async function openSource(
 
   const { MountedPaths } = await import('./mounted-paths.ts')
   const onNote = (text: string): void => options.onNote?.(text)
+  const { omissions = new Omissions(onNote) } = options
   const mounted = await MountedPaths.open(paths, {
     ...options,
+    omissions,
     topics,
     keyFiles,
     readsLittle,
     byNameOnly,
     onNote,
   })
-  return new OpenedSource(paths, options, mounted)
+  return new OpenedSource(paths, { ...options, omissions }, mounted)
 }
 
 /** A log directory such as `broker-1` is named like a partition, but no expression means it. */

@@ -1,18 +1,16 @@
-import type { KafkatsError } from '../../base/errors.ts'
 import { consume, type ConsumeOptions } from './consume.ts'
 import { isDamage } from './damage.ts'
 import { openSelected } from './last-matches.ts'
 import type { OutputJob, PieceOutput } from './pieces/cut.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
 import { countOf } from './selected-records.ts'
+import { omissionOf } from '../omission.ts'
 
 const COUNT_JOB: OutputJob = { kind: 'count' }
 
 /**
  * Counts the selected records of all sources. Batches that are selected whole are counted by their headers, after their
- * checksums were checked.
- *
- * @param options.onError is given damage that ends a partition
+ * checksums were checked. Damage ends only its own partition.
  */
 export async function countRecords(
   sources: readonly RecordSource[],
@@ -22,10 +20,9 @@ export async function countRecords(
     readonly maxRecords: number
     /** And at most this many of all partitions together. */
     readonly maxTotal: number
-    readonly onError: (error: KafkatsError) => void
   },
 ): Promise<number> {
-  const { selection, maxTotal, onError } = options
+  const { selection, maxTotal, onOmission } = options
   let [total, count, maxRecords] = [0, 0, 0]
   const output: PieceOutput = {
     sizing: { scale: 1 },
@@ -48,7 +45,7 @@ export async function countRecords(
       })
     } catch (error) {
       if (!isDamage(error)) throw error
-      onError(error)
+      await onOmission(omissionOf(error))
     } finally {
       pass.close()
     }

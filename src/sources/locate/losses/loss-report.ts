@@ -19,44 +19,36 @@ import {
   type ResolvedPath,
 } from '../resolve-path.ts'
 import { onListing } from '../live-partition.ts'
+import { omissionOf, type Omissions } from '../../omission.ts'
 
 type Named = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
 
-/** The proven losses in what a command was asked for. They do not stop its work, and are reported after its result. */
-export class LossReport {
-  readonly errors: KafkatsError[] = []
-  readonly #onNote: (text: string) => void
+/** Reports the offsets that a log lacks, by default in all of it. */
+export function reportMissing(
+  omissions: Omissions,
+  partition: PartitionPath,
+  ask = (missing: MissingOffsets): readonly (Absence | undefined)[] => missing.within(),
+): void {
+  const judge = (): ReturnType<typeof ask> =>
+    onListing(
+      partition,
+      (listed) => ask(new MissingOffsets(listed)),
+      (absences) =>
+        absences.flatMap((each) => reportedPart(each)).map((each) => absenceText(each))[0],
+    )
+  // Whoever reads the directory reports that it cannot be listed.
+  reportAbsences(omissions, partition, ifReadable(judge) ?? [])
+}
 
-  /** @param onNote takes what is only possibly lost */
-  constructor(onNote: (text: string) => void) {
-    this.#onNote = onNote
-  }
-
-  /** Asks about a log, by default about all of it. Whoever reads a directory reports that it cannot be listed. */
-  check(
-    partition: PartitionPath,
-    ask = (missing: MissingOffsets): readonly (Absence | undefined)[] => missing.within(),
-  ): void {
-    const judge = (): ReturnType<typeof ask> =>
-      onListing(
-        partition,
-        (listed) => ask(new MissingOffsets(listed)),
-        (absences) =>
-          absences.flatMap((each) => reportedPart(each)).map((each) => absenceText(each))[0],
-      )
-    this.add(partition, ifReadable(judge) ?? [])
-  }
-
-  add(partition: PartitionPath, absences: readonly (Absence | undefined)[]): void {
-    for (const absence of absences.flatMap((each) => reportedPart(each))) {
-      if (absence.fate === 'lost') this.errors.push(lossError(partition, absence))
-      else this.#onNote(absenceNote(absence, partition.shown))
-    }
-  }
-
-  /** Turns the errors into notes, for a command whose work succeeds in spite of a loss. */
-  tolerate(): void {
-    for (const { message } of this.errors.splice(0)) this.#onNote(message)
+/** Offsets that are proven to be lost are an omission, and those that are only possibly lost get a note. */
+export function reportAbsences(
+  { add, onNote }: Omissions,
+  partition: PartitionPath,
+  absences: readonly (Absence | undefined)[],
+): void {
+  for (const absence of absences.flatMap((each) => reportedPart(each))) {
+    if (absence.fate === 'lost') add(omissionOf(lossError(partition, absence), 'lost'))
+    else onNote(absenceNote(absence, partition.shown))
   }
 }
 
