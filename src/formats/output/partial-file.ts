@@ -7,7 +7,6 @@ import {
   constants,
   copyFileSync,
   fstatSync,
-  fsyncSync,
   ftruncateSync,
   openSync,
   readdirSync,
@@ -22,7 +21,12 @@ import { basename, dirname } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { findEntry, findFile, ifReachable, isSameFile } from '../../base/platform/file-identity.ts'
 import { errorCodeOf } from '../../base/platform/system-errors.ts'
-import { diskFileSystem, setPermissions, tryPosixLock } from '../../storage/index.ts'
+import {
+  diskFileSystem,
+  setPermissions,
+  syncDescriptor,
+  tryPosixLock,
+} from '../../storage/index.ts'
 
 const { COPYFILE_EXCL, COPYFILE_FICLONE, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDWR } = constants
 /** Follows the name of an output in that of a copy. It is as long as `.partial`, so that both fit the limit of a name. */
@@ -129,7 +133,7 @@ export class PartialFile {
   /** The contents are on the disk before the file gets its name, and the name before this returns. */
   commit(): void {
     this.#keepPermissions(0)
-    fsyncSync(this.#openFd)
+    syncDescriptor(this.partialPath, this.#openFd)
     try {
       if (!this.#isAt(this.partialPath)) {
         throw new StorageIoError(
@@ -204,7 +208,7 @@ export class PartialFile {
       const earlier = this.#fd
       try {
         this.#hold(copy, O_NOFOLLOW)
-        fsyncSync(this.#openFd)
+        syncDescriptor(copy, this.#openFd)
         renameSync(copy, this.partialPath)
       } finally {
         if (earlier !== undefined && earlier !== this.#fd) closeSync(earlier)

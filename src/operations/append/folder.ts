@@ -4,7 +4,9 @@ import type { CompressionType } from '../../records/compression.ts'
 import {
   type AppendTotals,
   BatchAppender,
-  EarlySyncs,
+  DescriptorPool,
+  descriptorShares,
+  diskFileSystem,
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
   type LockProbe,
@@ -22,6 +24,9 @@ import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
 import { takeBack } from './take-back.ts'
 import { unenforcedNotes } from './unenforced-configs.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
+
+/** What is left for the sync at the end, at most, if the disk keeps up. */
+const EARLY_SYNC_BYTES = 8 * 1024 * 1024
 
 /** A producer to write as. */
 export interface AppendProducer {
@@ -77,22 +82,29 @@ export async function appendToFolder(
   options: FolderAppendOptions,
   feed: FolderFeed,
 ): Promise<AppendOutcome<AppendTotals>> {
-  const folder = FolderAppender.open(dir, options)
+  const folder = FolderAppender.open(dir, pooled(options))
   let failure: unknown
   try {
     await feed(folder.appender, folder.log)
   } catch (error) {
     failure = error
   }
-  await folder.earlySyncs.ended
+  await folder.log.syncing
   return folder.end(failure)
 }
 
-/** A partition directory that is being appended to. End it, when its early syncs have ended. */
+/** Gives the partitions of one command a pool of descriptors, which lets the disk write while the command still encodes. */
+export function pooled(options: FolderAppendOptions): FolderAppendOptions {
+  if (isDryRun(options)) return options
+  const { fs = diskFileSystem, fsync } = options
+  const earlySyncBytes = fsync === 'end' ? EARLY_SYNC_BYTES : Infinity
+  return { ...options, fs: new DescriptorPool(fs, descriptorShares().logs, { earlySyncBytes }) }
+}
+
+/** A partition directory that is being appended to. End it when its log is no longer `syncing`. */
 export class FolderAppender {
   readonly log: Log
   readonly appender: BatchAppender
-  readonly earlySyncs: EarlySyncs
   readonly #writer: PartitionWriter
   readonly #options: FolderAppendOptions
   readonly #isOnlyReplica: boolean
@@ -105,11 +117,7 @@ export class FolderAppender {
   ) {
     this.#isOnlyReplica = isOnlyReplica
     this.log = writer.log
-    this.earlySyncs = new EarlySyncs(this.log)
-    this.appender = new BatchAppender(this.log, {
-      ...appenderOptions(this.log, latestEpoch, options),
-      earlySyncs: options.fsync === 'end' ? this.earlySyncs : undefined,
-    })
+    this.appender = new BatchAppender(this.log, appenderOptions(this.log, latestEpoch, options))
     this.#writer = writer
     this.#options = options
   }
@@ -159,8 +167,7 @@ export class FolderAppender {
   end(failure?: unknown): AppendOutcome<AppendTotals> {
     const { fsync } = this.#options
     const writer = this.#writer
-    const lostWrite = this.earlySyncs.failure
-    let problem = lostWrite ?? failure
+    let problem = failure
     try {
       if (problem === undefined) endTransaction(this.appender, this.log, this.#options)
     } catch (error) {
@@ -170,9 +177,7 @@ export class FolderAppender {
     try {
       if (problem !== undefined && this.#options.takesBack?.(problem) === true)
         totals = takeBack(this.log, totals)
-      // The sync of a close could succeed, and would then mark the lost bytes as durable.
-      if (lostWrite !== undefined) writer.abandon()
-      else if (problem !== undefined && totals.firstOffset === null) writer.discard()
+      if (problem !== undefined && totals.firstOffset === null) writer.discard()
       else writer.close({ flush: fsync !== 'never', isOnlyReplica: this.#isOnlyReplica })
     } catch (error) {
       problem ??= error

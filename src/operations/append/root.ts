@@ -16,7 +16,7 @@ import {
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
 import { logBytesOf, nodeAround, partitionPath } from '../../sources/locate/resolve-path.ts'
-import { FolderAppender, type FolderAppendOptions, leaderOptionsOf } from './folder.ts'
+import { FolderAppender, type FolderAppendOptions, leaderOptionsOf, pooled } from './folder.ts'
 import { ensureOpensAsLeader } from './leader.ts'
 import type { PartitionerFactory } from './partitioner.ts'
 import {
@@ -202,7 +202,7 @@ class RootSink implements RecordSink {
   ) {
     this.#root = root
     this.#folderOf = folderOf
-    this.#options = { ...options, verifiedLogs: new VerifiedLogs() }
+    this.#options = { ...pooled(options), verifiedLogs: new VerifiedLogs() }
     this.#session = session
   }
 
@@ -269,7 +269,7 @@ class RootSink implements RecordSink {
 
   /** Closes all partitions, whatever happens to one of them. */
   async end(failure?: unknown): Promise<AppendOutcome<readonly PartitionTotals[]>> {
-    for (const { earlySyncs } of this.#folders.values()) await earlySyncs.ended
+    for (const { log } of this.#folders.values()) await log.syncing
     let problem = failure
     const totals: PartitionTotals[] = []
     const opened = [...this.#folders]

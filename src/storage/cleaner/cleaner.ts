@@ -359,12 +359,8 @@ export class Cleaner {
 
   /** Another thread waits for the disk, if the caller can wait for that. */
   *#sync(file: OpenFile): Steps<void> {
-    let failure: unknown
-    if (this.#params.codecs !== undefined) {
-      // Kept, because the system tells of it only once.
-      yield file.syncAhead?.().catch((error: unknown) => void (failure = error))
-    }
-    if (failure !== undefined) throw failure as Error
+    // The second sync throws the failure of the first.
+    if (this.#params.codecs !== undefined) yield file.syncAhead?.().catch(() => undefined)
     file.sync()
   }
 

@@ -1,4 +1,5 @@
 import { StorageIoError } from '../../base/errors.ts'
+import type { ByteRange } from '../../base/platform/file-holes.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
 import { performance, setImmediate } from '../../base/platform/timers.ts'
 import { DeferredSyncs } from './deferred-syncs.ts'
@@ -15,7 +16,7 @@ const GIVEN_UP_AT_ONCE = 1 / 16
 /** Each takes some milliseconds: so many are no longer than one sync of a busy disk. */
 const SYNCED_AT_ONCE = 100
 /** After so many bytes a file is synced in the background: what is left for its next sync takes a few hundredths of a second. */
-const SYNCED_AHEAD_BYTES = 32 * 1024 * 1024
+const EARLY_SYNC_BYTES = 32 * 1024 * 1024
 /** The disk frees a smaller file in some milliseconds. */
 const LARGE_FILE_BYTES = 16 * 1024 * 1024
 /** Twenty larger ones, which compaction removes in one step, add up to a stall. */
@@ -26,6 +27,12 @@ const MAX_FREEING = 64
 const CLOSED_AT_ONCE = 200
 /** Writes that another thread has taken. Each holds a descriptor, so they are an eighth of all at most. */
 const MAX_WRITES_AHEAD = 64
+
+interface PoolOptions {
+  readonly writer?: Writer | undefined
+  /** A file that has grown by so many bytes is synced in the background. */
+  readonly earlySyncBytes?: number
+}
 
 /**
  * Another file system whose files share a number of descriptors. A file stays open for who opened it; if others
@@ -38,6 +45,7 @@ const MAX_WRITES_AHEAD = 64
 export class DescriptorPool extends ForwardingFileSystem {
   readonly writer: Writer
   readonly #maxOpen: number
+  readonly #earlySyncBytes: number
   /** Those with a descriptor, the ones that may lose it first at the beginning. */
   readonly #open = new Set<PooledFile>()
   /** All that were not closed, by path: a file that is renamed must be found again. */
@@ -55,8 +63,10 @@ export class DescriptorPool extends ForwardingFileSystem {
   #freeingCount = 0
   readonly #deferred = new DeferredSyncs(this)
 
-  constructor(below: FileSystem, maxOpen: number, writer?: Writer) {
+  constructor(below: FileSystem, maxOpen: number, options: PoolOptions = {}) {
     super(below)
+    const { writer, earlySyncBytes = EARLY_SYNC_BYTES } = options
+    this.#earlySyncBytes = earlySyncBytes
     this.writer = writer ?? new WriterThread(Math.min(MAX_WRITES_AHEAD, Math.ceil(maxOpen / 8)))
     this.#maxOpen = maxOpen
   }
@@ -188,12 +198,15 @@ export class DescriptorPool extends ForwardingFileSystem {
     return ++this.#syncs > SYNCED_AT_ONCE && this.#deferred.takes(path)
   }
 
-  /** Begins to sync a file in the background, unless another has its turn: they share a disk. */
-  syncAhead(file: PooledFile): void {
-    if (this.#isSyncingAhead) return
+  /**
+   * Syncs a file that has grown in the background, unless another has its turn: they share a disk. Nobody waits for
+   * that, and the file's next write or sync throws its failure.
+   */
+  syncIfDue(file: PooledFile, unsyncedBytes: number): void {
+    if (unsyncedBytes < this.#earlySyncBytes || this.#isSyncingAhead) return
     this.#isSyncingAhead = true
     const ended = (): void => void (this.#isSyncingAhead = false)
-    file.syncEarly().then(ended, ended)
+    file.syncAhead().then(ended, ended)
   }
 
   /** Its name goes at once; what a large file has on the disk is freed in the background, where nobody waits for it. */
@@ -288,6 +301,7 @@ class PooledFile implements OpenFile {
   /** Undefined while it has no descriptor. */
   #file: OpenFile | undefined
   #wasUsed = true
+  /** A sync that fails keeps its hold, because a new descriptor would know nothing of the failure. */
   #holds = 0
   #isClosed = false
   #unsyncedBytes = 0
@@ -295,7 +309,7 @@ class PooledFile implements OpenFile {
   #changes = 1
   /** and those that another thread has synced, which a new descriptor would not know. */
   #syncedChanges = 0
-  /** Of giving up the descriptor, or of a sync in the background. The next call on the disk may know nothing of it. */
+  /** Why closing its descriptor has failed. A new one may know nothing of that. */
   #failure: unknown
   #ahead:
     { readonly bytes: Uint8Array; readonly position: number; readonly job: WriteJob } | undefined
@@ -372,6 +386,10 @@ class PooledFile implements OpenFile {
     return this.#use().read(target, targetStart, length, position)
   }
 
+  dataRanges(range: ByteRange): readonly ByteRange[] {
+    return this.#use().dataRanges?.(range) ?? [range]
+  }
+
   prefetch(position: number, length: number): Promise<void> | undefined {
     return this.#use().prefetch?.(position, length)
   }
@@ -379,10 +397,10 @@ class PooledFile implements OpenFile {
   write(bytes: Uint8Array, position: number): void {
     const ahead = this.#ahead
     if (ahead?.bytes === bytes && ahead.position === position && ahead.job.stop() === 'written') {
+      // A new descriptor counts as written to.
+      this.#file?.markWritten?.(position)
       this.#ahead = undefined
       this.#changes++
-      // A new descriptor counts as written to.
-      this.#file?.markWritten?.()
     } else {
       const startMs = performance.now()
       this.#change().write(bytes, position)
@@ -416,58 +434,33 @@ class PooledFile implements OpenFile {
     for (const { length } of buffers) this.#written(length)
   }
 
+  writeAgain(from: number): void {
+    this.#change().writeAgain?.(from)
+  }
+
   #written(bytes: number): void {
     this.#unsyncedBytes += bytes
-    if (this.#unsyncedBytes < SYNCED_AHEAD_BYTES || this.#file?.syncAhead === undefined) return
-    this.#pool.syncAhead(this)
+    if (this.#file?.syncAhead !== undefined) this.#pool.syncIfDue(this, this.#unsyncedBytes)
   }
 
-  /** What it rejects with, every later sync throws, too. */
-  async syncAhead(): Promise<void> {
-    const changes = this.#changes
-    if (changes !== this.#syncedChanges) {
-      await this.#beginSync(() => syncAside(this.#use()))
-    }
-    if (this.#failure !== undefined) throw this.#failure as Error
-    this.#syncedChanges = changes
-  }
-
-  /**
-   * A sync that nobody waits for, and that makes nothing count as durable. Linux reports a failed
-   * write once to each descriptor, so on that of the file it could hide one from {@link sync}.
-   */
-  async syncEarly(): Promise<void> {
-    this.#unsyncedBytes = 0
-    const other = this.#pool.openBelow(this.path, this.#mode)
-    try {
-      await this.#beginSync(() => syncAside(other))
-    } finally {
-      other.close()
-    }
-  }
-
-  /** Never rejects. */
-  #beginSync(sync: () => Promise<void>): Promise<void> {
-    this.#unsyncedBytes = 0
-    // Of two syncs at the same time only one learns of a failure.
-    const both = Promise.all([this.syncing, this.#syncHeld(sync)])
-    const syncing: Promise<void> = (this.syncing = both.then(() => {
+  syncAhead(): Promise<void> {
+    const synced = this.#syncHeld()
+    const ended = (): void => {
       if (this.syncing === syncing) this.syncing = undefined
-    }))
-    return syncing
+    }
+    const syncing = (this.syncing = synced.then(ended, ended))
+    return synced
   }
 
-  async #syncHeld(sync: () => Promise<void>): Promise<void> {
-    try {
-      const release = this.hold()
-      try {
-        await sync()
-      } finally {
-        release()
-      }
-    } catch (error) {
-      this.#failure ??= error
-    }
+  async #syncHeld(): Promise<void> {
+    const changes = this.#changes
+    if (changes === this.#syncedChanges) return
+    const file = this.#use()
+    this.#unsyncedBytes = 0
+    this.#holds++
+    await syncAside(file)
+    this.#holds--
+    this.#syncedChanges = changes
   }
 
   truncate(length: number): void {
@@ -475,10 +468,12 @@ class PooledFile implements OpenFile {
   }
 
   sync(): void {
-    if (this.#failure !== undefined) throw this.#failure as Error
     this.#unsyncedBytes = 0
-    if (this.#changes === this.#syncedChanges) return
-    if (!this.#pool.leavesSync(this.path)) this.#use().sync()
+    if (this.#changes === this.#syncedChanges || this.#pool.leavesSync(this.path)) return
+    const file = this.#use()
+    this.#holds++
+    file.sync()
+    this.#holds--
   }
 
   size(): number {

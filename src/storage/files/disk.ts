@@ -6,10 +6,12 @@ import { type ByteRange, dataRangesOf } from '../../base/platform/file-holes.ts'
 import { syncsDirectories } from '../../base/platform/system.ts'
 import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
+import { FileSyncs } from './file-syncs.ts'
 import { inheritPermissions } from './permissions.ts'
 import { writeBuffers } from './gathered-writes.ts'
-import { attempt, osErrorCode, storageIoError } from './io-errors.ts'
+import { attempt, osErrorCode, storageIoError, syncError } from './io-errors.ts'
 import { openDisk } from './whole-disk.ts'
+import { isZeroBytes } from './zeros.ts'
 
 const close = promisify(fs.close)
 const fsync = promisify(fs.fsync)
@@ -17,6 +19,8 @@ const readv = promisify(fs.readv)
 
 /** One write call takes at most this much; Linux itself stops at 2 GiB - 4 KiB. */
 const MAX_WRITE_BYTES = 1 << 30
+
+const REWRITTEN_BYTES = 256 * 1024
 
 /** Prefetched bytes all go here. */
 const DISCARDED = Buffer.allocUnsafeSlow(65_536)
@@ -28,10 +32,7 @@ class DiskFile implements OpenFile {
   #fd: number
   #holds = 0
   #isClosed = false
-  /** Counts changes, */
-  #changes = 1
-  /** and those that are on the disk: a busy disk takes its time also for a sync that has nothing to do. */
-  #syncedChanges = 0
+  readonly #syncs = new FileSyncs(this)
 
   constructor(path: string, fd: number, { ino, size }: fs.Stats) {
     this.path = path
@@ -74,8 +75,12 @@ class DiskFile implements OpenFile {
   }
 
   write(bytes: Uint8Array, position: number): void {
+    this.markWritten(position)
+    this.#write(bytes, position)
+  }
+
+  #write(bytes: Uint8Array, position: number): void {
     const fd = this.#open('write to')
-    this.#changes++
     let done = 0
     try {
       while (done < bytes.length) {
@@ -98,7 +103,7 @@ class DiskFile implements OpenFile {
 
   #writeCall(buffers: readonly Uint8Array[], position: number): number {
     const fd = this.#open('write to')
-    this.#changes++
+    this.markWritten(position)
     try {
       return fs.writevSync(fd, buffers, position)
     } catch (error) {
@@ -106,21 +111,32 @@ class DiskFile implements OpenFile {
     }
   }
 
-  markWritten(): void {
-    this.#changes++
+  markWritten(position: number): void {
+    this.#syncs.ensureSound()
+    this.#syncs.changed(position)
+  }
+
+  writeAgain(from: number): void {
+    const end = this.size()
+    const buffer = Buffer.allocUnsafe(REWRITTEN_BYTES)
+    this.#syncs.changed(from)
+    for (let at = from; at < end; at += buffer.length) {
+      const piece = buffer.subarray(0, this.read(buffer, 0, buffer.length, at))
+      // Preallocated space stays a hole.
+      const isHole = isZeroBytes(piece) && this.dataRanges([at, at + piece.length]).length === 0
+      if (!isHole) this.#write(piece, at)
+    }
   }
 
   truncate(length: number): void {
     const fd = this.#open('resize')
-    this.#changes++
+    this.#syncs.changed(length)
     attempt('resize', this.path, () => fs.ftruncateSync(fd, length))
   }
 
   sync(): void {
-    const fd = this.#open('sync')
-    if (this.#syncedChanges === this.#changes) return
-    attempt('sync', this.path, () => fs.fsyncSync(fd))
-    this.#syncedChanges = this.#changes
+    this.#open('sync')
+    this.#syncs.sync()
   }
 
   prefetch(position: number, length: number): Promise<void> {
@@ -130,14 +146,8 @@ class DiskFile implements OpenFile {
   }
 
   async syncAhead(): Promise<void> {
-    const fd = this.#open('sync')
-    const changes = this.#changes
-    try {
-      await fsync(fd)
-    } catch (error) {
-      throw storageIoError('sync', this.path, error)
-    }
-    this.#syncedChanges = changes
+    this.#open('sync')
+    await this.#syncs.syncAhead()
   }
 
   size(): number {
@@ -348,14 +358,16 @@ export const diskFileSystem: FileSystem = {
 
   syncDirectory(dir) {
     if (!syncsDirectories()) return
-    attempt('sync directory', dir, () => {
+    try {
       const fd = fs.openSync(dir, O_RDONLY)
       try {
         fs.fsyncSync(fd)
       } finally {
         fs.closeSync(fd)
       }
-    })
+    } catch (error) {
+      throw syncError('sync directory', dir, error)
+    }
   },
 
   async syncDirectoryAside(dir) {
@@ -369,11 +381,16 @@ export const diskFileSystem: FileSystem = {
         fs.closeSync(fd)
       }
     } catch (error) {
-      throw storageIoError('sync directory', dir, error)
+      throw syncError('sync directory', dir, error)
     }
   },
 
   openDisk,
+}
+
+/** Syncs a descriptor that was opened for reading and writing, as `OpenFile.sync` does. */
+export function syncDescriptor(path: string, fd: number): void {
+  new DiskFile(path, fd, fs.fstatSync(fd)).sync()
 }
 
 class UnsyncedFile extends DiskFile {

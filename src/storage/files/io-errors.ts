@@ -35,6 +35,17 @@ export function storageIoError(action: string, path: string, cause: unknown): St
   return new StorageIoError(`cannot ${action} ${path}: ${named}`, { file: path, hint, cause })
 }
 
+/** A sync has failed, so what was written before it must not be acknowledged. */
+export class SyncError extends StorageIoError {
+  override readonly name = 'StorageIoError'
+}
+
+/** {@link storageIoError} for a sync. */
+export function syncError(action: string, path: string, cause: unknown): SyncError {
+  const { message, hint } = storageIoError(action, path, cause)
+  return new SyncError(message, { file: path, hint, cause })
+}
+
 /** Runs one operation and turns the operating system's refusal into ours. */
 export function attempt<T>(action: string, path: string, operation: () => T): T {
   try {

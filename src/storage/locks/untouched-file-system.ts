@@ -194,6 +194,11 @@ class UntouchedFile extends ForwardingFile {
     super.writev(buffers, position)
   }
 
+  override writeAgain(from: number): void {
+    this.#system.ensureAllowed(this.path)
+    super.writeAgain(from)
+  }
+
   override truncate(length: number): void {
     this.#system.ensureAllowed(this.path)
     super.truncate(length)

@@ -9,7 +9,6 @@ import type { AppendInfo } from '../append/info.ts'
 import type { LogAppend } from '../opening/options.ts'
 import type { Log } from '../log/log.ts'
 import { codecPool, isSlowCodec } from '../../records/codec-pool.ts'
-import type { EarlySyncs } from './early-syncs.ts'
 
 /** What a series of appends has done so far. */
 export interface AppendTotals {
@@ -43,7 +42,6 @@ export interface BatchAppenderOptions {
     | undefined
   /** Called after every append. */
   readonly afterAppend?: (() => void) | undefined
-  readonly earlySyncs?: EarlySyncs | undefined
 }
 
 /** The most that may wait to be written together. More would only take the batches out of the processor's caches. */
@@ -194,7 +192,6 @@ export class BatchAppender {
     } catch (error) {
       throw explain?.(error) ?? error
     }
-    this.#options.earlySyncs?.beginIfDue()
   }
 
   /** Ends the producer's transaction, as its coordinator does. */
@@ -264,7 +261,6 @@ export class BatchAppender {
       this.#appended(outcome.info, ready[index]?.count)
     }
     for (const { memory } of ready) if (memory !== undefined) this.#spare.push(memory)
-    this.#options.earlySyncs?.beginIfDue()
   }
 
   #appended(info: AppendInfo, count: number | undefined): void {

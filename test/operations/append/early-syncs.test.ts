@@ -1,7 +1,6 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
-import { StorageIoError } from '../../../src/base/errors.ts'
 import { appendToFolder, type FolderAppendOptions } from '../../../src/operations/append/folder.ts'
 import { defaultPartitioner } from '../../../src/operations/append/partitioner.ts'
 import { appendToRoot } from '../../../src/operations/append/root.ts'
@@ -15,6 +14,7 @@ import {
   Log,
   readRootState,
 } from '../../../src/storage/index.ts'
+import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { rowOf } from '../../support/input.ts'
 import { needLinux } from '../../support/linux.ts'
@@ -40,26 +40,30 @@ function feedOf(count: number) {
   }
 }
 
-/** The disk, which notes the syncs of segments. @param early takes the place of a sync in the background */
-function watchedDisk(early: () => Promise<void> = () => Promise.resolve()) {
+/** The disk, which notes the syncs of segments. */
+function watchedDisk() {
   const syncs: string[] = []
   const fs: FileSystem = {
     ...diskFileSystem,
     open(path, mode) {
       const file = diskFileSystem.open(path, mode)
       if (!path.endsWith(LOG)) return file
-      const sync = file.sync.bind(file)
       return Object.assign(file, {
-        sync: () => (syncs.push(`final, ${mode === 'read' ? 'other' : 'own'} descriptor`), sync()),
-        syncAhead: () => (
-          syncs.push(`early, ${mode === 'read' ? 'other' : 'own'} descriptor`),
-          early()
-        ),
+        sync: () => void syncs.push('final'),
+        syncAhead: () => (syncs.push('early'), Promise.resolve()),
       })
     },
   }
   return { fs, syncs }
 }
+
+/** Fails the first sync of a segment that has records. */
+function onDiskThatFails(dir: string, work: () => Promise<void>): Promise<unknown> {
+  const isFirst = failing(/\.log$/)
+  return onFailingDisk(dir, (path) => statSync(path).size > 0 && isFirst(path), work)
+}
+
+const FAILURE = { message: expect.stringMatching(/^cannot sync .*\.log: .*EIO/) as string }
 
 function spoilChecksum(batch: Buffer): void {
   batch.writeUInt8(batch.readUInt8(CRC_POSITION) ^ 1, CRC_POSITION)
@@ -78,10 +82,10 @@ describe('early syncs', () => {
   test('change no byte, and do not replace the sync at the end', async () => {
     const [synced, unsynced] = [watchedDisk(), watchedDisk()]
     const [a, b] = [join(temporaryFolder(), 't-0'), join(temporaryFolder(), 't-0')]
-    await appendToFolder(a, { ...OPTIONS, fs: synced.fs }, feedOf(9))
-    await appendToFolder(b, { ...OPTIONS, fs: unsynced.fs, fsync: 'never' }, feedOf(9))
-    expect(synced.syncs.slice(-2)).toEqual(['early, other descriptor', 'final, own descriptor'])
-    expect(unsynced.syncs).not.toContain('early, other descriptor')
+    await appendToFolder(a, { ...OPTIONS, fs: synced.fs }, feedOf(11))
+    await appendToFolder(b, { ...OPTIONS, fs: unsynced.fs, fsync: 'never' }, feedOf(11))
+    expect(synced.syncs.slice(-2)).toEqual(['early', 'final'])
+    expect(unsynced.syncs).not.toContain('early')
     expect(readFileSync(join(a, LOG)).equals(readFileSync(join(b, LOG)))).toBe(true)
   })
 
@@ -104,27 +108,25 @@ describe('early syncs', () => {
   ])(
     'that fail after the last record fail the append to a %s, and a broker recovers',
     async (_, append) => {
-      const error = new StorageIoError('cannot sync')
-      const { fs } = watchedDisk(
-        () => new Promise((_resolve, reject) => setImmediate(reject, error)),
-      )
       const root = cleanRoot()
-      expect((await append(root, { ...OPTIONS, fs })).failure).toBe(error)
+      await onDiskThatFails(root, async () => {
+        expect((await append(root, OPTIONS)).failure).toMatchObject(FAILURE)
+      })
       expect(existsSync(join(root, CLEAN_SHUTDOWN_NAME))).toBe(false)
       expect(readRootState(diskFileSystem, join(root, 't-0'))?.recoveryPoint ?? 0n).toBe(0n)
     },
   )
 
   test('that have failed end the input', async () => {
-    const error = new StorageIoError('cannot sync')
-    const { fs } = watchedDisk(() => Promise.reject(error))
-    const dir = join(temporaryFolder(), 't-0')
-    const outcome = await appendToFolder(dir, { ...OPTIONS, fs }, async (appender) => {
-      await feedOf(9)(appender)
-      await new Promise(setImmediate)
-      await feedOf(5)(appender)
+    const dir = temporaryFolder()
+    await onDiskThatFails(dir, async () => {
+      const outcome = await appendToFolder(join(dir, 't-0'), OPTIONS, async (appender, log) => {
+        await feedOf(9)(appender)
+        await log.syncing
+        await feedOf(5)(appender)
+      })
+      expect(outcome).toMatchObject({ failure: FAILURE, totals: { records: 9 } })
     })
-    expect(outcome).toMatchObject({ failure: error, totals: { records: 10 } })
   })
 })
 

@@ -18,7 +18,9 @@ import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenDisk, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { replaceFile } from '../../../src/storage/files/file-operations.ts'
+import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { needLinux } from '../../support/linux.ts'
 
 const MAX_OPEN = 4
 
@@ -143,7 +145,7 @@ it('gives descriptors up if the system has none left for others', () => {
 
 describe('a file that grows', () => {
   /** The syncs in the background that have begun, and what they end with. */
-  const begun: { readonly succeed: () => void; readonly fail: (error: Error) => void }[] = []
+  const begun: { readonly succeed: () => void }[] = []
 
   function growing(): { readonly file: OpenFile; readonly write: () => void } {
     begun.length = 0
@@ -151,8 +153,8 @@ describe('a file that grows', () => {
       override open(path: string, mode: OpenMode): OpenFile {
         return Object.assign(super.open(path, mode), {
           syncAhead: () =>
-            new Promise<void>((succeed, fail) => {
-              begun.push({ succeed, fail })
+            new Promise<void>((succeed) => {
+              begun.push({ succeed })
             }),
         })
       }
@@ -163,7 +165,7 @@ describe('a file that grows', () => {
     return { file, write: () => file.write(bytes, 0) }
   }
 
-  it('is synced in the background now and then, and may be closed meanwhile', async () => {
+  it('is synced in the background now and then', async () => {
     const { file, write } = growing()
     write()
     expect(begun).toHaveLength(0)
@@ -176,51 +178,22 @@ describe('a file that grows', () => {
     expect(file.syncing).toBeUndefined()
     write()
     expect(begun).toHaveLength(2)
-    const { fd } = file
-    const isOpen = (): boolean => {
-      try {
-        return fstatSync(fd).isFile()
-      } catch {
-        return false
-      }
-    }
-    file.close()
-    expect(isOpen()).toBe(true)
     begun[1]?.succeed()
-    await expect.poll(isOpen).toBe(false)
-  })
-
-  it('does not hide that this has failed', async () => {
-    const { file, write } = growing()
-    write()
-    write()
-    begun[0]?.fail(new Error('the disk is broken'))
-    await nextTurn()
-    expect(() => file.sync()).toThrow('the disk is broken')
     file.close()
   })
 
-  it('learns of a failed write while the sync in the background is still running', async () => {
-    /** As Linux does, it reports a failed write to the first sync on each descriptor. */
-    class BrokenDisk extends ForwardingFileSystem {
-      override open(path: string, mode: OpenMode): OpenFile {
-        let isReported = false
-        const sync = (): void => {
-          if (isReported) return
-          isReported = true
-          throw new Error('the disk is broken')
-        }
-        const syncAhead = (): Promise<void> => Promise.try(sync)
-        return Object.assign(super.open(path, mode), { sync, syncAhead })
-      }
-    }
-    const pool = new DescriptorPool(new BrokenDisk(diskFileSystem), MAX_OPEN)
-    const file = pool.open(join(temporaryFolder(), 'log'), 'create-new')
-    file.write(Buffer.alloc(32 * 1024 * 1024), 0)
-    expect(file.syncing).toBeDefined()
-    expect(() => file.sync()).toThrow('the disk is broken')
-    await file.syncing
-    file.close()
+  it('does not hide that this has failed, although others need its descriptor', async () => {
+    needLinux()
+    const dir = temporaryFolder()
+    await onFailingDisk(dir, failing(/log$/), async () => {
+      const pool = new DescriptorPool(diskFileSystem, 1, { earlySyncBytes: 3 })
+      const file = pool.open(join(dir, 'log'), 'create-new')
+      file.write(Buffer.from('abc'), 0)
+      await file.syncing
+      const others = ['a', 'b', 'c'].map((name) => pool.open(join(dir, name), 'create-new'))
+      expect(() => file.sync()).toThrow(/cannot sync .*EIO/)
+      for (const each of [file, ...others]) each.close()
+    })
   })
 })
 

@@ -78,7 +78,7 @@ async function turns(): Promise<void> {
 function start() {
   const disk = new FaultFileSystem()
   const thread = new HeldWrites(disk)
-  const fs = new DescriptorPool(thread, 4, thread)
+  const fs = new DescriptorPool(thread, 4, { writer: thread })
   const backgroundSync = { run: (job: () => Promise<void>) => job(), onFailure: () => undefined }
   const log = Log.open(DIR, {
     ...OPTIONS,

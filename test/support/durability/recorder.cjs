@@ -3,10 +3,11 @@
  * load it before their own code.
  *
  * Each event has what the files hold at that moment, so an unsynced change is seen
- * whichever thread, process or native call has made it.
+ * whichever thread, process or native call has made it. It can also make syncs fail.
  */
 const fs = require('node:fs')
 const { syncBuiltinESMExports } = require('node:module')
+const { constants } = require('node:os')
 const { dirname, join, resolve } = require('node:path')
 const threads = require('node:worker_threads')
 const { crc32 } = require('node:zlib')
@@ -18,6 +19,10 @@ const piece = Buffer.allocUnsafe(1024 * 1024)
 /** A descriptor for each inode that was seen, so that no other file gets its number. */
 const held = new Map()
 
+/** Whether a node has the bytes of its file, and not only their checksum. */
+let keepsBytes = false
+const ZEROS = Buffer.alloc(4096)
+
 const pathOf = (fd) => readlinkSync(`/proc/self/fd/${fd}`)
 
 /** The size and checksum of a file. */
@@ -28,6 +33,21 @@ function contentOf(path) {
     crc = crc32(piece.subarray(0, count), crc)
   closeSync(fd)
   return size === 0 ? '' : `${size} ${crc}`
+}
+
+/** The size of a file, and its bytes in Base64, without the pages of zeros at its end. */
+function bytesOf(path) {
+  const fd = openSync(path, 'r')
+  const parts = []
+  let size = 0
+  for (let count; (count = readSync(fd, piece, 0, piece.length, size)) > 0; size += count) {
+    let end = count
+    while (end >= ZEROS.length && ZEROS.equals(piece.subarray(end - ZEROS.length, end)))
+      end -= ZEROS.length
+    if (end > 0) parts.push([size, piece.toString('base64', 0, end)])
+  }
+  closeSync(fd)
+  return { size, parts }
 }
 
 /** Undefined if another thread has just removed it. */
@@ -50,6 +70,7 @@ function inodeOf(path) {
 function nodeOf(path, inode = inodeOf(path)) {
   const self = `/proc/self/fd/${held.get(inode)}`
   const stats = fs.fstatSync(held.get(inode))
+  if (stats.isFile() && keepsBytes) return { path, inode: `${inode}`, ...bytesOf(self) }
   if (!stats.isDirectory())
     return { path, inode: `${inode}`, content: stats.isFile() ? contentOf(self) : '' }
   const names = readdirSync(self).map((name) => [name, inodeOf(join(self, name))?.toString()])
@@ -68,8 +89,11 @@ function treeOf(path, inode = inodeOf(path)) {
  * Appends a line to `journal` for each event below `root`, until `stop` is called.
  * @param native the module with `syncfs`
  * @param claims the names of files whose renaming also records all of `root`
+ * @param withBytes the nodes have the bytes of their files
+ * @param isFailing is asked before each sync of this thread, with its path; that of a syncfs is `root`
  */
-function record({ root, journal, native, claims }) {
+function record({ root, journal, native, claims, withBytes = false, isFailing }) {
+  keepsBytes = withBytes
   const undo = []
   const wrap = (object, name, wrapper) => {
     const original = object[name]
@@ -80,10 +104,19 @@ function record({ root, journal, native, claims }) {
   const isWatched = (path) => undo.length > 0 && `${path}/`.startsWith(`${root}/`)
   const write = (event) => appendFileSync(journal, `${JSON.stringify(event)}\n`)
 
-  /** A sync covers what was written before it began, and counts once it has ended. */
+  const now = () => Number(process.hrtime.bigint())
+  let hasFailed = false
+  const ioError = () => Object.assign(new Error('EIO: i/o error, fsync'), { code: 'EIO' })
+
+  /** A sync covers what was written before it began, and counts once it has ended. Undefined if it fails. */
   function beginSync(find) {
-    const begun = Number(process.hrtime.bigint())
+    const begun = now()
     const nodes = find()
+    if (nodes.length > 0 && isFailing?.(nodes[0].path) === true) {
+      hasFailed = true
+      write({ kind: 'failure', begun, nodes })
+      return undefined
+    }
     return () => {
       if (nodes.length > 0 && undo.length > 0) write({ kind: 'sync', begun, nodes })
     }
@@ -92,17 +125,25 @@ function record({ root, journal, native, claims }) {
     const path = pathOf(fd)
     return isWatched(path) && fs.fstatSync(fd).nlink > 0 ? [nodeOf(path)] : []
   }
-  const syncing = (find) => (sync) => (fd) => {
+  const syncing = (find, fail) => (sync) => (fd) => {
     const end = beginSync(find(fd))
+    if (end === undefined) return fail()
     const result = sync(fd)
     if (!(result < 0)) end()
     return result
   }
 
   for (const name of ['fsync', 'fdatasync']) {
-    wrap(fs, `${name}Sync`, syncing(ofDescriptor))
+    wrap(
+      fs,
+      `${name}Sync`,
+      syncing(ofDescriptor, () => {
+        throw ioError()
+      }),
+    )
     wrap(fs, name, (sync) => (fd, done) => {
       const end = beginSync(ofDescriptor(fd))
+      if (end === undefined) return void setImmediate(done, ioError())
       sync(fd, (error) => {
         if (!error) end()
         done(error)
@@ -112,7 +153,10 @@ function record({ root, journal, native, claims }) {
   wrap(
     require(native),
     'syncfs',
-    syncing((fd) => () => (fs.fstatSync(fd).dev === lstatSync(root).dev ? treeOf(root) : [])),
+    syncing(
+      (fd) => () => (fs.fstatSync(fd).dev === lstatSync(root).dev ? treeOf(root) : []),
+      () => -constants.errno.EIO,
+    ),
   )
 
   /** Before the first change of each kind to a segment, records its directories and their backups. */
@@ -141,6 +185,19 @@ function record({ root, journal, native, claims }) {
     })
   }
 
+  /** After a failed sync, records which bytes are written or cut. The sources give each write its position last. */
+  for (const name of ['writeSync', 'writevSync', 'ftruncateSync']) {
+    wrap(fs, name, (call) => (fd, ...rest) => {
+      const count = call(fd, ...rest)
+      const start = rest.at(-1)
+      if (hasFailed && typeof start === 'number' && isWatched(pathOf(fd))) {
+        const inode = `${fs.fstatSync(fd, { bigint: true }).ino}`
+        write({ kind: 'write', begun: now(), inode, start, count, nodes: [] })
+      }
+      return count
+    })
+  }
+
   const renaming =
     (rename) =>
     (from, to, ...rest) => {
@@ -156,7 +213,7 @@ function record({ root, journal, native, claims }) {
   wrap(fs, 'rename', renaming)
   wrap(fs.promises, 'rename', renaming)
 
-  threads.setEnvironmentData(__filename, { root, journal, native, claims })
+  threads.setEnvironmentData(__filename, { root, journal, native, claims, withBytes })
   wrap(
     threads,
     'Worker',

@@ -12,15 +12,25 @@ import {
 import { temporaryFolder } from '../folders/temporary.ts'
 
 /** A file with its content, or a directory with the inode of each name. */
-interface Node {
+export interface Node {
   readonly path: string
   readonly inode: string
   readonly content?: string
+  /** With `withBytes`, a file has its size, and its parts that are not zero: a position and Base64. */
+  readonly size?: number
+  readonly parts?: readonly (readonly [number, string])[]
   readonly names?: Readonly<Record<string, string>>
 }
 
-type Event = { readonly nodes: readonly Node[] } & (
-  | { readonly kind: 'sync'; readonly begun: number }
+export type Event = { readonly nodes: readonly Node[] } & (
+  | { readonly kind: 'sync' | 'failure'; readonly begun: number }
+  | {
+      readonly kind: 'write'
+      readonly begun: number
+      readonly inode: string
+      readonly start: number
+      readonly count?: number
+    }
   | { readonly kind: 'rename'; readonly to: string; readonly all?: Node[] }
   | { readonly kind: 'change'; readonly path: string }
   | { readonly kind: 'report'; readonly moment: string }
@@ -67,9 +77,26 @@ export async function unsyncedBy(
   dir: string,
   work: (report: (moment: string) => void) => Promise<unknown> | void,
 ): Promise<{ unsynced: Unsynced[]; hasChanged: boolean }> {
-  const [root, journal] = [realpathSync(dir), join(temporaryFolder(), 'journal')]
+  const root = realpathSync(dir)
+  const events = await eventsOf(root, { claims: Object.keys(CLAIMS) }, work)
+  return {
+    unsynced: judged(events, root),
+    hasChanged: JSON.stringify(events[0]?.nodes) !== JSON.stringify(events.at(-1)?.nodes),
+  }
+}
+
+/**
+ * Runs a writer under the recorder. The first event and the last have all that is in `root`.
+ * @param order see `record`
+ */
+export async function eventsOf(
+  root: string,
+  order: object,
+  work: (report: (moment: string) => void) => Promise<unknown> | void,
+): Promise<Event[]> {
+  const journal = join(temporaryFolder(), 'journal')
   const native = packagedFile(`packages/linux/prebuilt/linux-${process.arch}.node`)
-  const recorder = record({ root, journal, native, claims: Object.keys(CLAIMS) })
+  const recorder = record({ root, journal, native, claims: [], ...order })
   const report = (moment: string): void => recorder.note({ kind: 'report', moment })
   try {
     recorder.note({ kind: 'sync', begun: 0 })
@@ -79,11 +106,7 @@ export async function unsyncedBy(
     recorder.stop()
   }
   const lines = readFileSync(journal, 'utf8').trimEnd().split('\n')
-  const events = lines.map((line) => JSON.parse(line) as Event)
-  return {
-    unsynced: judged(events, root),
-    hasChanged: JSON.stringify(events[0]?.nodes) !== JSON.stringify(events.at(-1)?.nodes),
-  }
+  return lines.map((line) => JSON.parse(line) as Event)
 }
 
 function judged(events: readonly Event[], root: string): Unsynced[] {
@@ -104,7 +127,7 @@ function judged(events: readonly Event[], root: string): Unsynced[] {
       const isBeside = ({ path }: Node): boolean => `${path}/`.startsWith(`${dirname(event.to)}/`)
       check(moment, event.nodes)
       check(moment, event.all?.filter(isBeside) ?? [], CLAIMS[basename(event.to)])
-    } else {
+    } else if (event.kind === 'sync') {
       const { begun, nodes } = event
       for (const node of nodes) {
         if (begun >= (durable.get(node.inode)?.begun ?? 0))
