@@ -1,3 +1,4 @@
+import { highest } from '../../base/collections/highest.ts'
 import {
   KafkatsError,
   LogClosedError,
@@ -255,7 +256,6 @@ export class LogWriter {
   async #commit(calls: readonly AppendCall[]): Promise<void> {
     const { log } = this
     const segment = this.#activeSegment
-    const { size } = segment
     const segmentCount = log.segments.length
     let bytes = 0
     for (const { batches } of calls) for (const { length } of batches) bytes += length
@@ -269,7 +269,7 @@ export class LogWriter {
       if (this.#settings.sync) await this.#sync()
       else this.#hasUnsyncedAppends = true
     } catch (error) {
-      await this.#fail(error, this.#activeSegment === segment ? size : 0)
+      await this.#fail(error)
       for (const { reject } of calls) reject(error)
       return
     }
@@ -393,29 +393,22 @@ export class LogWriter {
     }
   }
 
-  /**
-   * After a failed sync the system shows bytes that may never reach the disk. The rejected appends
-   * are therefore truncated, or the next writer's records would follow a hole.
-   * @param keptBytes of the active segment
-   */
-  async #fail(error: unknown, keptBytes?: number): Promise<void> {
+  async #fail(error: unknown): Promise<void> {
     if (this.#isAbandoned) return
     this.#isAbandoned = true
     this.#failure ??= error
     this.#onChange('failed')
     await this.#endBackgroundWork()
     clearTimeout(this.#timer)
-    const { file, size } = this.#activeSegment
-    despiteDisk(() => file.truncate(Math.min(file.size(), keptBytes ?? size)))
-    despiteDisk(() => this.#leader.writer.abandon())
-  }
-}
-
-/** A disk that has failed may fail again, and the caller is to see the first error. */
-function despiteDisk(work: () => void): void {
-  try {
-    work()
-  } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
+    const { writer } = this.#leader
+    // A stored recovery point beyond the log end would prove a loss.
+    const vouchedEnd = (writer.offsets.recoveryPoint?.batch.lastOffset ?? -1n) + 1n
+    this.log.failFrom(highest(this.endOffset, vouchedEnd))
+    try {
+      writer.abandon()
+    } catch (second) {
+      // A disk that has failed may fail again, and the caller is to see the first error.
+      if (!(second instanceof KafkatsError)) throw second
+    }
   }
 }

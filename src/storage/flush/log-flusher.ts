@@ -255,9 +255,9 @@ export class LogFlusher {
       } catch (error) {
         log.ensureOpen()
         if (isHarmless?.(error) === true) throw error
-        // The system tells of a failure once: a sync that was made meanwhile has not learnt of it.
-        log.local.lowerRecoveryPoint(recoveryPoint)
         log.fail()
+        // Only Linux reports a failure also to a sync that was made meanwhile.
+        log.local.lowerRecoveryPoint(recoveryPoint)
         this.#options.onFailure(error)
         throw error
       }

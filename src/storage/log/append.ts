@@ -5,6 +5,7 @@ import type { AppendPlan } from '../append/plan.ts'
 import { flush, roll, shouldRoll } from './roll.ts'
 import type { LogState } from './state.ts'
 import { PendingProducers } from '../producers/pending-producers.ts'
+import { SyncError } from '../files/io-errors.ts'
 import { checkProducers, type KnownProducers, type ProducerCheck } from '../producers/check.ts'
 import { firstOffsetOf } from '../producers/state-entry.ts'
 
@@ -210,7 +211,8 @@ class GatheredAppends {
         segment.append(last.plan.lastOffset, last.plan.bytes, last.plan.batches)
       else segment.appendAll(waiting.map(({ plan }) => plan))
     } catch (error) {
-      if (segment.size !== sizeBefore || segment.file.size() < sizeBefore) state.fail()
+      const hasChanged = segment.size !== sizeBefore || segment.file.size() < sizeBefore
+      if (hasChanged || error instanceof SyncError) state.fail()
       throw error
     }
     try {
@@ -226,8 +228,11 @@ class GatheredAppends {
         }
       }
       producerState.updateMapEndOffset(end)
-      const isFlushDue = end - local.recoveryPoint >= state.config.flushMessages
-      if (isFlushDue && this.#leavesFlush) state.flushDueAt = end
+      // An append that returns at once must not lie among those that wait, because a failure cuts them.
+      const isFlushDue =
+        end - local.recoveryPoint >= state.config.flushMessages ||
+        (state.isFlushDue && !this.#leavesFlush)
+      if (isFlushDue) state.flushDueAt = end
       state.advanceHighWatermark()
       if (isFlushDue && !this.#leavesFlush) flush(state)
     } catch (error) {

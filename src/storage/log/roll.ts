@@ -46,7 +46,6 @@ export function* rollInSteps(state: LogState): Steps<void> {
 export function flush(state: LogState, includeEmptyActive = false): void {
   state.checkWritable()
   if (state.isAsClosed) return
-  // After a failed sync the next one may succeed, though the data never arrived: the log must be opened again.
   state.writing(() => {
     const { isFlushDue } = state
     state.flusher?.settle()

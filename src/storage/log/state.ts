@@ -1,4 +1,9 @@
-import { InvalidArgumentError, LogClosedError, StorageIoError } from '../../base/errors.ts'
+import {
+  InvalidArgumentError,
+  KafkatsError,
+  LogClosedError,
+  StorageIoError,
+} from '../../base/errors.ts'
 import { isTransientFailure } from '../../base/machine-failure.ts'
 import { LogFlusher } from '../flush/log-flusher.ts'
 import type { OffsetMetadata } from '../segments/fetch.ts'
@@ -32,7 +37,7 @@ export class LogState {
   readonly leaderEpochs: LeaderEpochs
   /** Undefined if every call waits for the disk itself. */
   readonly flusher: LogFlusher | undefined
-  /** Up to where `flush.messages` has asked for a flush in another thread. */
+  /** Up to where `flush.messages` has asked for a flush. */
   flushDueAt: bigint | undefined
   /** See `LogOptions`. */
   readonly alwaysRebuilds: boolean
@@ -336,10 +341,43 @@ export class LogState {
     }
   }
 
-  /** What is in memory may no longer agree with the files. */
+  /** What is in memory may no longer agree with the files. The appends that wait for a flush are rejected, and so are cut. */
   fail(): void {
+    const wasOpen = this.isOpen
     this.endCleaning()
     this.#status = 'failed'
+    // A replica keeps them, because its followers may have fetched them.
+    if (wasOpen && this.isFlushDue && this.#followsLogEnd) this.#cutRejected(this.highWatermark)
+  }
+
+  /** See `Log.failFrom`. */
+  failFrom(offset: bigint): void {
+    if (this.#status === 'closed') return
+    this.fail()
+    this.#cutRejected(offset)
+  }
+
+  /** Cuts the files as far as the disk allows. Recovery does the rest of a truncation. */
+  #cutRejected(offset: bigint): void {
+    const { context, local } = this
+    try {
+      if (offset >= this.logEndOffset || !local.activeSegment.isInPlace) return
+      context.beforeTruncation?.(offset, offset)
+      local.lowerRecoveryPoint(offset)
+      this.removeSnapshotsAbove(offset)
+      local.truncateTo(offset)
+    } catch (error) {
+      // The caller reports the first failure.
+      if (!(error instanceof KafkatsError)) throw error
+    }
+  }
+
+  /** Snapshots go before their records, because one beyond the log end would prove a loss after a crash. */
+  removeSnapshotsAbove(offset: bigint): void {
+    const { producerState, context } = this
+    const doomed = producerState.snapshotOffsets.filter((each) => each > offset)
+    for (const each of doomed.reverse()) producerState.removeSnapshotOf(each)
+    if (doomed.length > 0) context.fs.syncDirectory(context.dir)
   }
 
   /** See `Log.close`. */

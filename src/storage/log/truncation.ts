@@ -204,13 +204,6 @@ function unshareNewEnd(state: LogState, offset: bigint): void {
   state.local.segments.floor(offset)?.unshare()
 }
 
-/** Snapshots go before their records, because one beyond the log end would prove a loss after a crash. */
-function removeSnapshotsAbove({ producerState, context }: LogState, offset: bigint): void {
-  const doomed = producerState.snapshotOffsets.filter((each) => each > offset)
-  for (const each of doomed.reverse()) producerState.removeSnapshotOf(each)
-  if (doomed.length > 0) context.fs.syncDirectory(context.dir)
-}
-
 function cut(
   state: LogState,
   { offset, lowestEnd }: { readonly offset: bigint; readonly lowestEnd: bigint },
@@ -224,7 +217,7 @@ function cut(
   state.endCleaning()
   state.writing(() => {
     settle(state)
-    removeSnapshotsAbove(state, offset)
+    state.removeSnapshotsAbove(offset)
     state.proof.removeIndexes((base) => base >= lowestEnd)
     cutSegments()
     leaderEpochs.truncateFromEnd(offset)
@@ -248,7 +241,7 @@ export function truncateFullyAndStartAt(
   state.endCleaning()
   state.writing(() => {
     settle(state)
-    removeSnapshotsAbove(state, -1n)
+    state.removeSnapshotsAbove(-1n)
     state.proof.removeIndexes(() => true)
     state.local.truncateFullyAndStartAt(offset, state.logStartOffset)
     state.leaderEpochs.clear()
