@@ -6,6 +6,7 @@ import {
   CLEAN_SHUTDOWN_NAME,
   type FileStat,
   type FileSystem,
+  isBlankCheckpoint,
   isDataRoot,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   type OffsetLookup,
@@ -13,14 +14,16 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   type RootState,
+  salvagedStarts,
 } from '../../storage/index.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 
+/** Stands for a checkpoint that is missing, empty or damaged. */
 const NO_OFFSETS: OffsetLookup = new Map<string, bigint>()
 
 /**
  * The files of a log directory that all its partitions share. A checkpoint has a line for each partition, so a view reads it once,
- * when it is first asked. One that cannot be read counts as empty, as it does for a broker.
+ * when it is first asked. One that cannot be read counts as empty, as it does for a broker, but log starts are salvaged.
  */
 export class DirectoryView {
   readonly #fs: FileSystem
@@ -28,6 +31,8 @@ export class DirectoryView {
   readonly #checkpoints = new Map<string, OffsetLookup>()
   /** Shared with the later views of the directory. */
   #parsed = new Map<string, { readonly stat: FileStat; readonly offsets: OffsetLookup }>()
+  /** Shared too, because finding a start may take the headers of a whole segment. */
+  #salvaged: { starts?: OffsetLookup } = {}
   #isDataRoot: boolean | undefined
   #wasClosed: boolean | undefined
 
@@ -41,6 +46,7 @@ export class DirectoryView {
   renewed(fs: FileSystem): DirectoryView {
     const view = new DirectoryView(fs, this.#root)
     view.#parsed = this.#parsed
+    view.#salvaged = this.#salvaged
     return view
   }
 
@@ -55,7 +61,7 @@ export class DirectoryView {
     return {
       root: this.#root,
       recoveryPoint: this.checkpoint(RECOVERY_POINT_CHECKPOINT_NAME).get(name),
-      logStartOffset: this.checkpoint(LOG_START_OFFSET_CHECKPOINT_NAME).get(name),
+      logStartOffset: this.#logStarts().get(name),
       highWatermark: this.checkpoint(REPLICATION_OFFSET_CHECKPOINT_NAME).get(name),
       cleanShutdown: (this.#wasClosed ??= this.#fs.exists(join(this.#root, CLEAN_SHUTDOWN_NAME))),
     }
@@ -65,6 +71,12 @@ export class DirectoryView {
     const offsets = this.#checkpoints.get(name) ?? this.#read(join(this.#root, name))
     if (offsets !== undefined) this.#checkpoints.set(name, offsets)
     return offsets ?? NO_OFFSETS
+  }
+
+  #logStarts(): OffsetLookup {
+    const stored = this.checkpoint(LOG_START_OFFSET_CHECKPOINT_NAME)
+    if (stored !== NO_OFFSETS) return stored
+    return (this.#salvaged.starts ??= salvagedStarts(this.#fs, this.#root))
   }
 
   /** Undefined if the disk has refused the read, which it may not do the next time. */
@@ -87,7 +99,7 @@ export class DirectoryView {
 
 function offsetsIn(fs: FileSystem, path: string): OffsetLookup {
   try {
-    return rereadOffsetCheckpoint(fs, path)
+    return isBlankCheckpoint(fs, path) ? NO_OFFSETS : rereadOffsetCheckpoint(fs, path)
   } catch (error) {
     if (error instanceof CorruptCheckpointError) return NO_OFFSETS
     throw error

@@ -15,7 +15,7 @@ import { verifyPartition } from '../verify/partition.ts'
 import { hasWork, type RepairResult, type RepairTarget } from './result.ts'
 import { isOfNewerKafka } from '../../sources/start-checks/newer-kafka.ts'
 import type { RepairOptions } from './run.ts'
-import { missingTopicId } from './side-files.ts'
+import { lostLogStart, missingTopicId } from './side-files.ts'
 import { opensAsTiered } from './tiered.ts'
 
 /** Adds the first error that `verify` finds after a repair. Batches of other logs do not mend the files beside an intact segment. */
@@ -38,7 +38,7 @@ export function withRemainingDamage(
 
 /**
  * Adds what makes a broker hide or wrongly serve records although it has recovered their log: a lost
- * topic id, and a wrong transaction index below the recovery point. Only the batches show the second.
+ * topic id or log start, and a wrong transaction index below the recovery point. Only the batches show the last.
  */
 export function withUnmendedDamage(
   result: RepairResult,
@@ -50,6 +50,9 @@ export function withUnmendedDamage(
   const stray = hasRecords ? missingTopicId(target, fs) : undefined
   if (stray !== undefined)
     return { ...result, findings: [...result.findings, stray], isStillDamaged: true }
+  const lostStart = lostLogStart(target, fs)
+  if (lostStart !== undefined)
+    return { ...result, findings: [...result.findings, lostStart], isStillDamaged: true }
   const isTrusted = result.uncheckedBelow !== undefined && hasTransactions(fs, target.dir)
   return isTrusted ? withRemainingDamage(result, target, options) : result
 }

@@ -1,7 +1,6 @@
 import { basename, join } from 'node:path'
 import { parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { type CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
 import {
@@ -10,19 +9,21 @@ import {
   diskFileSystem,
   type FileSystem,
   checkpointedName,
+  findStartInEpochs,
+  isBlankCheckpoint,
   isCheckpointedFolder,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LOG_SUFFIX,
-  logFileName,
   offsetOfFileName,
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
+  readLogStarts,
   rereadOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   ROOT_CHECKPOINTS,
-  segmentBases,
+  wholeLinesOf,
   writeOffsetCheckpoint,
 } from '../../storage/index.ts'
 import {
@@ -39,8 +40,6 @@ import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { missingTopicIdHint } from '../../sources/start-checks/remedy.ts'
-import { knownEpochs } from '../../sources/scan/header-check.ts'
-import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { repairCommand } from '../../sources/hints.ts'
 
 /** Where the topic id comes from that a damaged `partition.metadata` no longer names. */
@@ -50,8 +49,6 @@ export interface TopicIds {
   /** Named by the user, for a topic whose id nothing else names. */
   readonly topicId?: string | undefined
 }
-
-const MAX_CHECKPOINT_BYTES = 64 * 1024 * 1024
 
 /** The files beside the logs that were rebuilt, by path, and why. */
 export type RebuiltSideFiles = Map<string, RepairFinding>
@@ -75,14 +72,9 @@ export function rebuildRootCheckpoints(
       (name === LOG_START_OFFSET_CHECKPOINT_NAME ? lossOfStarts(overlay, path, target) : undefined)
     if (reason === undefined) continue
     const starts = firstOffsets(overlay, root)
-    const lines =
-      name === RECOVERY_POINT_CHECKPOINT_NAME ? starts : wholeLines(overlay, path, starts)
-    if (name === LOG_START_OFFSET_CHECKPOINT_NAME) {
-      for (const partition of starts.keys()) {
-        const start = lines.get(partition) ?? findStartInEpochs(overlay, join(root, partition))
-        if (start !== undefined) lines.set(partition, start)
-      }
-    }
+    let lines = starts
+    if (name === LOG_START_OFFSET_CHECKPOINT_NAME) lines = readLogStarts(overlay, root)
+    else if (name !== RECOVERY_POINT_CHECKPOINT_NAME) lines = possibleLines(overlay, path, starts)
     writeOffsetCheckpoint(overlay, path, lines)
     const kept = `${lines.size} of ${starts.size} partitions have an entry`
     rebuilt.set(path, {
@@ -94,9 +86,20 @@ export function rebuildRootCheckpoints(
 
 /** A broker takes a missing or empty file for one without entries, and would serve the records that were deleted. */
 function lossOfStarts(fs: FileSystem, path: string, { dir }: RepairTarget): string | undefined {
-  const size = fs.stat(path)?.size
-  if ((size ?? 0) > 0 || findStartInEpochs(fs, dir) === undefined) return undefined
-  return size === undefined ? 'it is missing' : 'it is empty'
+  if (!isBlankCheckpoint(fs, path) || findStartInEpochs(fs, dir) === undefined) return undefined
+  return fs.exists(path) ? 'it is empty' : 'it is missing'
+}
+
+/** What is said of a log start that only the leader epochs still have. */
+export function lostLogStart(target: RepairTarget, fs: FileSystem): RepairFinding | undefined {
+  const root = dataRootOf(fs, target.dir)
+  const path = root && join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
+  const reason = path && lossOfStarts(fs, path, target)
+  if (path === undefined || reason === undefined) return undefined
+  return {
+    file: shownPath(target, path),
+    message: `${reason}, so Kafka would serve deleted records again: "${repairCommand('reindex', target.shown)}" rebuilds it`,
+  }
 }
 
 /** Whether the topic id of a partition has to be found elsewhere. */
@@ -208,44 +211,15 @@ function firstOffsets(fs: FileSystem, root: string): Map<string, bigint> {
   return offsets
 }
 
-/**
- * The log start, if deleted records are still in the segments. A broker moves the first leader epoch
- * up to each new start, so only a deletion leaves a batch of that epoch before it.
- *
- * Kafka: LeaderEpochFileCache.truncateFromStartAsyncFlush
- */
-function findStartInEpochs(fs: FileSystem, dir: string): bigint | undefined {
-  return ifReadable(() => {
-    const [first] = knownEpochs(fs, dir)
-    const base = first && segmentBases(fs, dir).findLast((each) => each < first.startOffset)
-    if (first === undefined || base === undefined) return undefined
-    let epoch: number | undefined
-    for (const batch of believedHeaders(fs, join(dir, logFileName(base)))) {
-      if (batch.baseOffset >= first.startOffset) break
-      epoch = batch.partitionLeaderEpoch
-    }
-    return epoch === first.epoch ? first.startOffset : undefined
-  })
-}
-
 /** The lines of a damaged checkpoint that are whole and can be right, by the name of the partition's directory. */
-function wholeLines(
+function possibleLines(
   fs: FileSystem,
   path: string,
   starts: ReadonlyMap<string, bigint>,
 ): Map<string, bigint> {
-  const kept = new Map<string, bigint>()
-  if (!fs.exists(path)) return kept
-  const lines = fs.readFile(path, MAX_CHECKPOINT_BYTES).toString('latin1').split('\n')
-  // What follows the last line end may be half a number.
-  for (const line of lines.slice(2, -1)) {
-    const [, topic = '', partition = '', digits = ''] =
-      /^(\S+) (\d{1,10}) (\d{1,19})$/.exec(line) ?? []
-    const name = `${topic}-${partition}`
-    const start = starts.get(name)
-    if (start !== undefined && BigInt(digits) >= start) kept.set(name, BigInt(digits))
-  }
-  return kept
+  const isPossible = ([name, offset]: readonly [string, bigint]): boolean =>
+    offset >= (starts.get(name) ?? offset + 1n)
+  return new Map([...wholeLinesOf(fs, path)].filter(isPossible))
 }
 
 /**

@@ -5,12 +5,15 @@ import {
   CLEAN_SHUTDOWN_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type FileSystem,
+  hasLiveWriter,
+  isBlankCheckpoint,
   isDataRoot,
   isFolder,
   isLivePartitionFolder,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   META_PROPERTIES_NAME,
   type MetaProperties,
+  type OffsetLookup,
   offsetOfFileName,
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
@@ -19,6 +22,7 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLACED_TOPICS_FOLDER,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
+  salvagedStarts,
   topicIdIn,
 } from '../../storage/index.ts'
 import { type FindingCode, FindingReporter, RECOVER, reportDenied } from '../../sources/finding.ts'
@@ -80,6 +84,8 @@ export class RootFiles implements PlacedRoot {
   readonly #reporter: FindingReporter
   readonly #recoveryPoints: ReadonlyMap<string, bigint>
   readonly #logStarts: ReadonlyMap<string, bigint>
+  /** Only if the checkpoint of the log starts is not sound. */
+  readonly #salvagedStarts: OffsetLookup | undefined
   readonly #highWatermarks: ReadonlyMap<string, bigint>
   readonly #cleaned: ReadonlyMap<string, bigint>
   /** Undefined for a root of KRaft. */
@@ -87,6 +93,8 @@ export class RootFiles implements PlacedRoot {
   readonly #expired: string[] = []
   /** Names of the checkpoints that this user may not read. */
   readonly #denied = new Set<string>()
+  /** Paths of the checkpoints that could not be read for any reason. */
+  readonly #unread = new Set<string>()
   readonly #logs: MetadataLogs
   readonly #node: NodeLayout
   #siblings: Siblings | undefined
@@ -109,6 +117,9 @@ export class RootFiles implements PlacedRoot {
     this.wasClosed = fileSystem.exists(join(dir, CLEAN_SHUTDOWN_NAME))
     this.#recoveryPoints = this.#read(RECOVERY_POINT_CHECKPOINT_NAME)
     this.#logStarts = this.#read(LOG_START_OFFSET_CHECKPOINT_NAME)
+    const startsPath = join(dir, LOG_START_OFFSET_CHECKPOINT_NAME)
+    const hasStarts = !this.#unread.has(startsPath) && !isBlankCheckpoint(fileSystem, startsPath)
+    this.#salvagedStarts = hasStarts ? undefined : salvagedStarts(fileSystem, dir)
     this.#highWatermarks = this.#read(REPLICATION_OFFSET_CHECKPOINT_NAME)
     this.#cleaned = this.#read(CLEANER_OFFSET_CHECKPOINT_NAME)
     this.isBrokers = isDataRoot(fileSystem, dir)
@@ -126,6 +137,7 @@ export class RootFiles implements PlacedRoot {
       return readOffsetCheckpoint(this.#fileSystem, path)
     } catch (error) {
       if (!(error instanceof CorruptCheckpointError || error instanceof StorageIoError)) throw error
+      this.#unread.add(path)
       if (reportDenied(this.#reporter, path, error)) {
         this.#denied.add(name)
         return new Map()
@@ -207,7 +219,9 @@ export class RootFiles implements PlacedRoot {
     return {
       wasClosed: isClosed,
       cleanShutdown: this.wasClosed,
-      logStartOffset: this.#logStarts.get(checkpointName(partition)),
+      logStartOffset: this.isBrokers
+        ? (this.#salvagedStarts ?? this.#logStarts).get(checkpointName(partition))
+        : undefined,
       recoveryPoint: this.#recoveryPoints.get(checkpointName(partition)),
       isTiered:
         remoteOffsetsOf(
@@ -272,6 +286,7 @@ export class RootFiles implements PlacedRoot {
     this.#checkRemote(report)
     this.#checkAge(report)
     this.#checkTopicId(report)
+    this.#checkSalvagedStart(report)
     if (!report.isEndKnown) return
     const name = checkpointName(partition)
     const say = (code: FindingCode, file: string, offset: bigint, message: string): void => {
@@ -311,6 +326,19 @@ export class RootFiles implements PlacedRoot {
       say('K5-cleaner-offset', CLEANER_OFFSET_CHECKPOINT_NAME, cleaned, message)
     }
     if (this.wasClosed) this.#checkClosed(report, start, recoveryPoint)
+  }
+
+  #checkSalvagedStart({ partition, firstBaseOffset }: PartitionReport): void {
+    if (!this.isBrokers || this.#denied.has(LOG_START_OFFSET_CHECKPOINT_NAME)) return
+    const offset = this.#salvagedStarts?.get(checkpointName(partition))
+    if (offset === undefined || offset <= (firstBaseOffset ?? offset)) return
+    // A new broker writes the file only after a minute.
+    if (hasLiveWriter(this.#fileSystem, join(this.dir, partition), this.dir)) return
+    this.#reporter.report(
+      'K44-log-start-lost',
+      { file: join(this.dir, LOG_START_OFFSET_CHECKPOINT_NAME), offset },
+      `${partition}: the records below offset ${offset} were deleted, but without that log start Kafka would serve them again`,
+    )
   }
 
   /** Kafka writes the log start of a tiered partition always. */

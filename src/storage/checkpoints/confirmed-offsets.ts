@@ -17,6 +17,7 @@ import {
   type OwnOffsets,
   parseOwnCheckpoint,
 } from './own-checkpoint.ts'
+import { findStartInEpochs } from './salvaged-starts.ts'
 
 export interface ConfirmedOffsets extends OwnOffsets {
   /** What the file says; undefined if it is missing or damaged. */
@@ -30,7 +31,8 @@ export function readConfirmedOffsets(fs: FileSystem, dir: string): ConfirmedOffs
   for (;;) {
     const bytes = read()
     const stored = bytes && parseOwnCheckpoint(bytes)
-    if (bytes === undefined || stored === undefined) return {}
+    if (bytes === undefined) return {}
+    if (stored === undefined) return { logStartOffset: findStartInEpochs(fs, dir) }
     const offsets = confirmed(fs, dir, stored)
     // A writer may have replaced the file meanwhile, and then compacted the batches that it named.
     if (offsets.logStartOffset === stored.logStartOffset || read()?.equals(bytes) === true)

@@ -3,7 +3,7 @@
  * In a log directory only its checkpoints count, as they do for Kafka. Outside one, the partition
  * has them in its own `kafkats-checkpoint`.
  */
-import { basename, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { replaceFile, replaceFileAside } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -24,6 +24,7 @@ import {
 } from './own-checkpoint.ts'
 import { rereadOffsetCheckpoint, setCheckpointedOffsets } from './parsed-checkpoints.ts'
 import { identifyBatch } from './recovery-point.ts'
+import { findStartInEpochs, isBlankCheckpoint, readLogStarts } from './salvaged-starts.ts'
 import { lowerEndCheckpoints } from './end-checkpoints.ts'
 
 /**
@@ -44,8 +45,9 @@ export function storedOffsetsOf(
 export function readStoredStart(fs: FileSystem, dir: string): bigint | undefined {
   const root = dataRootOf(fs, dir)
   if (root === undefined) return readConfirmedOffsets(fs, dir).logStartOffset
-  const name = checkpointedName(basename(resolve(dir)))
-  return offsetIn(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME), name)
+  const path = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
+  if (isBlankCheckpoint(fs, path)) return findStartInEpochs(fs, dir)
+  return offsetIn(fs, path, checkpointedName(basename(resolve(dir))))
 }
 
 export type OffsetUpdate = (before: bigint | undefined) => bigint | undefined
@@ -59,7 +61,11 @@ export function updateCheckpoint(
 ): void {
   const before = offsetIn(fs, path, name)
   const after = next(before)
-  if (after !== before) setCheckpointedOffsets(fs, path, new Map([[name, after]]))
+  if (after === before) return
+  // A new file of log starts would say that nothing was deleted from the other partitions.
+  const isFirst = basename(path) === LOG_START_OFFSET_CHECKPOINT_NAME && isBlankCheckpoint(fs, path)
+  const others = isFirst ? readLogStarts(fs, dirname(path)) : []
+  setCheckpointedOffsets(fs, path, new Map([...others, [name, after]]))
 }
 
 function offsetIn(fs: FileSystem, path: string, name: string): bigint | undefined {

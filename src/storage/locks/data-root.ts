@@ -10,6 +10,7 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from '../checkpoints/offset-checkpoint.ts'
 import { rereadOffsetCheckpoint } from '../checkpoints/parsed-checkpoints.ts'
+import { findStartInEpochs, isBlankCheckpoint } from '../checkpoints/salvaged-starts.ts'
 
 /** Its existence in a log directory means that every log there was closed. */
 export const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
@@ -76,10 +77,13 @@ export function readRootState(
     const path = join(root, checkpoint)
     return fs.exists(path) ? read(fs, path).get(name) : undefined
   }
+  const hasStarts = !isBlankCheckpoint(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
   return {
     root,
     recoveryPoint: offsetIn(RECOVERY_POINT_CHECKPOINT_NAME),
-    logStartOffset: offsetIn(LOG_START_OFFSET_CHECKPOINT_NAME),
+    logStartOffset: hasStarts
+      ? offsetIn(LOG_START_OFFSET_CHECKPOINT_NAME)
+      : findStartInEpochs(fs, partitionDir),
     highWatermark: offsetIn(REPLICATION_OFFSET_CHECKPOINT_NAME),
     cleanShutdown: fs.exists(join(root, CLEAN_SHUTDOWN_NAME)),
   }

@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import {
-  LOG_START_OFFSET_CHECKPOINT_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
 } from '../checkpoints/offset-checkpoint.ts'
@@ -14,6 +13,7 @@ import { VerifiedLogs } from '../segments/verified-logs.ts'
 import { Log } from '../log/log.ts'
 import type { LogManagerOptions } from './managed-log.ts'
 import { readRootCheckpoint } from './checkpoint-files.ts'
+import { readLogStarts } from '../checkpoints/salvaged-starts.ts'
 import { storedOffsetsOf } from '../checkpoints/stored-offsets.ts'
 import { isCheckpointedFolder } from '../files/names.ts'
 
@@ -36,7 +36,7 @@ export class StartupState {
     const read = (name: string): Offsets => readRootCheckpoint(fs, root, name)
     this.wasClean = fs.exists(join(root, CLEAN_SHUTDOWN_NAME))
     this.recoveryPoints = read(RECOVERY_POINT_CHECKPOINT_NAME)
-    this.logStarts = read(LOG_START_OFFSET_CHECKPOINT_NAME)
+    this.logStarts = readLogStarts(fs, root)
     // A partition that the checkpoints do not know yet may bring its own log start.
     for (const name of fs.list(root).filter(isCheckpointedFolder)) {
       if (this.recoveryPoints.has(name) || this.logStarts.has(name)) continue

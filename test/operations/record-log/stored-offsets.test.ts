@@ -237,9 +237,19 @@ describe('the log start', () => {
   })
 
   it.each([
+    ['a flipped bit', (dir: string) => flipBit(fileOf(dir), 20)],
+    ['no bytes', (dir: string) => truncateSync(fileOf(dir))],
+  ])('is taken from the leader epochs if the file has %s', async (_, spoil) => {
+    const { log, dir } = await trimmed()
+    await log.close()
+    spoil(dir)
+    expect(await firstRead(dir)).toEqual({ offset: 9, stderr: '' })
+    const again = await opened(dir)
+    expect([again.log.logStartOffset, again.notes]).toEqual([9n, []])
+  })
+
+  it.each([
     ['does not match the log', (dir: string) => writeAgain(dir, 8n, 20n)],
-    ['is damaged', (dir: string) => flipBit(fileOf(dir), 20)],
-    ['is damaged', (dir: string) => truncateSync(fileOf(dir))],
     ['is missing', (dir: string) => rmSync(fileOf(dir))],
   ])('hides nothing if the file %s, which is said once', async (why, spoil) => {
     const { log, dir } = await trimmed()
