@@ -10,9 +10,9 @@ import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { copyPartition, type CopiedPartition } from '../operations/copy/partition.ts'
 import { MissingPathError } from '../sources/locate/resolve-path.ts'
-import { sizeOfSources } from '../sources/read/record-source.ts'
+import { sizeOfSources, wholeSourcesOf } from '../sources/read/record-source.ts'
 import { copyText } from '../render/copy-text.ts'
-import { copiedSources, copyEach } from '../operations/copy/each.ts'
+import { copyEach } from '../operations/copy/each.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 
 export type CopyResult = TopicCopyResult | readonly CopiedPartition[]
@@ -100,7 +100,7 @@ the command that sends the rest. The same command would send everything again.`
     }
     if (topic !== undefined)
       return this.copyIntoTopic({ flags, raw, topic, paths, to: cluster ?? destination })
-    const sources = copiedSources(await this.openCopied(paths, flags), skipDamaged)
+    const sources = wholeSourcesOf(await this.openCopied(paths, flags))
     const reading = { ...this.reading, skipDamaged, yieldToEventLoop }
     const progress = { text: 'Copying', totalBytes: sizeOfSources(sources) }
     let before = 0

@@ -22,9 +22,9 @@ import { eachPartition, oneOrList, type OneOrList } from '../operations/repair/e
 import type { OffsetRange } from '../operations/repair/offset-set.ts'
 import { topicTargets } from '../operations/repair/target.ts'
 import { termsOf } from '../sources/read/where/condition-terms.ts'
-import { requireAllDirectories } from '../sources/locate/losses/parts.ts'
 import type { Condition } from '../sources/read/where/condition-syntax.ts'
 import { ensureAccepted } from '../operations/repair/stakes.ts'
+import { survey } from '../sources/locate/survey.ts'
 
 export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
   static override summary = 'Remove particular records, and keep all other offsets.'
@@ -106,11 +106,14 @@ A topic with tiered storage is refused.`
     const options = { ...this.optionsOf(flags), acceptsCut: false }
     const source = this.sourceOf(paths, flags, options)
     const targets = topicTargets(source)
-    requireAllDirectories(source, {
+    survey(source, 'erased', {
+      needs: [
+        { isNeeded: (it) => it.whereabouts.kind === 'other-directory' && source.chooses(it) },
+      ],
       needsEveryReplica: true,
       otherwise: 'to erase only from some partitions, name their directories',
     })
-    source.reportLacks('partitions')
+    source.omissions.refuse()
     const onNote = this.noteOnce
     const reading = { decoding: await decodingOf(decodingOptionsOf(flags), onNote), onNote }
     const erasures = await prepareErasures(targets, selection, options, reading)

@@ -11,7 +11,7 @@ import { groupsText, groupText, resetText } from '../render/summary/groups.ts'
 import { resetFlags, resetRequestOf, topicChoicesOf } from '../cli/flags/reset-offsets.ts'
 import { offsetsCsv } from '../operations/groups/offsets-file.ts'
 import { type OffsetReset, resetOffsets } from '../operations/groups/reset-offsets.ts'
-import { notedNodeOf } from '../sources/locate/source.ts'
+import { notedNodeOf } from '../sources/locate/survey.ts'
 
 export default class Groups extends RootCommand<readonly GroupSummary[] | OffsetReset> {
   static override summary = 'List consumer groups with their lag, or reset their offsets.'

@@ -27,6 +27,7 @@ import { revivalText } from '../render/repair/quorum.ts'
 import type { TextLength } from '../render/repair/result.ts'
 import { storedStartOf } from '../sources/locate/log-start.ts'
 import { damageInResult } from '../sources/omission.ts'
+import { survey } from '../sources/locate/survey.ts'
 
 type Result = RepairResult | SalvageResult
 
@@ -168,7 +169,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
   ): Promise<Result | readonly (Result | PartitionError)[]> {
     const { fs, paths } = source
     requireEmpty(fs, folder)
-    source.reportLacks('batches')
+    survey(source, 'batches')
     const all = repairTargets(source)
     const named = new Set(paths.map((path) => resolve(path)))
     const targets = all.filter(({ dir }) => named.has(dir) || isDamagedPartition(fs, dir))

@@ -29,6 +29,7 @@ import type { ServedSource } from '../server/start/single-node.ts'
 import { diskFileSystem, freeLogsIn, hasLiveWriter } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
 import { findUnserved, unservedNote } from '../sources/locate/losses/root-losses.ts'
+import { survey } from '../sources/locate/survey.ts'
 
 const READABLE_BY_OTHERS = 0o077
 
@@ -265,7 +266,7 @@ function noteReadOnly(source: Source, { fs, dirs }: ServedSource): void {
   if (ifReadable(() => source.named) === undefined) return
   const except = dirs.flatMap((dir) => freeLogsIn(fs, dir).map((name) => join(dir, name)))
   source.notePassedOver({ except })
-  source.reportLacks('logs')
+  survey(source, 'logs')
 }
 
 /** A broker of a cluster fetches from the leader what it has lost, so it needs no consent. */

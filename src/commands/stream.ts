@@ -13,6 +13,7 @@ import { streamText } from '../render/stream-text.ts'
 import { TRANSFER_METHODS } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
 import { reportMissing } from '../sources/locate/losses/loss-report.ts'
+import { survey } from '../sources/locate/survey.ts'
 
 export default class Stream extends ReadingCommand<StreamResult | undefined> {
   static override summary = "Send a partition's raw batches to a socket or stdout."
@@ -82,7 +83,7 @@ An incomplete last batch counts as damage unless it is being written.`
     }
     const source = await this.open(argv, flags, { skipsDamage: false })
     const { partition, segment } = streamTargetOf(source)
-    source.reportLacks('batches')
+    survey(source, 'batches')
     const plan = planStream(partition, {
       offset,
       maxBytes,

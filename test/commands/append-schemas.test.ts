@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
@@ -49,6 +49,35 @@ describe('with _schemas', () => {
     )
   const hexOf = async (dir: string): Promise<string> =>
     (await runCommand(Read, [dir, '--value-decoder', 'hex', '--template', '%s '])).stdout
+
+  test('damage that may hide a later version is refused, unless the version is named', async () => {
+    const log = await logWith(versionOf(1, ORDER))
+    const schemas = join(log.root, '_schemas-0')
+    const [key, value] = [
+      { keytype: 'SCHEMA', subject: 'orders-value', version: 2 },
+      versionOf(2, ORDER, { id: 2 }),
+    ]
+    await runCommand(Append, [
+      schemas,
+      '--key',
+      JSON.stringify(key),
+      '--value',
+      JSON.stringify(value),
+    ])
+    const segment = join(schemas, '00000000000000000000.log')
+    const bytes = readFileSync(segment)
+    writeFileSync(segment, bytes.fill('X', bytes.length - 9, bytes.length - 8))
+    const append = (subject: string) =>
+      runCommand(Append, [log.dir, '--value-subject', subject], { stdin: '{"id":1}' })
+    for (const subject of ['orders-value', 'orders-value@2', 'other']) {
+      const { exitStatus, stderr } = await append(subject)
+      expect([exitStatus, stderr]).toEqual([3, expect.stringContaining('may lack a version')])
+    }
+    expect(existsSync(log.dir)).toBe(false)
+    expect((await append('orders-value')).stderr).toContain('orders-value@1')
+    expect((await append('orders-value@1')).exitStatus).toBe(0)
+    expect(await hexOf(log.dir)).toBe('000000000102 ')
+  })
 
   test.each<[object, string[], string?]>([
     [{}, [], 'add --already-encrypted'],

@@ -16,6 +16,7 @@ import {
 } from '../../sources/locate/live-partition.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { reportAbsences } from '../../sources/locate/losses/loss-report.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 /** The result of one partition, or why it has none. */
 export type PartitionOutcome<R> = RowName & ({ readonly result: R } | { readonly error: ErrorJson })
@@ -75,7 +76,7 @@ export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
     }: Inspection<F>,
   ): Promise<readonly PartitionOutcome<R>[]> {
     const outcomes: PartitionOutcome<R>[] = []
-    source.reportLacks('records')
+    survey(source, 'offsets')
     const all = source.partitions({ joinsFiles: this.joinsFiles, repeats: this.jsonEnabled() })
     const nameOf = rowNamer(
       source,

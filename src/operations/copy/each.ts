@@ -16,11 +16,10 @@ import {
 } from '../../storage/index.ts'
 import { isPartitionName, refuseTopicInLog } from '../../sources/locate/destination.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
-import { requireWhole, SKIPPING } from '../../sources/locate/losses/parts.ts'
 import { newCopies } from '../../sources/locate/new-copies.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import type { PartitionName } from '../../sources/read/record-pass.ts'
-import { type RecordSource, wholeSourcesOf } from '../../sources/read/record-source.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
 import { refuseOwnInput } from '../append/own-input.ts'
 import type { AppendedTotals, AppendOutcome } from '../append/sink.ts'
 import {
@@ -170,12 +169,6 @@ function copyFolders(sources: readonly PartitionName[], destination: string): st
       hint: areDistinct ? 'name a directory for them' : 'copy each to a directory of its own',
     },
   )
-}
-
-/** The partitions that are copied as they are. Throws InvalidArgumentError. */
-export function copiedSources(named: Source, skipDamaged: boolean): readonly RecordSource[] {
-  if (!skipDamaged) requireWhole(named, { otherwise: SKIPPING })
-  return wholeSourcesOf(named)
 }
 
 /** What is copied into a topic if the user names no source topic. Records of one topic may become another, but not those of several. */

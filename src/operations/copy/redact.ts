@@ -24,6 +24,7 @@ import { Redaction } from './redaction.ts'
 import { copyEach, type CopyPlace } from './each.ts'
 import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
 import { reportMissing } from '../../sources/locate/losses/loss-report.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 const MAX_SMALL_BYTES = 64 * 1024 * 1024
 /** Names of files with records, also of those that are doomed or not in their place yet. */
@@ -53,7 +54,7 @@ export function redactSource(
   source.omissions.excuse('lost')
   const logs = source.logs()
   for (const { partition, segment } of logs) if (segment !== undefined) source.noteWhole(partition)
-  source.reportLacks('files')
+  survey(source, 'files')
   const partitions = [
     ...new Set(logs.map(({ partition, joined }) => joined?.log.whole ?? partition)),
   ]

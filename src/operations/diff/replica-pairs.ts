@@ -16,6 +16,7 @@ import {
   walkOnListings,
 } from '../../sources/locate/live-partition.ts'
 import { reportMissing } from '../../sources/locate/losses/loss-report.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 /** The replicas of a partition in two log directories. */
 interface ReplicaPair {
@@ -41,7 +42,7 @@ export async function diffOf(
     throw new InvalidArgumentError('only one of the two paths has the chosen partition')
   const areRoots = a.kind === 'data-root' && b.kind === 'data-root'
   const pairs = areRoots ? replicaPairs(a, b) : [{ name: '', a: replicaAt(a), b: replicaAt(b) }]
-  source.reportLacks('replicas')
+  survey(source, 'replicas')
   const totalBytes = pairs.reduce((sum, pair) => sum + bytesOf(pair), 0)
   const partitions: PartitionDiff[] = []
   const failures: RootDiff['failures'][number][] = []

@@ -10,6 +10,7 @@ import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/op
 import { type Loss, replicaLosses, type ReplicaVerdict } from './replica-losses.ts'
 import type { RootDiff } from './replica-pairs.ts'
 import { PartitionDeletedError, walkOnListings } from '../../sources/locate/live-partition.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 export interface ReplicaState extends Omit<ReplicaVerdict, 'state'> {
   /** Null if the `meta.properties` of its log directory cannot be read. */
@@ -60,7 +61,7 @@ export async function clusterDiffOf(
   const cluster = needCluster(whole)
   const chosen = chosenIn(cluster, whole)
   requireChosen(whole, chosen, source.paths.join(', '))
-  source.reportLacks('metadata')
+  survey(source, 'metadata')
   for (const text of notesOn(cluster, chosen)) source.note(text)
   const totalBytes = chosen.reduce((sum, each) => sum + bytesOf(each), 0)
   const partitions: PartitionStates[] = []

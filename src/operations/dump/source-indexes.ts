@@ -22,6 +22,7 @@ import { type ResolvedPath, resolvePath, shownOn } from '../../sources/locate/re
 import type { ListedPartition } from '../../sources/locate/live-partition.ts'
 import { usedSizeOf } from '../../sources/locate/used-sizes.ts'
 import { namedFormat, namedTarget } from './named-files.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 /** The indexes of one segment. Each call of a function reads the files again, entry by entry. */
 export interface IndexDump {
@@ -76,7 +77,7 @@ export function* dumpIndexes(
   }
   for (const path of logTargets) yield* orFailure(() => ofPath(path))
   // A path that cannot be resolved was reported above.
-  ifReadable(() => source.reportLacks('logs'))
+  ifReadable(() => survey(source, 'logs'))
 }
 
 /** A dump with the paths that the user named. */

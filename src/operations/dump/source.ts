@@ -24,6 +24,7 @@ import type { DecodersOf } from '../../formats/decode/decoding.ts'
 import { RecordDecoder } from '../../formats/decode/record-decoder.ts'
 import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
 import { reportMissing } from '../../sources/locate/losses/loss-report.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 export interface SourceDumpOptions extends Omit<
   FileDumpOptions,
@@ -150,7 +151,7 @@ export function* dumpSource(
     source.note('no batch is in this range')
   // A path that cannot be resolved was reported above.
   const chosen = ifReadable(() => source.chosen)
-  if (chosen !== undefined) ifReadable(() => source.reportLacks('files'))
+  if (chosen !== undefined) ifReadable(() => survey(source, 'files'))
   for (const found of chosen ?? [])
     for (const each of found.kind === 'file' ? [] : partitionsAt(found))
       reportMissing(source.omissions, each, (missing) =>

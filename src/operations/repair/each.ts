@@ -12,6 +12,7 @@ import type { SideRepairKind } from './side-plan.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
 import { dataRootOf, inStoredCase } from '../../storage/index.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 /** The result itself for one partition directory, and a list for a log directory or several paths. */
 export type OneOrList<R> = R | readonly (R | PartitionError)[]
@@ -78,7 +79,7 @@ export async function repairEach<O extends RepairOptions>(
   const { between, betweenLocked = between } = observers
   const settingsOf = topicSettings(options.fs)
   if (targets.length > 1) refuseRunningBrokers(targets, options)
-  source.reportLacks('partitions', targets)
+  survey(source, 'partitions', { created: targets })
   const carrying = isList(paths, targets) ? carryingDryRun(options) : options
   const isMany = targets.length > 1 && !locksEach
   const roots = new LockedRoots(carrying, isMany ? targets.length : 1)

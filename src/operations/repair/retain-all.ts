@@ -30,6 +30,7 @@ import { keepingPolicyOf, type RetentionRule, retentionRule } from './retention-
 import type { RepairOptions } from './run.ts'
 import { refuseRunningBrokers, repairTargets } from './target.ts'
 import { targetTiering } from './tiered.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 /** A partition that retention leaves untouched. */
 export interface SparedPartition {
@@ -78,7 +79,7 @@ export function retentionTargets(
   const partitions = [...new Map(repairTargets(source).map((each) => [each.dir, each])).values()]
   // Plans are made in memory, where the lock that a crashed broker has left cannot be tried.
   refuseRunningBrokers(partitions, { ...options, fs: new OverlayFileSystem(fs) })
-  source.reportLacks('partitions')
+  survey(source, 'partitions')
   const roots = source.named.filter((found) => found.kind === 'data-root')
   const nodes = new Map(
     groupByNode(roots, fs).flatMap((each) => each.roots.map(({ dir }) => [dir, each.node])),

@@ -7,6 +7,7 @@ import { type BrokerSummary, sumByBroker } from './replica-sizes.ts'
 import { measureReplicas, replicaBytesOf, type StoredReplicas } from './stored-replicas.ts'
 import type { ListTopicsOptions } from './topics.ts'
 import { omissionOf } from '../../sources/omission.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 /**
  * What each broker holds, by the log directories of one node or of a cluster. No replica is chosen
@@ -25,8 +26,8 @@ export async function listBrokers(
   void source.chosen
   const walk = measureReplicas(source, { isWanted: (each) => isChosen(source, each) })
   const stored = await walkToEnd(walk, options)
-  source.reportLacks('metadata')
-  if (options.fast !== true) source.checkLostLogs()
+  survey(source, 'metadata')
+  if (options.fast !== true) source.lostLogs().forEach(source.omissions.add)
   const { brokers, omissions } = sumByBroker(stored, source.topics === undefined)
   const notes = [
     ...(source.cluster?.layout.metadataNotes ?? []),

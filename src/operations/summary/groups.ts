@@ -11,12 +11,7 @@ import {
 import { byTopicAndNumber, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import {
-  isChosen,
-  notedNodeOf,
-  type Source,
-  type TopicChoice,
-} from '../../sources/locate/source.ts'
+import { isChosen, type Source, type TopicChoice } from '../../sources/locate/source.ts'
 import { type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
 import { memoized } from '../../base/collections/memoized.ts'
@@ -37,6 +32,7 @@ import {
 } from '../../sources/locate/live-partition.ts'
 import { reportAbsences, reportMissing } from '../../sources/locate/losses/loss-report.ts'
 import { omissionOf } from '../../sources/omission.ts'
+import { notedNodeOf } from '../../sources/locate/survey.ts'
 
 const SHARE_STATE_TOPIC = '__share_group_state'
 /** Kafka's default of `offsets.retention.minutes`. */
@@ -142,7 +138,7 @@ function checkLosses(source: Source, { groups, ends }: GroupsOfRoot): void {
   const read = new Set(
     groups.flatMap(({ offsets }) => offsets.map((it) => `${it.topic}-${it.partition}`)),
   )
-  source.checkLostLogs(keepsGroups)
+  source.lostLogs(keepsGroups).forEach(source.omissions.add)
   for (const each of livePartitions(source.node())) {
     if (keepsGroups(each)) reportMissing(source.omissions, each)
     else if (read.has(each.name)) reportAbsences(source.omissions, each, [ends.absenceAt(each)])

@@ -21,6 +21,7 @@ import {
 import { attempt } from '../../sources/attempt.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { reportAbsences } from '../../sources/locate/losses/loss-report.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 /** A result for each partition, of the segments that a source names. */
 export interface SegmentSummaries<R> {
@@ -88,7 +89,7 @@ export function segmentsOfSource(source: Source, logTargets = source.logTargets)
     if (lacking !== undefined)
       throw new NotAPartitionError(`${lacking.shown} has no segments`, { file: lacking.shown })
   }
-  source.reportLacks('files')
+  survey(source, 'files')
   const named = [...byFolder.values()]
   const { isList } = source
   return { named, isList, errors, totalBytes: named.reduce((sum, each) => sum + bytesOf(each), 0) }

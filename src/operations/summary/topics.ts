@@ -9,7 +9,7 @@ import { livePartitions, type NodePaths } from '../../sources/locate/nodes.ts'
 import { placementNotes } from '../../internal-topics/placement/notes.ts'
 import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
-import { isChosen, notedNodeOf, type Source } from '../../sources/locate/source.ts'
+import { isChosen, type Source } from '../../sources/locate/source.ts'
 import { countedAfter, type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
 import { walkSegment } from '../../sources/scan/segment-walk.ts'
 import { RecordCount, TimeSpan } from './record-count.ts'
@@ -23,6 +23,7 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 import { reportAbsences } from '../../sources/locate/losses/loss-report.ts'
 import { omissionOf, type Omissions } from '../../sources/omission.ts'
+import { notedNodeOf, survey } from '../../sources/locate/survey.ts'
 
 export interface TopicSummary {
   readonly topic: string
@@ -85,7 +86,7 @@ export async function listTopics(
   const { fast = false, internal = false, onNote } = options
   const isAll = source.topics === undefined
   notedNodeOf(source)
-  source.reportLacks(isAll ? 'logs' : 'partitions')
+  survey(source, isAll ? 'logs' : 'partitions')
   const knownBytes = new Map<string, number>()
   const walk = topicsOf(source.chosenNode(), {
     count: !fast,
@@ -94,9 +95,11 @@ export async function listTopics(
     onSoundLog: (dir, bytes) => knownBytes.set(dir, bytes),
   })
   if (!fast)
-    source.checkLostLogs(
-      (each) => isChosen(source, each) && (internal || !isAll || !isKafkasOwn(each.topic)),
-    )
+    source
+      .lostLogs(
+        (each) => isChosen(source, each) && (internal || !isAll || !isKafkasOwn(each.topic)),
+      )
+      .forEach(source.omissions.add)
   const found = await walkToEnd(walk, options)
   const listed = new Set(found.topics.map(({ topic }) => topic))
   const measuring = measureReplicas(source, {

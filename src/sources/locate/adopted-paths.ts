@@ -10,7 +10,6 @@ import { partitionsAt, type Source } from './source.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import { lossError } from './losses/absence.ts'
 import { lostLogs } from './losses/loss-report.ts'
-import { requireWhole } from './losses/parts.ts'
 import type { LogAbsence } from './losses/root-losses.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { MissingOffsets } from './losses/missing-offsets.ts'
@@ -18,6 +17,7 @@ import { intactBatches } from './intact-batches.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { ERASED_MAY_BE_BACK } from './replica-notes.ts'
 import { type PartitionReplicas, type Replica, takenPath } from './replicas.ts'
+import { survey } from './survey.ts'
 
 const ASIDE = [
   [STRAY_FOLDER_SUFFIX, 'has renamed as stray'],
@@ -39,10 +39,10 @@ export interface AdoptedPaths {
 
 /**
  * The partition directories that an adoption takes of a source, after notes on what it leaves out.
- * Throws NotAPartitionError for a file, and as {@link requireWhole}.
+ * Throws NotAPartitionError for a file, and the first omission of the source.
  */
 export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths {
-  if (!acceptLoss) requireWhole(source, { otherwise: '--accept-loss adopts only what is here' })
+  if (acceptLoss) source.omissions.excuse('elsewhere')
   const roots = source.chosen.filter((found) => found.kind === 'data-root')
   const given = new Set(
     source.named.flatMap((found) => (found.kind === 'partition' ? found.dir : [])),
@@ -57,7 +57,8 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
       .filter(({ name }) => isLivePartitionFolder(name))
       .map((each) => each.shown)
   })
-  source.reportLacks('batches')
+  survey(source, 'adopted', { otherwise: '--accept-loss adopts only what is here' })
+  source.omissions.refuse()
   const named = new Set(dirs)
   const taken = source.replicas().filter(({ best }) => named.has(best?.path.shown ?? ''))
   const instead = replacementsOfDamaged(source, taken, acceptLoss)

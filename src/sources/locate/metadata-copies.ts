@@ -9,6 +9,7 @@ import type { MetadataChoice } from './metadata-choice.ts'
 import { needDataRoot } from './nodes.ts'
 import { type PartitionPath, resolvePath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
+import { survey } from './survey.ts'
 
 /** Bare copies have no `meta.properties` by which the directory above them would count as a cluster. */
 export function withCopiesBelow(source: Source): Source {
@@ -33,7 +34,7 @@ export function copiesIn(source: Source): readonly PartitionPath[] {
   const isCopy = ({ name, dir, root }: PartitionPath): boolean =>
     name === METADATA_FOLDER || (root === undefined && topicIdIn(fs, dir) === METADATA_TOPIC_ID)
   for (const found of named) if (found.kind !== 'partition' || !isCopy(found)) needDataRoot(found)
-  source.reportLacks('metadata')
+  survey(source, 'metadata')
   let copies = named.flatMap(partitionsAt).filter(isCopy)
   // Whole log directories must be of one node or one cluster, and the metadata log of a node may be on a disk nearby.
   if (

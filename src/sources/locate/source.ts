@@ -10,7 +10,7 @@ import {
   type TopicPartition,
 } from '../../storage/index.ts'
 import { findGonePartition, lostPartitions } from './losses/lost-partitions.ts'
-import { needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
+import { groupByNode, needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
   type DataRootPath,
@@ -37,14 +37,14 @@ import {
 import { type PartitionReplicas, takenPath } from './replicas.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { untilNoneMoves } from './live-partition.ts'
-import { lacksOf, layoutsOf, type SourceUse } from './losses/lacks.ts'
 import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
 import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './joined-log.ts'
 import { archiveGuessNotes, folderGuessNotes } from './join-guesses.ts'
 import { findPassedOver } from './passed-over.ts'
 import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
 import { TopicSelection } from './topic-selection.ts'
-import { type Omission, omissionOf, Omissions } from '../omission.ts'
+import { type Omission, omissionOf, Omissions, refuse } from '../omission.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 
 const MAX_LISTED = 10
 
@@ -425,27 +425,6 @@ export class Source implements TopicChoice {
   }
 
   /**
-   * Notes what the source lacks for a use, and adds the partitions whose whole log is gone to {@link omissions}.
-   * @param created partitions that the caller creates if they are absent
-   */
-  reportLacks(use: SourceUse, created: readonly PartitionPath[] = []): void {
-    const { notes, hasLostLogs, command } = lacksOf(use)
-    this.notePassedOver({ command })
-    const read = (): readonly PartitionPath[] =>
-      (this.allReplicas ? this.chosen : this.best())
-        .filter(({ kind }) => kind !== 'file')
-        .flatMap(partitionsAt)
-    const taken = {
-      isChosen: this.chooses,
-      read,
-      whole: this.#whole(),
-      created,
-    }
-    for (const notesOf of notes) this.#noteAll(notesOf(this, taken))
-    if (hasLostLogs) this.checkLostLogs()
-  }
-
-  /**
    * Notes what looks like a log in the named directories and is not read, and what is guessed about which files are one log.
    * @param options.except the paths that the caller names by itself
    */
@@ -458,16 +437,16 @@ export class Source implements TopicChoice {
   } = {}): void {
     if (this.#onNote === undefined) return
     for (const path of except) this.#passedOver.add(resolve(path))
-    this.#notePassedOverIn(this.#whole(), command)
+    this.#notePassedOverIn(this.wholePartitions(), command)
     const chosen = this.named.filter(
       (each) => each.kind !== 'partition' || this.#chosenAt(each).length > 0,
     )
     this.#noteOnce([...folderGuessNotes(chosen), ...archiveGuessNotes(this.fs, chosen)])
   }
 
-  /** Adds the partitions whose whole log is gone to {@link omissions}, for a command that chooses among them or asks after its work. */
-  checkLostLogs(isWanted = this.chooses): void {
-    for (const error of lostLogErrors(this, isWanted)) this.omissions.add(omissionOf(error, 'lost'))
+  /** An omission for each partition whose whole log is gone. */
+  lostLogs(isWanted = this.chooses): readonly Omission[] {
+    return lostLogErrors(this, isWanted).map((error) => omissionOf(error, 'lost'))
   }
 
   /** Returns the omissions that are not reported yet. The caller makes them its exit status or its rejection. */
@@ -475,7 +454,17 @@ export class Source implements TopicChoice {
     return this.omissions.take()
   }
 
-  #whole(): readonly PartitionPath[] {
+  /** A layout for each cluster, and for each other node, whose log directories are named. */
+  nodeLayouts(): readonly NodeLayout[] {
+    const roots = this.named.filter((found) => found.kind === 'data-root')
+    const alone = roots.filter((root) => this.clusterOf(root) === undefined)
+    return groupByNode(alone, this.fs)
+      .map(({ node }) => node)
+      .concat(this.clusters.map(({ layout }) => layout))
+  }
+
+  /** The chosen partitions that are named as a whole, with all their replicas. */
+  wholePartitions(): readonly PartitionPath[] {
     return this.named
       .filter(({ kind }) => kind !== 'file')
       .flatMap((found) => this.#chosenAt(found))
@@ -584,25 +573,25 @@ export class Source implements TopicChoice {
       return
     for (const topic of absent) {
       // A lost topic is reported after the records of the others.
-      if (lostLogErrors(this, (each) => isChosen({ topic, partition }, each)).length === 0)
+      if (this.lostLogs((each) => isChosen({ topic, partition }, each)).length === 0)
         requireChosen({ topic, partition }, found, where)
     }
     const known = topics.hasExpressions ? this.#known() : []
     requireMatched(topics, partition, known, where)
     if (present.size > 0) return
-    const [lost, ...others] = lostLogErrors(this, this.chooses)
+    const [lost, ...others] = this.lostLogs()
     if (lost !== undefined) {
       // It ends the command, and is not reported a second time.
       this.omissions.take('lost')
-      if (topics.isSeveral) for (const each of others) this.omissions.add(omissionOf(each, 'lost'))
-      throw lost
+      if (topics.isSeveral) others.forEach(this.omissions.add)
+      refuse(lost)
     }
     requireChosen({ topic: known.find(this.chooses)?.topic, partition }, found, where)
   }
 
   /** Notes a named metadata log that is left out. Throws if no log is left, unless one is lost. */
   #reportInternal(logs: readonly NamedLog[]): void {
-    if (logs.length === 0 && lostLogErrors(this, this.chooses).length === 0) {
+    if (logs.length === 0 && this.lostLogs().length === 0) {
       const internal = this.named.flatMap(partitionsAt).find(({ topic }) => isKafkasOwn(topic))
       throw new InvalidArgumentError(`${this.paths.join(', ')} has no records of a user's topic`, {
         hint: internal && `an internal topic is read by its name: --topic ${internal.topic}`,
@@ -621,7 +610,7 @@ export class Source implements TopicChoice {
   #known(): readonly TopicPartition[] {
     return (this.#knownPartitions ??= [
       ...this.named.filter(isOfTopic).flatMap(partitionsAt),
-      ...layoutsOf(this).flatMap((layout) => layout.absentPartitions()),
+      ...this.nodeLayouts().flatMap((layout) => layout.absentPartitions()),
     ])
   }
 
@@ -639,13 +628,6 @@ export class Source implements TopicChoice {
       (each) => this.chooses(each) && (isOfTopic(found) || (topics?.isNamed(each.topic) ?? true)),
     )
   }
-}
-
-/** The node of a source, after the notes on what its metadata lacks. */
-export function notedNodeOf(source: Source): NodePaths {
-  const found = source.node()
-  source.reportLacks('metadata')
-  return found
 }
 
 export function isChosen(

@@ -8,6 +8,7 @@ import type { ListedPartition } from '../locate/live-partition.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import type { JoinedLog } from '../locate/joined-log.ts'
 import { type JoinedPart, JoinedReader } from './joined-reader.ts'
+import { type ReadRange, survey } from '../locate/survey.ts'
 
 export type { SourceSelection }
 
@@ -76,16 +77,27 @@ export function derivedSource(
   }
 }
 
-/** The records of each chosen partition or segment, after notes on what the source lacks. */
-export function sourcesOf(source: Source): RecordSource[] {
-  source.reportLacks('records')
+export interface SourceReading {
+  readonly range?: ReadRange
+  /** The records that are here are delivered before those that are elsewhere are reported, as for a reader that prints them. */
+  readonly deliversPart?: boolean
+}
+
+/** The records of each chosen partition or segment. Throws InvalidArgumentError if others are elsewhere. */
+export function sourcesOf(source: Source, reading: SourceReading = {}): RecordSource[] {
+  surveyRecords(source, reading)
   return sourcesOfLogs(source, source.logs())
 }
 
 /** {@link sourcesOf} with one source for all named files of a log. */
 export function wholeSourcesOf(source: Source): RecordSource[] {
-  source.reportLacks('records')
+  surveyRecords(source, {})
   return sourcesOfLogs(source, source.wholeLogs())
+}
+
+function surveyRecords(source: Source, { range, deliversPart = false }: SourceReading): void {
+  survey(source, 'records', { range })
+  if (!deliversPart) source.omissions.refuse('elsewhere')
 }
 
 function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): RecordSource[] {

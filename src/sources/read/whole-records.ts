@@ -1,50 +1,42 @@
-import {
-  needsRemote,
-  requireAllDirectories,
-  requireOnDisk,
-  requireWhole,
-  SKIPPING,
-} from '../locate/losses/parts.ts'
 import type { Source } from '../locate/source.ts'
+import { type ReadRange, remoteOmissions } from '../locate/survey.ts'
+import { type Omission, refuse } from '../omission.ts'
 import { findLast } from './last-matches.ts'
 import {
   derivedSource,
   type OpenedRecords,
   type RecordSource,
+  type SourceReading,
   type SourceSelection,
 } from './record-source.ts'
 
-export interface WholeReading {
+export interface WholeReading extends Pick<SourceReading, 'deliversPart'> {
   readonly selection: SourceSelection
   /** An export continues a file, which has the start of each partition. */
   readonly isResumed?: boolean | undefined
 }
 
 /**
- * Opens records for a result that must have all that are selected.
- * @throws InvalidArgumentError as {@link requireWhole}
+ * Opens the selected records. The survey of the source cannot tell whether they begin on the disk if only a search or the file that is
+ * continued shows where they begin, so that is asked here.
+ * @throws InvalidArgumentError if some of them are elsewhere
  */
 export async function openWhole(
   source: Source,
-  { selection, isResumed }: WholeReading,
-  open: () => Promise<OpenedRecords>,
+  { selection, isResumed = false, deliversPart = false }: WholeReading,
+  open: (reading: SourceReading) => Promise<OpenedRecords>,
 ): Promise<OpenedRecords> {
-  const { startAt, startTimestamp, last } = selection
-  const need = { startAt, startTimestamp, otherwise: SKIPPING }
-  if (last === undefined && isResumed !== true) {
-    requireWhole(source, need)
-    return open()
-  }
-  requireAllDirectories(source, need)
-  const records = await open()
+  const { omissions } = source
+  const { last } = selection
+  if (omissions.isExcused('elsewhere') || (last === undefined && !isResumed))
+    return open({ range: selection, deliversPart })
+  const records = await open({ range: { ...selection, startAt: 'latest' }, deliversPart })
   if (last === undefined) return { ...records, sources: records.sources.map(checkedAtOpening) }
   try {
-    for (const each of records.sources) {
-      const { folder, segment } = each
-      if (folder === undefined || segment !== undefined || !needsRemote(folder, need)) continue
-      // Only a search tells whether the disk has as many records as are wanted.
-      if ((await findLast(each, selection)).count < last) requireOnDisk([folder], need)
-    }
+    for (const each of records.sources)
+      for (const omission of omissionsOf(each, selection))
+        if ((await findLast(each, selection)).count < last) omissions.add(omission)
+    if (!deliversPart) omissions.refuse('elsewhere')
     return records
   } catch (error) {
     await records.close()
@@ -53,13 +45,15 @@ export async function openWhole(
 }
 
 function checkedAtOpening(source: RecordSource): RecordSource {
-  const { folder, segment, selectsLast } = source
-  if (folder === undefined || segment !== undefined) return source
   return derivedSource(source, {
-    selectsLast,
+    selectsLast: source.selectsLast,
     open: (selection) => {
-      requireOnDisk([folder], { ...selection, otherwise: SKIPPING })
+      omissionsOf(source, selection).forEach(refuse)
       return source.open(selection)
     },
   })
+}
+
+function omissionsOf({ folder, segment }: RecordSource, range: ReadRange): Omission[] {
+  return folder === undefined || segment !== undefined ? [] : remoteOmissions([folder], { range })
 }

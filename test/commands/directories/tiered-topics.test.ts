@@ -29,17 +29,17 @@ const ORDERS = join(ROOT, 'orders-0')
 const REMOTE = 'offsets 0 to 439 of orders-0 are only in remote storage'
 
 describe('reading a tiered partition without its bucket', () => {
-  it.each([
-    [[]],
-    [['--count', '--skip-damaged']],
-    [['--timestamp', '0']],
-    [['--last', '500']],
-    [['--last', '5', '--key', 'none']],
-  ])('read %j says which offsets it leaves out', async (flags) => {
-    const { stderr, exitStatus } = await runCommand(Read, [ORDERS, ...flags])
-    expect(stderr.split(REMOTE)).toHaveLength(2)
-    expect(exitStatus).toBe(0)
-  })
+  it.each([[[]], [['--timestamp', '0']], [['--last', '500']], [['--last', '5', '--key', 'none']]])(
+    'read %j prints what is here, and fails for the rest',
+    async (flags) => {
+      const part = await runCommand(Read, [ORDERS, ...flags, '--skip-damaged'])
+      expect(part.stderr.split(REMOTE)).toHaveLength(2)
+      expect(part.exitStatus).toBe(0)
+      const { stdout, stderr, exitStatus } = await runCommand(Read, [ORDERS, ...flags])
+      expect([exitStatus, stdout]).toEqual([2, part.stdout])
+      expect(stderr).toContain(`Error: the source is incomplete: ${REMOTE}`)
+    },
+  )
 
   it('read says nothing of them where the selection is local', async () => {
     for (const args of [

@@ -5,7 +5,7 @@ import { InputFiles } from '../../../src/formats/input/input-files.ts'
 import { batchFeed } from '../../../src/operations/append/batch-feed.ts'
 import { BatchSplitter } from '../../../src/operations/append/batches.ts'
 import { appendToFolder } from '../../../src/operations/append/folder.ts'
-import { copiedSources, copyEach } from '../../../src/operations/copy/each.ts'
+import { copyEach } from '../../../src/operations/copy/each.ts'
 import { copyPartition } from '../../../src/operations/copy/partition.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { PARTITION_LEADER_EPOCH_POSITION } from '../../../src/records/layout.ts'
@@ -15,6 +15,7 @@ import { type EpochEntry, LEADER_EPOCH_CHECKPOINT_NAME, Log } from '../../../src
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { rebooted } from '../../support/folders/dozen-partitions.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { wholeSourcesOf } from '../../../src/sources/read/record-source.ts'
 
 const DIR = '/data/t-0'
 const NOW = 1_767_225_600_000n
@@ -173,7 +174,7 @@ test('a copy writes the leader epochs once', async () => {
   await append(fs, batches)
   const copy = (): Promise<unknown> =>
     copyEach(
-      copiedSources(new Source(fs, [DIR]), false),
+      wholeSourcesOf(new Source(fs, [DIR])),
       { path: '/copy', fs },
       { signal: new AbortController().signal, onNote: (text) => expect.fail(text) },
       (source, _, to) =>

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { basename, dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { copiedSources, copyEach } from '../../../src/operations/copy/each.ts'
+import { copyEach } from '../../../src/operations/copy/each.ts'
 import { copyPartition } from '../../../src/operations/copy/partition.ts'
 import { repairEach } from '../../../src/operations/repair/each.ts'
 import { type RecoverOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
@@ -23,6 +23,7 @@ import {
 import { CLEAN_MARKER, repairOptions } from '../../support/folders/repair-disk.ts'
 import { logBytes, NOW } from '../../support/folders/written-replicas.ts'
 import { isTaken, SEED } from '../../support/part.ts'
+import { wholeSourcesOf } from '../../../src/sources/read/record-source.ts'
 
 type Files = Record<string, string>
 type Run = (fs: FaultFileSystem) => Promise<unknown>
@@ -152,7 +153,7 @@ describe('copy of a dozen partitions', () => {
   const COPIES = DIRS.map((dir) => join('/copy', basename(dir)))
   const copy: Run = (fs) =>
     copyEach(
-      copiedSources(new Source(fs, [ROOT]), false),
+      wholeSourcesOf(new Source(fs, [ROOT])),
       { path: '/copy', fs },
       { signal: new AbortController().signal, onNote: (text) => expect.fail(text) },
       (source, _, to) =>

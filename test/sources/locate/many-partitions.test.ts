@@ -20,6 +20,7 @@ import {
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { sizedLog } from '../../support/folders/sized-log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { survey } from '../../../src/sources/locate/survey.ts'
 
 const namesOf = (count: number): string[] => Array.from({ length: count }, (_, n) => `t${n}-0`)
 
@@ -109,8 +110,8 @@ describe('a log directory of many partitions', () => {
         { topic: 't0' },
       )
       expect(source.logs()).toHaveLength(1)
-      source.reportLacks('records')
-      source.reportLacks('files')
+      survey(source, 'records')
+      survey(source, 'files')
       return calls
         .map(({ path }) => path)
         .filter((path) => /[/\\]t\d-0/.test(path))

@@ -17,16 +17,13 @@ import {
   isValidTopicName,
   partitionFolderName,
   topicIdIn,
+  type TopicPartition,
 } from '../../../storage/index.ts'
-import {
-  requireAllDirectories,
-  requireAllPartitions,
-  requireOnDisk,
-} from '../../../sources/locate/losses/parts.ts'
 import type { NodePaths } from '../../../sources/locate/nodes.ts'
 import { type PartitionPath, withTopicId } from '../../../sources/locate/resolve-path.ts'
-import { notedNodeOf, partitionsAt, requireChosen, Source } from '../../../sources/locate/source.ts'
+import { partitionsAt, requireChosen, Source } from '../../../sources/locate/source.ts'
 import { absentLogs } from './source-damage.ts'
+import { type Need, notedNodeOf, survey } from '../../../sources/locate/survey.ts'
 
 /** What becomes of the topics that the source has chosen. */
 export interface TopicSelection {
@@ -56,6 +53,14 @@ export interface SourceTopic {
 
 /** These name the brokers of the old cluster. */
 const THROTTLED_REPLICAS = /\.throttled\.replicas$/
+
+const SKIPPING = '--skip-damaged restores only what is here'
+
+/** The offsets of groups can be restored only together with their records. A backup may leave their whole topic out on purpose. */
+const NEED_OF_GROUPS: Need = {
+  isNeeded: ({ topic, whereabouts }) => topic === OFFSETS_TOPIC && whereabouts.kind !== 'missing',
+  otherwise: '--no-groups restores no offsets of groups, and --skip-damaged those that are here',
+}
 
 export function namesRoots(source: Source): boolean {
   return source.named.every(({ kind }) => kind === 'data-root')
@@ -107,7 +112,7 @@ export function topicFilter(
 export function sourceTopics(
   source: Source,
   around: NodePaths | undefined,
-  selection: TopicSelection & { readonly skipDamaged: boolean; readonly restoresGroups: boolean },
+  selection: TopicSelection & { readonly restoresGroups: boolean },
   isWanted: (topic: string) => boolean,
 ): SourceTopic[] {
   const mirror = mirrorStateOf(source, around)
@@ -153,17 +158,18 @@ export function sourceTopics(
     }
   })
   checkNames(topics, selection)
-  if (!selection.skipDamaged) {
-    requireWholeTopics(source, around, topics, isWanted)
-    if (selection.restoresGroups && around !== undefined) requireAllGroups(source, around)
-  }
-  source.reportLacks('restored')
+  const read = topics.flatMap(({ partitions }) => partitions)
+  survey(source, 'restored', {
+    read,
+    needs: [
+      needOfTopics(source, around, topics, isWanted),
+      ...(selection.restoresGroups && around !== undefined ? [NEED_OF_GROUPS] : []),
+    ],
+    otherwise: `${SKIPPING}, and the older records cannot be added afterwards`,
+  })
+  source.omissions.refuse('elsewhere')
   const outcome = `are left out, and cannot be added afterwards. ${REMOTE_HINT}`
-  for (const text of remoteNotes(
-    topics.flatMap(({ partitions }) => partitions),
-    outcome,
-  ))
-    source.note(text)
+  for (const text of remoteNotes(read, outcome)) source.note(text)
   const unknown = topics.filter(({ layout }) => layout === undefined).map(({ name }) => name)
   if (unknown.length > 0) {
     source.note(
@@ -174,41 +180,25 @@ export function sourceTopics(
 }
 
 /** A topic that has no partition here can be restored later, unless it is on another disk of a named node. */
-function requireWholeTopics(
+function needOfTopics(
   source: Source,
   around: NodePaths | undefined,
   topics: readonly SourceTopic[],
   isWanted: (topic: string) => boolean,
-): void {
-  const otherwise = '--skip-damaged restores only what is here'
-  requireAllDirectories(source, { otherwise, isWanted: ({ topic }) => isWanted(topic) })
+): Need {
   // The metadata log has the partitions of the later topic.
   const names = new Set(topics.filter((each) => !each.isReplaced).map(({ name }) => name))
   // The plan reports the lost partitions as damage.
   const lost = around && namesRoots(source) ? absentLogs(source, around, isWanted).damage : []
   const lostNames = new Set(lost.map(({ partition }) => partition))
-  requireAllPartitions(source, {
-    otherwise,
-    isWanted: (each) =>
-      names.has(each.topic) && !lostNames.has(partitionFolderName(each.topic, each.partition)),
-  })
-  requireOnDisk(
-    topics.flatMap(({ partitions }) => partitions),
-    { otherwise: `${otherwise}, and the older records cannot be added afterwards` },
-  )
-}
-
-/** A group's offsets can be restored only together with the records that they refer to. */
-function requireAllGroups(source: Source, { node }: NodePaths): void {
-  const otherwise =
-    '--no-groups restores no offsets of groups, and --skip-damaged those that are here'
-  requireAllDirectories(source, { otherwise, isWanted: ({ topic }) => topic === OFFSETS_TOPIC })
-  // A backup may leave the topic out on purpose, so only the partitions of other brokers count.
-  requireAllPartitions(source, {
-    otherwise,
-    isWanted: (each) =>
-      each.topic === OFFSETS_TOPIC && node.absenceOf(each)?.whereabouts.kind === 'other-brokers',
-  })
+  const isNumbered = ({ topic, partition }: TopicPartition): boolean =>
+    names.has(topic) && !lostNames.has(partitionFolderName(topic, partition))
+  return {
+    isNeeded: (each) =>
+      isNumbered(each) || (each.whereabouts.kind === 'other-directory' && isWanted(each.topic)),
+    isNumbered,
+    otherwise: SKIPPING,
+  }
 }
 
 function chosenPartitions(source: Source, isWanted: (topic: string) => boolean): PartitionPath[] {

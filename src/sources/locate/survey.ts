@@ -1,0 +1,301 @@
+/**
+ * Finds what the named paths do not hold, before a command works on them. If its answer would be taken for all records, that is an
+ * omission. A command that describes or repairs the files that are named gets a note, because its answer is whole.
+ */
+import { resolve } from 'node:path'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
+import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
+import {
+  mirrorNotes,
+  replacedTopicNotes,
+} from '../../internal-topics/placement/mirror-directory.ts'
+import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import {
+  absenceNotes,
+  gapNotes,
+  REMOTE_HINT,
+  remoteNotes,
+} from '../../internal-topics/placement/notes.ts'
+import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import { offsetOfFileName, type TopicPartition } from '../../storage/index.ts'
+import { type Omission, omissionOf } from '../omission.ts'
+import { readOnlyContext } from '../scan/partition-walk.ts'
+import { searchTime } from '../scan/time-search.ts'
+import { damageNotes } from './damage-notes.ts'
+import type { PartitionFilter } from './losses/lost-partitions.ts'
+import { mirrorGapNotes } from './losses/mirror-gaps.ts'
+import type { NodePaths } from './nodes.ts'
+import type { TakingCommand } from './passed-over-note.ts'
+import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
+import { partitionsAt, type Source } from './source.ts'
+
+/** Absent partitions that a command cannot do without. */
+export interface Need {
+  readonly isNeeded: (absent: AbsentPartition) => boolean
+  /** Tells the same of a partition that only a gap in the numbers shows, because there is no metadata log. */
+  readonly isNumbered?: PartitionFilter
+  /** It ends the hint, in place of {@link SurveyOptions.otherwise}. */
+  readonly otherwise?: string
+}
+
+/** The records that are read of each partition; all by default. */
+export interface ReadRange {
+  readonly startAt?: bigint | 'earliest' | 'latest' | undefined
+  readonly startTimestamp?: bigint | undefined
+}
+
+export interface SurveyOptions {
+  /** The partitions that the command creates if they are absent. */
+  readonly created?: readonly PartitionPath[]
+  /** By default a whole answer needs the chosen partitions of the named nodes, and not those of other brokers. */
+  readonly needs?: readonly Need[]
+  /** The replica on another broker cannot stand in for that of a named one. */
+  readonly needsEveryReplica?: boolean
+  /** The partitions that are read; the chosen ones by default. */
+  readonly read?: readonly PartitionPath[]
+  readonly range?: ReadRange | undefined
+  /** How the user tells the command that the part will do. It ends the hint. */
+  readonly otherwise?: string
+}
+
+interface Survey extends SurveyOptions {
+  /** The answer would be taken for all records, and the user has not said that a part will do. */
+  readonly isWhole: boolean
+}
+
+/** A string is a note. */
+type Finder = (source: Source, survey: Survey) => readonly (string | Omission)[]
+
+/** The files beside a metadata log that are damaged and done without. */
+const metadataFiles: Finder = ({ named, fs }) =>
+  named.flatMap((found) => (found.kind === 'data-root' ? metadataFileNotes(found.dir, fs) : []))
+
+/** The same for the files beside the other logs. */
+const sideFiles: Finder = ({ named, topics, chooses }) =>
+  damageNotes(
+    named.flatMap((found) => {
+      if (found.kind === 'data-root') return found.partitions.filter(chooses)
+      // An internal partition that is named by itself is read without being chosen.
+      const partition = found.kind === 'file' ? found.partition : found
+      return topics === undefined || chooses(partition) ? partition : []
+    }),
+  )
+
+/** The gaps in the numbers of partitions, for a command that reads the metadata logs by itself. */
+const gapsAlone: Finder = (source) =>
+  numberGaps(
+    source,
+    source.chooses,
+    source.nodeLayouts().filter((it) => it.metadataDir === undefined),
+  )
+
+/** The partitions that the metadata log has and the named log directories lack, and what a mirror has set aside. */
+const absentPartitions: Finder = (source, survey) => {
+  const { fs, named, topics, chooses } = source
+  const { isWhole, created = [] } = survey
+  const layouts = source.nodeLayouts()
+  const here = new Set([...wholeIn(named), ...created].map(({ name }) => name))
+  const absent = layouts
+    .flatMap((it) => it.absentPartitions())
+    .filter(({ name }) => !here.has(name))
+  const candidates = isWhole ? distinct([...absent, ...onOtherDisks(source, survey, layouts)]) : []
+  const omitted = new Set<string>()
+  const omissions = (isWhole ? (survey.needs ?? [needOfNodes(source)]) : []).flatMap((need) => {
+    const needed = candidates.filter((each) => !omitted.has(each.name) && need.isNeeded(each))
+    for (const { name } of needed) omitted.add(name)
+    const gaps = need.isNumbered ? numberGaps(source, need.isNumbered, layouts) : []
+    return elsewhere([...absenceNotes(needed), ...gaps], absenceHint(source, needed), {
+      ...survey,
+      ...need,
+    })
+  })
+  return [
+    ...omissions,
+    ...absenceNotes(distinct(absent).filter((each) => chooses(each) && !omitted.has(each.name))),
+    ...(omissions.length > 0 ? [] : numberGaps(source, chooses, layouts, created)),
+    ...named.flatMap((found) =>
+      found.kind === 'data-root'
+        ? mirrorNotes(fs, found, (topic) => topics?.has(topic) ?? true)
+        : [],
+    ),
+  ]
+}
+
+/** The offsets that a whole answer needs of a bucket. Otherwise a reader names those of its own range. */
+const neededOffsets: Finder = (source, survey) =>
+  survey.isWhole ? remoteOmissions(survey.read ?? wholeIn(source.best()), survey) : []
+
+/** The offsets that are only in a bucket, for a command that has no reader of records. */
+const remoteOffsets: Finder = (source, survey) => {
+  const needed = neededOffsets(source, survey)
+  if (needed.length > 0) return needed
+  return remoteNotes(wholeIn(source.allReplicas ? source.chosen : source.best()), 'are left out')
+}
+
+/** The log directories inside a mirror. */
+const replacedTopics: Finder = ({ fs, paths }) =>
+  paths.flatMap((shown) => replacedTopicNotes(fs, { dir: resolve(shown), shown }))
+
+const mirrorGaps: Finder = (source) => mirrorGapNotes(source.fs, source.wholePartitions())
+
+/** A whole log that is gone is an omission of any answer about its offsets, also of one that describes files. */
+const lostLogs: Finder = (source) => source.lostLogs()
+
+interface Use {
+  readonly finders: readonly Finder[]
+  readonly isWhole?: boolean
+  /** What the note on logs that are passed over proposes; `read` by default. */
+  readonly command?: TakingCommand
+}
+
+/** What a command takes of its source. */
+const USES = {
+  /** Records. */
+  records: {
+    finders: [sideFiles, absentPartitions, neededOffsets, mirrorGaps, lostLogs],
+    isWhole: true,
+  },
+  /** Partitions that are adopted. The adoption asks for consent to their losses. */
+  adopted: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorGaps], isWhole: true },
+  /** Partitions that are sent to a cluster. The restore tells all that a mirror lacks of its topics. */
+  restored: { finders: [absentPartitions, neededOffsets], isWhole: true },
+  /** The partitions of a topic from which records are erased. */
+  erased: { finders: [absentPartitions, mirrorGaps], isWhole: true },
+  /** The offsets, epochs or producers of each partition that is there. */
+  offsets: { finders: [sideFiles, absentPartitions, mirrorGaps, lostLogs] },
+  /** Segments as they lie on the disk. */
+  files: { finders: [absentPartitions, remoteOffsets, mirrorGaps, lostLogs] },
+  /** The batches of logs that the command has chosen by itself. */
+  batches: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorGaps] },
+  /** Replicas that are compared. The comparison tells which of them are absent. */
+  replicas: { finders: [sideFiles, remoteOffsets, mirrorGaps] },
+  /** What the metadata log and the coordinators say of a node. */
+  metadata: { finders: [metadataFiles, sideFiles] },
+  /** Partitions whose faults the command finds, repairs or lists by itself. */
+  partitions: { finders: [absentPartitions, mirrorGaps] },
+  /** The partitions of a topic that are checked. */
+  checked: { finders: [absentPartitions, mirrorGaps], command: 'verify' },
+  /** Whole log directories that are checked with all they hold. */
+  directories: { finders: [replacedTopics, gapsAlone, mirrorGaps], command: 'verify' },
+  /** Logs whose user says by itself where the partitions of a node are. */
+  logs: { finders: [mirrorGaps] },
+} as const satisfies Record<string, Use>
+
+/** Adds what a source does not hold for a use to its omissions, or notes it. */
+export function survey(source: Source, name: keyof typeof USES, options: SurveyOptions = {}): void {
+  const { finders, isWhole = false, command }: Use = USES[name]
+  const asked = { ...options, isWhole: isWhole && !source.omissions.isExcused('elsewhere') }
+  source.notePassedOver({ command })
+  for (const find of finders)
+    for (const found of find(source, asked))
+      if (typeof found === 'string') source.note(found)
+      else source.omissions.add(found)
+}
+
+/** The node of a source, after the notes on what its metadata lacks. */
+export function notedNodeOf(source: Source): NodePaths {
+  const found = source.node()
+  survey(source, 'metadata')
+  return found
+}
+
+/** The omission of the offsets in a range that are only in a bucket which was not given; none if there are no such offsets. */
+export function remoteOmissions(
+  partitions: readonly PartitionPath[],
+  options: SurveyOptions,
+): Omission[] {
+  const tiered = partitions.filter((each) => needsRemote(each, options.range ?? {}))
+  return elsewhere(remoteNotes(tiered, 'are left out'), REMOTE_HINT, options)
+}
+
+/** A reader itself refuses to start at an offset that is not on the disk. */
+function needsRemote(
+  { fs, node, dir, logNames }: PartitionPath,
+  { startAt = 'earliest', startTimestamp }: ReadRange,
+): boolean {
+  if (startAt !== 'earliest') return false
+  const tiering = remoteOffsetsOf(node, dir, offsetOfFileName(logNames[0] ?? ''))
+  // What a given bucket lacks is reported as damage where its segments are joined.
+  if (tiering === undefined || fs.mounts?.remotePartOf(dir) !== undefined) return false
+  if (startTimestamp === undefined) return true
+  const range = { startOffset: tiering.localLogStartOffset }
+  const first = ifReadable(() => searchTime(readOnlyContext(fs, dir), 0n, range).found)
+  return first === undefined || startTimestamp < first.timestamp
+}
+
+function needOfNodes(source: Source): Need {
+  return { isNeeded: (each) => each.whereabouts.kind === 'other-directory' && source.chooses(each) }
+}
+
+/** The partitions on those disks of the named nodes that are not named. The layout of a cluster does not tell its disks apart. */
+function onOtherDisks(
+  { named, clusters, allReplicas }: Source,
+  { needsEveryReplica = allReplicas }: Survey,
+  layouts: readonly NodeLayout[],
+): readonly AbsentPartition[] {
+  const standIns = named.filter(({ kind }) => !needsEveryReplica || kind !== 'data-root')
+  const here = new Set(wholeIn(standIns).map(({ name }) => name))
+  const inClusters = clusters.flatMap(({ nodes, layout }) =>
+    nodes.map(
+      ({ roots }) =>
+        new NodeInCluster(
+          roots.map(({ dir }) => dir),
+          layout,
+        ),
+    ),
+  )
+  return [...layouts.filter((it) => !clusters.some(({ layout }) => layout === it)), ...inClusters]
+    .filter((node) => node.hasOtherDirectories)
+    .flatMap((node) => node.absentPartitions())
+    .filter(({ name, whereabouts }) => whereabouts.kind === 'other-directory' && !here.has(name))
+}
+
+/** Without a metadata log, only the numbers of the partitions show that some are absent. */
+function numberGaps(
+  source: Source,
+  isWanted: PartitionFilter,
+  layouts: readonly NodeLayout[],
+  created: readonly TopicPartition[] = [],
+): readonly string[] {
+  const unlisted = layouts.flatMap((node) => node.partitionsWithoutMetadata()).filter(isWanted)
+  const topics = new Set(unlisted.map(({ topic }) => topic))
+  const others = [...source.named.filter((found) => found.kind === 'partition'), ...created]
+  return source.partition === undefined
+    ? gapNotes([...unlisted, ...others.filter(({ topic }) => topics.has(topic))])
+    : []
+}
+
+function absenceHint({ paths }: Source, absent: readonly AbsentPartition[]): string {
+  const places = absent.map(({ whereabouts }) => whereabouts)
+  if (!places.some(({ kind }) => kind === 'other-directory'))
+    return 'name the log directories of all brokers'
+  const found = new Set(places.flatMap((each) => ('path' in each ? (each.path ?? []) : [])))
+  const all = [...paths, ...found].map(shellQuoted).join(' ')
+  return `name all log directories of the node${found.size > 0 ? `: ${all}` : ''}`
+}
+
+/** One omission for all sentences; none without a sentence. */
+function elsewhere(
+  texts: readonly string[],
+  hint: string,
+  { otherwise = '--skip-damaged takes only what is here' }: SurveyOptions,
+): Omission[] {
+  if (texts.length === 0) return []
+  const message = `the source is incomplete: ${texts.join('; ')}`
+  return [
+    omissionOf(new InvalidArgumentError(message, { hint: `${hint}; ${otherwise}` }), 'elsewhere'),
+  ]
+}
+
+/** A segment that is named by itself lacks nothing. */
+function wholeIn(named: readonly ResolvedPath[]): readonly PartitionPath[] {
+  return named.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
+}
+
+/** Several nodes may lack the same partition. The last of them counts. */
+function distinct(absent: readonly AbsentPartition[]): readonly AbsentPartition[] {
+  return [...new Map(absent.map((each) => [each.name, each])).values()]
+}
