@@ -17,6 +17,7 @@ import {
   offsetOfFileName,
   type PartitionWriterOptions,
   readRootState,
+  type TriedLog,
 } from '../../storage/index.ts'
 
 export interface AppendLosses {
@@ -36,9 +37,9 @@ export function appendLosses(place: LogPlace, { keepsProof = false } = {}): Appe
   const losses = new WriterLosses(place)
   const damage = ifReadable(() => findDamageAtEnd(fs, dir))
   const isAsked = ({ where }: Absence): boolean => !keepsProof || where === 'end'
-  const atStake = (cutAt: bigint | undefined, isCut: boolean): LostOffsets[] => [
-    ...losses.atStake(cutAt, isAsked),
-    ...(isCut || damage?.lastBatch === undefined ? [] : [damage.lastBatch]),
+  const atStake = (tried: TriedLog | undefined): LostOffsets[] => [
+    ...losses.atStake(tried, isAsked),
+    ...(tried?.cuts.length !== 0 || damage?.lastBatch === undefined ? [] : [damage.lastBatch]),
   ]
   return {
     notes: losses.notes,

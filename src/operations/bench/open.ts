@@ -5,6 +5,7 @@ import {
   diskFileSystem,
   Log,
   OFFSET_INDEX_SUFFIX,
+  permitWithoutCuts,
   snapshotFileName,
   TIME_INDEX_SUFFIX,
   TXN_INDEX_SUFFIX,
@@ -80,7 +81,7 @@ export class OpenSubject implements BenchSubject {
   /** Opens the closed partition in the state of the mode, and closes it again; returns the milliseconds of opening. */
   #open(partition: string, content: Tally): number {
     const { state = 'clean' } = this.mode
-    const options = { config: logConfigOf(this.mode), create: false }
+    const options = { config: logConfigOf(this.mode), create: false, permit: permitWithoutCuts() }
     if (state !== 'clean') leaveAsACrash(Log.load(partition, options), state)
     assert.equal(wasClosedCleanly(diskFileSystem, partition), state === 'clean', partition)
     const startedAt = performance.now()

@@ -1,4 +1,4 @@
-import { Log } from '../../storage/index.ts'
+import { Log, permitWithoutCuts } from '../../storage/index.ts'
 import type { BenchFolder } from './folder.ts'
 import { Replay } from './replay.ts'
 import { Tally, type BenchMode, type BenchWatch } from './result.ts'
@@ -150,7 +150,7 @@ export async function writePartition(
   { workloads, watch }: BenchResources,
 ): Promise<Tally> {
   const workload = workloads.of(mode)
-  const log = Log.load(partition, { config: logConfigOf(mode) })
+  const log = Log.load(partition, { config: logConfigOf(mode), permit: permitWithoutCuts() })
   try {
     const { tally } = await repeat(
       (prepared) => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { Log } from '../../storage/index.ts'
+import { Log, permitWithoutCuts } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
 import { Pace } from './pace.ts'
 import { Replay } from './replay.ts'
@@ -81,7 +81,7 @@ export class WriteSubject implements BenchSubject {
     const step = appendStep(mode, this.#workload, logs)
     const tally = new Tally()
     for (const partition of this.#partitions) {
-      logs.push(Log.load(partition, { config: logConfigOf(mode) }))
+      logs.push(Log.load(partition, { config: logConfigOf(mode), permit: permitWithoutCuts() }))
       // The first append to a log syncs its leader epoch, so each log gets a batch, however short the warm-up is.
       step(tally)
       await watch.yieldToEventLoop()

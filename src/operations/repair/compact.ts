@@ -4,11 +4,11 @@ import {
   cleanableRange,
   type CleanableRange,
   type ConfigProperties,
-  type FileSystem,
   type Log,
   type LogSegment,
   markPass,
   parseLogConfig,
+  type Permitted,
 } from '../../storage/index.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
@@ -86,8 +86,8 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
   let cleaned: CleanedRecords | null = null
   let heldBy: CleanerBound = { kind: 'active-segment' }
   let recordsWithoutKey = 0
-  const compact = (fs: FileSystem, tally?: CleanedTally): RepairOutcome =>
-    withWriter(tally ?? fs, target, options, (writer) => {
+  const compact = ({ fs, permit }: Permitted, tally?: CleanedTally): RepairOutcome =>
+    withWriter({ fs: tally ?? fs, permit }, target, options, (writer) => {
       const { log } = writer
       restoreHighWatermark(fs, target, log)
       const range = cleanableRange(log, {
@@ -132,8 +132,8 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
     })
   const result = runRepair(target, options, {
     command: 'compact',
-    plan: (overlay) => compact(overlay, new CleanedTally(overlay)),
-    act: (fs) => compact(fs),
+    plan: (trial) => compact(trial, new CleanedTally(trial.fs)),
+    act: (disk) => compact(disk),
   })
   return {
     ...result,

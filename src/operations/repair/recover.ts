@@ -2,6 +2,7 @@ import {
   type Deferral,
   type FileSystem,
   type LoadFinding,
+  type Permitted,
   readRootState,
   segmentBases,
   TXN_INDEX_SUFFIX,
@@ -119,9 +120,9 @@ export function recoveryWork(
   options: RecoverOptions,
   verifiedLogs: VerifiedLogs,
 ): RepairWork {
-  const recover = (fs: FileSystem): RepairOutcome =>
+  const recover = (files: Permitted): RepairOutcome =>
     withWriter(
-      fs,
+      files,
       target,
       options,
       ({ log: { logStartOffset, logEndOffset, segments, loadFindings } }) => ({
@@ -137,10 +138,10 @@ export function recoveryWork(
   const validFiles = new ValidFiles()
   return {
     command: 'recover',
-    plan: (fs) => {
-      refuseUnusableSnapshot(fs, target)
+    plan: (trial) => {
+      refuseUnusableSnapshot(trial.fs, target)
       try {
-        return recover(fs)
+        return recover(trial)
       } catch (error) {
         throwIfNewerBatch(error, target.node)
         throw isRefusal(error)

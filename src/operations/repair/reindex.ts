@@ -21,13 +21,14 @@ import {
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
+  limitPermissions,
   Log,
   LOG_SUFFIX,
-  limitPermissions,
   makeDurableDirectory,
   offsetOfFileName,
   OverlayFileSystem,
   parseFileName,
+  type Permitted,
   type ProducerSnapshotEntry,
   readRootState,
   readSnapshotFile,
@@ -118,10 +119,10 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
       command: 'reindex',
       losses: 'own',
       concerns: ({ path }) => (isLogWhole && isDerived(basename(path))) || sideFiles.has(path),
-      plan: (overlay) => {
-        rebuilt = overlay
+      plan: (trial) => {
+        rebuilt = trial.fs
         try {
-          const outcome = rebuild(target, overlay, { ...options, verifiedLogs, sideFiles, isValid })
+          const outcome = rebuild(target, trial, { ...options, verifiedLogs, sideFiles, isValid })
           isLogWhole = outcome.isLogWhole
           return outcome
         } catch (error) {
@@ -129,7 +130,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
           throw isRefusal(error) ? refused(options.fs, target, error) : error
         }
       },
-      act: (fs, changes) => {
+      act: ({ fs }, changes) => {
         if (rebuilt !== undefined) replaceDerived(target, fs, changes, rebuilt, options)
       },
       // After a power loss each file is the old one or the new one.
@@ -183,7 +184,7 @@ function isDerived(name: string): boolean {
 
 function rebuild(
   target: RepairTarget,
-  overlay: OverlayFileSystem,
+  { fs: overlay, permit }: Permitted<OverlayFileSystem>,
   options: ReindexOptions & {
     readonly verifiedLogs: VerifiedLogs
     readonly sideFiles: RebuiltSideFiles
@@ -212,7 +213,7 @@ function rebuild(
   }
   const log = Log.load(dir, {
     fs: overlay,
-    acceptLoss: true,
+    permit,
     config: options.config,
     now: () => options.now,
     kafkaVersion: options.kafkaVersion,
@@ -294,14 +295,12 @@ function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem, losses: WriterL
   const { logStartOffset, recoveryPoint } = readRootState(fs, dir) ?? {}
   const trial = tryLoading(fs, dir, { cleanShutdown: false, logStartOffset, recoveryPoint })
   if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, shown)
-  const cutAt = trial?.changesLogs === true ? trial.logEndOffset : undefined
-  if (trial?.lost.records === 0 && losses.atStake(cutAt).length > 0)
+  if (trial?.lost.records === 0 && losses.atStake(trial.lost).length > 0)
     return consentHintOfRecover({ dir: shown, records: 0 })
   // Recovery does not see damage below the recovery point.
   if (trial?.changesLogs !== true) return salvageHint(shown)
-  const { records, endOffset } = trial.lost
-  if (endOffset !== undefined && endOffset < trial.logStartOffset)
-    return { hint: WITHOUT_LOG_START }
+  const { records, startBeyondEnd } = trial.lost
+  if (startBeyondEnd !== undefined) return { hint: WITHOUT_LOG_START }
   return records === 0
     ? advice`${kafkats('recover', { dirs: [shown] })} repairs the log and its indexes`
     : advice`${salvageHint(shown)}; --accept-loss in place of --salvage truncates the log at the damage`

@@ -1,11 +1,11 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type ConfigProperties,
-  type FileSystem,
   isDiskFull,
   type Log,
   parseLogConfig,
   type PartitionWriter,
+  type Permitted,
 } from '../../storage/index.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
@@ -111,9 +111,9 @@ export function retainPartition(
   let segmentsRemoved = 0
   /** Where the log is to start, if a wrong time index keeps the log from finding that itself. */
   let ownStart: bigint | undefined
-  const withLog = <T>(fs: FileSystem, work: (writer: PartitionWriter) => T): T =>
-    withWriter(fs, target, { ...options, config }, (writer) => {
-      restoreHighWatermark(fs, target, writer.log)
+  const withLog = <T>(files: Permitted, work: (writer: PartitionWriter) => T): T =>
+    withWriter(files, target, { ...options, config }, (writer) => {
+      restoreHighWatermark(files.fs, target, writer.log)
       return work(writer)
     })
   const removeSegments = ({ log, offsets }: PartitionWriter): void => {
@@ -154,18 +154,18 @@ export function retainPartition(
   const isFull = (): boolean => (wasFull ??= !options.dryRun && isDiskFull(options.fs, target.dir))
   const result = runRepair(target, options, {
     command: 'retain',
-    plan: (overlay) => {
-      const outcome = withLog(overlay, plan)
+    plan: (trial) => {
+      const outcome = withLog(trial, plan)
       logStartOffset = outcome.logStartOffset
       hasWork = segmentsRemoved > 0 || (outcome.loaded?.length ?? 0) > 0
       return outcome
     },
     // What opening the log would tidy is no reason to fail, in a loop over all partitions of a full disk.
     concerns: () => hasWork || !isFull(),
-    act: (fs, changes) => {
-      if (isFull() && removeSegmentsFirst(fs, target, { changes, logStartOffset }, options)) {
-        moveStart(fs, target, { ...options, config }, logStartOffset)
-      } else withLog(fs, removeSegments)
+    act: (disk, changes) => {
+      if (isFull() && removeSegmentsFirst(disk.fs, target, { changes, logStartOffset }, options)) {
+        moveStart(disk, target, { ...options, config }, logStartOffset)
+      } else withLog(disk, removeSegments)
     },
     isShownInFull: (planned) => isShownInFull(passOf(planned)),
   })
@@ -181,7 +181,7 @@ function expireBefore(log: Log, offset: bigint): void {
 
 /** The rest of a pass whose segments are gone already. */
 function moveStart(
-  fs: FileSystem,
+  disk: Permitted,
   target: RepairTarget,
   options: RepairOptions,
   offset: bigint,
@@ -191,5 +191,5 @@ function moveStart(
     if (writer.log.incrementLogStartOffset(offset)) writer.offsets.set({ logStartOffset: offset })
   }
   // Like a tiered log it still starts below its first segment, and needs the producer snapshot there.
-  withWriter(fs, target, options, move, { isTiered: true })
+  withWriter(disk, target, options, move, { isTiered: true })
 }

@@ -4,6 +4,7 @@ import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import {
   type ConfigProperties,
+  type Consent,
   type Deferral,
   diskFileSystem,
   dryRunProbe,
@@ -20,10 +21,14 @@ import {
   type LogOptions,
   OverlayFileSystem,
   parseKafkaVersion,
+  type Permit,
+  permitFor,
+  type Permitted,
   replaceFile,
   segmentBases,
-  type VerifiedLogs,
+  Trial,
   truncatedPaths,
+  type VerifiedLogs,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
 import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
@@ -48,7 +53,7 @@ import { opensAsTiered } from './tiered.ts'
 import { removedOffsets, withRecordCount } from './removed-records.ts'
 import { transactionsLeftOpen } from './left-open.ts'
 import { refuseLostStart } from './metadata-snapshots.ts'
-import { type Consent, ensureAccepted, type Removal, unnamedLosses } from './stakes.ts'
+import { judgePlan, type Removal } from './stakes.ts'
 import { withLocks } from './locks.ts'
 
 /** Options of all commands that repair. */
@@ -133,10 +138,10 @@ export interface RepairWork {
   readonly command: string
   /** What the log has lost; by default that is looked up. It is `own` if the work answers for that itself. */
   readonly losses?: WriterLosses | 'own'
-  /** Finds out what to do and does it on `fs`, an overlay. */
-  readonly plan: (fs: OverlayFileSystem) => RepairOutcome
+  /** Finds out what to do and does it in memory. */
+  readonly plan: (trial: Permitted<OverlayFileSystem>) => RepairOutcome
   /** Does it; `changes` are those of the plan. */
-  readonly act: (fs: FileSystem, changes: readonly FileChange[]) => void
+  readonly act: (disk: Permitted, changes: readonly FileChange[]) => void
   /** The most that it may leave to the end of a command on many partitions; by default nothing. */
   readonly defers?: (loaded: readonly LoadFinding[]) => Deferral
   /** It flushes the log. If it may defer its syncs, a broker does the same work after a crash, and trusts no index or snapshot that it writes. */
@@ -156,8 +161,9 @@ export interface RepairWork {
 }
 
 /** Some work that was done in memory. */
-interface Trial {
+interface TriedWork {
   readonly work: RepairWork
+  readonly judged: ReturnType<typeof judgePlan>
   /** Has the partition as it will be. */
   readonly overlay: OverlayFileSystem
   readonly outcome: RepairOutcome
@@ -169,7 +175,9 @@ interface Trial {
 }
 
 /** What a repair is going to do. */
-export interface RepairPlan extends Trial {
+export interface RepairPlan extends TriedWork {
+  /** Undefined in a dry run. */
+  readonly permit: Permit | undefined
   /** Those that will be made. */
   readonly changes: readonly FileChange[]
   /** Undefined if nothing is to be kept. */
@@ -195,7 +203,7 @@ export function runRepair(
   return result
 }
 
-function tryInMemory(target: RepairTarget, options: RepairOptions, work: RepairWork): Trial {
+function tryInMemory(target: RepairTarget, options: RepairOptions, work: RepairWork): TriedWork {
   const { fs, followLinks } = options
   if (followLinks !== true) refuseLinkOutOfRoot(fs, target)
   const foreign = foreignName(fs, target.dir)
@@ -206,25 +214,27 @@ function tryInMemory(target: RepairTarget, options: RepairOptions, work: RepairW
   const planned = work.planned ?? fingerprint(fs, target.dir)
   const losses =
     work.losses === 'own' ? undefined : (work.losses ?? new WriterLosses({ ...target, fs }))
-  const overlay = new OverlayFileSystem(fs)
+  const trial = new Trial(fs)
+  const overlay = trial.fs
   const hasLosses = losses !== undefined && losses.proven.length > 0
   const giveUp = hasLosses
     ? (on: FileSystem): void => withLocks(on, target, options, () => losses.giveUp(on))
     : undefined
   giveUp?.(overlay)
-  const outcome = work.plan(overlay)
+  const outcome = work.plan(trial)
   refuseLostStart({ before: fs, after: overlay }, target)
-  return { work, overlay, outcome, losses, planned, giveUp }
+  const judged = judgePlan(trial, target, outcome, losses)
+  return { work, overlay, outcome, judged, losses, planned, giveUp }
 }
 
 /** Throws LossNotAcceptedError if the work needs a consent that it lacks. */
 function describe(
   target: RepairTarget,
   options: RepairOptions,
-  trial: Trial,
+  trial: TriedWork,
 ): { readonly result: RepairResult; readonly plan: RepairPlan } {
   const { fs, dryRun, onLoss } = options
-  const { work, overlay, outcome, losses, giveUp } = trial
+  const { work, overlay, outcome, judged, losses, giveUp } = trial
   const {
     loaded,
     logStartOffset,
@@ -241,8 +251,7 @@ function describe(
       logStartOffset,
       isTiered: opensAsTiered(target, options),
     })
-  const unnamed = unnamedLosses({ before: fs, after: overlay, ...after }, target, outcome, losses)
-  if (!dryRun) ensureAccepted([{ partition: target.shown, ...unnamed }], options)
+  const permit = dryRun ? undefined : permitFor(judged, options)
   for (const text of losses?.notes ?? []) onLoss?.(text)
   const all = overlay.changes()
   const reported = all.filter(
@@ -287,7 +296,7 @@ function describe(
     logEndOffset: after.logEndOffset,
     segments: after.segments,
     bytesRemoved: logBytesRemoved(changes),
-    ...unnamed,
+    ...judged.unnamed,
     ...(removed !== undefined && { removed }),
     ...(leftOpen !== undefined && { transactionsLeftOpen: leftOpen }),
     filesChanged,
@@ -308,17 +317,17 @@ function describe(
     (giveUp !== undefined ||
       (changes.length > 0 && needsBackup(plan, changes, context, options.backupDir)))
   const backup = keeps ? { command, changes, findings, createsDirectory } : undefined
-  return { result, plan: { ...trial, changes, backup, deferral, isSideOnly } }
+  return { result, plan: { ...trial, permit, changes, backup, deferral, isSideOnly } }
 }
 
 /** Does the work a second time, on the disk. @returns the directory of the backup, as it is shown */
 function apply(target: RepairTarget, options: RepairOptions, plan: RepairPlan): string | undefined {
   const { fs, dryRun } = options
-  const { work, overlay, changes, giveUp } = plan
+  const { work, overlay, changes, giveUp, permit } = plan
   if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, overlay, fs)
   // The mark of an accepted gap may change no more than the time of a file.
   const givesUp = giveUp !== undefined && plan.outcome.loaded !== undefined
-  if (dryRun || (changes.length === 0 && !givesUp)) return undefined
+  if (permit === undefined || (changes.length === 0 && !givesUp)) return undefined
   options.beforeChange?.()
   const backup = plan.backup && beginBackup(target, options, plan.backup)
   if (backup === undefined) ensureRoomToUnshare(fs, truncatedPaths(changes))
@@ -327,7 +336,7 @@ function apply(target: RepairTarget, options: RepairOptions, plan: RepairPlan): 
     requireUnchanged(fs, target, plan)
     changePartition(target, options, plan.deferral(keeping?.hasBegun === true), () => {
       giveUp?.(keeping ?? fs)
-      work.act(keeping ?? fs, changes)
+      work.act({ fs: keeping ?? fs, permit }, changes)
     })
   } catch (error) {
     // Work that locks the partition twice may be refused after it has changed segments.
@@ -338,7 +347,11 @@ function apply(target: RepairTarget, options: RepairOptions, plan: RepairPlan): 
   return backup?.finish()
 }
 
-function requireUnchanged(fs: FileSystem, target: RepairTarget, { planned, work }: Trial): void {
+function requireUnchanged(
+  fs: FileSystem,
+  target: RepairTarget,
+  { planned, work }: TriedWork,
+): void {
   if (fingerprint(fs, target.dir) === planned) return
   throw new PartitionLockedError(
     `${target.shown} was written to while "${work.command}" was being planned`,

@@ -18,6 +18,7 @@ import {
   parseLogConfig,
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
+  permitWithoutCuts,
   requireEmpty,
   SwapView,
 } from '../../storage/index.ts'
@@ -139,6 +140,7 @@ function salvageInto(
       ? undefined
       : Log.load(dir, {
           fs,
+          permit: permitWithoutCuts(),
           config,
           now: () => options.now,
           highWatermark: 'logEndOffset',

@@ -2,17 +2,14 @@
 import type { Absence } from '../../sources/locate/losses/absence.ts'
 import type { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
 import { heldBySnapshot } from '../../sources/start-checks/metadata-files.ts'
-import { ensureLossAccepted, type LoadFinding, lostRecords } from '../../storage/index.ts'
+import {
+  type Consent,
+  ensureLossAccepted,
+  type LoadFinding,
+  type Trial,
+  type TrialResult,
+} from '../../storage/index.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
-import type { RoutineContext } from './routine.ts'
-
-/** What the user has agreed to in advance. */
-export interface Consent {
-  /** Remove the valid records that follow damage, and give up lost offsets. */
-  readonly acceptLoss?: boolean | undefined
-  /** Remove those records, but still refuse a log that has lost offsets. */
-  readonly acceptsCut?: boolean | undefined
-}
 
 /** What some work says of the records that it removes. */
 export interface Removal {
@@ -28,38 +25,43 @@ export interface Removal {
 }
 
 /** What a plan takes from a log beyond what its user has named. */
-export function unnamedLosses(
-  { before, after, logEndOffset }: Pick<RoutineContext, 'before' | 'after' | 'logEndOffset'>,
-  { dir }: RepairTarget,
+export function judgePlan(
+  trial: Trial,
+  { dir, shown }: RepairTarget,
   { loaded, isWanted, names, logStartOffset, logStartOffsetBefore }: Removal,
   losses: WriterLosses | undefined,
-): Pick<RepairResult, 'recordsRemoved' | 'lost'> {
-  if (loaded === undefined) return {}
-  const held = heldBySnapshot(after, dir) ?? 0n
-  const records = isWanted === true ? undefined : lostRecords(before, loaded, held).records
-  const isCut = records === 0 && loaded.some(({ isLoss }) => isLoss)
+): TrialResult & { readonly unnamed: Pick<RepairResult, 'recordsRemoved' | 'lost'> } {
+  const heldBelow = loaded && heldBySnapshot(trial.fs, dir)
+  const isCutWanted = loaded === undefined || isWanted === true
   // A start that had no intact segment to pass has only reached the loss.
   const isPassed = ({ from, to }: Absence): boolean =>
     to < logStartOffset || (to === logStartOffset && from > (logStartOffsetBefore ?? to))
-  const lost = losses?.atStake(
-    isCut ? logEndOffset : undefined,
-    (each) => !isPassed(each) && each.to > held && names?.(each) !== true,
-  )
-  return {
-    ...(records !== undefined && { recordsRemoved: records }),
-    ...(lost !== undefined && lost.length > 0 && { lost }),
+  const isAsked = (each: Absence): boolean =>
+    !isPassed(each) && each.to > (heldBelow ?? 0n) && names?.(each) !== true
+  const { logs, stakes } = trial.judge({
+    heldBelow,
+    isCutWanted,
+    lostOffsets: ([log]) => [
+      { dir, lost: loaded && losses?.atStake(isCutWanted ? undefined : log, isAsked) },
+    ],
+  })
+  const lost = stakes.flatMap((stake) => stake.lost ?? [])
+  const unnamed = {
+    ...(!isCutWanted && { recordsRemoved: logs[0]?.records ?? 0 }),
+    ...(lost.length > 0 && { lost }),
   }
+  return { logs, stakes: stakes.map((stake) => ({ ...stake, dir: shown })), unnamed }
 }
 
 /** Throws LossNotAcceptedError unless the options accept all that the plans put at stake. */
 export function ensureAccepted(
   plans: readonly Pick<RepairResult, 'partition' | 'recordsRemoved' | 'lost'>[],
-  { acceptLoss, acceptsCut }: Consent,
+  consent: Consent,
 ): void {
-  const stakes = plans.map(({ partition: dir, recordsRemoved = 0, lost }) => ({
+  const stakes = plans.map(({ partition: dir, recordsRemoved: records = 0, lost }) => ({
     dir,
-    records: acceptsCut === true ? 0 : recordsRemoved,
+    records,
     lost,
   }))
-  ensureLossAccepted(stakes, acceptLoss)
+  ensureLossAccepted(stakes, consent)
 }

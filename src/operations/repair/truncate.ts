@@ -13,6 +13,7 @@ import {
   isCheckpointedFolder,
   type Log,
   LOG_START_OFFSET_CHECKPOINT_NAME,
+  type Permitted,
   readRootState,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   updateCheckpoint,
@@ -51,10 +52,10 @@ export function truncatePartition(
   const tiering = targetTiering(target, options)
   // They are read first, because opening the log drops the epoch of a leader that wrote nothing.
   const epochs = knownEpochs(options.fs, target.dir)
-  const truncate = (fs: FileSystem): RepairOutcome => {
+  const truncate = ({ fs, permit }: Permitted): RepairOutcome => {
     const movesStart = goal.kind === 'before-offset'
     const config = movesStart ? { ...options.config, ...NO_RETENTION } : options.config
-    return withWriter(fs, target, { ...options, config }, (writer) => {
+    return withWriter({ fs, permit }, target, { ...options, config }, (writer) => {
       const { log } = writer
       const { loadFindings: loaded, logStartOffset: logStartOffsetBefore, logEndOffset } = log
       const highWatermark = readRootState(fs, log.dir)?.highWatermark

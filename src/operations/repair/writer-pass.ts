@@ -6,6 +6,7 @@ import {
   type Log,
   PartitionWriter,
   type PartitionWriterOptions,
+  type Permitted,
   readRootState,
 } from '../../storage/index.ts'
 import type { RepairTarget } from './result.ts'
@@ -19,7 +20,7 @@ import { opensAsTiered } from './tiered.ts'
  * @param own how this opening differs
  */
 export function withWriter<T>(
-  fs: FileSystem,
+  { fs, permit }: Permitted,
   target: RepairTarget,
   options: RepairOptions,
   work: (writer: PartitionWriter) => T,
@@ -27,6 +28,7 @@ export function withWriter<T>(
 ): T {
   const writer = PartitionWriter.open(target.dir, {
     fs,
+    permit,
     config: options.config,
     now: () => options.now,
     kafkaVersion: options.kafkaVersion,

@@ -149,7 +149,7 @@ export function* adoptInSteps(
   const configOf = (topic: string): ConfigProperties =>
     configs.get(topic) ?? Object.fromEntries(image?.topicConfigs.get(topic) ?? [])
   const { acceptLoss = false, onRefused } = options
-  const tried = tryLogs(named, root, { configOf, keyed, acceptLoss, onRefused })
+  const { tried, permit } = tryLogs(named, root, { configOf, keyed, acceptLoss, onRefused })
   const isWhole = ({ name }: Source): boolean => tried.has(name)
   const sources = named.filter(isWhole)
   const topics = planned
@@ -182,7 +182,7 @@ export function* adoptInSteps(
     }
     if (!acceptLoss) ensureNoDamage(damage)
     logs = LogManager.open(root, {
-      acceptLoss: true,
+      permit,
       alwaysRebuilds: true,
       configOf,
       onLocked: () => {

@@ -9,10 +9,13 @@ import {
   type Log,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LogManager,
-  lostRecords,
+  NO_EVIDENCE,
   openAsLeft,
-  OverlayFileSystem,
+  type Permit,
+  permitFor,
   RECOVERY_POINT_CHECKPOINT_NAME,
+  Trial,
+  type TrialResult,
 } from '../../storage/index.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
@@ -45,14 +48,14 @@ export interface TriedLog {
 /**
  * Opens in memory all logs that the adoption recovers, those to be adopted and those that the root has, so that nothing is written
  * if it would lose records.
- * @returns the copies by `topic-partition`; refused partitions are not among them
+ * @returns the copies by `topic-partition`, without the refused partitions, and the permit to open the root with them
  * @throws LossNotAcceptedError, and without `onRefused` what `Log.open` throws for a partition that is to be adopted
  */
 export function tryLogs(
   sources: readonly Source[],
   root: string,
   options: TrialOptions,
-): ReadonlyMap<string, TriedLog> {
+): { readonly tried: ReadonlyMap<string, TriedLog>; readonly permit: Permit } {
   const { configOf, keyed, acceptLoss, onRefused } = options
   const areClosed = sources.every(({ from }) => from.wasClosed)
   const cleanShutdown = areClosed && existsSync(join(root, CLEAN_SHUTDOWN_NAME))
@@ -76,20 +79,23 @@ export function tryLogs(
       },
     )
   }
-  ensureLossAccepted(copies, acceptLoss, (_, dirs) => {
+  ensureLossAccepted(copies, { acceptLoss }, (_, dirs) => {
     const folders = dirs.length === 1 ? dirs : [...new Set(dirs.map((dir) => dirname(dir)))]
     return advice`${kafkats('recover', { dirs: folders, flags: ['--salvage', 'DIR'] })} copies them, to be adopted instead; --accept-loss adopts the rest`
   })
-  if (existsSync(root)) ensureRootKeeps(root, areClosed, options)
-  return new Map(copies.map((copy) => [copy.name, copy]))
+  const own = tryRoot(root, areClosed, options)
+  const logs = [...own.logs, ...copies.flatMap(({ result }) => result.logs)]
+  const permit = permitFor({ logs, stakes: [...own.stakes, ...copies] }, { acceptLoss })
+  return { tried: new Map(copies.map((copy) => [copy.name, copy])), permit }
 }
 
 function tryLog(
   { fs: below, dir, name, from }: Source,
   options: { readonly config: ConfigProperties; readonly cleanShutdown: boolean },
   needsKeys: boolean,
-): TriedLog & { readonly lacksKeys: boolean } {
-  const fs = new OverlayFileSystem(below)
+): TriedLog & { readonly lacksKeys: boolean; readonly result: TrialResult } {
+  const trial = new Trial(below)
+  const { fs, permit } = trial
   for (const file of fs.list(dir)) {
     if (!isPartOfLog(file) && fs.stat(join(dir, file))?.isFile === true) fs.remove(join(dir, file))
   }
@@ -98,16 +104,18 @@ function tryLog(
       ...options,
       fs,
       create: false,
-      // The trial removes nothing, and the caller reports what the copy would lose.
-      acceptLoss: true,
+      permit,
       rootIsLocked: true,
       recoveryPoint: from.checkpoints.get(RECOVERY_POINT_CHECKPOINT_NAME)?.get(name),
       logStartOffset: from.checkpoints.get(LOG_START_OFFSET_CHECKPOINT_NAME)?.get(name),
     }),
   )
   try {
+    // The command has asked the toolkit about lost offsets.
+    const result = trial.judge(NO_EVIDENCE)
     return {
-      records: lostRecords(below, log.loadFindings).records,
+      result,
+      records: result.logs[0]?.records ?? 0,
       segments: log.segments.map(({ baseOffset, size }) => ({ baseOffset, size })),
       logStartOffset: log.logStartOffset,
       logEndOffset: log.logEndOffset,
@@ -126,23 +134,12 @@ function hasKeylessRecord(log: Log): boolean {
 }
 
 /** The logs of a root that was not closed, or that counts as such because of the copies, are recovered, too, and so are damaged ones. */
-function ensureRootKeeps(root: string, areClosed: boolean, options: TrialOptions): void {
-  ensureNoBroker(diskFileSystem, root)
-  const fs = new OverlayFileSystem(diskFileSystem)
-  if (!areClosed) fs.remove(join(root, CLEAN_SHUTDOWN_NAME))
-  const logs = LogManager.open(root, {
-    configOf: options.configOf,
-    fs,
-    brokerIsStopped: true,
-    acceptLoss: true,
-  })
-  try {
-    const losses = Array.from(logs.logs.values(), ({ log: { dir, loadFindings } }) => ({
-      dir,
-      records: lostRecords(diskFileSystem, loadFindings).records,
-    }))
-    ensureLossAccepted(losses, options.acceptLoss)
-  } finally {
-    logs.abandon()
+function tryRoot(root: string, areClosed: boolean, { configOf }: TrialOptions): TrialResult {
+  const trial = new Trial(diskFileSystem)
+  if (existsSync(root)) {
+    ensureNoBroker(diskFileSystem, root)
+    if (!areClosed) trial.fs.remove(join(root, CLEAN_SHUTDOWN_NAME))
+    LogManager.open(root, { ...trial, configOf, brokerIsStopped: true }).abandon()
   }
+  return trial.judge(NO_EVIDENCE)
 }

@@ -11,6 +11,7 @@ import {
   LogDirectories,
   type LogManagerOptions,
   META_PROPERTIES_NAME,
+  permitFor,
   VerifiedLogs,
   writeMetaProperties,
 } from '../../storage/index.ts'
@@ -40,6 +41,12 @@ export function openLogs(
   const plans = directories
     .filter(({ path }) => diskFileSystem.exists(path))
     .map(({ path }) => ({ path, ...planRecovery(path, options) }))
+  const trial = {
+    logs: plans.flatMap(({ logs }) => logs),
+    stakes: plans.flatMap(({ stakes }) => stakes),
+  }
+  const permit = permitFor(trial, options)
+  const knownOffline = new Map(plans.flatMap(({ offline }) => [...offline]))
   if (backup) for (const { path, losses } of plans) ensureRoomFor(path, losses)
   const losses = plans.flatMap(({ path, losses, shortened }) => {
     const kept = backUpLosses(path, backup ? losses : [])
@@ -48,7 +55,7 @@ export function openLogs(
       ...shortened.map(shortenedText),
     ]
   })
-  const logs = LogDirectories.open(directories, options, brokerEpoch)
+  const logs = LogDirectories.open(directories, { ...options, permit, knownOffline }, brokerEpoch)
   const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
   return { logs, recovered, losses }
 }

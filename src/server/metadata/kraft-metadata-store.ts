@@ -7,14 +7,14 @@ import type { RegisterBrokerRecord } from '../../protocol/messages/register-brok
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { OFFSET_POSITION } from '../../records/layout.ts'
-import type { Log } from '../../storage/index.ts'
 import {
   diskFileSystem,
   DisplacedSegments,
   type FileSystem,
-  type LoadFinding,
+  type Log,
   type LogOptions,
   META_PROPERTIES_NAME,
+  type Permit,
   writeMetaProperties,
 } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
@@ -60,6 +60,8 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
   readonly now?: (() => bigint) | undefined
   /** The opening is tried in memory: the image is that of the log as it was found. */
   readonly isTrial?: boolean | undefined
+  /** From the trial of a start, which has kept a backup of a torn end. */
+  readonly permit?: Permit | undefined
   /** Asked for the topics that a directory without metadata begins with. */
   readonly folders?: (() => FolderTopics) | undefined
   /** The broker's `min.insync.replicas`, which a new metadata log stores for the cluster. */
@@ -212,11 +214,6 @@ export class KraftMetadataStore implements FallibleStore {
 
   get leaderEpoch(): number {
     return this.#epoch
-  }
-
-  /** What opening the log had to repair. */
-  get loadFindings(): readonly LoadFinding[] {
-    return this.#log.loadFindings
   }
 
   get lastOffset(): bigint {

@@ -6,7 +6,14 @@ import {
   METADATA_TOPIC_ID,
   type MetadataLog,
 } from '../../internal-topics/metadata/log.ts'
-import { DescriptorPool, type FileSystem, Log, type LogOptions } from '../../storage/index.ts'
+import {
+  DescriptorPool,
+  type FileSystem,
+  Log,
+  type LogOptions,
+  type Permit,
+  permitForAnyLoss,
+} from '../../storage/index.ts'
 
 const MAX_OPEN_FILES = 16
 
@@ -21,14 +28,15 @@ export function* openMetadataLog(
   fs: FileSystem,
   root: string,
   found: MetadataLog | undefined,
-  options: Pick<LogOptions, 'lock' | 'now'> = {},
+  options: Pick<LogOptions, 'lock' | 'now'> & { readonly permit?: Permit | undefined } = {},
 ): Steps<Log> {
   const dir = join(root, METADATA_FOLDER)
   const log = yield* Log.openInSteps(dir, {
     // It frees the blocks of a large segment in the background.
     fs: new DescriptorPool(fs, MAX_OPEN_FILES),
     topicId: METADATA_TOPIC_ID,
-    acceptLoss: true,
+    // `readMetadataLog` has refused all damage, so only a torn end can go.
+    permit: options.permit ?? permitForAnyLoss(),
     cleanShutdown: false, // as Kafka: it is read anyway
     config: {
       'max.message.bytes': String(MAX_METADATA_BATCH_BYTES),

@@ -15,10 +15,10 @@ const BYTES_BESIDE_A_COPY = 16 * 1024
  */
 export function ensureRoomFor(root: string, losses: readonly LogLoss[]): void {
   let needed = 0
-  for (const { cuts, onlyZeros } of losses) {
+  for (const { changes, onlyZeros } of losses) {
     if (onlyZeros) continue
     needed += BYTES_BESIDE_A_COPY
-    for (const { sizeBefore = 0, keptBytes, inPlace } of cuts) {
+    for (const { sizeBefore = 0, keptBytes, inPlace } of changes) {
       // A whole file gets a second name.
       if (keptBytes > 0 || inPlace) needed += sizeBefore - keptBytes
     }
@@ -49,11 +49,11 @@ export function backUpLosses(
 ): ReadonlyMap<string, string> {
   const now = BigInt(wallClockMs())
   const kept = new Map<string, string>()
-  for (const { name, cuts, findings, onlyZeros } of losses) {
+  for (const { name, changes, cuts: findings, onlyZeros } of losses) {
     if (onlyZeros) continue
     const dir = join(root, name)
     try {
-      const folder = keepCuts(diskFileSystem, dir, cuts, { findings, command: 'serve', now })
+      const folder = keepCuts(diskFileSystem, dir, changes, { findings, command: 'serve', now })
       if (folder !== undefined) kept.set(name, folder)
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
@@ -65,21 +65,21 @@ export function backUpLosses(
 
 /** What a log lost, for its operator. @param backup the directory that keeps it */
 export function lossText(loss: LogLoss, backup: string | undefined): string {
-  const { name, records, logEndOffset, endOffsetBefore, findings } = loss
+  const { name, records, logEndOffset, endOffsetBefore, cuts } = loss
   const intact = `${records} intact ${records === 1 ? 'record' : 'records'}`
   const lost =
     endOffsetBefore > logEndOffset
       ? `lost offsets ${logEndOffset} to ${endOffsetBefore - 1n}, among them ${intact}`
       : `lost ${records === 0 ? 'no intact record' : intact}`
-  const [first] = findings
+  const [first] = cuts
   const where = first === undefined ? '' : `: ${basename(first.file)} ${causeOf(first)}`
-  const removed = findings.length - 1
+  const removed = cuts.length - 1
   const more =
     removed > 0 ? `, and ${removed} later ${removed === 1 ? 'segment' : 'segments'} removed` : ''
   return `${name} ${lost}${where}${more}${backup === undefined ? '' : `; a backup is in ${backup}`}`
 }
 
-function causeOf({ message, bytes }: LogLoss['findings'][number]): string {
+function causeOf({ message, bytes }: LogLoss['cuts'][number]): string {
   return `${message}${bytes === undefined ? '' : ` (${bytes} bytes)`}`
 }
 

@@ -44,9 +44,9 @@ export function openPlanned(
     }
     kept = backUpLosses(root, losses)
   }
-  const { verifiedLogs, offline: knownOffline, waiting: knownWaiting, opened } = plan
+  const { verifiedLogs, offline: knownOffline, waiting: knownWaiting, opened, permit } = plan
   opened?.begin(onLocked)
-  const known = { verifiedLogs, knownOffline, knownWaiting, acceptLoss: true }
+  const known = { verifiedLogs, knownOffline, knownWaiting, permit }
   const logs = opened ?? LogManager.open(root, { ...options.logs, ...known, onLocked })
   return { logs, kept }
 }

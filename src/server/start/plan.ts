@@ -1,4 +1,5 @@
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
+import { highest } from '../../base/collections/highest.ts'
 import {
   CorruptCheckpointError,
   InvalidArgumentError,
@@ -8,25 +9,29 @@ import {
   ChangeRefused,
   damageOf,
   diskFileSystem,
-  ensureLossAccepted,
   ensureNoBroker,
   type FileChange,
   type FileSystem,
-  type LoadFinding,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LogManager,
   type LogManagerOptions,
-  type LostRecords,
-  lostRecords,
+  type LossEvidence,
   META_PROPERTIES_NAME,
+  NO_EVIDENCE,
   type OfflineLog,
-  OverlayFileSystem,
   partitionFolderName,
+  type Permit,
+  permitFor,
+  type Permitted,
   readOffsetCheckpoint,
   readRootCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
+  refillHint,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   type TopicPartition,
+  Trial,
+  type TrialResult,
+  type TriedLog,
   UntouchedFileSystem,
   VerifiedLogs,
 } from '../../storage/index.ts'
@@ -36,11 +41,7 @@ import { createInitialTopics } from '../initial-topics.ts'
 import { adoptFolders, type FolderTopics } from '../metadata/folder-image.ts'
 import { ReopeningMetadataStore } from '../metadata/reopening-metadata-store.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
-import {
-  METADATA_FOLDER,
-  type MetadataLog,
-  readMetadataLog,
-} from '../../internal-topics/metadata/log.ts'
+import { METADATA_FOLDER, type MetadataLog } from '../../internal-topics/metadata/log.ts'
 import { type MetadataPlan, planMetadata } from '../metadata/plan.ts'
 import { ReplicaManager } from '../replicas/replica-manager.ts'
 import type { StrayFolder } from '../topics/folders.ts'
@@ -50,21 +51,18 @@ import type { Advice } from '../../base/hint-parts.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 import { wasRunByKafka } from '../../internal-topics/placement/taken-in.ts'
+import type { PriorLosses } from './prior-losses.ts'
 import { takeInLogs } from './program-logs.ts'
 import { ensureNoneExpires } from './retention.ts'
 
 /** What a start takes away from one log. */
-export interface LogLoss extends LostRecords {
+export interface LogLoss extends TriedLog {
   /** `topic-partition` */
   readonly name: string
-  /** Where the log ends after the start. */
-  readonly logEndOffset: bigint
-  /** Where it ended before, as far as that is known; at least {@link logEndOffset}. */
+  /** Where it ended before, as far as that is known; at least `logEndOffset`. */
   readonly endOffsetBefore: bigint
-  /** The findings that take bytes from a log. */
-  readonly findings: readonly LoadFinding[]
-  /** The same as changes of files. */
-  readonly cuts: readonly FileChange[]
+  /** The cuts as changes of files. */
+  readonly changes: readonly FileChange[]
 }
 
 /** A log that had more records when the checkpoints were written than there are now, and nothing in its directory says why. */
@@ -78,6 +76,7 @@ export interface LogBehindCheckpoint {
 
 /** What a writable start would do. */
 export interface StartPlan {
+  readonly permit: Permit
   readonly losses: readonly LogLoss[]
   /** These are as they are: the start takes nothing from them. */
   readonly shortened: readonly LogBehindCheckpoint[]
@@ -107,6 +106,8 @@ export interface StartPlanOptions {
   readonly acceptLoss: boolean
   /** Without `acceptLoss`, still remove the valid records that follow damage. */
   readonly recoversAsKafka: boolean
+  /** What the logs had lost before; undefined for an empty directory. */
+  readonly prior: PriorLosses | undefined
   /** What the plan reads from: it knows later whether the directory is still the same. */
   readonly disk: UntouchedFileSystem
 }
@@ -126,44 +127,38 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
   ensureLogStarts(root, disk)
   // A broker's own records expire, as in Kafka. What Kafka has left may be the only copy of an old disk.
   const mayBeBackup = !acceptLoss && wasRunByKafka(metadataLog?.state, metadata.identity.nodeId)
-  const opened = openAsClosed(root, options, mayBeBackup)
-  if (opened !== undefined) {
+  const asClosed = openAsClosed(root, options, mayBeBackup)
+  if (asClosed !== undefined) {
+    const { opened, permit } = asClosed
     const { offline, waiting } = opened
     const shortened = opened.opened.size === 0 ? [] : shortenedLogs(opened, notedEnds(root, disk))
-    return { losses: [], shortened, strays: [], verifiedLogs, offline, waiting, opened }
+    return { permit, losses: [], shortened, strays: [], verifiedLogs, offline, waiting, opened }
   }
   const ends = notedEnds(root, disk)
-  const fs = new OverlayFileSystem(disk)
-  const logs = LogManager.open(root, {
-    ...options.logs,
-    fs,
-    brokerIsStopped: true,
-    acceptLoss: true,
-    verifiedLogs,
-    ahead: disk.unwatched,
-  })
+  const trial = new Trial(disk)
+  const logs = openIn(trial, root, { ...options.logs, verifiedLogs, ahead: disk.unwatched })
   try {
-    const { losses, shortened } = recoveryOf(logs, fs, ends)
+    const behind = shortenedLogs(logs, ends)
     const found = new Set(logs.partitions.map(nameOf))
-    const topics = planTopics(logs, fs, options)
+    const strays = planTopics(logs, trial, options)
+    const result = trial.judge(evidenceOf(options, logs, strays))
+    const losses = lossesOf(trial, result, ends)
+    const shortened = withoutLosses(behind, losses)
     for (const name of logs.partitions.map(nameOf)) {
       const endOffsetBefore = ends.get(name) ?? 0n
       if (found.has(name) || endOffsetBefore === 0n) continue
       shortened.push({ name, logEndOffset: undefined, endOffsetBefore })
     }
-    losses.push(...topics.losses)
     // Nobody loses a topic that they have deleted.
     const removed = metadataLog?.state.removedTopics
-    const unclaimed = topics.strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
-    if (!acceptLoss) {
-      ensureNoneEmptied(logs, losses)
-      if (!options.recoversAsKafka) ensureRecordsStay(root, losses)
-      ensureMoreIsKept(logs, losses, unclaimed)
-    }
+    const unclaimed = strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
+    if (!acceptLoss) ensureNoneEmptied(root, losses)
+    const permit = permitOfStart(root, result, options)
+    if (!acceptLoss) ensureMoreIsKept(logs, losses, unclaimed)
     const { offline } = logs
     const waiting = new Map(logs.waiting)
     if (mayBeBackup) ensureNoneExpires(logs)
-    return { losses, shortened, strays: topics.strays, verifiedLogs, offline, waiting }
+    return { permit, losses, shortened, strays, verifiedLogs, offline, waiting }
   } finally {
     logs.abandon()
   }
@@ -173,32 +168,67 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
 export function planRecovery(
   root: string,
   options: LogManagerOptions,
-): Pick<StartPlan, 'losses' | 'shortened'> {
+): TrialResult & Pick<StartPlan, 'losses' | 'shortened' | 'offline'> {
   const disk = new UntouchedFileSystem(diskFileSystem)
-  const fs = new OverlayFileSystem(disk)
+  const trial = new Trial(disk)
   const logs =
     LogManager.openUntouched(root, { ...options, fs: disk }) ??
-    LogManager.open(root, { ...options, fs, brokerIsStopped: true, ahead: disk.unwatched })
+    openIn(trial, root, { ...options, ahead: disk.unwatched })
   try {
-    return recoveryOf(logs, fs, notedEnds(root, disk))
+    const ends = notedEnds(root, disk)
+    const result = trial.judge(NO_EVIDENCE)
+    const losses = lossesOf(trial, result, ends)
+    const shortened = withoutLosses(shortenedLogs(logs, ends), losses)
+    return { ...result, losses, shortened, offline: new Map(logs.offline) }
   } finally {
     logs.abandon()
   }
 }
 
-/** @param logs were opened on `fs`, which has kept what their recovery changed */
-function recoveryOf(
-  logs: LogManager,
-  fs: OverlayFileSystem,
-  ends: ReadonlyMap<string, bigint>,
-): { losses: LogLoss[]; shortened: LogBehindCheckpoint[] } {
-  const changes = fs.changes()
-  const losses = [...logs.opened].flatMap(([name, { log }]) => {
-    const { loadFindings: findings, logEndOffset } = log
-    return lossOf({ name, findings, logEndOffset, knownEnd: ends.get(name) ?? 0n }, changes)
-  })
+function openIn({ fs, permit }: Trial, root: string, options: LogManagerOptions): LogManager {
+  return LogManager.open(root, { ...options, fs, permit, brokerIsStopped: true })
+}
+
+function evidenceOf(
+  { prior }: StartPlanOptions,
+  { offline }: LogManager,
+  strays: readonly StrayFolder[],
+): LossEvidence {
+  // Nothing is appended to the logs that are offline or strays, and the metadata log has its own checks.
+  const unserved = new Set([METADATA_FOLDER, ...offline.keys(), ...strays.map(({ name }) => name)])
+  return { lostOffsets: () => prior?.atStake(unserved) ?? [] }
+}
+
+/** Throws LossNotAcceptedError, with the ways on of a broker. */
+export function permitOfStart(
+  root: string,
+  result: TrialResult,
+  { acceptLoss, recoversAsKafka }: Pick<StartPlanOptions, 'acceptLoss' | 'recoversAsKafka'>,
+): Permit {
+  return permitFor(result, { acceptLoss, acceptsCut: recoversAsKafka }, ({ dir, records }) =>
+    records > 0
+      ? advice`${kafkats('verify', { dirs: [root] })} shows what is wrong; ${salvageAdvice(root)}; acceptLoss: true removes them, and keeps a backup`
+      : advice`${refillHint([dir])}; --read-only serves what is left, and --accept-loss starts the broker without them`,
+  )
+}
+
+function lossesOf(trial: Trial, result: TrialResult, ends: ReadonlyMap<string, bigint>): LogLoss[] {
+  const changes = Map.groupBy(trial.changesOf(result.logs), ({ path }) => dirname(path))
+  return result.logs
+    .filter(({ cuts }) => cuts.length > 0)
+    .map((log) => {
+      const name = basename(log.dir)
+      const endOffsetBefore = highest(log.logEndOffset, ends.get(name), log.endOffset)
+      return { ...log, name, endOffsetBefore, changes: changes.get(log.dir) ?? [] }
+    })
+}
+
+function withoutLosses(
+  logs: readonly LogBehindCheckpoint[],
+  losses: readonly LogLoss[],
+): LogBehindCheckpoint[] {
   const truncated = new Set(losses.map(({ name }) => name))
-  return { losses, shortened: shortenedLogs(logs, ends).filter(({ name }) => !truncated.has(name)) }
+  return logs.filter(({ name }) => !truncated.has(name))
 }
 
 /**
@@ -247,21 +277,24 @@ function openAsClosed(
   root: string,
   options: StartPlanOptions,
   mayBeBackup: boolean,
-): LogManager | undefined {
+): { readonly opened: LogManager; readonly permit: Permit } | undefined {
   const { disk } = options
-  const logs = LogManager.openUntouched(root, { ...options.logs, fs: disk, acceptLoss: true })
-  if (logs === undefined) return undefined
-  let isAsClosed = false
+  const opened = LogManager.openUntouched(root, { ...options.logs, fs: disk })
+  if (opened === undefined) return undefined
+  let permit: Permit | undefined
   try {
-    const { losses } = planTopics(logs, new OverlayFileSystem(disk), options)
-    if (mayBeBackup && losses.length === 0) ensureNoneExpires(logs)
-    isAsClosed = losses.length === 0 && !disk.hasRefused
+    const trial = new Trial(disk)
+    planTopics(opened, trial, options)
+    const result = trial.judge(evidenceOf(options, opened, []))
+    if (result.logs.some(({ cuts }) => cuts.length > 0)) return undefined
+    if (mayBeBackup) ensureNoneExpires(opened)
+    if (!disk.hasRefused) permit = permitOfStart(root, result, options)
   } catch (error) {
     if (!(error instanceof ChangeRefused)) throw error
   } finally {
-    if (!isAsClosed) logs.abandon()
+    if (permit === undefined) opened.abandon()
   }
-  return isAsClosed ? logs : undefined
+  return permit && { opened, permit }
 }
 
 /** How far the logs reached according to the checkpoints, by the name of the partition. */
@@ -291,13 +324,14 @@ export function shortenedLogs(
 /** What the start does once the logs are open: the metadata log, the directories without a topic and the first topics. */
 function planTopics(
   logs: LogManager,
-  fs: OverlayFileSystem,
+  { fs, permit }: Permitted,
   { config, level, nodeId, topics, metadataLog }: StartPlanOptions,
-): Pick<StartPlan, 'losses' | 'strays'> {
+): readonly StrayFolder[] {
   const folders = (): FolderTopics => adoptFolders(logs, fs)
   const known = { log: metadataLog }
   const metadata = KraftMetadataStore.open(logs.root, {
     fs,
+    permit,
     known,
     folders,
     level,
@@ -305,74 +339,33 @@ function planTopics(
     isTrial: true,
   })
   try {
-    const losses = metadataLoss(metadata, logs.root, fs)
     const replicas = new ReplicaManager(logs, () => metadata.image)
     const store = ReopeningMetadataStore.of(metadata)
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
     takeInLogs(store, logs, config)
     const strays = manager.reconcile()
     createInitialTopics({ topics: manager, metadata: store, config, readOnly: false }, topics)
-    return { losses, strays }
+    return strays
   } finally {
     metadata.abandon()
   }
-}
-
-function metadataLoss(store: KraftMetadataStore, root: string, fs: OverlayFileSystem): LogLoss[] {
-  const { loadFindings: findings } = store
-  if (!findings.some(({ isLoss }) => isLoss === true)) return []
-  const dir = join(root, METADATA_FOLDER)
-  const changes = fs.changes().filter(({ path }) => path.startsWith(dir))
-  const logEndOffset = readMetadataLog(diskFileSystem, root)?.endOffset ?? 0n
-  const log = { name: METADATA_FOLDER, findings, logEndOffset, knownEnd: 0n }
-  return lossOf(log, changes)
-}
-
-function lossOf(
-  log: {
-    readonly name: string
-    readonly findings: readonly LoadFinding[]
-    readonly logEndOffset: bigint
-    readonly knownEnd: bigint
-  },
-  changes: readonly FileChange[],
-): LogLoss[] {
-  const findings = log.findings.filter(({ isLoss }) => isLoss === true)
-  if (findings.length === 0) return []
-  const { name, logEndOffset, knownEnd } = log
-  const lost = lostRecords(diskFileSystem, findings)
-  const ends = [logEndOffset, knownEnd, lost.endOffset ?? 0n]
-  const endOffsetBefore = ends.reduce((max, end) => (end > max ? end : max))
-  const cuts = changes.filter(({ path }) => findings.some(({ file }) => file === path))
-  return [{ ...lost, name, logEndOffset, endOffsetBefore, findings, cuts }]
 }
 
 /**
  * A log whose noted start lies beyond its end loses everything. If it was flushed, the note is wrong.
  * @throws LossNotAcceptedError
  */
-function ensureNoneEmptied(logs: LogManager, losses: readonly LogLoss[]): void {
-  const emptied = losses.find(({ name, records, endOffset = 0n }) => {
-    const start = logs.opened.get(name)?.log.logStartOffset ?? 0n
-    return records > 0 && start > endOffset
-  })
+function ensureNoneEmptied(root: string, losses: readonly LogLoss[]): void {
+  const emptied = losses.find(
+    ({ records, startBeyondEnd }) => records > 0 && startBeyondEnd !== undefined,
+  )
   if (emptied === undefined) return
   throw new LossNotAcceptedError(
     `nothing was changed, because ${emptied.name} would be emptied: it ends at offset ${emptied.endOffset}, and ${LOG_START_OFFSET_CHECKPOINT_NAME} has its start at ${emptied.logEndOffset}`,
     {
-      file: join(logs.root, LOG_START_OFFSET_CHECKPOINT_NAME),
+      file: join(root, LOG_START_OFFSET_CHECKPOINT_NAME),
       hint: "remove the partition's line from that file, and lower the count in its second line; --accept-loss starts the broker anyway",
     },
-  )
-}
-
-/** Throws LossNotAcceptedError if recovery would remove valid records from the logs of a directory. */
-export function ensureRecordsStay(root: string, losses: readonly LogLoss[]): void {
-  ensureLossAccepted(
-    losses.map(({ name, records }) => ({ dir: join(root, name), records })),
-    false,
-    () =>
-      advice`${kafkats('verify', { dirs: [root] })} shows what is wrong; ${salvageAdvice(root)}; acceptLoss: true removes them, and keeps a backup`,
   )
 }
 
@@ -405,7 +398,7 @@ function ensureMoreIsKept(
       : []),
     `${kept} offsets would stay`,
   ]
-  const first = losses[0]?.findings[0]
+  const first = losses[0]?.cuts[0]
   const cure =
     aside > removed
       ? `${adoptNodeCommand(diskFileSystem, [logs.root])} copies the partitions to a log directory that knows them`

@@ -1,10 +1,8 @@
 /** What the logs of a directory had lost before a single node starts on it. No other replica could give it back. */
 import { ifReadable } from '../../base/machine-failure.ts'
-import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import type { LogManager } from '../../storage/index.ts'
+import type { LogManager, Stake } from '../../storage/index.ts'
 import { LostOffsets } from '../replicas/lost-offsets.ts'
-import type { StartPlan } from './plan.ts'
 
 export interface PriorLosses {
   /** The partitions that have lost offsets, as `topic-partition`. */
@@ -13,8 +11,8 @@ export interface PriorLosses {
   readonly texts: readonly string[]
   /** What else the directory has that is not served, a sentence each. */
   readonly notes: readonly string[]
-  /** Throws LossNotAcceptedError if the start would remove the proof of a loss, or give the lost offsets to new records. */
-  ensureAccepted(plan: StartPlan): void
+  /** Those whose proof a start would remove, or which it would give to new records. */
+  atStake(unserved: ReadonlySet<string>): readonly Stake[]
 }
 
 /**
@@ -27,25 +25,14 @@ export async function priorLosses(
   acceptLoss: boolean,
 ): Promise<PriorLosses | undefined> {
   if (!ifReadable(() => node.fs.list(root))?.length) return undefined
-  const { ensureNoneLost, findUnserved, giveUpLost, unservedNote } =
+  const { findUnserved, giveUpLost, stakesOf, unservedNote } =
     await import('../../sources/locate/losses/root-losses.ts')
   const { notes, absences } = findUnserved(root, node, acceptLoss)
   if (acceptLoss) giveUpLost(root, absences)
-  const ensureAccepted = ({ offline, strays }: StartPlan): void => {
-    if (acceptLoss) return
-    // Nothing is appended to the logs that are offline or strays, and the plan has judged the metadata log.
-    const unserved = new Set([
-      METADATA_FOLDER,
-      ...offline.keys(),
-      ...strays.map(({ name }) => name),
-    ])
-    ensureNoneLost(
-      absences.filter(({ path }) => !unserved.has(path.name)),
-      '--read-only serves what is left, and --accept-loss starts the broker without them',
-    )
-  }
+  const atStake = (unserved: ReadonlySet<string>): Stake[] =>
+    acceptLoss ? [] : stakesOf(absences.filter(({ path }) => !unserved.has(path.name)))
   const names = new Set(absences.map(({ path }) => path.name))
-  return { names, texts: absences.map(unservedNote), notes, ensureAccepted }
+  return { names, texts: absences.map(unservedNote), notes, atStake }
 }
 
 /** What a read-only broker asks before a consumer passes a gap. */

@@ -155,6 +155,8 @@ async function startOnce(
     readOnly,
     toEnd: (partition) => options.toEnd === true || node.isSoleInSync(partition),
     keepsTopic: hasTopic,
+    // The plan has the permit for the start. A log that is opened again after a failed write is recovered as in Kafka.
+    acceptLoss: !readOnly,
     configOf: (topic) =>
       topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
     onLateFailure: (name, failure) => onLateFailure?.(name, failure),
@@ -174,14 +176,9 @@ async function startOnce(
         topics,
         acceptLoss: options.acceptLoss === true,
         recoversAsKafka: options.recoversAsKafka === true,
+        prior,
         disk,
       })
-  try {
-    if (plan !== undefined) prior?.ensureAccepted(plan)
-  } catch (error) {
-    plan?.opened?.abandon()
-    throw error
-  }
   const planned =
     plan &&
     openPlanned(options.dir, plan, {
@@ -204,6 +201,7 @@ async function startOnce(
                 (isFirst) =>
                   KraftMetadataStore.openInSteps(options.dir, {
                     fs,
+                    permit: isFirst ? plan?.permit : undefined,
                     known: isFirst ? { log: metadataLog } : undefined,
                     folders: () => adoptFolders(planned.logs),
                     minInsyncReplicas: config.topicDefaults['min.insync.replicas'],

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { META_PROPERTIES_NAME } from '../../storage/index.ts'
-import { ensureRecordsStay, planRecovery } from '../start/plan.ts'
+import { permitOfStart, planRecovery } from '../start/plan.ts'
 
 /** Without a hyphen, because `broker-1` would be the name of a partition directory. */
 export function brokerDirectory(dir: string, brokerId: number): string {
@@ -49,5 +49,8 @@ export function checkClusterDirectory(dir: string, brokers: number): void {
 export function checkRecovery(dir: string, brokers: number): void {
   const roots = Array.from({ length: brokers }, (_, i) => brokerDirectory(dir, i + 1))
   for (const root of roots.filter((each) => existsSync(each)))
-    ensureRecordsStay(root, planRecovery(root, { configOf: () => ({}), acceptLoss: true }).losses)
+    permitOfStart(root, planRecovery(root, { configOf: () => ({}) }), {
+      acceptLoss: false,
+      recoversAsKafka: false,
+    })
 }

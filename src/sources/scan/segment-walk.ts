@@ -4,6 +4,7 @@ import { isDataError } from '../../base/machine-failure.ts'
 import {
   type DamagedBatch,
   type FileSystem,
+  isTornTail,
   LOG_SUFFIX,
   type LogWalk,
   type LostRange,
@@ -23,7 +24,7 @@ export interface EarlyEnd {
 }
 
 export function earlyEndAt(fault: DamagedBatch | LostRange): EarlyEnd {
-  const kind = fault.kind === 'lost' && fault.isTail ? 'tail' : 'damage'
+  const kind = isTornTail(fault) ? 'tail' : 'damage'
   return { kind, error: fault.problem.error }
 }
 

@@ -1,3 +1,4 @@
+import assert from 'node:assert'
 import { basename, resolve } from 'node:path'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import {
@@ -15,11 +16,11 @@ import {
   type FileSystem,
   Log,
   LOG_SUFFIX,
-  type LostRecords,
-  lostRecords,
-  OverlayFileSystem,
-  PARTITION_METADATA_NAME,
+  NO_EVIDENCE,
   parsePartitionFolder,
+  PARTITION_METADATA_NAME,
+  Trial,
+  type TriedLog,
 } from '../../storage/index.ts'
 import { type EarlyDeletion, earlyDeletion } from './early-deletion.ts'
 import { fingerprint } from './fingerprint.ts'
@@ -47,7 +48,7 @@ export type LoadTrial =
       readonly logStartOffset: bigint
       readonly logEndOffset: bigint
       /** Valid records that are gone afterwards. */
-      readonly lost: LostRecords
+      readonly lost: TriedLog
       readonly early: EarlyDeletion | undefined
       /** Loading cuts, splits, renames or removes a `.log` file. */
       readonly changesLogs: boolean
@@ -90,13 +91,12 @@ function load(
   state: LoadState & { readonly isMetadata: boolean },
 ): LoadTrial | undefined {
   const { isMetadata } = state
-  const overlay = new OverlayFileSystem(fs)
+  const trial = new Trial(fs)
   let log: Log | undefined
   try {
     log = Log.load(path, {
-      fs: overlay,
+      ...trial,
       create: false,
-      acceptLoss: true,
       cleanShutdown: state.cleanShutdown && !isMetadata,
       recoveryPoint: isMetadata ? 0n : state.recoveryPoint,
       logStartOffset: isMetadata ? 0n : state.logStartOffset,
@@ -109,9 +109,10 @@ function load(
     const held = heldBySnapshot(fs, path) ?? 0n
     const logStartOffset = log.logEndOffset < held ? held : log.logStartOffset
     const logEndOffset = log.logEndOffset < held ? held : log.logEndOffset
-    const lost = lostRecords(fs, log.loadFindings, held)
+    const [lost] = trial.judge({ ...NO_EVIDENCE, heldBelow: held }).logs
+    assert(lost !== undefined)
     const early = isMetadata ? undefined : earlyDeletion(fs, path, log)
-    const changesLogs = overlay.changes().some((change) => change.path.endsWith(LOG_SUFFIX))
+    const changesLogs = trial.fs.changes().some((change) => change.path.endsWith(LOG_SUFFIX))
     return { refusal: undefined, logStartOffset, logEndOffset, lost, early, changesLogs }
   } catch (error) {
     throwIfMachineFailure(error)

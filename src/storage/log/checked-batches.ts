@@ -5,7 +5,7 @@ import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import type { BatchScanner } from '../segments/batch-scanner.ts'
 import type { LossProof, ProvenLoss } from '../segments/loss-proof.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { tailOf } from '../segments/tail.ts'
+import { eventAfter, isTornTail } from '../segments/log-walk.ts'
 
 export interface CheckedRange {
   /** Batches that end below it are left out. */
@@ -101,14 +101,13 @@ export class CheckedBatches {
     const { proof } = this.#range
     const [nextOffset, limit] = [this.#nextOffset, this.#limit]
     if (nextOffset === limit) return
-    const tail = tailOf(file, { position, nextOffset }, end)
-    if (tail === 'damaged' || (limit !== undefined && position < end))
+    const after = eventAfter(file, { position, nextOffset }, end)
+    if (after !== undefined && (limit !== undefined || !isTornTail(after)))
       throw beyondSegmentError(logPath, position)
     const loss =
       limit === undefined
-        ? proof.findLaterEnd(baseOffset, { position, nextOffset }, tail)
-        : (proof.findLostEnd(baseOffset, nextOffset, limit) ??
-          proof.findLostSegment(nextOffset, limit))
+        ? proof.findLaterEnd(baseOffset, { position, nextOffset }, after)
+        : proof.findInGap(nextOffset, limit, baseOffset)
     if (loss !== undefined) throw lossError(loss)
   }
 }

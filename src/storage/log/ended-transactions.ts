@@ -1,5 +1,5 @@
 import { runToCompletion } from '../../base/concurrency/steps.ts'
-import type { LoadFinding } from '../opening/loader.ts'
+import type { LoadFinding } from '../opening/permit.ts'
 import { type TransactionTrace, traceTransactions } from '../producers/transaction-traces.ts'
 import type { LogState } from './state.ts'
 

@@ -50,7 +50,7 @@ function* checkedBatches(
   let { startOffset } = range
   let segment = segments.floor(startOffset) ?? segments.first
   if (segment?.baseOffset === state.logStartOffset && how.wantedFrom < segment.baseOffset) {
-    const loss = proof.findLostSegment(0n, segment.baseOffset)
+    const loss = proof.findInGap(0n, segment.baseOffset)
     if (loss !== undefined) throw lossError(loss)
   }
   // A writer knows its end, so a poll there reads nothing.

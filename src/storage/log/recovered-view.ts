@@ -12,6 +12,7 @@ import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { LOG_SUFFIX } from '../files/names.ts'
 import { type FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
 import type { LogOptions } from '../opening/options.ts'
+import { Trial } from '../opening/trial.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { Log } from './log.ts'
 
@@ -26,7 +27,7 @@ export function* openRecoveredInMemory(dir: string, options: LogOptions): Steps<
 
 /** @returns the files to read the log from; `disk` itself if recovery fails, or does more to a segment than to cut it */
 function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Steps<FileSystem> {
-  const fs = new ListedOverlay(disk)
+  const { fs, permit } = new Trial(disk, new ListedOverlay(disk))
   let log: Log | undefined
   try {
     yield
@@ -35,8 +36,7 @@ function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Ste
       fs,
       readOnly: false,
       cleanShutdown: false,
-      acceptLoss: true,
-      onLoss: undefined,
+      permit,
       backgroundSync: undefined,
       beforeTruncation: undefined,
     })

@@ -3,47 +3,55 @@ import { basename } from 'node:path'
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
-
-/** Offsets that a log is proven to have had, and lacks. Both ends are included. */
-export interface LostOffsets {
-  readonly firstOffset: bigint
-  readonly lastOffset: bigint
-  /** Names them, and says what proves the loss. */
-  readonly message: string
-}
-
-/** What a writer would take from a log beyond what its user has named. A torn tail is not part of it. */
-export interface Stake {
-  /** The partition directory. */
-  readonly dir: string
-  /** The valid records that recovery removes, because they follow damage. */
-  readonly records: number
-  /** Writing removes their proof, and gives those at the log end to new records. */
-  readonly lost?: readonly LostOffsets[] | undefined
-}
+import { Permit } from './permit.ts'
+import type { Stake, TrialResult } from './trial.ts'
 
 /** Says what to do about the directories that have something at stake. */
 export type ConsentHint = (first: Stake, dirs: readonly string[]) => Advice
 
+/** What the user has agreed to in advance. */
+export interface Consent {
+  /** Remove the valid records that follow damage, and give up lost offsets. */
+  readonly acceptLoss?: boolean | undefined
+  /** Remove those records, but still refuse a log that has lost offsets. */
+  readonly acceptsCut?: boolean | undefined
+}
+
 /**
- * Throws LossNotAcceptedError if something is at stake and the user has not accepted that. Call it
- * before anything is changed.
+ * The permit for the cuts that a trial has shown, and for no others. Throws LossNotAcceptedError if something is at
+ * stake that the user has not accepted.
  */
+export function permitFor(trial: TrialResult, consent: Consent, hintOf?: ConsentHint): Permit {
+  ensureLossAccepted(trial.stakes, consent, hintOf)
+  return new Permit(trial.logs.flatMap(({ cuts }) => cuts))
+}
+
+/** The permit for a log that needs no trial, because it is new or was just found intact. */
+export function permitWithoutCuts(): Permit {
+  return new Permit([])
+}
+
+/** The permit for a log of which any loss is accepted in advance, and no backup is kept. */
+export function permitForAnyLoss(): Permit {
+  return new Permit('any')
+}
+
+/** The refusal of {@link permitFor}, for a command that checks all its plans before it carries out the first. */
 export function ensureLossAccepted(
   stakes: readonly Stake[],
-  acceptLoss: boolean | undefined,
+  { acceptLoss, acceptsCut }: Consent,
   hintOf?: ConsentHint,
 ): void {
-  const losing = stakes.filter(({ records, lost = [] }) => records > 0 || lost.length > 0)
+  const losing = stakes
+    .map((stake) => (acceptsCut === true ? { ...stake, records: 0 } : stake))
+    .filter(({ records, lost = [] }) => records > 0 || lost.length > 0)
   const [first] = losing
   if (first === undefined || acceptLoss === true) return
-  const facts = [lostText(losing), removedText(losing)].flat()
+  const facts = [lostText(losing), removedText(losing), emptiedText(losing)].flat()
+  const dirs = [...new Set(losing.map(({ dir }) => dir))]
   throw new LossNotAcceptedError(`${facts.join('; ')}; nothing was changed`, {
     file: first.dir,
-    ...(hintOf?.(
-      first,
-      losing.map(({ dir }) => dir),
-    ) ?? consentHint(first)),
+    ...(hintOf?.(first, dirs) ?? consentHint(first)),
   })
 }
 
@@ -72,12 +80,22 @@ const MAX_NAMED = 5
 
 function removedText(stakes: readonly Stake[]): string[] {
   const parts = stakes
-    .filter(({ records }) => records > 0)
+    .filter(({ records, startBeyondEnd }) => records > 0 && startBeyondEnd === undefined)
     .map(({ dir, records }) => `${records} of ${basename(dir)}`)
   if (parts.length === 0) return []
   const shown = parts.slice(0, MAX_NAMED)
   if (parts.length > MAX_NAMED) shown.push(`others of ${parts.length - MAX_NAMED} partitions`)
   return [`recovery would remove valid records that follow damage: ${shown.join(', ')}`]
+}
+
+function emptiedText(stakes: readonly Stake[]): string[] {
+  return stakes
+    .filter(({ records, startBeyondEnd }) => records > 0 && startBeyondEnd !== undefined)
+    .slice(0, MAX_NAMED)
+    .map(
+      ({ dir, records, startBeyondEnd }) =>
+        `the log start ${startBeyondEnd} lies beyond the end of ${basename(dir)}, so recovery would remove all its records: ${records}`,
+    )
 }
 
 function lostText(stakes: readonly Stake[]): string[] {

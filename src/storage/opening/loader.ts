@@ -26,6 +26,7 @@ import { pathIn } from '../files/path-in.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { ProducerState } from '../producers/state.ts'
 import { foreignName, isRegular } from './foreign-names.ts'
+import type { LoadFinding, Permit } from './permit.ts'
 import { rebuildProducerState } from './producer-state-loader.ts'
 import { deleteSegments, splitOverflowedSegment } from '../segments/files.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
@@ -52,22 +53,7 @@ export interface LoadParams {
   readonly recoveryPointCheckpoint: bigint
   /** See `LogOptions`. */
   readonly syncedPart?: SyncedPart | undefined
-  /** Throw LossNotAcceptedError rather than take bytes from the log. */
-  readonly refusesLoss: boolean
-  /** Called before bytes are taken from the log, because of damage or because it ends below its start. */
-  readonly beforeLoss: (finding: LoadFinding, isBelowStart: boolean) => void
-}
-
-/** Something the loader changed, and why. */
-export interface LoadFinding {
-  readonly file: string
-  readonly message: string
-  /** Where the file was cut. */
-  readonly position?: number
-  /** Bytes cut or removed. */
-  readonly bytes?: number
-  /** The bytes belonged to the log: records may be lost with them. */
-  readonly isLoss?: true
+  readonly permit: Permit
 }
 
 export interface LoadedOffsets {
@@ -91,7 +77,6 @@ export class LogLoader {
   readonly #recovered = new Set<LogSegment>()
   /** Of the segment that was recovered last, until something else removes a snapshot. */
   #replayed: ProducerState | undefined
-  #endsBelowStart = false
   /** Of rebuilt offset indexes, which wait until the file has the leader epochs of their segments. */
   readonly #renames: (() => void)[] = []
 
@@ -143,15 +128,14 @@ export class LogLoader {
   /** @param position where the log is cut; undefined if all of it goes */
   #reportLoss(path: string, message: string, bytes: number, position?: number): void {
     const cut = position === undefined ? {} : { position }
-    if (this.#params.refusesLoss) {
+    const finding: LoadFinding = { file: path, message, ...cut, bytes, isLoss: true }
+    if (!this.#params.permit.allows(finding)) {
       throw new LossNotAcceptedError(`${path} was damaged since it was checked: ${message}`, {
         file: path,
         ...cut,
-        hint: 'restart the broker, which then recovers the log and keeps a backup of what it truncates',
+        hint: 'open the log again, or restart the broker, which then recovers it and keeps a backup of what it truncates',
       })
     }
-    const finding: LoadFinding = { file: path, message, ...cut, bytes, isLoss: true }
-    this.#params.beforeLoss(finding, this.#endsBelowStart)
     this.#findings.push(finding)
   }
 
@@ -445,7 +429,6 @@ export class LogLoader {
     const logEndOffset = segments.last?.readNextOffset()
     if (logEndOffset === undefined) return undefined
     if (logEndOffset >= logStartOffsetCheckpoint) return logEndOffset
-    this.#endsBelowStart = true
     this.#deleteSegments(
       [...segments.all],
       `the log ends at ${logEndOffset}, below its start ${logStartOffsetCheckpoint}`,

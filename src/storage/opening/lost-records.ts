@@ -1,9 +1,10 @@
 import { basename } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { highest } from '../../base/collections/highest.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LOG_SUFFIX, offsetOfFileName, SWAP_SUFFIX } from '../files/names.ts'
 import { isZero } from '../files/zeros.ts'
-import type { LoadFinding } from './loader.ts'
+import type { LoadFinding } from './permit.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import { findNextBatch, searchBudget } from '../segments/batch-search.ts'
 
@@ -11,6 +12,8 @@ import { findNextBatch, searchBudget } from '../segments/batch-search.ts'
 export interface LostRecords {
   /** Records of the intact batches among the bytes that go; a compressed message of an old format counts as one. */
   readonly records: number
+  /** Set if they go because the log ends below this start. Otherwise those below the start do not count. */
+  readonly startBeyondEnd: bigint | undefined
   /** The offset after the last of them; undefined if there is none. */
   readonly endOffset: bigint | undefined
   /** Bytes that go, damaged ones and zeros too. */
@@ -19,16 +22,11 @@ export interface LostRecords {
   readonly onlyZeros: boolean
 }
 
-/**
- * Counts the intact records in what a loader cuts and removes. Call it before that happens, with the findings of a loader
- * that ran in memory.
- *
- * @param from the least offset that counts
- */
+/** Counts the intact records in what a loader that ran in memory has cut and removed. `fs` still has them. */
 export function lostRecords(
   fs: FileSystem,
   findings: readonly LoadFinding[],
-  from?: bigint,
+  { heldBelow, logStartOffset }: { readonly heldBelow: bigint; readonly logStartOffset: bigint },
 ): LostRecords {
   const sources = findings
     .filter(({ isLoss, file }) => isLoss !== true && file.endsWith(LOG_SUFFIX))
@@ -39,16 +37,19 @@ export function lostRecords(
   const found = Array.from(positions, ([file, position]): IntactRecords => {
     const swap = `${file}${SWAP_SUFFIX}`
     return fs.exists(swap)
-      ? lostByCompaction(fs, { swap, position, sources })
-      : intactRecords(fs, file, { start: position, from })
+      ? lostByCompaction(fs, { swap, position, sources, logStartOffset })
+      : intactRecords(fs, file, { start: position, from: heldBelow, logStartOffset })
   })
-  const ends = found.flatMap(({ end }) => end ?? [])
+  const endOffset = found.reduce<bigint | undefined>(
+    (max, { end }) => (end === undefined ? max : highest(end, max)),
+    undefined,
+  )
+  // A log that had reached its start has lost the records below that on purpose.
+  const isEmptied = endOffset !== undefined && endOffset < logStartOffset
   return {
-    records: found.reduce((sum, { records }) => sum + records, 0),
-    endOffset: ends.reduce<bigint | undefined>(
-      (max, end) => (max === undefined || end > max ? end : max),
-      undefined,
-    ),
+    records: found.reduce((sum, each) => sum + each.records - (isEmptied ? 0 : each.deleted), 0),
+    startBeyondEnd: isEmptied ? logStartOffset : undefined,
+    endOffset,
     bytes: losses.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
     onlyZeros: found.every(({ onlyZeros }) => onlyZeros),
   }
@@ -64,19 +65,26 @@ function lostByCompaction(
     readonly swap: string
     readonly position: number
     readonly sources: readonly string[]
+    readonly logStartOffset: bigint
   },
 ): IntactRecords {
-  const { swap, position, sources } = log
-  const rest = intactRecords(fs, swap, { start: position })
-  const { end: from } = intactRecords(fs, swap, { start: 0, to: position })
-  const inSources = sources.map((source) => intactRecords(fs, source, { start: 0, from }))
+  const { swap, position, sources, logStartOffset } = log
+  const rest = intactRecords(fs, swap, { start: position, logStartOffset })
+  const { end: from } = intactRecords(fs, swap, { start: 0, to: position, logStartOffset })
+  const inSources = sources.map((source) =>
+    intactRecords(fs, source, { start: 0, from, logStartOffset }),
+  )
   const records = inSources.reduce((sum, each) => sum + each.records, 0)
   if (records <= rest.records) return rest
-  return { records, end: inSources.findLast(({ end }) => end !== undefined)?.end, onlyZeros: false }
+  const deleted = inSources.reduce((sum, each) => sum + each.deleted, 0)
+  const end = inSources.findLast(({ end }) => end !== undefined)?.end
+  return { records, deleted, end, onlyZeros: false }
 }
 
 interface IntactRecords {
   readonly records: number
+  /** How many of them are in batches below the log start. */
+  readonly deleted: number
   /** The offset after the last of them. */
   readonly end: bigint | undefined
   /** The bytes are zeros. */
@@ -91,17 +99,18 @@ function intactRecords(
     readonly start: number
     readonly to?: number
     readonly from?: bigint | undefined
+    readonly logStartOffset: bigint
   },
 ): IntactRecords {
   const { start, from: least = 0n } = range
-  let records = 0
+  let [records, deleted] = [0, 0]
   let end: bigint | undefined
-  if (fs.stat(path)?.isFile !== true) return { records, end, onlyZeros: true }
+  if (fs.stat(path)?.isFile !== true) return { records, deleted, end, onlyZeros: true }
   const file = fs.open(path, 'read')
   const size = Math.min(range.to ?? Infinity, file.size())
   const scanner = new BatchScanner(file, { start, read: 'headers' })
   try {
-    if (isZero(file, start, size)) return { records, end, onlyZeros: true }
+    if (isZero(file, start, size)) return { records, deleted, end, onlyZeros: true }
     const budget = searchBudget(size - start)
     const bounds = { first: offsetOfFileName(basename(path)) ?? 0n, last: MAX_INT64 }
     for (let from = start; from < size; from = scanner.position) {
@@ -111,10 +120,12 @@ function intactRecords(
       const batch = scanner.nextLazy()
       if (batch === undefined) break
       if (batch.lastOffset < least) continue
-      if (!batch.isControl) records += batch.count ?? 1
+      const count = batch.isControl ? 0 : (batch.count ?? 1)
+      records += count
+      if (batch.lastOffset < range.logStartOffset) deleted += count
       end = batch.lastOffset + 1n
     }
-    return { records, end, onlyZeros: false }
+    return { records, deleted, end, onlyZeros: false }
   } finally {
     scanner.close()
     file.close()

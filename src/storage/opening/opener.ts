@@ -1,3 +1,4 @@
+import assert from 'node:assert'
 import { basename } from 'node:path'
 import {
   CorruptBatchError,
@@ -26,9 +27,9 @@ import type { Steps } from '../../base/concurrency/steps.ts'
 import { parseLogConfig, type ConfigProperties, type LogConfig } from '../config/log-config.ts'
 import { freeNameRefusal } from './free-names.ts'
 import { holdsSegments } from './log-folders.ts'
-import { LogLoader, type LoadedOffsets, type LoadFinding } from './loader.ts'
-import { LossReport } from './loss-report.ts'
-import { DEFAULT_PRODUCER_ID_EXPIRATION_MS, type LogOptions } from './options.ts'
+import { LogLoader, type LoadedOffsets } from './loader.ts'
+import { type LoadFinding, Permit } from './permit.ts'
+import { DEFAULT_PRODUCER_ID_EXPIRATION_MS, type LoadOptions, type LogOptions } from './options.ts'
 import { PartitionLock } from '../locks/partition-lock.ts'
 import { readPartitionMetadata, writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import { ProducerState } from '../producers/state.ts'
@@ -62,16 +63,11 @@ export interface OpenedLog {
 }
 
 /** Opens a partition directory for {@link Log}; see `Log.open`. If that fails, no file stays open. */
-export function* openLog(dir: string, options: LogOptions): Steps<OpenedLog> {
+export function* openLog(dir: string, options: LoadOptions): Steps<OpenedLog> {
   const fs = new OpeningFileSystem(options.fs ?? diskFileSystem, dir)
-  const losses = new LossReport(fs, dir, options)
   let opened: OpenedLog | undefined
   try {
-    try {
-      opened = yield* open(fs, dir, options, losses)
-    } finally {
-      losses.conclude()
-    }
+    opened = yield* open(fs, dir, options)
     fs.succeed()
     return opened
   } catch (error) {
@@ -81,13 +77,12 @@ export function* openLog(dir: string, options: LogOptions): Steps<OpenedLog> {
   }
 }
 
-function* open(
-  fs: FileSystem,
-  dir: string,
-  options: LogOptions,
-  losses: LossReport,
-): Steps<OpenedLog> {
+function* open(fs: FileSystem, dir: string, options: LoadOptions): Steps<OpenedLog> {
   const readOnly = options.readOnly === true
+  assert(
+    readOnly || options.permit instanceof Permit,
+    `${dir} is loaded for writing without a permit`,
+  )
   const context: SegmentContext = {
     fs,
     dir,
@@ -117,9 +112,9 @@ function* open(
     if (options.rootIsLocked === true) fs.makeDirectory(dir)
     else makeDurableDirectory(fs, dir)
   }
-  return readOnly
+  return options.readOnly === true
     ? openReadOnly({ ...context, fs: SwapView.over(fs, dir) }, options)
-    : yield* openForWriting(context, options, losses)
+    : yield* openForWriting(context, options)
 }
 
 function isParsed(config: ConfigProperties | LogConfig | undefined): config is LogConfig {
@@ -154,8 +149,7 @@ function newProducerState(
 
 function* openForWriting(
   context: SegmentContext,
-  options: LogOptions,
-  losses: LossReport,
+  options: LogOptions & { readonly permit: Permit },
 ): Steps<OpenedLog> {
   const { fs, dir } = context
   // One that is there is that of a writer who did not know of the log directory, or a dead one's.
@@ -181,8 +175,7 @@ function* openForWriting(
       keptProof: options.keptProof ?? options.lostSegments,
       recoveryPointCheckpoint: options.recoveryPoint ?? 0n,
       syncedPart: options.syncedPart,
-      refusesLoss: options.refusesLoss === true,
-      beforeLoss: (finding, isBelowStart) => losses.add(finding, isBelowStart),
+      permit: options.permit,
     }).load()
     locateFirstUnstable(segments, producerState, loaded)
     const topicId =

@@ -3,6 +3,7 @@ import { CorruptBatchError } from '../../base/errors.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import {
   LOG_SUFFIX,
+  logFileName,
   OFFSET_INDEX_SUFFIX,
   SNAPSHOT_SUFFIX,
   offsetOfFileName,
@@ -10,6 +11,7 @@ import {
 } from '../files/names.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { endsInZeroSlot } from '../files/zeros.ts'
+import { eventAfter } from '../segments/log-walk.ts'
 import { OFFSET_INDEX_ENTRY_BYTES, OffsetIndex } from '../segments/offset-index.ts'
 import { readConfirmedOffsets } from '../checkpoints/confirmed-offsets.ts'
 
@@ -41,7 +43,27 @@ export function wasClosedCleanly(fs: FileSystem, dir: string, names = fs.list(di
   return hasSnapshot || readConfirmedOffsets(fs, dir).logStartOffset === end
 }
 
+/** The base offset of the segment in which a log that was closed ends with a damaged batch. */
+export function findDamagedEnd(fs: FileSystem, dir: string): bigint | undefined {
+  const names = fs.exists(dir) ? fs.list(dir) : []
+  // The whole segment of an index that was not trimmed would be read, and is recovered anyway.
+  if (!wasClosedCleanly(fs, dir, names)) return undefined
+  const hasBytes = (base: bigint): boolean => (fs.stat(join(dir, logFileName(base)))?.size ?? 0) > 0
+  const base = offsetsOfFiles(names, LOG_SUFFIX).findLast(hasBytes)
+  const position = base === undefined ? undefined : completeEnd(fs, dir, base)?.lastPosition
+  if (base === undefined || position === undefined) return undefined
+  const file = fs.open(join(dir, logFileName(base)), 'read')
+  try {
+    const last = eventAfter(file, { position, nextOffset: base }, file.size())
+    return last?.kind === 'batch' ? undefined : base
+  } finally {
+    file.close()
+  }
+}
+
 interface CompleteEnd {
+  /** Where the last batch begins. */
+  readonly lastPosition: number
   /** The offset after the last batch. */
   readonly offset: bigint
   /** The index names no later offset. */
@@ -61,11 +83,12 @@ export function completeEnd(
     file = fs.open(stem + LOG_SUFFIX, 'read')
     const start = index.lookup(index.lastOffset).position
     if (start < 0) return undefined
-    let end = baseOffset
+    let [end, lastPosition] = [baseOffset, start]
     const scanner = new BatchScanner(file, { start, read: 'headers' })
     try {
       for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
         end = batch.lastOffset + 1n
+        lastPosition = scanner.position - batch.sizeInBytes
       }
     } catch (error) {
       if (error instanceof CorruptBatchError) return undefined
@@ -74,7 +97,7 @@ export function completeEnd(
       scanner.close()
     }
     const fitsIndex = index.entries === 0 || index.lastOffset < end
-    return scanner.position === file.size() ? { offset: end, fitsIndex } : undefined
+    return scanner.position === file.size() ? { offset: end, lastPosition, fitsIndex } : undefined
   } finally {
     index.close()
     file?.close()

@@ -11,7 +11,9 @@ import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { LogManagerOptions, ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 import type { OpenLogs } from './open-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
-import { openWithoutLoss } from '../opening/without-loss.ts'
+import { permitWithoutCuts } from '../opening/consent.ts'
+import type { Permit } from '../opening/permit.ts'
+import { openWithConsent } from '../opening/with-consent.ts'
 import type { Log } from '../log/log.ts'
 import { segmentLimit } from '../segments/segment-limit.ts'
 import { openRecoveredInMemory } from '../log/recovered-view.ts'
@@ -25,6 +27,8 @@ import { ChangeRefused } from '../locks/untouched-file-system.ts'
 
 /** Up to so many logs are opened before anything is served; that takes no longer than a connection. */
 export const OPENED_AT_ONCE = 100
+
+type Opening = LogOptions & Pick<LogManagerOptions, 'permit'>
 
 /** The parts of a `LogManager` that opening a log reads or changes. */
 interface ManagerParts {
@@ -63,7 +67,7 @@ export class LogOpener {
   /** @param ahead reads the directories of logs that may wait if there are more than `openedAtOnce`; undefined if none may */
   openAll(ahead?: FileSystem, openedAtOnce = OPENED_AT_ONCE): void {
     const now = this.#parts.options.now?.() ?? BigInt(Date.now())
-    const { readOnly = false, knownOffline, knownWaiting } = this.#parts.options
+    const { readOnly = false, knownOffline, knownWaiting, permit } = this.#parts.options
     const folders = [...rootFolders(this.#parts.fs, this.#parts.root, readOnly)]
     const isLarge = folders.filter(({ suffix }) => suffix === undefined).length > openedAtOnce
     for (const { name, refusal, suffix, ...partition } of folders) {
@@ -75,7 +79,8 @@ export class LogOpener {
       else if (known !== undefined) this.#parts.offline.set(name, known)
       else if (waiting !== undefined) this.#parts.waiting.set(name, waiting)
       else if (isLarge && ahead !== undefined && this.#canWait(ahead, name, partition)) continue
-      else runToCompletion(this.tryOpen(partition, this.#parts.startup.optionsOf(name)))
+      else
+        runToCompletion(this.tryOpen(partition, { ...this.#parts.startup.optionsOf(name), permit }))
     }
     if (this.#parts.waiting.size === 0) this.#parts.startup.verifiedLogs = undefined
   }
@@ -96,7 +101,7 @@ export class LogOpener {
       const known = { knownTopicId: partition.topicId, ...this.#parts.startup.optionsOf(name) }
       // After a power loss the same recovery follows. Only what takes bytes from a log needs its order on the disk.
       const open = (): boolean =>
-        runToCompletion(this.tryOpen(partition, { refusesLoss: true, ...known }))
+        runToCompletion(this.tryOpen(partition, { ...known, permit: permitWithoutCuts() }))
       if (this.#parts.fs.syncLater(open)) return
     } catch (error) {
       if (error instanceof ChangeRefused) throw error
@@ -125,7 +130,7 @@ export class LogOpener {
    * replicas can lead it, it is offline.
    * @returns whether it can be written, or everything is read-only
    */
-  *tryOpen({ topic, partition }: TopicPartition, options: LogOptions): Steps<boolean> {
+  *tryOpen({ topic, partition }: TopicPartition, options: Opening): Steps<boolean> {
     const name = partitionFolderName(topic, partition)
     try {
       yield* this.open({ topic, partition }, { create: false, ...options })
@@ -148,7 +153,7 @@ export class LogOpener {
   /** @param writeFailure why the log is opened with `readOnly` in a root that is not */
   *open(
     { topic, partition }: TopicPartition,
-    options: LogOptions,
+    { permit, ...options }: Opening,
     writeFailure?: unknown,
   ): Steps<ManagedLog> {
     const { configOf, readOnly, fs, now, areReplicas, toEnd } = this.#parts.options
@@ -157,37 +162,35 @@ export class LogOpener {
     const isToEnd = readOnly === true && toEnd?.({ topic, partition }) === true
     const highWatermark = isToEnd ? undefined : this.#parts.startup.highWatermarks.get(name)
     const changesBefore = this.#configChanges
-    const log = yield* (writeFailure === undefined ? openUnlessLosing : openRecoveredInMemory)(
-      dir,
-      {
-        config: configOf(topic),
-        highWatermark:
-          highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
-        readOnly,
-        rootIsLocked: readOnly !== true,
-        fs,
-        now,
-        clockSkew: this.#parts.options.clockSkew,
-        producerIdExpirationMs: this.#parts.options.producerIdExpirationMs,
-        alwaysRebuilds: this.#parts.options.alwaysRebuilds,
-        acceptLoss: this.#parts.options.acceptLoss,
-        onLoss: this.#parts.options.onLoss,
-        ignoresLostOffsets: this.#parts.options.ignoresLostOffsets,
-        // A broker must not wait for the disk there, and stores the start with its next checkpoint.
-        updateLogStart:
-          this.#parts.options.backgroundSync === true
-            ? undefined
-            : (_, next) => this.#parts.checkpoints.updateLogStart(name, next),
-        backgroundSync: this.backgroundSyncOf(topic, name),
-        hasTooManySegments: this.#parts.options.onSegmentLimit && this.#segmentLimit(name),
-        beforeTruncation: (offset, lowestEnd = offset) => {
-          this.#parts.checkpoints.lowerCommitted(name, lowestEnd)
-          if (this.#parts.cleaner.lowerTo(name, offset))
-            runToCompletion(this.#parts.checkpoints.writeSome('cleaner', false))
-        },
-        ...options,
+    const open = writeFailure === undefined ? openerWith(permit) : openRecoveredInMemory
+    const log = yield* open(dir, {
+      config: configOf(topic),
+      highWatermark:
+        highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
+      readOnly,
+      rootIsLocked: readOnly !== true,
+      fs,
+      now,
+      clockSkew: this.#parts.options.clockSkew,
+      producerIdExpirationMs: this.#parts.options.producerIdExpirationMs,
+      alwaysRebuilds: this.#parts.options.alwaysRebuilds,
+      acceptLoss: this.#parts.options.acceptLoss,
+      onLoss: this.#parts.options.onLoss,
+      ignoresLostOffsets: this.#parts.options.ignoresLostOffsets,
+      // A broker must not wait for the disk there, and stores the start with its next checkpoint.
+      updateLogStart:
+        this.#parts.options.backgroundSync === true
+          ? undefined
+          : (_, next) => this.#parts.checkpoints.updateLogStart(name, next),
+      backgroundSync: this.backgroundSyncOf(topic, name),
+      hasTooManySegments: this.#parts.options.onSegmentLimit && this.#segmentLimit(name),
+      beforeTruncation: (offset, lowestEnd = offset) => {
+        this.#parts.checkpoints.lowerCommitted(name, lowestEnd)
+        if (this.#parts.cleaner.lowerTo(name, offset))
+          runToCompletion(this.#parts.checkpoints.writeSome('cleaner', false))
       },
-    )
+      ...options,
+    })
     try {
       if (this.#configChanges !== changesBefore) log.updateConfig(parseLogConfig(configOf(topic)))
       if (highWatermark !== undefined) log.updateHighWatermark(highWatermark)
@@ -208,6 +211,9 @@ export class LogOpener {
   }
 }
 
-function openUnlessLosing(dir: string, options: LogOptions): Steps<Log> {
-  return openWithoutLoss(dir, options, openAsLeft)
+function openerWith(permit: Permit | undefined): (dir: string, options: LogOptions) => Steps<Log> {
+  return (dir, options) =>
+    permit === undefined
+      ? openWithConsent(dir, options, openAsLeft)
+      : openAsLeft(dir, { ...options, readOnly: false, permit })
 }

@@ -39,6 +39,7 @@ export const MANAGER_OPTION_TYPES: OptionTypes<LogManagerOptions> = {
   onLateFailure: internal(FUNCTION),
   onLocked: internal(FUNCTION),
   onSegmentLimit: internal(FUNCTION),
+  permit: internal(OBJECT),
   producerIdExpirationMs: internal(FUNCTION),
   toEnd: internal(FUNCTION),
   verifiedLogs: internal(OBJECT),

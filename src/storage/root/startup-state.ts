@@ -6,7 +6,7 @@ import {
 import type { FileSystem } from '../files/file-system.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
 import type { LeftLog } from './waiting-logs.ts'
-import type { LogOptions } from '../opening/options.ts'
+import type { LoadOptions, LogOptions } from '../opening/options.ts'
 import { endsWithWholeBatch } from '../segments/segment-end.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { VerifiedLogs } from '../segments/verified-logs.ts'
@@ -89,7 +89,7 @@ export class StartupState {
  * Opens a log, and recovers it if it does not look as a clean stop leaves it: it is damaged, or a copy of a running broker lies over
  * that of a stopped one. Kafka trusts the marker. It then hides records, appends behind a torn batch, or takes new records for old.
  */
-export function* openAsLeft(dir: string, options: LogOptions): Steps<Log> {
+export function* openAsLeft(dir: string, options: LoadOptions): Steps<Log> {
   const log = yield* Log.openInSteps(dir, options)
   const { cleanShutdown, readOnly, recoveryPoint = log.logEndOffset } = options
   if (cleanShutdown !== true || readOnly === true) return log

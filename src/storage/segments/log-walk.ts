@@ -408,6 +408,33 @@ export function openWalk(file: OpenFile, options: WalkRange): LogWalk {
   return walk
 }
 
+/** Where the good batches of a segment end. */
+export interface GoodEnd {
+  readonly position: number
+  readonly nextOffset: bigint
+}
+
+/** The first event of a walk with checksums that begins after the good batches; undefined if no bytes follow them. */
+export function eventAfter(
+  file: OpenFile,
+  { position: start, nextOffset: first }: GoodEnd,
+  end: number,
+): LogEvent | undefined {
+  if (start >= end) return undefined
+  const bounds = { first, last: first + BigInt(MAX_OFFSET_DELTA) }
+  const walk = new LogWalk(file, { start, end, read: 'checked', bounds: () => bounds })
+  try {
+    return walk.next()
+  } finally {
+    walk.close()
+  }
+}
+
+/** Whether an event is what a writer leaves that has died or is still writing. */
+export function isTornTail(event: LogEvent): event is LostRange {
+  return event.kind === 'lost' && event.isTail
+}
+
 /** The header is read again, so that a walk without damage need not look at any offset. */
 function boundsAfter(file: OpenFile, batchPosition: number): OffsetBounds {
   let first = offsetOfFileName(basename(file.path)) ?? 0n

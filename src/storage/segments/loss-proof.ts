@@ -20,7 +20,8 @@ import {
 import { pathIn } from '../files/path-in.ts'
 import { endsInZeroSlot } from '../files/zeros.ts'
 import { OffsetIndex, type OffsetPosition } from './offset-index.ts'
-import type { GoodEnd, Tail } from './tail.ts'
+import { type GoodEnd, isTornTail, type LogEvent } from './log-walk.ts'
+import { judgeEnd, judgeGap, UNKNOWN_GAP } from './loss-rules.ts'
 import { TIME_INDEX_ENTRY_BYTES, TimeIndex } from './time-index.ts'
 
 /** What the names in a partition directory show beside its segments. */
@@ -33,9 +34,11 @@ export interface ProvingFiles {
   readonly isLocked?: boolean
 }
 
-/** Offsets that an index names, and that no segment has. */
+/** Offsets that a log's own files name, and that no segment has. Both ends are included. */
 export interface ProvenLoss {
-  /** The index. */
+  readonly firstOffset: bigint
+  readonly lastOffset: bigint
+  /** The file that shows the loss. */
   readonly file: string
   readonly message: string
 }
@@ -58,9 +61,8 @@ export function provingFilesIn(names: readonly string[], logStartOffset = 0n): P
 }
 
 /**
- * Finds the offsets that the indexes of a partition prove to be lost. A gap alone proves nothing,
- * because compaction leaves gaps, but compaction and retention take the indexes with them. The
- * commands weigh more evidence, in `sources/locate/losses`.
+ * Gathers what the indexes and the newest snapshot of a partition show of lost offsets, and asks `loss-rules.ts`. The
+ * commands give the same rules more facts, in `sources/locate/losses`.
  */
 export class LossProof {
   readonly #fs: FileSystem
@@ -78,44 +80,53 @@ export class LossProof {
     this.#lostSegments = files.lostSegments
   }
 
-  /** Looks for a lost segment that began in a range of offsets, whose end is excluded. */
-  findLostSegment(from: bigint, to: bigint): ProvenLoss | undefined {
-    const base = this.#lostSegments.find(
-      (each) => each >= from && each < to && this.#lacksLog(each),
-    )
-    return base === undefined ? undefined : this.#loss(base, `offsets ${base} to ${to - 1n}`)
+  /** Looks at a gap, whose end is excluded. @param segment the one before it, unless only whole lost segments matter */
+  findInGap(from: bigint, to: bigint, segment?: bigint): ProvenLoss | undefined {
+    if (from >= to) return undefined
+    const isOwn = segment !== undefined && this.#lastNamed(segment, to) >= from
+    const indexed = isOwn
+      ? segment
+      : this.#lostSegments.find((base) => base >= from && base < to && this.#lacksLog(base))
+    const { fate } = judgeGap({ ...UNKNOWN_GAP, isIndexed: indexed !== undefined })
+    if (fate !== 'lost') return undefined
+    const first = highest(from, indexed)
+    return this.#loss(indexed ?? from, { first, last: to - 1n }, `offsets ${first} to ${to - 1n}`)
   }
 
-  /** Looks at the offsets from the end of a segment up to the next one, whose indexes may name them. */
-  findLostEnd(segment: bigint, from: bigint, to: bigint): ProvenLoss | undefined {
-    if (from >= to || this.#lastNamed(segment, to) < from) return undefined
-    return this.#loss(segment, `offsets ${from} to ${to - 1n}`)
-  }
-
-  /** Looks at the offsets after the last segment. */
-  findLaterEnd(segment: bigint, end: GoodEnd, tail: Tail): ProvenLoss | undefined {
+  /** Looks at the offsets after the last segment. @param after what follows its good batches */
+  findLaterEnd(segment: bigint, end: GoodEnd, after: LogEvent | undefined): ProvenLoss | undefined {
     const { position, nextOffset } = end
-    const what = `the offsets from ${nextOffset} on`
-    const lost = this.#lostSegments.find(
+    const lost = this.#lostSegments.findLast(
       (base) =>
         base >= nextOffset &&
         (base > nextOffset || this.#lastNamed(base) >= base) &&
         this.#lacksLog(base),
     )
-    if (lost !== undefined) return this.#loss(lost, what)
+    const isDamaged = after !== undefined && !isTornTail(after)
     // After a crash an index may be ahead of its log, or left from before a truncation.
-    const closedAt = this.#closedAt ?? 0n
-    if (closedAt <= nextOffset) return undefined
-    const isNamed =
-      tail === 'incomplete'
+    const closedAt = (isDamaged ? this.#newestSnapshot : this.#closedAt) ?? 0n
+    const wasClosedLater = closedAt > nextOffset
+    const isNamed = (): boolean =>
+      after?.kind === 'lost' && after.next !== 'zeros'
         ? (this.#lastEntry(segment, closedAt)?.position ?? 0) > position
         : this.#lastNamed(segment, closedAt) >= nextOffset
-    return isNamed ? this.#loss(segment, what) : undefined
-  }
-
-  /** Whether the log was closed or rolled beyond an offset. */
-  wasLongerThan(offset: bigint): boolean {
-    return (this.#newestSnapshot ?? offset) > offset
+    const hasLostSegment = lost !== undefined
+    const { fate } = judgeEnd({
+      wasClosedLater,
+      hasLostSegment,
+      isShown: hasLostSegment || (wasClosedLater && (isDamaged || isNamed())),
+      checkpoints: 'none',
+      isCommitted: false,
+      mayBeCutInBatch: false,
+      hasLaterProducer: false,
+    })
+    if (fate !== 'lost') return undefined
+    const last = highest(nextOffset, closedAt - 1n, lost, lost && this.#lastNamed(lost))
+    const what = `the offsets from ${nextOffset} on`
+    const loss = this.#loss(lost ?? segment, { first: nextOffset, last }, what)
+    if (!isDamaged) return loss
+    const message = `the batch at offset ${nextOffset} of ${this.#dir} is damaged, and was once complete`
+    return { ...loss, file: pathIn(this.#dir, logFileName(segment)), message }
   }
 
   wasClosedBelow(offset: bigint): boolean {
@@ -188,8 +199,10 @@ export class LossProof {
     return entry !== undefined && entry.position > 0 ? entry : undefined
   }
 
-  #loss(segment: bigint, what: string): ProvenLoss {
+  #loss(segment: bigint, offsets: { first: bigint; last: bigint }, what: string): ProvenLoss {
     return {
+      firstOffset: offsets.first,
+      lastOffset: offsets.last,
       file: pathIn(this.#dir, offsetIndexFileName(segment)),
       message: `${what} are lost from ${this.#dir}: an index names them, and no segment has them`,
     }

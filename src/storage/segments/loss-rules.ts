@@ -85,6 +85,23 @@ export interface GapFacts {
   readonly lacksCheckpointFile: boolean
 }
 
+/** The facts of a gap for a caller that has neither the metadata nor the checkpoints. */
+export const UNKNOWN_GAP: GapFacts = {
+  policy: 'unknown',
+  checkpoint: 'none',
+  isIndexed: false,
+  snapshot: 'none',
+  isNamedLater: false,
+  isOnlyReplica: false,
+  wasLeader: false,
+  isInReplica: false,
+  emptySegment: 'none',
+  mayBeInPass: false,
+  isNearRewritten: false,
+  otherGapCount: 0,
+  lacksCheckpointFile: false,
+}
+
 /** One other gap may be a second lost segment. */
 export const GAPS_OF_CLEANER = 2
 

@@ -1,16 +1,16 @@
 import { basename, dirname, join } from 'node:path'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { BackupFileSystem, backupFolderIn } from './backup-file-system.ts'
-import { LOG_SUFFIX, offsetOfFileName, parseFileName, PARTITION_LOCK_NAME } from '../files/names.ts'
+import { offsetOfFileName, parseFileName, PARTITION_LOCK_NAME } from '../files/names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile, restoreModified } from '../files/file-operations.ts'
 import { usedSlots } from '../files/zeros.ts'
-import type { LoadFinding } from '../opening/loader.ts'
+import type { LoadFinding, Permit } from '../opening/permit.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
-import { type ConsentHint, ensureLossAccepted, type LostOffsets } from '../opening/consent.ts'
-import { lostRecords } from '../opening/lost-records.ts'
-import { OverlayFileSystem, type FileChange } from '../files/overlay-file-system.ts'
+import { type ConsentHint, permitFor } from '../opening/consent.ts'
+import { type LostOffsets, Trial, type TriedLog } from '../opening/trial.ts'
+import type { FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { hiddenRecords } from '../opening/hidden-records.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
@@ -22,6 +22,7 @@ export interface OpeningCut {
 }
 
 export interface OpeningPlan {
+  readonly permit: Permit
   /** Keeps the bytes that opening cuts from logs. Undefined if there are none. */
   readonly keep: () => OpeningCut | undefined
   /**
@@ -33,16 +34,15 @@ export interface OpeningPlan {
 
 /** What a writer knows of the offsets that its log has lost. */
 export interface KnownLosses {
-  /**
-   * @param cutAt where the log ends after recovery, if that cuts bytes and no valid record
-   * @param isCut recovery cuts any bytes
-   */
-  atStake(cutAt: bigint | undefined, isCut: boolean): readonly LostOffsets[]
+  /** @param tried undefined if the directory does not exist */
+  atStake(tried: TriedLog | undefined): readonly LostOffsets[]
   /** Removes their proof. The log is locked, and is loaded next. */
   giveUp(fs: FileSystem): void
 }
 
-export interface OpeningOptions extends LogOptions {
+export interface OpeningOptions extends Omit<LogOptions, 'readOnly'> {
+  /** The command on whose behalf a backup is kept of what opening cuts. */
+  readonly keepCutsFor?: string | undefined
   /** A log whose first append was torn is emptied, and not refused. */
   readonly cutsTornFirstBatch?: boolean | undefined
   readonly losses?: KnownLosses | undefined
@@ -56,41 +56,17 @@ export interface OpeningOptions extends LogOptions {
  * Throws CorruptBatchError if nothing would be left of files with contents, because they are hardly logs;
  * CorruptIndexError if a closed log would be written over, because its index hides its records; LossNotAcceptedError if valid
  * records or the proof of a loss would go; and what {@link Log.open} throws.
- * @returns undefined if the directory does not exist
  */
-export function planOpening(
-  fs: FileSystem,
-  dir: string,
-  options: OpeningOptions,
-  command: string,
-): OpeningPlan | undefined {
-  const ensureAccepted = (records: number, cutAt?: bigint): void =>
-    ensureLossAccepted(
-      [{ dir, records, lost: options.losses?.atStake(cutAt, records > 0 || cutAt !== undefined) }],
-      options.acceptLoss,
-      options.consentHint,
-    )
-  if (!fs.exists(dir)) {
-    ensureAccepted(0)
-    return undefined
-  }
-  const overlay = new OverlayFileSystem(fs)
-  options.losses?.giveUp(overlay)
-  const log = Log.load(dir, { ...options, fs: overlay, acceptLoss: true })
-  const { loadFindings, sizeInBytes, logEndOffset } = log
-  const hidden = hiddenRecords(log)
-  const cuts = overlay.changes().filter(isCut)
-  log.close()
-  if (hidden !== undefined) throw hidden
+export function planOpening(fs: FileSystem, dir: string, options: OpeningOptions): OpeningPlan {
+  const { losses, keepCutsFor: command } = options
+  const trial = new Trial(fs)
+  const tried = fs.exists(dir) ? loadIn(trial, dir, options) : undefined
+  const result = trial.judge({ lostOffsets: ([log]) => [{ dir, lost: losses?.atStake(log) }] })
+  const cuts = trial.changesOf(result.logs)
   const [first] = cuts
-  if (first === undefined) {
-    ensureAccepted(0)
-    const isAsItWas = loadFindings.length === 0 && !fs.exists(join(dir, PARTITION_LOCK_NAME))
-    const restore = isAsItWas ? restoring(fs, dir, overlay) : undefined
-    return { keep: () => undefined, restore }
-  }
   if (
-    sizeInBytes === 0 &&
+    first !== undefined &&
+    tried?.sizeInBytes === 0 &&
     !(options.cutsTornFirstBatch === true && beginsLikeLog(fs, first.path))
   ) {
     throw new CorruptBatchError('no batch of Kafka was found in the log', {
@@ -99,14 +75,33 @@ export function planOpening(
       ...advice`nothing was changed; ${kafkats('recover')} would empty the log and keep a backup of it`,
     })
   }
-  const { records: validRecords } = lostRecords(fs, loadFindings)
-  ensureAccepted(validRecords, validRecords === 0 ? logEndOffset : undefined)
-  const now = options.now?.() ?? BigInt(Date.now())
+  const stakes = result.stakes.map((stake) => ({ ...stake, dir }))
+  const permit = permitFor({ ...result, stakes }, options, options.consentHint)
+  const findings = tried?.loadFindings ?? []
   const keep = (): OpeningCut | undefined => {
-    const backup = keepCuts(fs, dir, cuts, { findings: loadFindings, command, now })
-    return backup === undefined ? undefined : { backup, validRecords }
+    if (first === undefined || command === undefined) return undefined
+    const now = options.now?.() ?? BigInt(Date.now())
+    const backup = keepCuts(fs, dir, cuts, { findings, command, now })
+    return backup === undefined ? undefined : { backup, validRecords: result.logs[0]?.records ?? 0 }
   }
-  return { keep, restore: undefined }
+  const isAsItWas =
+    tried !== undefined && findings.length === 0 && !fs.exists(join(dir, PARTITION_LOCK_NAME))
+  return { permit, keep, restore: isAsItWas ? restoring(fs, dir, trial.fs) : undefined }
+}
+
+/** The overlay then has the directory as it is after the log was closed again. */
+function loadIn(
+  trial: Trial,
+  dir: string,
+  options: OpeningOptions,
+): Pick<Log, 'loadFindings' | 'sizeInBytes'> {
+  options.losses?.giveUp(trial.fs)
+  const log = Log.load(dir, { ...options, ...trial })
+  const { loadFindings, sizeInBytes } = log
+  const hidden = hiddenRecords(log)
+  log.close()
+  if (hidden !== undefined) throw hidden
+  return { loadFindings, sizeInBytes }
 }
 
 /** Whether a file begins with the offset in its name, as far as those bytes have reached the disk. */
@@ -182,8 +177,4 @@ export function keepCuts(
     return finding?.message ?? command
   })
   return backup.finish()
-}
-
-function isCut({ path, sizeBefore, keptBytes }: FileChange): boolean {
-  return path.endsWith(LOG_SUFFIX) && sizeBefore !== undefined && keptBytes < sizeBefore
 }

@@ -9,6 +9,7 @@ import { againIfRemoved } from '../locks/racing.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { restoreModified } from '../files/file-operations.ts'
+import type { Permit } from '../opening/permit.ts'
 import { Log } from '../log/log.ts'
 import {
   type OpeningCut,
@@ -36,13 +37,8 @@ export interface PartitionWriterOptions extends OpeningOptions {
    * @internal
    */
   readonly lockLeftovers?: readonly string[] | undefined
-  /**
-   * The command on whose behalf: the log is opened in memory first, so that a directory which is refused keeps every byte, and
-   * what the opening must cut is kept, see {@link PartitionWriter.cut}.
-   */
-  readonly keepCutsFor?: string | undefined
-  /** With {@link keepCutsFor}: open the log even if that removes valid records, or the proof of a loss. */
-  readonly acceptLoss?: boolean | undefined
+  /** From a caller that has made the trial. Otherwise the log is opened in memory first, so that a refusal keeps every byte. */
+  readonly permit?: Permit | undefined
   /** Outside a log directory, recovery begins at the partition's own recovery point, and not at its start. */
   readonly usesOwnRecoveryPoint?: boolean | undefined
   /** The session of the log directory, if several of its partitions are written at once; its owner ends it. */
@@ -145,7 +141,7 @@ export class PartitionWriter {
   }
 
   /**
-   * Throws what {@link open} would refuse a directory with under `keepCutsFor`, and changes nothing.
+   * Throws what {@link open} would refuse a directory with, and changes nothing.
    * @param state what the log directory records of it, from a caller that looks at many partitions
    */
   static ensureOpens(dir: string, options: PartitionWriterOptions, state?: RootState): void {
@@ -279,32 +275,27 @@ function openingInRoot(
 }
 
 /** Refuses a directory before anything of it changes, and finds what opening it would cut. */
-function planned(
-  fs: FileSystem,
-  path: string,
-  options: PartitionWriterOptions,
-): OpeningPlan | undefined {
-  const { keepCutsFor } = options
-  if (keepCutsFor === undefined) return undefined
-  return againIfRemoved(() => planOpening(fs, path, options, keepCutsFor))
+function planned(fs: FileSystem, path: string, options: PartitionWriterOptions): OpeningPlan {
+  const { permit } = options
+  if (permit !== undefined) return { permit, keep: () => undefined, restore: undefined }
+  return againIfRemoved(() => planOpening(fs, path, options))
 }
 
 function openLog(
   fs: FileSystem,
   path: string,
   options: PartitionWriterOptions,
-  plan: OpeningPlan | undefined,
+  { permit, keep, restore }: OpeningPlan,
 ): OpenedFolder {
   const created = highestMissing(fs, path)
   const mtimeMs = fs.stat(path)?.mtimeMs
-  const cut = plan?.keep()
+  const cut = keep()
   const beforeLoad = (opening: FileSystem): void => {
     options.beforeLoad?.(opening)
     options.losses?.giveUp(opening)
   }
-  // The commands have refused a loss by now, or report it themselves.
-  const log = Log.load(path, { ...options, beforeLoad, acceptLoss: true })
-  return { log, cut, created, restore: plan?.restore, mtimeMs }
+  const log = Log.load(path, { ...options, beforeLoad, permit })
+  return { log, cut, created, restore, mtimeMs }
 }
 
 function highestMissing(fs: FileSystem, path: string): string | undefined {

@@ -12,6 +12,7 @@ import { PARTITION_LEADER_EPOCH_POSITION } from '../../../src/records/layout.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import { knownEpochs } from '../../../src/sources/scan/header-check.ts'
 import { type EpochEntry, LEADER_EPOCH_CHECKPOINT_NAME, Log } from '../../../src/storage/index.ts'
+import { permitForAnyLoss, permitWithoutCuts } from '../../../src/storage/opening/consent.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { rebooted } from '../../support/folders/dozen-partitions.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -87,7 +88,7 @@ describe('an append of batches as a follower', () => {
     const fs = new FaultFileSystem()
     const epochs = rising(8064)
     fs.makeDirectory(DIR)
-    const log = Log.load(DIR, { fs, config: CONFIG, now: () => NOW })
+    const log = Log.load(DIR, { fs, config: CONFIG, now: () => NOW, permit: permitWithoutCuts() })
     log.leaderEpochs.assignAllLater()
     log.appendAsFollower(Buffer.concat(epochs.slice(0, 8000).map((entry) => batchOf(entry))))
     log.close()
@@ -138,7 +139,11 @@ describe('an append of batches as a follower', () => {
     const counts = new Set<number>()
     for (const crashed of crashes) {
       const listed = knownEpochs(crashed, DIR)
-      const log = Log.load(DIR, { fs: rebooted(crashed, [DIR]), config: CONFIG })
+      const log = Log.load(DIR, {
+        fs: rebooted(crashed, [DIR]),
+        config: CONFIG,
+        permit: permitForAnyLoss(),
+      })
       const used = epochs.filter(({ startOffset }) => startOffset < log.logEndOffset)
       expect(log.leaderEpochs.entries).toEqual(used)
       // A reader does not wait for the recovery.

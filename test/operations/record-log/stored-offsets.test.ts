@@ -28,6 +28,7 @@ import {
   type OpenLogOptions,
 } from '../../../src/index.ts'
 import { diskFileSystem, readRootState, storageIoError } from '../../../src/storage/index.ts'
+import { permitWithoutCuts } from '../../../src/storage/opening/consent.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
@@ -73,7 +74,7 @@ async function firstRead(path: string) {
 
 /** `Log.load` knows nothing of the file, like Kafka and the earlier releases. */
 function writeAgain(dir: string, from: bigint, to: bigint) {
-  const log = Log.load(dir, {})
+  const log = Log.load(dir, { permit: permitWithoutCuts() })
   log.truncateTo(from)
   while (log.logEndOffset < to) {
     const builder = new BatchBuilder()

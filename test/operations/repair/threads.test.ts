@@ -5,6 +5,7 @@ import { KafkatsError } from '../../../src/base/errors.ts'
 import { RepairThreads } from '../../../src/operations/repair/threads.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { Log } from '../../../src/storage/log/log.ts'
+import { permitForAnyLoss } from '../../../src/storage/opening/consent.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
 
@@ -46,8 +47,8 @@ async function recovered(
   let findings: unknown
   try {
     const log = Log.load(dir, {
+      permit: permitForAnyLoss(),
       cleanShutdown: false,
-      acceptLoss: true,
       verifiedLogs: threads?.verifiedLogs,
     })
     findings = log.loadFindings.map((finding) => ({ ...finding, file: basename(finding.file) }))

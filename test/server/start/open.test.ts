@@ -133,8 +133,10 @@ function contentsOf(root: string): ReadonlyMap<string, string> {
 
 it('a disk without room for what recovery cuts is refused before anything is written', () => {
   const cut = { path: LOG, sizeBefore: 2 ** 52, sizeAfter: 1, keptBytes: 1, inPlace: true }
-  const loss = { name: 'orders-0', findings: [], logEndOffset: 1n, endOffsetBefore: 1n, records: 0 }
-  const losses = [{ ...loss, endOffset: undefined, bytes: 2 ** 52, onlyZeros: false, cuts: [cut] }]
+  const loss = { name: 'orders-0', cuts: [], logEndOffset: 1n, endOffsetBefore: 1n, records: 0 }
+  const losses = [
+    { ...loss, endOffset: undefined, bytes: 2 ** 52, onlyZeros: false, changes: [cut] },
+  ]
   const check = (): void => ensureRoomFor(tmpdir(), losses)
   expect(check).toThrow(/^nothing was changed, because no backup can be made/)
   expect(check).toThrow(

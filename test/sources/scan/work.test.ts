@@ -7,6 +7,7 @@ import { RecordReader } from '../../../src/sources/read/record-reader.ts'
 import { salvagePartition } from '../../../src/operations/repair/salvage.ts'
 import { walkMetadataFile } from '../../../src/internal-topics/metadata/file.ts'
 import { Log, parseLogConfig, type FileSystem } from '../../../src/storage/index.ts'
+import { permitForAnyLoss } from '../../../src/storage/opening/consent.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
@@ -104,7 +105,7 @@ const salvage = (fs: FileSystem, dir: string): ReturnType<typeof salvagePartitio
   })
 
 function served(fs: FileSystem, dir: string): void {
-  Log.load(dir, { fs, acceptLoss: true, config: parseLogConfig(), now: () => 0n }).close()
+  Log.load(dir, { fs, permit: permitForAnyLoss(), config: parseLogConfig(), now: () => 0n }).close()
 }
 
 const walks: Readonly<Record<string, (fs: FileSystem, dir: string, path: string) => void>> = {

@@ -5,6 +5,7 @@ import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { Log, type ConfigProperties, type LogOptions } from '../../../src/storage/index.ts'
+import { permitWithoutCuts } from '../../../src/storage/opening/consent.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 
 export const DIR = '/data/orders-0'
@@ -75,6 +76,7 @@ export function heldLog(
   const syncs = new HeldSyncs(disk)
   const failures: unknown[] = []
   const log = Log.load(DIR, {
+    permit: permitWithoutCuts(),
     ...OPTIONS,
     config: { ...CONFIG, ...config },
     fs: new DescriptorPool(syncs, 4),

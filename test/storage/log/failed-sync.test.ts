@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { permitWithoutCuts } from '../../../src/storage/opening/consent.ts'
 import { Log } from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { batch, DIR, heldLog, OPTIONS, produce } from '../flush/held-syncs.ts'
@@ -12,7 +13,12 @@ function failSyncs(disk: FaultFileSystem): void {
 function endAfterOpening(log: Log, disk: FaultFileSystem): bigint {
   log.abandon()
   disk.failWhen(undefined)
-  const again = Log.load(DIR, { ...OPTIONS, fs: disk, cleanShutdown: false })
+  const again = Log.load(DIR, {
+    ...OPTIONS,
+    fs: disk,
+    cleanShutdown: false,
+    permit: permitWithoutCuts(),
+  })
   again.close()
   expect(again.loadFindings).toEqual([])
   return again.logEndOffset

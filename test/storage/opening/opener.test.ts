@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { OpeningFileSystem } from '../../../src/storage/files/opening-file-system.ts'
 import { Log } from '../../../src/storage/log/log.ts'
+import { permitForAnyLoss } from '../../../src/storage/opening/consent.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 
@@ -37,7 +38,11 @@ function recoveryOf(segments: number): ReturnType<typeof Log.openInSteps> {
     log.roll()
   }
   log.abandon()
-  return Log.openInSteps('/orders-0', { ...options, cleanShutdown: false })
+  return Log.openInSteps('/orders-0', {
+    ...options,
+    cleanShutdown: false,
+    permit: permitForAnyLoss(),
+  })
 }
 
 it('a recovery goes through the names of its directory as often with many segments as with few', () => {

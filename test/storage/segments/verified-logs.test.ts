@@ -3,12 +3,13 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { Log } from '../../../src/storage/log/log.ts'
 import { VerifiedLogs } from '../../../src/storage/segments/verified-logs.ts'
+import { permitForAnyLoss } from '../../../src/storage/opening/consent.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 
 const FIRST = '00000000000000000000.log'
 
 function recovered(dir: string, verifiedLogs: VerifiedLogs | undefined): bigint {
-  const log = Log.load(dir, { cleanShutdown: false, acceptLoss: true, verifiedLogs })
+  const log = Log.load(dir, { cleanShutdown: false, permit: permitForAnyLoss(), verifiedLogs })
   const { logEndOffset } = log
   log.close()
   return logEndOffset

@@ -15,6 +15,7 @@ import {
   logFileName,
   type OverlayFileSystem,
   parseFileName,
+  type Permitted,
   TMP_SUFFIX,
 } from '../../../storage/index.ts'
 import type { RepairOptions } from '../run.ts'
@@ -24,7 +25,7 @@ import { CorruptBatchError } from '../../../base/errors.ts'
 
 /** Gives the node the best copy, the voters record and its `quorum-state`. @returns the log start offset */
 export function draftRevival(
-  fs: OverlayFileSystem,
+  { fs, permit }: Permitted<OverlayFileSystem>,
   plan: RevivalPlan,
   options: RepairOptions,
 ): bigint {
@@ -37,7 +38,7 @@ export function draftRevival(
   } = plan
   if (best.path !== target) takeBestCopy(fs, plan)
   const logStartOffset = withWriter(
-    fs,
+    { fs, permit },
     target,
     options,
     ({ log }) => {

@@ -88,15 +88,15 @@ function repairLog(plan: RevivalPlan, options: RepairOptions): RepairResult {
       command: COMMAND,
       losses: 'own',
       createsDirectory,
-      plan: (overlay) => {
-        draft = overlay
-        const logStartOffset = isDone ? best.logStartOffset : draftRevival(overlay, plan, options)
-        const { failure } = loadMetadata(overlay, dirname(target.dir)) ?? {}
+      plan: (trial) => {
+        draft = trial.fs
+        const logStartOffset = isDone ? best.logStartOffset : draftRevival(trial, plan, options)
+        const { failure } = loadMetadata(draft, dirname(target.dir)) ?? {}
         if (failure !== undefined) throw damagedCopy(best, failure)
         return { logStartOffset, findings: [] }
       },
       concerns: ({ path }) => dirname(path) === target.dir,
-      act: (disk, changes) =>
+      act: ({ fs: disk }, changes) =>
         withLocks(disk, target, options, () => writeRevival(disk, draft, changes, plan)),
     },
   )

@@ -104,7 +104,8 @@ function carryOut(
     ...recovery,
     ...before,
     losses: 'own',
-    plan: (overlay) => {
+    plan: (trial) => {
+      const overlay = trial.fs
       plan.prepare(overlay)
       for (const segment of segments) {
         emptyStaleIndex(overlay, log, segment)
@@ -114,19 +115,19 @@ function carryOut(
       const mended = mendSnapshots(overlay, target, others)
       giveUpLacking(overlay)
       return {
-        ...recovery.plan(overlay),
+        ...recovery.plan(trial),
         findings: [...refillFindings(target, plan), ...findings, ...mended],
         ...(plan.falseEpochs.length > 0 && { isStillDamaged: true }),
       }
     },
-    act: (fs, changes) => {
+    act: ({ fs, permit }, changes) => {
       withLocks(fs, target, options, () => {
         replaceSegments(fs, log, segments, plan)
         dropFalseEpochs(fs, log, plan)
         mendSnapshots(fs, target, others)
         giveUpLacking(fs)
       })
-      recovery.act(fs, changes)
+      recovery.act({ fs, permit }, changes)
     },
   })
   return { ...result, refilled: refilledRanges(target, plan), lacking: plan.lacking }

@@ -16,6 +16,7 @@ import {
   lockDataRoot,
   parsePartitionFolder,
   refillHint,
+  type Stake,
   type TopicPartition,
 } from '../../../storage/index.ts'
 import { type Absence, absenceNote, type OffsetSpan, reportedPart } from './absence.ts'
@@ -143,16 +144,20 @@ export function unservedNote({ path, absence }: LogAbsence): string {
  * @throws LossNotAcceptedError
  */
 export function ensureNoneLost(absences: readonly LogAbsence[], ways: string): void {
-  const stakes = absences.filter(needsConsent).map(({ path, absence }) => ({
+  // Nothing in a bucket or an archive can be repaired.
+  const isOnDisk = absences.every(({ path }) => path.fs.mounts === undefined)
+  ensureLossAccepted(stakesOf(absences), {}, ({ dir }) =>
+    isOnDisk ? advice`${refillHint([dir])}; ${ways}` : { hint: ways },
+  )
+}
+
+/** Those of the absences that need consent. */
+export function stakesOf(absences: readonly LogAbsence[]): Stake[] {
+  return absences.filter(needsConsent).map(({ path, absence }) => ({
     dir: path.shown,
     records: 0,
     lost: [lostOffsetsOf(absence, path.shown)],
   }))
-  // Nothing in a bucket or an archive can be repaired.
-  const isOnDisk = absences.every(({ path }) => path.fs.mounts === undefined)
-  ensureLossAccepted(stakes, false, ({ dir }) =>
-    isOnDisk ? advice`${refillHint([dir])}; ${ways}` : { hint: ways },
-  )
 }
 
 /** Gives up those of the absences in a log directory that need consent, because loading leaves some of their proof. */

@@ -18,6 +18,7 @@ import {
   snapshotFileName,
   storedOffsetsOf,
   timeIndexFileName,
+  type TriedLog,
 } from '../../../storage/index.ts'
 import { endsWithAddedMarker } from '../../scan/segment-probes.ts'
 import type { FormerLog, LogPlace } from '../former-log.ts'
@@ -58,16 +59,14 @@ export class WriterLosses {
     return this.absences.map((each) => absenceNote(each, this.#shown))
   }
 
-  /**
-   * The lost offsets that are at stake.
-   * @param cutAt where the log ends after recovery has cut damage that no valid record follows. The
-   * headers do not show such damage, and it is a torn tail only if the log had not reached further.
-   */
+  /** The lost offsets that are at stake. @param tried the log as recovery would leave it */
   atStake(
-    cutAt: bigint | undefined,
+    tried: TriedLog | undefined,
     isAsked: (absence: Absence) => boolean = () => true,
   ): LostOffsets[] {
-    const cut = cutAt === undefined ? undefined : ifReadable(() => this.#findLossAfter(cutAt))
+    // The headers do not show damage that no valid record follows. It is a torn tail only if the log had not reached further.
+    const isEndCut = tried?.records === 0 && tried.cuts.length > 0
+    const cut = isEndCut ? ifReadable(() => this.#findLossAfter(tried.logEndOffset)) : undefined
     const all = cut ? [...this.proven.filter(({ to }) => to <= cut.from), cut] : this.proven
     return all.filter(isAsked).map((each) => lostOffsetsOf(each, this.#shown))
   }

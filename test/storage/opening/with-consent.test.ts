@@ -12,6 +12,8 @@ import {
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { logFileName, offsetIndexFileName } from '../../../src/storage/files/names.ts'
+import { permitFor } from '../../../src/storage/opening/consent.ts'
+import { NO_EVIDENCE, Trial } from '../../../src/storage/opening/trial.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -67,7 +69,7 @@ test.each([undefined, false])('acceptLoss: %s refuses, and changes nothing', (ac
   const before = folderBytes(dir)
   const open = (): Log => Log.open(dir, { acceptLoss, onLoss })
   expect(open).toThrow(LossNotAcceptedError)
-  expect(open).toThrow('would remove 8 valid records')
+  expect(open).toThrow('would remove valid records that follow damage: 8 of orders-0')
   expect(folderBytes(dir)).toEqual(before)
   expect(onLoss).not.toHaveBeenCalled()
   expect(endAfterOpening(dir, { readOnly: true })).toBe(10n)
@@ -84,12 +86,71 @@ test('a torn last batch and records below the log start are no loss', () => {
   expect(endAfterOpening(crashed('damaged'), { logStartOffset: 10n })).toBe(10n)
 })
 
-test('the loader that the commands use stops before it removes a valid record', () => {
-  const dir = crashed('damaged')
-  const logs = () => Object.entries(folderBytes(dir)).filter(([name]) => name.endsWith('.log'))
-  const before = logs()
-  expect(() => Log.load(dir, {})).toThrow(LossNotAcceptedError)
-  expect(logs()).toEqual(before)
+describe('a writable load', () => {
+  const logsOf = (dir: string) =>
+    Object.entries(folderBytes(dir)).filter(([name]) => name.endsWith('.log'))
+  const tried = (dir: string) => {
+    const trial = new Trial(diskFileSystem)
+    Log.load(dir, { ...trial }).abandon()
+    return trial.judge(NO_EVIDENCE)
+  }
+
+  test('needs a permit', () => {
+    const dir = closed()
+    const before = folderBytes(dir)
+    expect(() => Log.load(dir, { acceptLoss: true } as never)).toThrow('without a permit')
+    expect(folderBytes(dir)).toEqual(before)
+  })
+
+  test('gets none for valid records without consent', () => {
+    const dir = crashed('damaged')
+    const result = tried(dir)
+    expect(result.stakes).toMatchObject([{ dir, records: 8 }])
+    expect(() => permitFor(result, {})).toThrow(LossNotAcceptedError)
+    const log = Log.load(dir, { permit: permitFor(result, { acceptsCut: true }) })
+    log.close()
+    expect(log.logEndOffset).toBe(1n)
+  })
+
+  test('cuts nothing that its trial has not shown, even with consent', () => {
+    const dir = crashed('torn')
+    const permit = permitFor(tried(dir), { acceptLoss: true })
+    overwrite(join(dir, logFileName(0n)), 180, [0xff])
+    const before = logsOf(dir)
+    expect(() => Log.load(dir, { permit })).toThrow('was damaged since it was checked')
+    expect(logsOf(dir)).toEqual(before)
+  })
+})
+
+describe.each([
+  ['in the last segment', false],
+  ['before an empty segment', true],
+])('a closed log whose last batch is damaged %s', (_, isRolled) => {
+  const refused = (position: number): string => {
+    const log = written()
+    if (isRolled) log.roll()
+    log.close()
+    overwrite(join(log.dir, logFileName(5n)), position, [0x55])
+    const before = folderBytes(log.dir)
+    expect(() => Log.open(log.dir)).toThrow(LossNotAcceptedError)
+    expect(folderBytes(log.dir)).toEqual(before)
+    return log.dir
+  }
+
+  test('at the magic, which recovery believes, is refused', () => void refused(416))
+
+  test.each([
+    ['a value', 490],
+    ['the checksum', 418],
+  ])('at %s takes no appends until the batch is given up', (_, position) => {
+    const dir = refused(position)
+    const log = Log.open(dir, { acceptLoss: true })
+    log.appendAsLeader(batchOf(Buffer.alloc(32)))
+    expect(Array.from(log.batches(), ({ baseOffset }) => Number(baseOffset))).toEqual([
+      0, 1, 2, 3, 4, 5, 6, 7, 8, 9,
+    ])
+    log.close()
+  })
 })
 
 test.each(['crashed', 'closed'])('a log manager leaves a log offline that was %s', (state) => {
