@@ -244,6 +244,17 @@ export function hasLiveWriter(
   return rootLockState(fs, root, probe) === 'held'
 }
 
+/**
+ * {@link hasLiveWriter} for a caller that asks whether a writer explains a short log. A command or a program locks each
+ * partition that it writes to, so its lock of the log directory excuses none of the others.
+ */
+export function isLogInUse(fs: FileSystem, dir: string, root: string | undefined): boolean {
+  const owner = root === undefined ? undefined : readLockOwner(fs, join(root, ROOT_LOCK_NAME))
+  // Kafka locks the file of a kafkats that was killed without changing it.
+  const locksPartitions = owner?.isBroker === false && isProcessRunning(owner) === true
+  return hasLiveWriter(fs, dir, locksPartitions ? undefined : root)
+}
+
 function isLockedBy(probe: LockProbe, path: string): boolean | undefined {
   return probe.isLocked?.(path) ?? isListed(probe, path)
 }

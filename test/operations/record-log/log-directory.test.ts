@@ -1,9 +1,18 @@
-import { appendFileSync, cpSync, existsSync, rmSync, symlinkSync } from 'node:fs'
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import Adopt from '../../../src/commands/adopt.ts'
-import { PartitionLockedError, type RecordLog } from '../../../src/index.ts'
+import Verify from '../../../src/commands/verify.ts'
+import { LossNotAcceptedError, PartitionLockedError, type RecordLog } from '../../../src/index.ts'
 import { recover } from '../../../src/operations/index.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { diskFileSystem, readRootState } from '../../../src/storage/index.ts'
@@ -44,6 +53,17 @@ const isLocked = (root: string) => existsSync(join(root, '.lock'))
 const isClean = (root: string) => existsSync(join(root, '.kafka_cleanshutdown'))
 
 describe('the logs of one program in a log directory', () => {
+  it('do not take its lock for a broker that explains a short log', async () => {
+    const root = await served()
+    const [segment = ''] = logFiles(join(root, 'payments-0'))
+    truncateSync(segment, 20)
+    const { log } = await opened(join(root, 'orders-0'))
+    await expect(opened(join(root, 'payments-0'))).rejects.toThrow(LossNotAcceptedError)
+    expect((await runCommand(Verify, [join(root, 'payments-0')])).exitStatus).toBe(3)
+    await log.close()
+    expect(statSync(segment).size).toBe(20)
+  })
+
   it('keep its lock, marker and checkpoints right in any order of calls', async () => {
     const root = await served()
     const link = join(temporaryFolder(), 'link')

@@ -6,8 +6,8 @@ import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
 import { isOfZooKeeper, stoppedBy } from '../../../internal-topics/placement/zookeeper.ts'
 import {
   type FileSystem,
-  hasLiveWriter,
   isLivePartitionFolder,
+  isLogInUse,
   readOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   topicIdIn,
@@ -178,7 +178,7 @@ function stillLost<T extends { readonly path: PartitionPath }>(
     )
       return false
     // Deleting a topic removes its recovery point at once, and its high watermark only later. It may be created again by then.
-    return rootStateOf(path)?.recoveryPoint !== undefined || !hasLiveWriter(fs, dir, root)
+    return rootStateOf(path)?.recoveryPoint !== undefined || !isLogInUse(fs, dir, root)
   })
 }
 

@@ -4,7 +4,7 @@ import { highest } from '../../../base/collections/highest.ts'
 import {
   type ConfigProperties,
   type GapFacts,
-  hasLiveWriter,
+  isLogInUse,
   judgeEnd,
   judgeGap,
   judgeStart,
@@ -159,7 +159,7 @@ export class MissingOffsets {
     if (logEndOffset === undefined) return undefined
     if (this.#endOf(this.#former, logEndOffset, isDamaged) === undefined) return undefined
     const former = new FormerLog(this.#log)
-    if (hasLiveWriter(former.fs, former.dir, former.root?.root)) return undefined
+    if (isLogInUse(former.fs, former.dir, former.root?.root)) return undefined
     const last = former.bases.at(-1)
     if (isDamaged || last === undefined) return this.#endOf(former, logEndOffset, true)
     const end = segmentEndOf(former.fs, former.dir, last) ?? wholeEndOf(former.fs, former.dir, last)

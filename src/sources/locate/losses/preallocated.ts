@@ -6,7 +6,7 @@ import type { TopicConfigs } from '../../../internal-topics/placement/topic-conf
 import {
   CLEAN_SHUTDOWN_NAME,
   dataRootOf,
-  hasLiveWriter,
+  isLogInUse,
   logFileName,
   segmentBases,
   ZerosError,
@@ -28,7 +28,7 @@ export function findUnusedSpace(log: LogPlace, error: KafkatsError): UnusedSpace
   return ifReadable(() => {
     if (!isPreallocated(log, basename(file))) return undefined
     const dir = resolve(log.dir)
-    if (hasLiveWriter(log.fs, dir, dataRootOf(log.fs, dir))) return { note: undefined }
+    if (isLogInUse(log.fs, dir, dataRootOf(log.fs, dir))) return { note: undefined }
     if (new MissingOffsets(log).atEnd()?.fate === 'lost') return undefined
     return {
       note: `the zeros from byte ${position} of ${file} on are taken for preallocated space`,
