@@ -13,6 +13,7 @@ import {
   logFileName,
   offsetOfFileName,
   readSnapshotFile,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
   segmentBases,
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
@@ -20,7 +21,8 @@ import {
 /**
  * Whether a broker makes this change whenever it loads the partition, after a clean stop too: it removes files that were
  * deleted from the log, forgets leader epochs without a record yet and producers that were silent for a day, and removes
- * snapshots that are not above the log start, or that are below the log end and belong to no segment.
+ * snapshots that are not above the log start, or that are below the log end and belong to no segment. It also lowers
+ * a high watermark that lies beyond the log end.
  *
  * Kafka: LogLoader.load, ProducerStateManager.removeStraySnapshots, .truncateAndReload
  */
@@ -30,6 +32,7 @@ export function isRoutine(change: FileChange, context: RoutineContext): boolean 
   if (name.endsWith(SNAPSHOT_SUFFIX) && isStraySnapshot(path, context)) return true
   // A log of an old message format has no leader epochs, and gets an empty file for them.
   if (sizeBefore === undefined) return name === LEADER_EPOCH_CHECKPOINT_NAME && sizeAfter === 0
+  if (name === REPLICATION_OFFSET_CHECKPOINT_NAME) return true
   if (name.endsWith(DELETED_SUFFIX)) return sizeAfter === undefined
   if (name === LEADER_EPOCH_CHECKPOINT_NAME) {
     return sizeAfter !== undefined && losesUnusedEpochs(path, context)

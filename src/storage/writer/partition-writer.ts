@@ -53,6 +53,8 @@ interface OpenedFolder extends Partial<Pick<OpeningPlan, 'restore'>> {
   readonly log: Log
   readonly cut: OpeningCut | undefined
   readonly created: string | undefined
+  /** The log end, if the checkpointed high watermark lies beyond it. */
+  readonly committedEnd?: bigint | undefined
 }
 
 /**
@@ -71,6 +73,7 @@ export class PartitionWriter {
   readonly #restore: (() => void) | undefined
   readonly #mtimeMs: number | undefined
   readonly #root: RootSession | undefined
+  readonly #committedEnd: bigint | undefined
   /** This writer has yet to end its use of the session. */
   #ownsRoot: boolean
 
@@ -92,6 +95,7 @@ export class PartitionWriter {
     this.#restore = opened.restore
     this.#mtimeMs = opened.mtimeMs
     this.#root = root
+    this.#committedEnd = opened.committedEnd
   }
 
   /** Throws PartitionLockedError if a broker or another writer has the log directory, and what {@link Log.open} throws. */
@@ -105,7 +109,7 @@ export class PartitionWriter {
       return new PartitionWriter(fs, opened, undefined, false, offsets)
     }
     const { sharesRoot = false } = options
-    const { logOptions, noted } = openingInRoot(fs, root, path, options)
+    const { logOptions, noted, highWatermark } = openingInRoot(fs, root, path, options)
     const plan = planned(fs, path, logOptions)
     const session =
       options.rootSession ??
@@ -131,7 +135,9 @@ export class PartitionWriter {
     try {
       session.removeMarker()
       const opened = openLog(fs, path, { ...logOptions, beforeLoad, beforeTruncation }, plan)
-      return new PartitionWriter(fs, opened, session, ownsRoot)
+      const { logEndOffset } = opened.log
+      const committedEnd = highWatermark > logEndOffset ? logEndOffset : undefined
+      return new PartitionWriter(fs, { ...opened, committedEnd }, session, ownsRoot)
     } catch (error) {
       // Another writer in the directory: nothing was changed, so the marker is still right.
       if (!(error instanceof PartitionLockedError)) session.keepMarkerAway()
@@ -177,6 +183,13 @@ export class PartitionWriter {
         log.abandon()
         throw error
       }
+      // A power cut can leave the high watermark beyond the log end, and a broker lowers it when it starts.
+      if (root !== undefined && this.#committedEnd !== undefined)
+        lowerEndCheckpoints(
+          this.#fs,
+          { root: root.dir, folder: basename(log.dir) },
+          this.#committedEnd,
+        )
       root?.writeRecoveryPoint(basename(log.dir), log.logEndOffset)
       if (options.isOnlyReplica === true)
         root?.writeHighWatermark(basename(log.dir), log.logEndOffset)
@@ -248,14 +261,18 @@ function openingAlone(
   }
 }
 
-/** @returns also the recovery point that the log directory has noted */
+/** @returns also the recovery point and the high watermark that the log directory has noted */
 function openingInRoot(
   fs: FileSystem,
   root: string,
   path: string,
   options: PartitionWriterOptions,
   known?: RootState,
-): { readonly logOptions: PartitionWriterOptions; readonly noted: bigint } {
+): {
+  readonly logOptions: PartitionWriterOptions
+  readonly noted: bigint
+  readonly highWatermark: bigint
+} {
   const existing =
     options.rootSession ??
     (options.sharesRoot === true ? RootSession.findShared(fs, root) : undefined)
@@ -271,6 +288,7 @@ function openingInRoot(
       cleanShutdown: options.cleanShutdown ?? wasClean,
     },
     noted: state?.recoveryPoint ?? 0n,
+    highWatermark: state?.highWatermark ?? 0n,
   }
 }
 
