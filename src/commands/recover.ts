@@ -42,8 +42,8 @@ with 3, unless you agree in a terminal or give --accept-loss. --dry-run shows wh
 puts it back. Groups that are left beyond the log end and transactions that are left open are named, with the \
 commands that mend them.
 
-If a broker could not load the partition, nothing is changed and the exit status is 3. For a log directory, the \
-status is also 3 if anything else would keep a broker from starting, and the command only counts the healthy partitions \
+If a broker could not load the partition, nothing is changed and the exit status is 3. It is also 3 if a segment below the recovery point was cut short. For a log directory, the \
+status is also 3 if anything else would keep a broker from starting, and the command only counts the partitions without findings \
 unless you give --verbose.
 
 --from OTHER loses nothing: it checks the whole log, and replaces damaged and missing batches by those of a replica, \

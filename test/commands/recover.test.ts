@@ -152,15 +152,13 @@ describe('recover', () => {
     const flags = ['--dry-run', '--verbose', '--config', 'index.interval.bytes=1024', ...NOW]
     const kept = await runCommand(Recover, [root, ...flags])
     expect(kept.stdout).toContain('leader-epoch-checkpoint  rewritten  15 -> 8 bytes')
-    expect(kept.stdout).toContain(
-      'This is not damage. A broker does the same when it recovers a healthy log.',
-    )
-    expect(kept.stdout).toMatch(/\n2 partitions: 2 healthy\n$/)
+    expect(kept.stdout).toContain('A broker makes the same changes whenever it recovers a log.')
+    expect(kept.stdout).toMatch(/\n2 partitions: 2 recoverable\n$/)
     expect(kept.exitStatus).toBe(0)
     cpSync(damaged('flip-mid-segment'), join(root, 'ledger-0'), { recursive: true })
     const cut = await runCommand(Recover, [root, ...flags])
     expect(cut.stdout).toMatch(
-      /\n3 partitions: 1 with files to truncate or rebuild, 2 healthy\. 135 valid records would be lost\n$/,
+      /\n3 partitions: 1 with files to truncate or rebuild, 2 recoverable\. 135 valid records would be lost\n$/,
     )
     expect(cut.exitStatus).toBe(3)
   })

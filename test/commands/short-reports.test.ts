@@ -47,7 +47,9 @@ describe('recover of a log directory', () => {
     const { stdout, exitStatus } = await runCommand(Recover, [root, '--dry-run'], WIDE)
     expect(exitStatus).toBe(3)
     expect(stdout.match(/[\w-]+(?=: offsets)/g)).toEqual(['keyed-0'])
-    expect(stdout).toContain('\n17 partitions: 1 with files to truncate or rebuild, 16 healthy\n')
+    expect(stdout).toContain(
+      '\n17 partitions: 1 with files to truncate or rebuild, 10 recoverable, 6 healthy\n',
+    )
     expect(stdout.match(/--recovery-point 0/g)).toHaveLength(1)
     const verbose = await runCommand(Recover, [root, '--dry-run', '--verbose'], WIDE)
     expect(verbose.stdout.match(/: offsets/g)).toHaveLength(17)

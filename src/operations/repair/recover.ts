@@ -1,8 +1,11 @@
+import { join } from 'node:path'
 import {
   type Deferral,
   type FileSystem,
   type LoadFinding,
+  logFileName,
   type Permitted,
+  readingContext,
   readRootState,
   segmentBases,
   TXN_INDEX_SUFFIX,
@@ -17,14 +20,15 @@ import {
 } from '../../sources/locate/losses/absence.ts'
 import type { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
+import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
-import type { RepairResult, RepairTarget } from './result.ts'
+import { type RepairFinding, type RepairResult, type RepairTarget, shownPath } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome, type RepairWork } from './run.ts'
 import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
 import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { isRoutine } from './routine.ts'
-import { withUnmendedDamage } from './remaining-damage.ts'
+import { remainingDamage, withUnmendedDamage } from './remaining-damage.ts'
 import type { SideRepairKind } from './side-plan.ts'
 import { needsThreads, RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
@@ -81,14 +85,36 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
     }
     const work = { ...recoveryWork(target, options, verifiedLogs), losses }
     const result = runRepair(target, options, work)
+    const left = trustedDamage(log, losses.missing, uncheckedBelow, result)
     return {
       ...result,
-      findings: [...result.findings, ...findings],
+      findings: [...result.findings, ...findings, ...left],
+      ...(left.length > 0 && { isStillDamaged: true }),
       ...(uncheckedBelow !== undefined && { uncheckedBelow }),
     }
   } finally {
     threads.close()
   }
+}
+
+/** Recovery trusts the segments below the recovery point, but their ends show without a checksum that one was cut short. */
+function trustedDamage(
+  log: RepairTarget & { readonly fs: FileSystem },
+  missing: MissingOffsets | undefined,
+  uncheckedBelow = 0n,
+  { filesChanged }: RepairResult,
+): RepairFinding[] {
+  const { fs, dir, shown } = log
+  const broken = ifReadable(() => missing?.brokenSegments()) ?? []
+  return broken.flatMap((base) => {
+    const file = shownPath(log, join(dir, logFileName(base)))
+    if (base >= uncheckedBelow || filesChanged.some((each) => each.file === file)) return []
+    const { early } = endOfSegmentAt(readingContext(fs, dir), base, {
+      read: 'headers',
+      isLast: false,
+    })
+    return early === undefined ? [] : remainingDamage(shown, { message: early.error.message, file })
+  })
 }
 
 /** Recovery would end the log before such a segment, and may create an empty one in its place. */

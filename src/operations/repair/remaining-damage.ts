@@ -12,7 +12,7 @@ import { type Finding, FindingReporter, isAtLeast } from '../../sources/finding.
 import { resultOf } from '../../sources/operation.ts'
 import { reportLosses } from '../verify/losses.ts'
 import { verifyPartition } from '../verify/partition.ts'
-import { hasWork, type RepairResult, type RepairTarget } from './result.ts'
+import { hasWork, type RepairFinding, type RepairResult, type RepairTarget } from './result.ts'
 import { isOfNewerKafka } from '../../sources/start-checks/newer-kafka.ts'
 import type { RepairOptions } from './run.ts'
 import { lostLogStart, missingTopicId } from './side-files.ts'
@@ -28,12 +28,13 @@ export function withRemainingDamage(
   if ((options.dryRun && hasWork(result)) || (result.lacking ?? []).length > 0) return result
   const error = firstError(target, options)
   if (error === undefined) return result
-  const message = `damage remains: ${error.message}; "kafkats verify ${shellQuoted(target.shown)}" says what repairs it`
-  return {
-    ...result,
-    findings: [...result.findings, { file: error.file, message }],
-    isStillDamaged: true,
-  }
+  const findings = [...result.findings, remainingDamage(target.shown, error)]
+  return { ...result, findings, isStillDamaged: true }
+}
+
+export function remainingDamage(dir: string, { file, message }: RepairFinding): RepairFinding {
+  const hint = `"kafkats verify ${shellQuoted(dir)}" says what repairs it`
+  return { file, message: `damage remains: ${message}; ${hint}` }
 }
 
 /**
@@ -53,7 +54,10 @@ export function withUnmendedDamage(
   const lostStart = lostLogStart(target, fs)
   if (lostStart !== undefined)
     return { ...result, findings: [...result.findings, lostStart], isStillDamaged: true }
-  const isTrusted = result.uncheckedBelow !== undefined && hasTransactions(fs, target.dir)
+  const isTrusted =
+    result.isStillDamaged !== true &&
+    result.uncheckedBelow !== undefined &&
+    hasTransactions(fs, target.dir)
   return isTrusted ? withRemainingDamage(result, target, options) : result
 }
 

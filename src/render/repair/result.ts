@@ -167,6 +167,7 @@ function closingLines(
     lacking = [],
     lost = [],
     isStillDamaged,
+    uncheckedBelow,
   }: RepairResult,
   isQuestion: boolean,
 ): string[] {
@@ -183,7 +184,11 @@ function closingLines(
     lines.push(`${plural(count, 'lost offset')} ${verb} given up.`)
   }
   if (lacking.length + lost.length === 0 && isStillDamaged !== true && !hasWork({ filesChanged }))
-    lines.push('This is not damage. A broker does the same when it recovers a healthy log.')
+    lines.push(
+      uncheckedBelow === undefined
+        ? 'This is not damage. A broker does the same when it recovers a healthy log.'
+        : 'A broker makes the same changes whenever it recovers a log.',
+    )
   if (dryRun === true) {
     const sentences = isQuestion ? [] : ['Nothing was touched.']
     if (bytesRemoved > 0) sentences.push(`${bytesRemoved} bytes of the log would be removed.`)

@@ -33,8 +33,11 @@ export function repairSummary(
 function countsLine(results: readonly RepairResult[], failed: number): string {
   const isPlan = results.some(({ dryRun }) => dryRun === true)
   const worked = results.filter(hasWork).length
-  const healthy = results.filter(isHealthy).length
-  const others = results.length - worked - healthy
+  const routine = results.filter(isHealthy)
+  const healthy = routine.filter(({ uncheckedBelow }) => uncheckedBelow === undefined).length
+  // Only their checksums could show that the others are healthy.
+  const recovered = routine.length - healthy
+  const others = results.length - worked - routine.length
   const records = results.reduce((sum, { recordsRemoved = 0 }) => sum + recordsRemoved, 0)
   const counts = [
     worked > 0 &&
@@ -42,6 +45,7 @@ function countsLine(results: readonly RepairResult[], failed: number): string {
     failed > 0 && `${formatCount(failed)} failed`,
     others > 0 &&
       `${formatCount(others)} without${worked === 0 || !isPlan ? ' files to truncate or rebuild' : ''}`,
+    recovered > 0 && `${formatCount(recovered)} ${isPlan ? 'recoverable' : 'recovered'}`,
     healthy > 0 && `${formatCount(healthy)} healthy`,
   ].filter((part) => part !== false)
   const all = results.length + failed
@@ -58,7 +62,7 @@ function foldedLines(healthy: readonly RepairResult[]): string[] {
   const changed = healthy.filter(({ filesChanged }) => filesChanged.length > 0)
   if (changed.length > 0) {
     const count = changed.reduce((sum, { filesChanged }) => sum + filesChanged.length, 0)
-    const files = `${plural(count, 'file')} of ${plural(changed.length, 'healthy partition')}`
+    const files = `${plural(count, 'file')} of ${plural(changed.length, 'partition')}`
     lines.push(
       changed.some(({ dryRun }) => dryRun === true)
         ? `${files} would change, which is routine; --verbose lists them. Nothing was touched.`

@@ -167,6 +167,15 @@ export class MissingOffsets {
     return this.#endOf(former, logEndOffset, !end.isClean)
   }
 
+  /** The segments before the last one that do not end with a whole batch. Their offsets are not among the absences. */
+  brokenSegments(): bigint[] {
+    const { bases } = this.#former
+    const start = this.#localStart
+    return bases.filter(
+      (base, at) => (bases[at + 1] ?? 0n) > start && this.#evidence.endOf(base)?.isClean !== true,
+    )
+  }
+
   /** Whether an offset index without a log is that of a lost segment, and not left over from one that was removed. */
   isLostSegment(base: bigint): boolean {
     const { bases, lostBases } = this.#former

@@ -1,5 +1,5 @@
 import { basename, join, resolve } from 'node:path'
-import { lastUpTo } from '../../../base/collections/count-while.ts'
+import { firstAbove, lastUpTo } from '../../../base/collections/count-while.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
 import { GAP_MARK_MODIFIED_MS } from '../../../internal-topics/placement/compaction.ts'
@@ -12,7 +12,9 @@ import {
   type LostOffsets,
   lowerEndCheckpoints,
   offsetIndexFileName,
+  offsetOfFileName,
   parsePartitionFolder,
+  readingContext,
   replaceFile,
   restoreModified,
   snapshotFileName,
@@ -20,6 +22,7 @@ import {
   timeIndexFileName,
   type TriedLog,
 } from '../../../storage/index.ts'
+import { endOfSegmentAt } from '../../scan/segment-end.ts'
 import { endsWithAddedMarker } from '../../scan/segment-probes.ts'
 import type { FormerLog, LogPlace } from '../former-log.ts'
 import { type Absence, absenceNote, reportedPart } from './absence.ts'
@@ -64,13 +67,33 @@ export class WriterLosses {
     tried: TriedLog | undefined,
     isAsked: (absence: Absence) => boolean = () => true,
   ): LostOffsets[] {
-    // The headers do not show damage that no valid record follows. It is a torn tail only if the log had not reached further.
-    const isEndCut = tried?.records === 0 && tried.cuts.length > 0
-    const cut = isEndCut ? ifReadable(() => this.#findLossAfter(tried.logEndOffset)) : undefined
-    const all = cut ? [...this.proven.filter(({ to }) => to <= cut.from), cut] : this.proven
+    // The headers do not show damage that no valid record follows, so only the trial has found it.
+    const isCut = tried?.records === 0 && tried.cuts.length > 0
+    const inner = isCut ? (ifReadable(() => this.#lossesBetween(tried)) ?? []) : []
+    const end = isCut ? ifReadable(() => this.#findLossAfter(tried.logEndOffset)) : undefined
+    const before = [...this.proven, ...inner]
+    const all = end ? [...before.filter(({ to }) => to <= end.from), end] : before
     return all.filter(isAsked).map((each) => lostOffsetsOf(each, this.#shown))
   }
 
+  /** The loader also recovers a closed segment that lacks its index, and then keeps the segments after it. */
+  #lossesBetween({ cuts, logEndOffset, onlyZeros }: TriedLog): Absence[] {
+    const { missing } = this
+    if (missing === undefined) return []
+    const { fs, dir, bases, logStartOffset } = missing.former
+    return cuts.flatMap(({ file }) => {
+      const base = offsetOfFileName(basename(file)) ?? 0n
+      const to = firstAbove(bases, base)
+      if (to === undefined || to > logEndOffset || to <= logStartOffset) return []
+      const options = { read: 'checked', isLast: false } as const
+      const from = endOfSegmentAt(readingContext(fs, dir), base, options).nextOffset
+      // Zeros may be preallocated space before a gap that the cleaner has left.
+      if (from >= to || (onlyZeros && missing.between({ from, to })?.fate !== 'lost')) return []
+      return { from, to, where: 'between', fate: 'lost', evidence: 'closed' }
+    })
+  }
+
+  /** Damage at the log end is a torn tail only if the log had not reached further. */
   #findLossAfter(from: bigint): Absence | undefined {
     if (this.missing === undefined) return undefined
     const absence = this.missing.atEnd(from, true)

@@ -1,0 +1,89 @@
+import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import Append from '../../../src/commands/append.ts'
+import Recover from '../../../src/commands/recover.ts'
+import Verify from '../../../src/commands/verify.ts'
+import { logFileName, offsetIndexFileName, snapshotFileName } from '../../../src/storage/index.ts'
+import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
+import { runCommand } from '../../support/run-command.ts'
+
+function broker() {
+  const root = copyFixture(join(FIXTURES, 'broker-4.1.0'))
+  return { root, dir: join(root, 'orders-none-0') }
+}
+
+const shorten = (path: string, bytes: number) => truncateSync(path, statSync(path).size - bytes)
+
+describe('a closed segment that was cut short', () => {
+  test.each([
+    ['inside a batch', (path: string) => shorten(path, 100)],
+    ['inside the header of its first batch', (path: string) => truncateSync(path, 9)],
+    ['to zeros', (path: string) => writeFileSync(path, readFileSync(path).fill(0, 20_000))],
+  ])('%s gives 3 in each run of recover, as in verify', async (_, harm) => {
+    const { root, dir } = broker()
+    harm(join(dir, logFileName(450n)))
+    for (const args of [[root, '--dry-run'], [root], [root], [dir]]) {
+      const { stdout, exitStatus } = await runCommand(Recover, args)
+      expect(stdout).toContain(`${logFileName(450n)}: damage remains`)
+      expect(stdout).not.toContain('This is not damage')
+      expect(exitStatus).toBe(3)
+    }
+    expect((await runCommand(Verify, [dir])).exitStatus).toBe(3)
+  })
+
+  test('is not cut without consent if its index is gone too', async () => {
+    const { dir } = broker()
+    const path = join(dir, logFileName(450n))
+    shorten(path, 100)
+    rmSync(join(dir, offsetIndexFileName(450n)))
+    const { size } = statSync(path)
+    const refused = await runCommand(Recover, [dir])
+    expect(refused.stderr.replaceAll(/\s+/g, ' ')).toContain('offsets 875 to 899 are lost')
+    expect([refused.exitStatus, statSync(path).size]).toEqual([3, size])
+    expect((await runCommand(Recover, [dir, '--accept-loss'])).exitStatus).toBe(0)
+    expect(statSync(path).size).toBeLessThan(size)
+  })
+})
+
+test('a log is called healthy only if all its checksums were read', async () => {
+  const { root } = broker()
+  const trusted = await runCommand(Recover, [root])
+  expect(trusted.stdout).toMatch(/^17 partitions: \d+ recovered, \d+ healthy\n/)
+  const checked = await runCommand(Recover, [root, '--recovery-point', '0'])
+  expect(checked.stdout).toMatch(/^17 partitions: 17 healthy\n/)
+})
+
+describe('the high watermark that a power cut has left beyond the log end', () => {
+  function afterPowerCut() {
+    const { root, dir } = broker()
+    rmSync(join(root, '.kafka_cleanshutdown'))
+    rmSync(join(dir, snapshotFileName(2000n)))
+    shorten(join(dir, logFileName(1800n)), 100)
+    const points = join(root, 'recovery-point-offset-checkpoint')
+    writeFileSync(points, readFileSync(points, 'utf8').replace('none 0 2000', 'none 0 1800'))
+    const highWatermark = () =>
+      /orders-none 0 (\d+)/.exec(
+        readFileSync(join(root, 'replication-offset-checkpoint'), 'utf8'),
+      )?.[1]
+    return { dir, highWatermark }
+  }
+
+  test('is lowered by recover, so that verify asks for no other', async () => {
+    const { dir, highWatermark } = afterPowerCut()
+    expect((await runCommand(Recover, [dir, '--broker-is-stopped'])).exitStatus).toBe(0)
+    expect(highWatermark()).toBe('1975')
+    const { stdout, exitStatus } = await runCommand(Verify, [dir, '--fail-on', 'warning'])
+    expect(stdout).not.toContain('Needs recovery')
+    expect(exitStatus).toBe(0)
+  })
+
+  test('is lowered by an append, whose records no follower has', async () => {
+    const { dir, highWatermark } = afterPowerCut()
+    rmSync(join(dir, '../__cluster_metadata-0'), { recursive: true })
+    const input = join(dir, '../../input.txt')
+    writeFileSync(input, 'one\n')
+    expect((await runCommand(Append, [dir, input])).exitStatus).toBe(0)
+    expect(highWatermark()).toBe('1975')
+  })
+})
