@@ -86,7 +86,8 @@ describe('a stopped log', () => {
     await read(await logWith('a', 'b'))
     expect(advance).not.toHaveBeenCalled()
     await read(await logWith('paid:1:commit', 'b', 'c:1:commit', 'd'), '-n', '1')
-    expect(advance).toHaveBeenCalledTimes(2)
+    // The marker was read together with its batch, and the scan does not go on to the log end.
+    expect(advance).toHaveBeenCalledTimes(1)
   })
 })
 

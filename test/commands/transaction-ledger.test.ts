@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, readdirSync, readFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import Copy from '../../src/commands/copy.ts'
@@ -35,8 +35,8 @@ interface Given {
   readonly topic?: string
 }
 
-/** The values or their number; undefined if the reader has failed. */
-type Reader = (given: Given) => Promise<string[] | number | undefined>
+/** The values or their number, or the error with which the reader has failed. */
+type Reader = (given: Given) => Promise<string[] | number | Error>
 
 const onNote = () => undefined
 const argsOf = ({ paths, topic }: Given) => [...paths, ...(topic ? ['--topic', topic] : [])]
@@ -47,41 +47,46 @@ const print = (given: Given, ...flags: string[]) =>
   runCommand(Read, [...argsOf(given), '--template', '%s\\n', ...flags])
 
 async function printed(given: Given, ...flags: string[]) {
-  const { exitStatus, stdout } = await print(given, ...flags)
-  return exitStatus === 0 ? linesOf(stdout) : undefined
+  const { exitStatus, stdout, stderr } = await print(given, ...flags)
+  return exitStatus === 0 ? linesOf(stdout) : new Error(stderr)
 }
 
 async function exported(given: Given, ...runs: string[][]) {
   const file = join(temporaryFolder(), 'out.ndjson')
   for (const flags of runs) {
-    const { exitStatus } = await runCommand(Export, [...argsOf(given), '-o', file, ...flags])
-    if (exitStatus !== 0) return undefined
+    const { exitStatus, stderr } = await runCommand(Export, [
+      ...argsOf(given),
+      '-o',
+      file,
+      ...flags,
+    ])
+    if (exitStatus !== 0) return new Error(stderr)
   }
   return valuesIn(file)
 }
 
 async function unlessRejected(read: () => Promise<string[]>) {
   return read().catch((error: unknown) => {
-    if (error instanceof KafkatsError) return undefined
+    if (error instanceof KafkatsError) return error
     throw error
   })
 }
 
 const READERS: Record<string, Reader> = {
   '--count': async (given) => {
-    const { exitStatus, stdout } = await runCommand(Read, [...argsOf(given), '--count'])
-    return exitStatus === 0 ? Number(stdout) : undefined
+    const { exitStatus, stdout, stderr } = await runCommand(Read, [...argsOf(given), '--count'])
+    return exitStatus === 0 ? Number(stdout) : new Error(stderr)
   },
   export: (given) => exported(given, []),
   '--resume': (given) => exported(given, ['--until-offset', '40'], ['--resume']),
   'copy --topic': async ({ paths }) => {
     const copy = join(temporaryFolder(), 'copy')
     const flags = ['--topic', TOPIC, '--partitions', '1']
-    const { exitStatus } = await runCommand(Copy, [...paths, copy, ...flags])
+    const { exitStatus, stderr } = await runCommand(Copy, [...paths, copy, ...flags])
     if (exitStatus === 2) expect(existsSync(copy)).toBe(false)
     return exitStatus === 0
       ? printed({ paths: [copy] }, '--isolation', 'read_uncommitted')
-      : undefined
+      : new Error(stderr)
   },
   readRecords: ({ paths, topic }) =>
     unlessRejected(async () => {
@@ -108,19 +113,23 @@ const entriesOf = (partition: number) => ledger.entries.filter((it) => it.partit
 const segmentsOf = (partition: number) =>
   readdirSync(dirOf(partition)).filter((name) => name.endsWith('.log'))
 
-/** @returns the names of the readers that have failed */
-async function judge(given: Given, entries: readonly Entry[]): Promise<string[]> {
+/**
+ * @param reason the only one for which a reader may fail
+ * @returns the names of the readers that have failed
+ */
+async function judge(given: Given, entries: readonly Entry[], reason?: RegExp): Promise<string[]> {
   const committed = entries.filter(isCommitted)
   const failed: string[] = []
-  for (const [name, read] of Object.entries(READERS)) {
+  const readers = { ...READERS, '--latest-per-key': () => exported(given, ['--latest-per-key']) }
+  for (const [name, read] of Object.entries<Reader>(readers)) {
     const result = await read(given)
-    if (result === undefined) failed.push(name)
-    else if (typeof result === 'number') expect(result, name).toBe(committed.length)
-    else expect(result.sort(), name).toEqual(valuesOf(committed).sort())
+    const values = name === '--latest-per-key' ? latestOf(committed) : valuesOf(committed).sort()
+    if (result instanceof Error) {
+      expect(result.message, name).toMatch(reason ?? 'no failure')
+      failed.push(name)
+    } else if (typeof result === 'number') expect(result, name).toBe(committed.length)
+    else expect(result.sort(), name).toEqual(values)
   }
-  const latest = await exported(given, ['--latest-per-key'])
-  if (latest === undefined) failed.push('--latest-per-key')
-  else expect(latest.sort()).toEqual(latestOf(committed))
   return failed
 }
 
@@ -132,7 +141,8 @@ describe('whole sources', () => {
     const { stdout, stderr } = await print(given)
     expect(linesOf(stdout).sort()).toEqual(valuesOf(committed).sort())
     expect(stderr).toContain(`left out ${ledger.entries.length - committed.length} records`)
-    expect((await printed(given, '--latest-per-key'))?.sort()).toEqual(latestOf(committed))
+    const latest = await printed(given, '--latest-per-key')
+    expect(Array.isArray(latest) ? latest.sort() : latest).toEqual(latestOf(committed))
   })
 
   it('restores the same records', async () => {
@@ -167,6 +177,16 @@ describe('parts', () => {
     return entriesOf(partition).filter((it) => names.includes(segmentOf(it) ?? ''))
   }
 
+  it('gives the ledger of a copy of all segments before the open transactions', async () => {
+    const [dir, entries] = [join(temporaryFolder(), `${TOPIC}-0`), entriesOf(0)]
+    mkdirSync(dir)
+    for (const name of segmentsOf(0)) copyFileSync(join(dirOf(0), name), join(dir, name))
+    const end = entries.find(({ outcome }) => outcome === 'open')?.offset ?? Infinity
+    const before = entries.filter((it) => it.offset < end && isCommitted(it))
+    const flags = end === Infinity ? [] : ['--until-offset', String(end)]
+    expect(await exported({ paths: [dir] }, flags)).toEqual(valuesOf(before))
+  })
+
   it('gives the ledger of a segment in its directory', async () => {
     for (const name of segmentsOf(1).slice(0, 3)) {
       const given = { paths: [join(dirOf(1), name)] }
@@ -181,12 +201,17 @@ describe('parts', () => {
     ['all segments', (names: string[]) => names],
   ])('gives the ledger of a copy of %s, or fails', async (_, choose) => {
     for (const partition of PARTITIONS.slice(0, 2)) {
-      const [dir, names] = [temporaryFolder(), choose(segmentsOf(partition))]
+      const dir = join(temporaryFolder(), `${TOPIC}-${partition}`)
+      const names = choose(segmentsOf(partition))
+      mkdirSync(dir)
       for (const name of names) copyFileSync(join(dirOf(partition), name), join(dir, name))
-      const given = { paths: names.map((name) => join(dir, name)) }
+      // One partition is named by its directory, and the other file by file.
+      const given = { paths: partition === 0 ? [dir] : names.map((name) => join(dir, name)) }
       const entries = entriesIn(partition, names)
-      const failed = await judge(given, entries)
+      const failed = await judge(given, entries, /is undecided/)
+      const isWhole = names.length === segmentsOf(partition).length
       if (entries.some(({ outcome }) => outcome === 'open')) expect(failed).toHaveLength(7)
+      else if (isWhole) expect(failed).toEqual([])
 
       const { exitStatus, stdout, stderr } = await print(given)
       const committed = valuesOf(entries.filter(isCommitted))
@@ -199,7 +224,7 @@ describe('parts', () => {
 
   it.each([0, 1])('does not take disk %i for the node', async (disk) => {
     const given = { paths: [ledger.disks[disk] ?? ''], topic: TOPIC }
-    expect(await judge(given, ledger.entries)).toHaveLength(7)
+    expect(await judge(given, ledger.entries, /log director|is lost|are lost/)).toHaveLength(7)
     const { stdout, stderr } = await print(given)
     const own = ledger.entries.filter((it) => it.partition % 2 === disk && isCommitted(it))
     expect(linesOf(stdout)).toEqual(valuesOf(own))

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { countUpTo, countWhile } from '../../base/collections/count-while.ts'
+import { countUpTo, countWhile, positionAmong } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
@@ -14,7 +14,8 @@ import {
 import { type FormerLog, offsetsOf } from '../locate/former-log.ts'
 import type { OffsetSpan } from '../locate/losses/missing-offsets.ts'
 import { type OngoingTransaction, OpenTransactions } from '../scan/open-transactions.ts'
-import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { readOnlyContext } from '../scan/partition-walk.ts'
+import { RepeatedWalks } from '../scan/repeated-walks.ts'
 
 export const MAX_TXN_INDEX_BYTES = 1024 * 1024 * 1024
 
@@ -37,8 +38,11 @@ export class ListedAborts {
   readonly #all: readonly AbortedTxn[]
   readonly #byProducer: ReadonlyMap<bigint, readonly AbortedTxn[]>
   readonly #walked = new Map<bigint, Walked>()
+  readonly #walks: RepeatedWalks
+  #isAnyUnlisted: boolean | undefined
 
   constructor(former: FormerLog) {
+    this.#walks = new RepeatedWalks(readOnlyContext(former.fs, former.dir))
     this.#former = former
     const indexed = offsetsOf(former.fs.list(former.dir), TXN_INDEX_SUFFIX)
     const bases = new Set([...former.bases, ...former.lostBases, ...indexed])
@@ -92,13 +96,17 @@ export class ListedAborts {
   }
 
   get #hasUnlistedAbort(): boolean {
-    return this.#former.bases.some((base) => this.#walk(base).hasUnlistedAbort)
+    return (this.#isAnyUnlisted ??= this.#former.bases.some(
+      (base) => this.#walk(base).hasUnlistedAbort,
+    ))
   }
 
   /** False also if it is unknown which segment had some of the offsets. */
   #everySegment({ from, to }: OffsetSpan, holds: (base: bigint) => boolean): boolean {
     // A snapshot may be all that is left of a segment.
-    const starts = [...this.#bases, ...this.#former.snapshots].filter((at) => at > from && at < to)
+    const starts = [this.#bases, this.#former.snapshots].flatMap((offsets) =>
+      offsets.slice(countUpTo(offsets, from), countUpTo(offsets, to - 1n)),
+    )
     return [from, ...starts].every((offset) => {
       const base = this.#segmentOf(offset)
       return this.#hasReached(base, offset) && holds(base)
@@ -115,7 +123,7 @@ export class ListedAborts {
     if (base < 0n) return false
     if (offset <= highest(base, this.#indexes.get(base)?.at(-1)?.lastOffset)) return true
     if (offset < this.#former.segment(base).endOffset) return true
-    if (!bases.includes(base)) return false
+    if (positionAmong(bases, base) < 0) return false
     const { endOffset, endsInDamage } = this.#walk(base)
     return offset < endOffset || (endsInDamage && !snapshots.includes(offset))
   }
@@ -124,7 +132,7 @@ export class ListedAborts {
   #isComplete(base: bigint): boolean {
     const { fs, dir, bases } = this.#former
     const isListed = this.#indexes.get(base) !== undefined
-    if (!bases.includes(base)) return isListed
+    if (positionAmong(bases, base) < 0) return isListed
     if (this.#indexes.has(base) && !isListed) return false
     if (this.#indexes.size > 0) return !this.#walk(base).hasUnlistedAbort
     const hasSideFiles = fs.exists(join(dir, offsetIndexFileName(base)))
@@ -135,10 +143,9 @@ export class ListedAborts {
     const known = this.#walked.get(base)
     if (known !== undefined) return known
     const walked = { endOffset: base, endsInDamage: false, hasUnlistedAbort: false }
-    const { fs, dir } = this.#former
     const options = { read: 'whole', startOffset: base, toSegment: base + 1n } as const
     let open = new OpenTransactions()
-    for (const event of new PartitionWalk(readOnlyContext(fs, dir), options)) {
+    for (const event of this.#walks.begin(options)) {
       // A marker after damage may have ended no transaction, and then it has no entry.
       if (event.kind === 'damage') open = new OpenTransactions()
       walked.endsInDamage = event.kind !== 'batch'

@@ -10,7 +10,8 @@ import {
   ongoingIn,
   OpenTransactions,
 } from '../scan/open-transactions.ts'
-import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { readOnlyContext } from '../scan/partition-walk.ts'
+import { RepeatedWalks } from '../scan/repeated-walks.ts'
 import { TransactionEvidence } from './evidence.ts'
 import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
 import { MarkerSearch } from './marker-search.ts'
@@ -41,11 +42,13 @@ export class TransactionOutcomes {
   readonly #log: LogPlace
   readonly #repaired: OutcomesOptions['repaired']
   #knownEvidence: TransactionEvidence | undefined
+  #walks: RepeatedWalks | undefined
   /** The offset after the last batch. It is kept only while a transaction is open. */
   #nextOffset: bigint
   #isDamaged = false
   #searchedTo = 0n
   #lossEnd = 0n
+  #doubtsEnd = 0n
   /** The markers that the walk has not reached, with the next one last. */
   #ahead: LostMarker[] = []
 
@@ -67,6 +70,11 @@ export class TransactionOutcomes {
     if (this.open.byProducer.size > 0) this.#nextOffset = offsets.lastOffset + 1n
     this.#isDamaged = false
     return completed
+  }
+
+  /** The walk has passed batches up to an offset without a gap, and has brought {@link open} up to date itself. */
+  passed(nextOffset: bigint): void {
+    this.#nextOffset = nextOffset
   }
 
   /** Ends the transactions whose markers are lost between the last batch and the next one, in the order of the markers. */
@@ -92,6 +100,17 @@ export class TransactionOutcomes {
     return this.lostBefore({ baseOffset: MAX_INT64 })
   }
 
+  /** The doubt that concerns a batch, if any has been found so far. */
+  doubtOf(batch: Pick<Batch, 'producerId' | 'baseOffset'>): TransactionInDoubt | undefined {
+    if (this.doubts.length === 0) return undefined
+    const { producerId, baseOffset } = batch
+    if (baseOffset >= this.#doubtsEnd) return undefined
+    return this.doubts.findLast(
+      (it) =>
+        it.producerId === producerId && it.firstOffset <= baseOffset && baseOffset <= it.lastOffset,
+    )
+  }
+
   /** Whether damage or a proven loss may have taken a marker. Otherwise it may be in a file that was not given, or compacted. */
   isAtLoss({ firstOffset }: Pick<TransactionInDoubt, 'firstOffset'>): boolean {
     return this.#lossEnd > firstOffset
@@ -99,7 +118,7 @@ export class TransactionOutcomes {
 
   /** The log has grown since the walk reached its end. */
   refresh(): void {
-    this.#knownEvidence = undefined
+    this.#knownEvidence = this.#walks = undefined
     this.#searchedTo = 0n
   }
 
@@ -114,15 +133,20 @@ export class TransactionOutcomes {
   }
 
   #search(from: bigint): void {
-    const context = readOnlyContext(this.#repaired?.fs ?? this.#log.fs, this.#log.dir)
+    this.#walks ??= new RepeatedWalks(
+      readOnlyContext(this.#repaired?.fs ?? this.#log.fs, this.#log.dir),
+    )
     const { markers, doubts, endOffset, lossEnd } = new MarkerSearch(this.#evidence, this.open).run(
-      new PartitionWalk(context, { read: 'whole', startOffset: from - 1n, corrects: true }),
+      this.#walks.begin({ read: 'whole', startOffset: from - 1n, corrects: true }),
       from,
       (gap) => this.#repaired?.isLacking(gap) === true,
     )
     this.#ahead = markers.toReversed()
     this.#searchedTo = endOffset
     this.#lossEnd = highest(this.#lossEnd, lossEnd)
-    for (const doubt of doubts) this.doubts.push(doubt)
+    for (const doubt of doubts) {
+      this.doubts.push(doubt)
+      this.#doubtsEnd = highest(this.#doubtsEnd, doubt.lastOffset + 1n)
+    }
   }
 }

@@ -1,10 +1,8 @@
 import { join } from 'node:path'
-import { countWhile } from '../../base/collections/count-while.ts'
 import { CorruptSnapshotError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
   ABORTED_TXN_BYTES,
-  type AbortedTxn,
   abortedTxnAt,
   readSnapshotFile,
   segmentBases,
@@ -15,6 +13,7 @@ import {
 } from '../../storage/index.ts'
 import { offsetsOf } from '../locate/former-log.ts'
 import { MAX_TXN_INDEX_BYTES } from '../outcomes/listed-aborts.ts'
+import { AbortedRanges, int64From } from '../scan/aborted-ranges.ts'
 
 /**
  * The aborted transactions of segments that are too costly to walk ahead of the reader, from their transaction indexes. An abort is
@@ -28,8 +27,7 @@ export class IndexedAborts {
   readonly endOffset: bigint
   readonly #context: SegmentContext
   readonly #bases: readonly bigint[]
-  /** By producer id, in the order of their markers. */
-  readonly #aborted = new Map<bigint, AbortedTxn[]>()
+  #aborted = new AbortedRanges()
   /** Batches from `#from` up to but excluding `#decidedTo` need no further index. */
   #from: bigint | undefined
   #decidedTo = 0n
@@ -53,14 +51,16 @@ export class IndexedAborts {
   }: Pick<Batch, 'isTransactional' | 'isControl' | 'producerId' | 'baseOffset'>): boolean {
     if (!isTransactional || isControl || baseOffset >= this.endOffset) return false
     if (this.#from === undefined || baseOffset < this.#from) this.#startAt(baseOffset)
-    while (baseOffset >= this.#decidedTo) this.#readNext()
-    const txns = this.#aborted.get(producerId) ?? []
-    const ended = countWhile(txns.length, (n) => (txns[n]?.lastOffset ?? 0n) < baseOffset)
-    return (txns[ended]?.firstOffset ?? this.endOffset) <= baseOffset
+    const offset = int64From(baseOffset)
+    while (baseOffset >= this.#decidedTo) {
+      if (this.#aborted.forgetBelow(offset)) this.#from = baseOffset
+      this.#readNext()
+    }
+    return this.#aborted.has(int64From(producerId), offset)
   }
 
   #startAt(offset: bigint): void {
-    this.#aborted.clear()
+    this.#aborted = new AbortedRanges()
     this.#next = Math.max(
       0,
       this.#bases.findLastIndex((base) => base <= offset),
@@ -76,9 +76,8 @@ export class IndexedAborts {
     let stable = 0n
     for (let at = 0; at + ABORTED_TXN_BYTES <= index.length; at += ABORTED_TXN_BYTES) {
       const txn = abortedTxnAt(bytes, at)
-      const txns = this.#aborted.get(txn.producerId)
-      if (txns === undefined) this.#aborted.set(txn.producerId, [txn])
-      else txns.push(txn)
+      const { producerId, firstOffset, lastOffset } = txn
+      this.#aborted.add(int64From(producerId), int64From(firstOffset), int64From(lastOffset))
       stable = txn.lastStableOffset
     }
     const end = this.#bases[++this.#next] ?? this.endOffset

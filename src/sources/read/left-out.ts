@@ -15,7 +15,7 @@ export interface LeftOutBatch extends OffsetSpan {
 export class LeftOutBatches {
   /** Undefined if the records in {@link spans} have to be counted. */
   count: number | undefined = 0
-  #spans: OffsetSpan[] = []
+  #spans: { from: bigint; to: bigint }[] = []
   #first: bigint | undefined
   #end = 0n
   /** Spans with at most so many offsets between them are joined. */
@@ -25,13 +25,18 @@ export class LeftOutBatches {
     this.#first ??= from
     if (count === undefined || from < this.#first) this.count = undefined
     else if (this.count !== undefined && from >= this.#end) this.count += count
-    this.#end = highest(this.#end, to)
+    if (to > this.#end) this.#end = to
+    const last = this.#spans.at(-1)
+    if (last !== undefined && to > last.to && from >= last.from && from - last.to <= this.#gap) {
+      last.to = to
+      return
+    }
     if (this.#spans.push({ from, to }) < 2 * MAX_SPANS) return
     while ((this.#spans = this.spans).length > MAX_SPANS) this.#gap *= 2n
   }
 
   /** Rising ranges that hold all of the batches. */
-  get spans(): OffsetSpan[] {
+  get spans(): { from: bigint; to: bigint }[] {
     const joined: { from: bigint; to: bigint }[] = []
     for (const { from, to } of this.#spans.toSorted((a, b) => Number(a.from - b.from))) {
       const last = joined.at(-1)

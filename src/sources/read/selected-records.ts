@@ -1,4 +1,3 @@
-import { highest, lowest } from '../../base/collections/highest.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
@@ -118,10 +117,16 @@ export class QuietCounter {
     const { startOffset, endOffset, chosen } = this.#range
     // The pass that has chosen the offsets has reported this batch.
     if (listener === undefined || chosen !== undefined) return
-    const count = this.countOf(batch)
+    const { baseOffset, lastOffset } = batch
+    const count =
+      wholeCountOf(batch, this.#range, { baseOffset, lastOffset }) ?? this.countOf(batch)
     if (count === 0) return
-    const from = highest(batch.baseOffset, startOffset)
-    listener({ from, to: lowest(batch.lastOffset + 1n, endOffset), count })
+    const to = lastOffset + 1n
+    listener({
+      from: baseOffset > startOffset ? baseOffset : startOffset,
+      to: endOffset === undefined || to < endOffset ? to : endOffset,
+      count,
+    })
   }
 }
 

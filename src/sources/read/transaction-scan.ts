@@ -1,4 +1,5 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { lowest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { SegmentContext } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
@@ -6,6 +7,7 @@ import type { LostMarker } from '../outcomes/lost-marker.ts'
 import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
 import type { BatchOffsets } from '../scan/open-transactions.ts'
 import { PartitionWalk, type WalkEvent } from '../scan/partition-walk.ts'
+import { TransactionRun } from '../scan/transaction-run.ts'
 import { TransactionTracker } from '../scan/transaction-tracker.ts'
 import { isDamage } from './damage.ts'
 
@@ -28,6 +30,7 @@ interface Scan {
   readonly walker: PartitionWalk
   readonly outcomes: TransactionOutcomes
   readonly tracker: TransactionTracker
+  readonly run: TransactionRun
   /** Two batches overlap, and either may be false: the lowest offset that they can have, and the byte position between them. */
   overlap?: { readonly from: bigint; readonly position: number } | undefined
 }
@@ -67,6 +70,7 @@ export class TransactionScan {
     const isChecked = read === 'whole'
     const corrects = isChecked && !follow
     const outcomes = new TransactionOutcomes({ ...context, node, isChosen }, { start })
+    const tracker = new TransactionTracker(highWatermark, outcomes.open)
     return {
       isChecked,
       walker: new PartitionWalk(context, {
@@ -77,7 +81,8 @@ export class TransactionScan {
         doubtsBelow: MAX_INT64,
       }),
       outcomes,
-      tracker: new TransactionTracker(highWatermark, outcomes.open),
+      tracker,
+      run: new TransactionRun(outcomes.open, tracker.aborted),
     }
   }
 
@@ -87,8 +92,11 @@ export class TransactionScan {
     this.#scan = this.#begin('whole')
   }
 
-  /** Takes in the next event of the walk; false at the log end. */
-  advance(): boolean {
+  /**
+   * Takes in the next event of the walk, and the batches after it that were read with it; false at the log end.
+   * @param endOffset those batches end below it
+   */
+  advance(endOffset = MAX_INT64): boolean {
     const { walker, outcomes, isChecked } = this.#scan
     const expected = walker.nextOffset
     const event = walker.next()
@@ -97,7 +105,10 @@ export class TransactionScan {
       if (event.position + event.batch.sizeInBytes !== this.#scan.overlap?.position)
         this.#scan.overlap = undefined
       const isInOrder = isChecked || event.claim.baseOffset >= expected
-      if (isInOrder && this.#take(event.batch, event.claim)) return true
+      if (isInOrder && this.#take(event.batch, event.claim)) {
+        this.#takeBuffered(endOffset)
+        return true
+      }
     } else if (event.kind !== 'damage') {
       this.#followOverlap(event, expected)
       return true
@@ -114,6 +125,15 @@ export class TransactionScan {
 
   close(): void {
     this.#scan.walker.close()
+  }
+
+  #takeBuffered(endOffset: bigint): void {
+    const { walker, outcomes, tracker, run, overlap } = this.#scan
+    if (overlap !== undefined) return
+    const from = walker.nextOffset
+    walker.passBuffered(Number(lowest(endOffset, tracker.highWatermark)), run.take)
+    run.end()
+    if (walker.nextOffset > from) outcomes.passed(walker.nextOffset)
   }
 
   /** A marker that is left out for an overlap may be the true batch, and its checksum proves the outcome in any case. */

@@ -83,6 +83,10 @@ export class OpenTransactions {
     return undefined
   }
 
+  set(transaction: OngoingTransaction): void {
+    this.#open.set(transaction.producerId, transaction)
+  }
+
   end(producerId: bigint): void {
     this.#open.delete(producerId)
   }

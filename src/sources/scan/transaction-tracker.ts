@@ -1,4 +1,5 @@
 import type { Batch } from '../../records/batch.ts'
+import { AbortedRanges, baseOffsetOf, int64From, producerIdOf } from './aborted-ranges.ts'
 import type { CompletedTransaction, OpenTransactions } from './open-transactions.ts'
 
 /** What ties a batch, or the rest of one, to its transaction. */
@@ -16,8 +17,7 @@ export class TransactionTracker {
   readonly #open: OpenTransactions
   /** Transactions that ended at or above the high watermark, which is not final. */
   #unreplicated: CompletedTransaction[] = []
-  /** Aborted transactions by producer id, in offset order. */
-  readonly #aborted = new Map<bigint, CompletedTransaction[]>()
+  readonly aborted = new AbortedRanges()
 
   /** @param open the walk keeps it up to date */
   constructor(highWatermark: bigint, open: OpenTransactions) {
@@ -27,12 +27,14 @@ export class TransactionTracker {
 
   /** Takes in the next transaction that has ended. */
   add(txn: CompletedTransaction, isReplicated = txn.lastOffset < this.#highWatermark): void {
-    const { producerId, outcome } = txn
+    const { producerId, firstOffset, lastOffset, outcome } = txn
     if (!isReplicated) this.#unreplicated.push(txn)
-    if (outcome === 'commit') return
-    const aborted = this.#aborted.get(producerId)
-    if (aborted === undefined) this.#aborted.set(producerId, [txn])
-    else aborted.push(txn)
+    if (outcome === 'abort')
+      this.aborted.add(int64From(producerId), int64From(firstOffset), int64From(lastOffset))
+  }
+
+  get highWatermark(): bigint {
+    return this.#highWatermark
   }
 
   raiseHighWatermark(offset: bigint): void {
@@ -62,16 +64,6 @@ export class TransactionTracker {
   /** Whether the records of a batch were aborted, as far as batches after it have been observed. */
   isAborted(batch: TransactionPart): boolean {
     if (!batch.isTransactional || batch.isControl) return false
-    const aborted = this.#aborted.get(batch.producerId) ?? []
-    const { baseOffset } = batch
-    let low = 0
-    let high = aborted.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((aborted[middle]?.lastOffset ?? 0n) < baseOffset) low = middle + 1
-      else high = middle
-    }
-    const txn = aborted[low]
-    return txn !== undefined && txn.firstOffset <= baseOffset
+    return this.aborted.has(producerIdOf(batch), baseOffsetOf(batch))
   }
 }
