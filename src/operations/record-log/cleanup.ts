@@ -9,7 +9,7 @@ import {
   type PartitionWriter,
 } from '../../storage/index.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
-import { clearTimeout, nextTurn, performance, setTimeout } from '../../base/platform/timers.ts'
+import { nextTurn, performance } from '../../base/platform/timers.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { absenceText } from '../../sources/locate/losses/absence.ts'
 import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
@@ -30,21 +30,16 @@ export function asksForCompaction(config: ConfigProperties): boolean {
 /** A pass of the cleaner lets the program's other work run at least this often. */
 const SHORTEST_SLICE_MS = 2
 const LONGEST_SLICE_MS = 50
-/** Retention runs only between passes, so a pass that has waited so long for a read is ended. */
-export const LONGEST_WAIT_MS = 60_000
 
 /**
  * Runs the retention and the compaction that a program has asked for. Their failure is a note,
  * because it belongs to no append.
- *
- * A read may begin during a pass and end before it does. With the timer, the pass then waits for
- * the read. Without it the read waits, because its loop may append, and appends wait for the pass.
  */
 export class Cleanup {
   readonly #writer: PartitionWriter
   readonly #checkpointer: Checkpointer
   readonly #settings: LogSettings
-  readonly #holds: ReadHolds
+  readonly holds: ReadHolds
   /** The last pass of the cleaner. It never rejects. */
   pass: Promise<void> = Promise.resolve()
   /** The last failure. It is not noted again if the timer meets it again. */
@@ -52,7 +47,6 @@ export class Cleanup {
   #isStopped = false
   /** The log start at which damage was found. Until records are removed, a pass would only find it again. */
   #damagedAt: bigint | undefined
-  #endWait: (() => void) | undefined
 
   /** @param onDue asks for another {@link begin} where no timer does, because a read that has limited a pass has ended */
   constructor(
@@ -64,22 +58,13 @@ export class Cleanup {
     this.#writer = writer
     this.#checkpointer = checkpointer
     this.#settings = settings
-    this.#holds = new ReadHolds(writer.log.config.deleteRetentionMs, () =>
-      this.#hasTimer ? this.#endWait?.() : onDue(),
-    )
+    this.holds = new ReadHolds(writer.log.config.deleteRetentionMs, () => {
+      if (!this.#hasTimer) onDue()
+    })
   }
 
   get #hasTimer(): boolean {
     return this.#settings.cleanupIntervalMs !== undefined
-  }
-
-  /** @returns what the read must wait for before it begins */
-  hold(hold: ReadHold): Promise<void> | undefined {
-    return this.#holds.add(hold) && !this.#hasTimer ? this.pass : undefined
-  }
-
-  release(hold: ReadHold): void {
-    this.#holds.delete(hold)
   }
 
   /** Runs retention, and begins a {@link pass} if one is due. Nothing else may change the log until it resolves. */
@@ -88,7 +73,7 @@ export class Cleanup {
     try {
       const range = await this.#run(this.#prepare(now))
       // A read may have begun since the range was chosen.
-      if (range !== undefined && this.#holds.beginPass(range.firstUncleanableOffset, now))
+      if (range !== undefined && this.holds.beginPass(range.firstUncleanableOffset, now))
         this.pass = this.#compact(range).catch(this.#note)
     } catch (error) {
       this.#note(error)
@@ -97,15 +82,10 @@ export class Cleanup {
 
   /** Ends the pass before a truncation or the close. The segments that it has replaced stay compacted. */
   async stop(): Promise<void> {
-    this.#endPass()
+    this.#isStopped = true
     await this.pass
     this.#damagedAt = undefined
   }
-
-  readonly #endPass = (): void => {
-    this.#isStopped = true
-    this.#endWait?.()
-  };
 
   *#prepare(now: bigint): Steps<CleanableRange | undefined> {
     const { log, offsets, root } = this.#writer
@@ -119,10 +99,10 @@ export class Cleanup {
     if (hidesRecords && segments.at(-1)?.size === 0) return undefined
     const activeBase = segments.at(-1)?.baseOffset ?? 0n
     const unlimited = { checkpoint: offsets.cleanerOffset, now }
-    const from = { ...unlimited, limit: this.#holds.limit(activeBase, now) }
+    const from = { ...unlimited, limit: this.holds.limit(activeBase, now) }
     const range = cleanableRange(log, from)
     if (!(yield* isWorthCleaning(log, range, from))) {
-      const holds = this.#holds.longHolds(activeBase, now)
+      const holds = this.holds.longHolds(activeBase, now)
       if (
         holds.length > 0 &&
         (yield* isWorthCleaning(log, cleanableRange(log, unlimited), unlimited))
@@ -153,7 +133,7 @@ export class Cleanup {
       const result = await this.#run(this.#writer.log.cleanInSteps({ ...range, codecs }))
       cleanerOffset = result?.endOffset
     } finally {
-      this.#holds.endPass()
+      this.holds.endPass()
       codecs?.close()
       await this.#checkpointer.raiseRecoveryPoint({ cleanerOffset })
     }
@@ -169,18 +149,9 @@ export class Cleanup {
       if (step.value === undefined && pausedMs < sliceEndMs) continue
       await step.value
       await nextTurn()
-      if (this.#waitsForRead) {
-        const timer = setTimeout(this.#endPass, LONGEST_WAIT_MS).unref()
-        while (this.#waitsForRead) await new Promise<void>((resolve) => (this.#endWait = resolve))
-        clearTimeout(timer)
-      }
       const nowMs = performance.now()
       sliceEndMs = nowMs + Math.min(Math.max(nowMs - pausedMs, SHORTEST_SLICE_MS), LONGEST_SLICE_MS)
     }
-  }
-
-  get #waitsForRead(): boolean {
-    return this.#hasTimer && !this.#isStopped && this.#holds.hasShorterRead
   }
 
   readonly #note = (error: unknown): void => {

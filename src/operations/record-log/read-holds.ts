@@ -13,7 +13,7 @@ export interface Unread {
   readonly endsByTime: boolean
 }
 
-/** The claim of one read on the records that it has yet to take. */
+/** The claim of one read that follows on the records that it has yet to take. */
 export class ReadHold {
   readonly unread: () => Unread
   /** When the read began, or last had every record of the log. */
@@ -37,19 +37,16 @@ export class ReadHold {
 interface Pass {
   readonly endOffset: bigint
   readonly now: bigint
-  /** The reads that have begun during the pass, and end before it does. */
-  readonly shorterReads: Set<ReadHold>
 }
 
 /**
- * Keeps a writer's cleaner from removing what the writer's own reads need.
+ * Keeps a writer's cleaner from removing what the writer's own followers need. A read that does not follow holds its files
+ * instead, which a follower cannot do, because the segments that it waits for do not exist yet.
  *
- * - A pass takes no record beyond the end of an open read. If that read ends by time, a pass takes
+ * - A pass takes no record beyond the end of such a read. If that read ends by time, a pass takes
  *   only the records that the read has passed.
  * - A pass removes no tombstone ahead of a read that may have yielded the key's earlier value.
- *   That is the only claim of a read that follows without an end.
- *
- * `cleanup.ts` decides who waits if a read begins during a pass. `get` never waits.
+ *   That is the only claim of a read without an end.
  */
 export class ReadHolds {
   readonly #holds = new Set<ReadHold>()
@@ -57,31 +54,19 @@ export class ReadHolds {
   readonly #onFreed: () => void
   #pass: Pass | undefined
 
-  /** @param onFreed called at the end of a read that has limited or stopped a pass */
+  /** @param onFreed called at the end of a read that has limited a pass */
   constructor(deleteRetentionMs: bigint, onFreed: () => void) {
     this.#deleteRetentionMs = deleteRetentionMs
     this.#onFreed = onFreed
   }
 
-  /** The running pass and a read that ends before it does must not both continue. */
-  get hasShorterRead(): boolean {
-    return (this.#pass?.shorterReads.size ?? 0) > 0
-  }
-
-  /** @returns whether the read ends before the running pass does */
-  add(hold: ReadHold): boolean {
+  add(hold: ReadHold): void {
     this.#holds.add(hold)
-    const pass = this.#pass
-    if (pass === undefined) return false
-    mark(hold, pass)
-    const isShorter = (hold.end ?? pass.endOffset) < pass.endOffset
-    if (isShorter) pass.shorterReads.add(hold)
-    return isShorter
+    if (this.#pass !== undefined) mark(hold, this.#pass)
   }
 
   delete(hold: ReadHold): void {
-    this.#holds.delete(hold)
-    if (this.#pass?.shorterReads.delete(hold) === true || hold.hasLimitedPass) this.#onFreed()
+    if (this.#holds.delete(hold) && hold.hasLimitedPass) this.#onFreed()
   }
 
   /** How far the reads let a pass go that would otherwise end at an offset. */
@@ -109,7 +94,7 @@ export class ReadHolds {
   /** @returns false if a read forbids the pass */
   beginPass(endOffset: bigint, now: bigint): boolean {
     if (this.limit(endOffset, now) < endOffset) return false
-    const pass = (this.#pass = { endOffset, now, shorterReads: new Set() })
+    const pass = (this.#pass = { endOffset, now })
     for (const hold of this.#holds) mark(hold, pass)
     return true
   }

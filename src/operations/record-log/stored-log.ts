@@ -1,31 +1,27 @@
 import { NotAPartitionError, type KafkatsError } from '../../base/errors.ts'
+import { HeldTopics } from '../../sources/locate/held-topics.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
 import { needLog, type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
-import type { FolderPass } from '../../sources/read/folder-pass.ts'
 import { FolderReader } from '../../sources/read/folder-reader.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import {
   beginsLikeLog,
-  dataRootOf,
   type FileSystem,
   hasLiveWriter,
-  offsetOfFileName,
   readStoredStart,
-  storedOffsetsOf,
 } from '../../storage/index.ts'
-import type { LogSettings, Selection } from './arguments.ts'
+import type { LogSettings } from './arguments.ts'
 import { asksForCompaction, type Cleanup } from './cleanup.ts'
 import { watchPartition } from './poll.ts'
 import type { LogWriter } from './writer.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 
-export interface OpenPass {
-  readonly source: Pick<RecordSource, 'isBeingWritten'>
-  readonly pass: FolderPass
-  /** The base offset of the active segment when the pass began. */
-  readonly activeBase: bigint
+/** The files of one read. Its passes share those that the first one has held, so close it. */
+export interface LogFiles extends Pick<RecordSource, 'isBeingWritten'> {
+  readonly reader: FolderReader
+  close(): void
 }
 
 export function partitionAt(fs: FileSystem, path: string): PartitionPath {
@@ -35,10 +31,6 @@ export function partitionAt(fs: FileSystem, path: string): PartitionPath {
     file: path,
     hint: 'readRecords of kafkats/operations reads segments and log directories',
   })
-}
-
-function activeBaseOf({ logNames }: PartitionPath): bigint {
-  return offsetOfFileName(logNames.at(-1) ?? '') ?? 0n
 }
 
 /** A program's log as its readers find it. Without a writer in this process, the files are asked each time. */
@@ -71,36 +63,21 @@ export class StoredLog {
     )
   }
 
-  /** The compaction of this process, which the reads hold back; undefined if there is none. */
+  /** The compaction of this process, which the reads that follow hold back; undefined if there is none. */
   get ownCompaction(): Cleanup | undefined {
     return this.#isCleaned ? this.writer?.cleanup : undefined
   }
 
-  /** The base offset of the active segment on the disk. No cleaner takes a record from there on. */
-  get activeBase(): bigint {
-    return activeBaseOf(partitionAt(this.#fs, this.dir))
-  }
-
-  /** How far the cleaner is known to have come; undefined if nothing says that the log is compacted. */
-  get compactedBelow(): bigint | undefined {
-    if (this.writer !== undefined && !this.#isCleaned) return undefined
-    // A broker's cleaner leaves no sign before the end of its first pass.
-    if (dataRootOf(this.#fs, this.dir) !== undefined) return 0n
-    const { compactedBelow } = storedOffsetsOf(this.#fs, this.dir, undefined)
-    return compactedBelow ?? (this.#isCleaned ? 0n : undefined)
-  }
-
   /** Lists the directory as it is now. */
-  openPass(selection: Selection): OpenPass {
+  openFiles(): LogFiles {
     const { dir, writer } = this
     if (writer?.log.isOpen === true) writer.log.ensureInPlace()
     const partition = { ...partitionAt(this.#fs, dir), isCleaned: this.#isCleaned }
+    const held = HeldTopics.of([partition])
     return {
-      pass: new FolderReader(partition, {}).open(selection),
-      activeBase: activeBaseOf(partition),
-      source: {
-        isBeingWritten: () => writer === undefined && hasLiveWriter(this.#fs, dir, partition.root),
-      },
+      reader: new FolderReader(partition, { held }),
+      isBeingWritten: () => writer === undefined && hasLiveWriter(this.#fs, dir, partition.root),
+      close: () => held.close(),
     }
   }
 

@@ -19,6 +19,7 @@ import {
 } from '../../storage/index.ts'
 import { resultOf } from '../operation.ts'
 import { PartitionListing, unlisted } from '../scan/partition-listing.ts'
+import { offsetsOf } from './log-start.ts'
 import {
   type DataRootPath,
   logBytesOf,
@@ -77,14 +78,46 @@ export class LivePartition {
     return (this.#listed = listed)
   }
 
-  /** Throws StorageIoError if the path has a topic id, and the directory has another one by now. */
+  /** Throws StorageIoError if the path has a topic id, and the directory has another one by now, unless its file is held. */
   requireSameTopic(): void {
     const { fs, dir, shown, topic, topicId } = this.#path
-    if (topicId === undefined || (topicIdIn(unlisted(fs), dir) ?? topicId) === topicId) return
+    const files = this.#listed?.fs.unwatched ?? unlisted(fs)
+    if (topicId === undefined || (topicIdIn(files, dir) ?? topicId) === topicId) return
     throw new StorageIoError(`the topic ${topic} was deleted and created again meanwhile`, {
       file: shown,
       hint: 'run the command again to read the new topic',
     })
+  }
+
+  /**
+   * Holds files of {@link listed} until it is released or renewed.
+   * @returns false if there is no room for all
+   */
+  hold(listed: ListedPartition, names: readonly string[]): boolean {
+    const offsets = offsetsOf(listed)
+    const hasRoom = listed.fs.hold(this, names)
+    if (listed.fs.canHold && !listed.fs.isOutdated) listed.fs.heldOffsets = offsets
+    return hasRoom
+  }
+
+  release(): void {
+    this.#listed?.fs.release(this)
+  }
+
+  /** Repeats work until a listing has outlasted it, and returns that listing. Throws as {@link listed} does. */
+  untilStill(work: (listed: ListedPartition) => unknown): ListedPartition {
+    for (;;) {
+      const { listed } = this
+      try {
+        listed.fs.seeLogs()
+        work(listed)
+        if (!this.mustRepeat(listed)) break
+      } catch (error) {
+        if (!this.mustRepeatAfter(listed, error)) throw error
+      }
+    }
+    this.requireSameTopic()
+    return this.listed
   }
 
   /** For a reader that continues in a topic which is created again. */
@@ -101,6 +134,7 @@ export class LivePartition {
   /** Makes the next reader list the directory, and read the checkpoints, again. */
   renew(): void {
     const { node, root } = this.#path
+    this.release()
     this.#listed = undefined
     if (root !== undefined) node?.currentViewOf(root)
   }

@@ -8,7 +8,7 @@ import {
   storedOffsetsOf,
 } from '../../storage/index.ts'
 import { knownEpochs } from '../scan/header-check.ts'
-import { unlisted } from '../scan/partition-listing.ts'
+import { PartitionListing, type StoredOffsets, unlisted } from '../scan/partition-listing.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { LogPlace } from './former-log.ts'
@@ -22,7 +22,20 @@ export function storedStartOf(
   partition: PartitionPath,
   root = rootStateOf(partition),
 ): bigint | undefined {
-  return storedOffsetsOf(unlisted(partition.fs), partition.dir, root).logStartOffset
+  const held = heldOffsetsOf(partition)
+  return (held ?? storedOffsetsOf(unlisted(partition.fs), partition.dir, root)).logStartOffset
+}
+
+/** The stored log start and the high watermark. Those of a partition whose files are held stay as they were then. */
+export function offsetsOf(partition: PartitionPath, checkpoints?: 'last-read'): StoredOffsets {
+  const held = heldOffsetsOf(partition)
+  if (held !== undefined) return held
+  const root = rootStateOf(partition, checkpoints)
+  return { logStartOffset: storedStartOf(partition, root), highWatermark: root?.highWatermark }
+}
+
+function heldOffsetsOf({ fs }: PartitionPath): StoredOffsets | undefined {
+  return fs instanceof PartitionListing ? fs.heldOffsets : undefined
 }
 
 /**

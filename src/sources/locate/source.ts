@@ -109,6 +109,8 @@ export class Source implements TopicChoice {
   readonly remoteFlags: readonly string[] = []
   /** What the answer from this source lacks. */
   readonly omissions: Omissions
+  /** What is closed with this source; undefined for a source that nobody closes. */
+  protected kept: { close(): void }[] | undefined
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
   readonly #skipsInternal: boolean
@@ -380,6 +382,7 @@ export class Source implements TopicChoice {
     }
     const other = new Source(fs, paths, { ...own, ...options })
     other.#named = this.named
+    other.kept = this.kept
     other.#clusters = this.clusters
     return other
   }
@@ -449,8 +452,17 @@ export class Source implements TopicChoice {
     return lostLogErrors(this, isWanted).map((error) => omissionOf(error, 'lost'))
   }
 
+  /** Opens something that stays open as long as the source; undefined if the source is not one that gets closed. */
+  keep<T extends { close(): void }>(open: () => T): T | undefined {
+    if (this.kept === undefined) return undefined
+    const opened = open()
+    this.kept.push(opened)
+    return opened
+  }
+
   /** Returns the omissions that are not reported yet. The caller makes them its exit status or its rejection. */
   close(): readonly Omission[] {
+    for (const each of this.kept?.splice(0) ?? []) each.close()
     return this.omissions.take()
   }
 

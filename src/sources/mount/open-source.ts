@@ -47,6 +47,7 @@ export class OpenedSource extends Source {
     super(mounted?.fileSystem() ?? diskFileSystem, mounted?.paths ?? paths, options)
     const { remote, keyFiles = [] } = options
     this.mounted = mounted
+    this.kept = []
     this.inputPaths = [
       ...paths,
       ...(remote === undefined ? [] : [remote]),

@@ -70,7 +70,7 @@ export class RecordReader {
   readonly #allBases: readonly bigint[]
   /** Base offset of the one segment to read. */
   readonly #segment: bigint | undefined
-  #logEndOffset: bigint | undefined
+  #end: { readonly offset: bigint; readonly position: number } | undefined
 
   /** Throws NotAPartitionError for a directory without segments. */
   constructor(dir: string, options: RecordReaderOptions) {
@@ -122,17 +122,23 @@ export class RecordReader {
 
   /** The offset after the last intact batch. */
   get logEndOffset(): bigint {
-    return (this.#logEndOffset ??= this.#readEnd())
+    return (this.#end ??= this.#readEnd()).offset
+  }
+
+  /** The byte position after that batch, in the last segment that is read. */
+  get logEndPosition(): number {
+    return (this.#end ??= this.#readEnd()).position
   }
 
   /** The highest offset counts, because a false one in the last batch would end reading before it. */
-  #readEnd(): bigint {
+  #readEnd(): { offset: bigint; position: number } {
     const last = this.#bases.at(-1) ?? 0n
-    let end = highest(last, this.logStartOffset)
+    const end = { offset: highest(last, this.logStartOffset), position: 0 }
     endOfSegmentAt(this.#context, last, {
       read: 'headers',
-      visit: ({ lastOffset }) => {
-        if (lastOffset >= end) end = lastOffset + 1n
+      visit: ({ lastOffset, sizeInBytes }, position) => {
+        if (lastOffset >= end.offset) end.offset = lastOffset + 1n
+        end.position = position + sizeInBytes
       },
     })
     return end

@@ -4,6 +4,7 @@ import { logBytesOf, type PartitionPath } from '../locate/resolve-path.ts'
 import type { NamedLog, Source } from '../locate/source.ts'
 import type { PartitionName, SourcePass, SourceSelection } from './record-pass.ts'
 import { type FolderOptions, FolderReader } from './folder-reader.ts'
+import { HeldTopics } from '../locate/held-topics.ts'
 import type { ListedPartition } from '../locate/live-partition.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import type { JoinedLog } from '../locate/joined-log.ts'
@@ -102,8 +103,10 @@ function surveyRecords(source: Source, { range, deliversPart = false }: SourceRe
 
 function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): RecordSource[] {
   const readerOf = memoized((log: JoinedLog) => new JoinedReader(log))
+  const held = source.keep(() => new HeldTopics(logs))
   return logs.map(({ partition, segment, joined }) =>
     folderSource(partition, {
+      held,
       segment,
       joined: joined && { reader: readerOf(joined.log), file: joined.file },
       replicaHint: (error) => source.replicaHint(error),

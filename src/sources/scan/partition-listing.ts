@@ -1,5 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import {
@@ -7,17 +8,24 @@ import {
   type FileSystem,
   ForwardingFile,
   ForwardingFileSystem,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  logFileName,
   offsetOfFileName,
   type OpenFile,
   type OpenMode,
   osErrorCode,
+  OWN_CHECKPOINT_NAME,
+  PARTITION_METADATA_NAME,
+  type RootState,
 } from '../../storage/index.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
+import { HeldFiles } from './held-files.ts'
 
 /** The files that make up the log. A broker removes its other files, and replaces its checkpoints, without changing any record. */
 const OF_LOG = /^\d+\.(?:log|index|timeindex|txnindex|snapshot)(?:\.swap)?$/
 const OF_BATCHES = /\.log(?:\.swap)?$/
 const OF_CLEANER = /\.(?:cleaned|swap|deleted)$/
+const OF_PARTITION = [PARTITION_METADATA_NAME, LEADER_EPOCH_CHECKPOINT_NAME, OWN_CHECKPOINT_NAME]
 /** A system call returns at least so many names at once. */
 const NAMES_PER_CALL = 400
 const MAX_LISTINGS = 5
@@ -25,17 +33,37 @@ const MAX_LISTINGS = 5
 /** A file as it was when a reader first looked at it. */
 type Seen = Pick<FileStat, 'size' | 'inode'> & { readonly mtimeMs?: number }
 
+/** The segments that a read needs. By default they begin with the first, and end with the last. */
+export interface SegmentRange {
+  /** These offsets lie in the first and in the last of them. */
+  readonly from?: bigint | undefined
+  readonly to?: bigint | undefined
+  /** The read takes at most so many records. */
+  readonly maxRecords?: number | undefined
+}
+
+export type StoredOffsets = Pick<RootState, 'logStartOffset' | 'highWatermark'>
+
 /**
  * A partition directory that is listed once, so that all parts of a reader see the same segments. It is the file system through
  * which they read, and so it is the one place that notices when a broker has deleted, replaced or truncated a file since.
  *
  * Such a file gives a StorageIoError, or seems to be absent. Nothing that was concluded counts once {@link isOutdated} is true.
+ * A file that is held ({@link hold}) can only be truncated.
  */
 export class PartitionListing extends ForwardingFileSystem {
   readonly dir: string
   readonly names: readonly string[]
   /** See {@link logNamesIn}. */
   readonly logNames: readonly string[]
+  /** The file system that shows the directory as it is now. */
+  readonly current: FileSystem
+  /** What the checkpoints said when the files were first held. Retention raises the log start, and a deleted topic has none. */
+  heldOffsets: StoredOffsets | undefined
+  readonly #held: HeldFiles
+  readonly #holders = new Set<object>()
+  /** By the name of a log: see {@link needOnly}. */
+  readonly #neededBytes = new Map<string, number>()
   readonly #listed: ReadonlySet<string>
   readonly #seen = new Map<string, Seen>()
   /** Readers name the directory as the user did, or by its absolute path. */
@@ -44,7 +72,10 @@ export class PartitionListing extends ForwardingFileSystem {
 
   /** Throws StorageIoError. */
   constructor(fs: FileSystem, dir: string) {
-    super(unlisted(fs))
+    const held = new HeldFiles(unlisted(fs))
+    super(held)
+    this.#held = held
+    this.current = unlisted(fs)
     this.dir = dir
     this.#spellings.add(dir)
     this.names = namesIn(this.below, dir)
@@ -57,9 +88,87 @@ export class PartitionListing extends ForwardingFileSystem {
     return fs instanceof PartitionListing && fs.#isOwn(dir) ? fs : new PartitionListing(fs, dir)
   }
 
-  /** The file system that shows the directory as it is now. */
-  get current(): FileSystem {
-    return this.below
+  /** The same files, whose changes do not outdate the listing. */
+  get unwatched(): FileSystem {
+    return this.#held
+  }
+
+  get canHold(): boolean {
+    return this.#held.canHold
+  }
+
+  /**
+   * Looks at all logs, because one that is replaced or truncated before a reader gets there is noticed only if it was seen. They
+   * belong together only if the directory still has the same ones afterwards.
+   */
+  seeLogs(): void {
+    const unseen = this.logNames.filter((name) => !this.#seen.has(name))
+    if (this.mounts !== undefined || unseen.length === 0) return
+    for (const name of unseen) this.stat(join(this.dir, name))
+    const names = ifReadable(() => this.current.list(this.dir)) ?? []
+    if (!areSame(names, this.names) && !areSame(logNamesIn(names), this.logNames)) this.outdate()
+  }
+
+  /**
+   * The names of the files that the read of some segments needs, with the logs first. A batch is judged by its neighbours, so the
+   * segments next to them count too. So does the last one, which has the log end.
+   */
+  filesOf({ from = 0n, to = MAX_INT64, maxRecords = Infinity }: SegmentRange): string[] {
+    const logs = this.logNames
+    const indexOf = (offset: bigint): number =>
+      Math.max(
+        countWhile(logs.length, (n) => (offsetOfFileName(logs[n] ?? '') ?? 0n) <= offset) - 1,
+        0,
+      )
+    const stemAt = (index: number): string =>
+      logs[index]?.split('.', 1)[0] ?? logFileName(MAX_INT64)
+    const first = indexOf(from)
+    // Nearly every segment has a record.
+    const last = Math.min(indexOf(to), first + maxRecords - 1)
+    const [low, high, active] = [Math.max(first - 1, 0), last + 2, logs.length - 1].map(stemAt) as [
+      string,
+      string,
+      string,
+    ]
+    const names = this.names.filter(
+      (name) => ((name >= low && name < high) || name >= active) && OF_LOG.test(name),
+    )
+    return [
+      ...names.filter((name) => OF_BATCHES.test(name)),
+      ...OF_PARTITION.filter((name) => this.#listed.has(name)),
+      ...names.filter((name) => !OF_BATCHES.test(name)),
+    ]
+  }
+
+  /**
+   * Keeps files as they are until each holder has called {@link release}. The listing is outdated afterwards if one has changed
+   * already. The logs are opened last, so an index belongs to its log if that is still the one that was seen.
+   * @returns false if there is no room for all
+   */
+  hold(holder: object, names: readonly string[]): boolean {
+    this.seeLogs()
+    if (!this.canHold || this.#isOutdated) return true
+    this.#holders.add(holder)
+    const paths = names.map((name) => join(this.dir, name))
+    const added = paths.filter((path) => this.#held.heldStat(path) === undefined)
+    const hasRoom = this.#held.hold(added)
+    for (const path of added) {
+      const stat = this.#held.heldStat(path)
+      if (stat ? !this.#isAsSeen(basename(path), stat) : hasRoom && !this.current.exists(path))
+        this.outdate()
+    }
+    return hasRoom
+  }
+
+  release(holder: object): void {
+    if (!this.#holders.delete(holder) || this.#holders.size > 0) return
+    this.#held.release()
+    this.heldOffsets = undefined
+  }
+
+  /** Lets a log change beyond its first bytes, as one does whose preallocated space is trimmed. */
+  needOnly(name: string, bytes: number): void {
+    this.#neededBytes.set(name, Math.min(bytes, this.#neededBytes.get(name) ?? bytes))
   }
 
   /** A reader has found that a listed file is gone, is another one, or has become shorter. */
@@ -75,7 +184,7 @@ export class PartitionListing extends ForwardingFileSystem {
   /** Whether anything differs from what the readers have seen, even by an append. It lists the directory again. */
   hasChanged(): boolean {
     if (this.hasChangedAmong([...this.#seen.keys()])) return true
-    return !areSame(ifReadable(() => namesIn(this.below, this.dir)) ?? [], this.names)
+    return !areSame(ifReadable(() => namesIn(this.current, this.dir)) ?? [], this.names)
   }
 
   /** {@link hasChanged} for some files only. */
@@ -92,11 +201,11 @@ export class PartitionListing extends ForwardingFileSystem {
     )
   }
 
-  /** Whether a `.log` file has lost bytes that a reader has seen. */
+  /** Whether a `.log` file on the disk has lost bytes that a reader has seen. */
   hasLostBytes(name: string): boolean {
     const seen = this.#seen.get(name)
     if (seen === undefined || seen.size === 0) return false
-    const now = this.below.stat(join(this.dir, name))
+    const now = this.current.stat(join(this.dir, name))
     return now === undefined || isReplaced(seen, now) || !this.#mayBecome(name, seen.size, now.size)
   }
 
@@ -110,7 +219,7 @@ export class PartitionListing extends ForwardingFileSystem {
 
   /** Whether another file has taken the name of one that a reader has seen. */
   wasReplaced(name: string): boolean {
-    const [seen, now] = [this.#seen.get(name), this.below.stat(join(this.dir, name))]
+    const [seen, now] = [this.#seen.get(name), this.current.stat(join(this.dir, name))]
     return seen !== undefined && now !== undefined && isReplaced(seen, now)
   }
 
@@ -188,6 +297,8 @@ export class PartitionListing extends ForwardingFileSystem {
 
   /** Only the last log grows. An earlier one that does was truncated first. */
   #mayBecome(name: string, size: number, now: number): boolean {
+    const neededBytes = this.#neededBytes.get(name)
+    if (neededBytes !== undefined) return now >= neededBytes
     return now === size || (now > size && (name === this.logNames.at(-1) || !OF_BATCHES.test(name)))
   }
 

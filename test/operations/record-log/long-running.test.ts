@@ -5,7 +5,7 @@ import { Readable } from 'node:stream'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import Compact from '../../../src/commands/compact.ts'
-import type { ReadLogOptions, RecordLog } from '../../../src/index.ts'
+import type { ReadLogOptions, RecordLog, StoredRecord } from '../../../src/index.ts'
 import {
   diskFileSystem,
   type FileSystem,
@@ -203,21 +203,22 @@ describe('a read-only read that compaction overtakes', () => {
     return keys.size
   }
 
-  it('yields every key, or rejects if its range ends earlier', async () => {
+  it('yields every key; a follower rejects if its range ends earlier', async () => {
     expect(await keysOf({})).toBe(20)
     expect(await keysOf({ untilOffset: 1000 })).toBe(20)
-    await expect(keysOf({ untilOffset: 20 })).rejects.toThrow('keys may be missing')
+    expect(await keysOf({ untilOffset: 20 })).toBe(20)
+    await expect(keysOf({ untilOffset: 20, follow: true })).rejects.toThrow('keys may be missing')
   })
 
   it('yields every key if a command compacts the log', async () => {
     const { log, dir } = await opened(newDir(), { config: { 'segment.bytes': 200_000 } })
     await putAll(log)
     const reader = (await opened(dir, { readOnly: true })).log.read()
-    await reader.next()
+    const { value: first } = (await reader.next()) as IteratorYieldResult<StoredRecord>
     await putAll(log)
     await log.close()
     await runCommand(Compact, [dir, '--config', 'cleanup.policy=compact'])
-    expect(new Set((await all(reader)).map(({ key }) => String(key))).size).toBe(20)
+    expect(new Set([first, ...(await all(reader))].map(({ key }) => String(key))).size).toBe(20)
   })
 
   it('keeps its end if it has lost no record', async () => {

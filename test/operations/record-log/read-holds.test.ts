@@ -4,11 +4,9 @@ import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import { setTimerSource } from '../../../src/base/platform/timers.ts'
 import type { OpenLogOptions, RecordLog } from '../../../src/index.ts'
-import { LONGEST_WAIT_MS } from '../../../src/operations/record-log/cleanup.ts'
 import { LONG_HOLD_MS } from '../../../src/operations/record-log/read-holds.ts'
-import { diskFileSystem, type FileSystem } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { all, newDir, offsetsOf, opened } from './opened.ts'
+import { newDir, offsetsOf, opened } from './opened.ts'
 
 const KEYS = 12
 const SEGMENTS = { 'segment.bytes': 200_000 }
@@ -36,24 +34,16 @@ const isCompacted = async (log: RecordLog) => (await log.get(KEYS - 1)) === unde
 /** @returns a function that lets a day pass */
 function fakeIdleTime() {
   let skippedMs = 0
-  const longTimers: (() => void)[] = []
   setTimerSource({
-    ...{ clearInterval, clearTimeout, queueMicrotask, setInterval, Date },
-    setTimeout: ((run: () => void, ms: number) => {
-      if (ms === LONGEST_WAIT_MS) longTimers.push(run)
-      return setTimeout(run, ms)
-    }) as typeof setTimeout,
+    ...{ clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout, Date },
     performance: { now: () => performance.now() + skippedMs },
   })
   atEndOfTest(() => setTimerSource())
-  return Object.assign(
-    (ms = 24 * 60 * 60 * 1000) => {
-      skippedMs += ms
-      if (ms > LONGEST_WAIT_MS) for (const run of longTimers.splice(0)) run()
-    },
-    { longTimers },
-  )
+  return (ms = 24 * 60 * 60 * 1000) => void (skippedMs += ms)
 }
+
+/** Only a follower with an end keeps a pass from the records that it has yet to read. */
+const FOLLOWER = { untilOffset: KEYS, follow: true }
 
 const RANGES = [
   [{}, 0, KEYS],
@@ -79,11 +69,11 @@ describe.each([undefined, 1])('with cleanupIntervalMs %s', (cleanupIntervalMs) =
   )
 
   it.each(['return', 'abort', 'collection'])(
-    'compaction continues after the %s of a read',
+    'compaction continues after the %s of a follower',
     async (way) => {
       const { log } = await filled({ cleanupIntervalMs })
       const controller = new AbortController()
-      const reads = [log.read({ signal: controller.signal })]
+      const reads = [log.read({ ...FOLLOWER, signal: controller.signal })]
       await reads[0]?.next()
       await putAll(log, 2)
       expect(await isCompacted(log)).toBe(false)
@@ -95,19 +85,31 @@ describe.each([undefined, 1])('with cleanupIntervalMs %s', (cleanupIntervalMs) =
     },
   )
 
-  it.each(RANGES)('a read may pause for any time, with one note: %j', async (range, from, to) => {
+  it.each(RANGES.filter(([range]) => !('follow' in range)))(
+    'compaction does not wait for a read, which keeps its records: %j',
+    async (range, from, to) => {
+      const { log, notes } = await filled({ cleanupIntervalMs })
+      const read = log.read(range)
+      const first = read.next()
+      await putAll(log, 2)
+      await expect.poll(() => isCompacted(log)).toBe(true)
+      expect((await first).value).toMatchObject({ offset: BigInt(from) })
+      expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(from + 1, to))
+      expect(notes).toEqual([])
+    },
+  )
+
+  it('a follower may pause for any time, with one note', async () => {
     const skipTime = fakeIdleTime()
     const { log, notes } = await filled({ cleanupIntervalMs })
     const offsets: number[] = []
-    for await (const { offset } of log.read(range)) {
+    for await (const { offset } of log.read(FOLLOWER)) {
       if (offsets.push(Number(offset)) > 2) continue
       skipTime()
       await putAll(log, 2)
-      // A pass that was running when the read began may have set its timer only now.
-      const laterNotes = () => (skipTime(), notes)
-      await expect.poll(laterNotes).toEqual([expect.stringContaining('waits for a read')])
+      await expect.poll(() => notes).toEqual([expect.stringContaining('waits for a read')])
     }
-    expect(offsets).toEqual(FIRST_ROUND.slice(from, to))
+    expect(offsets).toEqual(FIRST_ROUND)
     await expect.poll(() => isCompacted(log)).toBe(true)
     expect(notes).toHaveLength(1)
   })
@@ -133,7 +135,7 @@ it.each([
 ])('a pause that %s gets no note', async (_, pausedMs, ratio) => {
   const skipTime = fakeIdleTime()
   const { log, notes } = await filled({ config: { ...config, 'min.cleanable.dirty.ratio': ratio } })
-  const read = log.read()
+  const read = log.read(FOLLOWER)
   await read.next()
   skipTime(pausedMs)
   await putAll(log, 2)
@@ -201,86 +203,40 @@ it('a follower that lags holds up no compaction before tombstones expire', async
   await read.return?.()
 })
 
-describe('a read that begins during a pass, and ends before it', () => {
-  /** The read begins when a pass that would remove the whole first round writes its first segment. */
-  async function duringPass(cleanupIntervalMs: number | undefined) {
-    let onWrite: (() => void) | undefined
-    const fs: FileSystem = {
-      ...diskFileSystem,
-      open(path, mode) {
-        if (path.endsWith('.log.cleaned')) onWrite?.()
-        return diskFileSystem.open(path, mode)
-      },
-    }
-    const { log, notes } = await opened(newDir(), { sync: false, config, cleanupIntervalMs }, fs)
-    await putAll(log)
-    const holder = log.read({ untilOffset: 8 })
-    await holder.next()
-    await putAll(log, 2)
-    // A truncation ends any pass that is still running.
-    await log.truncate({ toOffset: log.logEndOffset - 1n })
-    const read = log.read({ untilOffset: KEYS })
-    const first = new Promise((resolve) => {
-      onWrite = () => {
-        onWrite = undefined
-        // A program cannot run inside a call of the file system, but at the next pause of the pass.
-        queueMicrotask(() => resolve(read.next()))
-      }
-    })
-    await holder.return?.()
-    return { log, notes, read, first: await first }
-  }
-
-  it('waits for it without the timer', async () => {
-    expect((await duringPass(undefined)).first).toMatchObject({ done: true })
-  })
-
-  it('makes it wait with the timer, while appends continue', async () => {
-    const { log, read, first } = await duringPass(1)
-    expect(first).toMatchObject({ value: { offset: 0n } })
-    await putAll(log)
-    expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(1))
-    await expect.poll(() => isCompacted(log)).toBe(true)
-  })
-
-  it.each(['close', 'truncate'] as const)('does not make %s wait', async (call) => {
-    const { log, read } = await duringPass(1)
-    await log[call]({ toOffset: 2 * KEYS })
-    expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(1))
-  })
-
-  it('ends it after a long pause, and keeps its records', async () => {
-    const skipTime = fakeIdleTime()
-    const { log, read, notes } = await duringPass(1)
-    await expect.poll(() => skipTime.longTimers).toHaveLength(1)
-    skipTime()
-    await expect.poll(() => notes).toEqual([expect.stringContaining('waits for a read')])
-    expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(1))
-    await expect.poll(() => isCompacted(log)).toBe(true)
-  })
-})
-
-describe('a read that outlasts its log', () => {
-  async function closedDuringRead() {
-    const { log, dir } = await filled()
-    for (const key of ['5', '6']) await log.append({ key, value: Buffer.alloc(95_000) })
+it.each([6, 9])(
+  'a read keeps deleted records, and ends at a truncation to %d',
+  async (toOffset) => {
+    const { log } = await filled({ config: SEGMENTS })
     const read = log.read()
     await read.next()
+    await log.deleteRecords({ beforeOffset: 5 })
+    await log.truncate({ toOffset })
+    await putAll(log)
+    expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(1, toOffset))
+  },
+)
+
+describe('a read that the cleaner has overtaken', () => {
+  async function overtaken() {
+    const { log, dir } = await filled()
+    const read = log.read()
+    await read.next()
+    await putAll(log, 2)
+    expect(await isCompacted(log)).toBe(true)
     return { log, dir, read }
   }
 
-  it('yields the keys that its own cleaner has left', async () => {
-    const { log, read } = await closedDuringRead()
-    await putAll(log, 2)
-    expect(await log.get(5)).toBeUndefined()
-    await log.close()
-    expect(await offsetsOf(read)).toEqual([1, 2, 3, 4, 7, 8, 9, 10, 11, 12, 13])
+  it('keeps its records beside a truncation beyond its end', async () => {
+    const { log, read } = await overtaken()
+    await log.truncate({ toOffset: 3 * KEYS - 1 })
+    await putAll(log)
+    expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(1))
   })
 
-  it('rejects if the next writer compacts beyond its end', async () => {
-    const { log, dir, read } = await closedDuringRead()
+  it('keeps its records beyond the close, and beside the next writer', async () => {
+    const { log, dir, read } = await overtaken()
     await log.close()
     await putAll((await opened(dir, { config })).log, 2)
-    await expect(all(read)).rejects.toThrow('keys may be missing')
+    expect(await offsetsOf(read)).toEqual(FIRST_ROUND.slice(1))
   })
 })

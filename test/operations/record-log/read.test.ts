@@ -8,7 +8,17 @@ import { atEndOfTest } from '../../support/cleanup.ts'
 import { openDescriptors, openedSince } from '../../support/descriptors.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { needLinux } from '../../support/linux.ts'
-import { all, diskWith, flipBit, logFiles, newDir, numbered, opened, valuesOf } from './opened.ts'
+import {
+  all,
+  diskWith,
+  flipBit,
+  logFiles,
+  newDir,
+  numbered,
+  offsetsOf,
+  opened,
+  valuesOf,
+} from './opened.ts'
 
 const nextValue = async (reader: AsyncIterator<StoredRecord, undefined>) =>
   String((await reader.next()).value?.value)
@@ -193,25 +203,30 @@ it('says that it cannot locate a truncation below the batches that it remembers'
   expect(notes).toEqual([expect.stringContaining('earlier records may have been replaced too')])
 })
 
-it.each([
-  ['close', { 'retention.bytes': 400_000 }, 'deleted before they were read'],
-  ['truncate', { 'retention.bytes': 400_000 }, 'deleted before they were read'],
-] as const)(
-  'tells a slow reader what it has missed before %s with %j',
-  async (call, config, note) => {
+describe.each(['close', 'truncate'] as const)('a slow reader beside retention and %s', (call) => {
+  async function overtaken(follow: boolean) {
     const { log, notes } = await opened(newDir(), {
-      config: { 'segment.bytes': 250_000, ...config },
+      config: { 'segment.bytes': 250_000, 'retention.bytes': 400_000 },
     })
     const append = (n: number) => log.append({ key: `${n % 4}`, value: Buffer.alloc(100_000) })
     for (let n = 0; n < 4; n++) await append(n)
-    const reader = log.read()
+    const reader = log.read({ follow })
     await reader.next()
     for (let n = 4; n < 14; n++) await append(n)
     await log[call]({ toOffset: 13 })
-    await all(reader)
-    expect(notes).toContainEqual(expect.stringContaining(note))
-  },
-)
+    await log.close()
+    return { offsets: await offsetsOf(reader), notes }
+  }
+
+  it('gets what the log had', async () => {
+    expect(await overtaken(false)).toEqual({ offsets: [1, 2, 3], notes: [] })
+  })
+
+  it('is told what it has missed if it follows', async () => {
+    const { notes } = await overtaken(true)
+    expect(notes).toContainEqual(expect.stringContaining('deleted before they were read'))
+  })
+})
 
 it('yields what the log had when it was closed', async () => {
   const { log } = await opened()

@@ -116,6 +116,7 @@ export class SourceLog {
     try {
       for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
         if (event.kind === 'tail') break
+        if (event.kind === 'omission' && event.cause === 'overtaken') throw this.#hasChanged()
         if (event.kind === 'damage') this.#transactions.damaged()
         if (event.kind !== 'batch') continue
         this.#take(event)
