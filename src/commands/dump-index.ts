@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { plural } from '../render/format.ts'
 import { DumpCommand } from '../cli/base/dump-command.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
-import type { Dumped } from '../operations/dump/changing-files.ts'
+import type { Dumped } from '../operations/dump/held-partition.ts'
 import {
   dumpIndexes,
   type IndexDump,

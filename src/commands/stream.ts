@@ -90,6 +90,7 @@ An incomplete last batch counts as damage unless it is being written.`
       segment,
       onNote: (text) => this.note(text),
     })
+    source.keep(() => plan)
     if (segment === undefined && offset !== 'latest') {
       const range = { from: typeof offset === 'bigint' ? offset : undefined, to: plan.lastSegment }
       reportMissing(source.omissions, partition, (missing) => missing.within(range))

@@ -43,16 +43,14 @@ describe.each([[[3, 4]], [[1, 5, 7]], [[9]]])('damage in the batches %j', (damag
   )
 })
 
-it('dump notes a named file that is deleted before its turn', async () => {
+it('dump shows a named file that is deleted before its turn', async () => {
   const dir = writeNumberedLog(join(temporaryFolder(), 'a-0'), [[plain(0)], [plain(1)], [plain(2)]])
   const files = [0n, 1n, 2n].map((base) => join(dir, logFileName(base)))
   const [first = '', second = ''] = files
   before('open', first, () => rmSync(second, { force: true }))
   const run = await runLine(`dump ${files.map(shellQuoted).join(' ')} --print-data-log`)
-  expect([run.exitStatus, run.stderr]).toEqual([
-    0,
-    `Note: ${second} was deleted while it was read\n`,
-  ])
+  expect([run.exitStatus, run.stderr]).toEqual([0, ''])
+  expect(run.stdout).toContain('v1')
   expect(run.stdout).toContain('v2')
 })
 

@@ -1,4 +1,4 @@
-import type { Dumped } from '../../operations/dump/changing-files.ts'
+import type { Dumped } from '../../operations/dump/held-partition.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { Output } from '../output.ts'
 import { ReadingCommand } from './reading-command.ts'

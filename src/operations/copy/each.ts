@@ -22,11 +22,9 @@ import type { PartitionName } from '../../sources/read/record-pass.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { refuseOwnInput } from '../append/own-input.ts'
 import type { AppendedTotals, AppendOutcome } from '../append/sink.ts'
-import {
-  type ListedPartition,
-  PartitionDeletedError,
-  waitOnListing,
-} from '../../sources/locate/live-partition.ts'
+import { HeldTopics, type NeededFiles } from '../../sources/locate/held-topics.ts'
+import { type ListedPartition, waitOnListing } from '../../sources/locate/live-partition.ts'
+import { refuse } from '../../sources/omission.ts'
 
 /** Where a copy is written, and the name that it gets. */
 export interface CopyPlace {
@@ -37,7 +35,10 @@ export interface CopyPlace {
 }
 
 /** Makes a new partition of each source. After a failure or a signal none of them is left, so the same command can run again. */
-export async function copyEach<S extends PartitionName & Pick<RecordSource, 'folder'>, T>(
+export async function copyEach<
+  S extends PartitionName & Pick<RecordSource, 'folder' | 'segment'>,
+  T,
+>(
   sources: readonly S[],
   destination: { readonly path: string; readonly flag?: string; readonly fs?: FileSystem },
   { signal, onNote }: { readonly signal: AbortSignal; readonly onNote: (text: string) => void },
@@ -51,28 +52,38 @@ export async function copyEach<S extends PartitionName & Pick<RecordSource, 'fol
     const [dir = ''] = created.begin([shown], [from])
     return { dir, shown, fs: created.fileSystemOf([dir]) }
   }
+  const held = new HeldTopics(
+    sources.flatMap(({ folder, segment }) => (folder ? { partition: folder, segment } : [])),
+  )
   try {
     const copies: T[] = []
     for (const [i, source] of sources.entries()) {
       const shown = dirs[i] ?? ''
-      const { folder } = source
+      const { folder, segment } = source
       assert(folder !== undefined, `${source.name} is no directory`)
       try {
-        // A copy that continued after deleted segments would have a gap, so it begins again.
+        const needed: NeededFiles = ({ fs }) => fs.filesOf({ from: segment, to: segment })
+        // A copy that continued after a truncation would mix two logs, so it begins again.
         copies.push(
-          await waitOnListing(folder, (listed) => copy(source, listed, placeOf(shown, folder))),
+          await waitOnListing(held.begin(folder, needed), (listed) =>
+            copy(source, listed, placeOf(shown, folder)),
+          ),
         )
       } catch (error) {
-        if (!(error instanceof PartitionDeletedError)) throw error
+        held.reportDeleted(folder, error, {
+          onNote: (text) => onNote(`${text}, so it is not copied`),
+          onOmission: refuse,
+        })
         created.drop(shown)
-        onNote(`${error.message}, so it is not copied`)
       }
+      held.release(folder)
       await pendingSignals()
       signal.throwIfAborted()
     }
     created.finish()
     return copies
   } finally {
+    held.close()
     created.close()
   }
 }

@@ -10,6 +10,7 @@ import {
 import type { Source } from '../../sources/locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
 import { diffReplicas, type PartitionDiff, type ReplicaDiff } from './replica-diff.ts'
+import { HeldTopics } from '../../sources/locate/held-topics.ts'
 import {
   type ListedPartition,
   PartitionDeletedError,
@@ -46,29 +47,40 @@ export async function diffOf(
   const totalBytes = pairs.reduce((sum, pair) => sum + bytesOf(pair), 0)
   const partitions: PartitionDiff[] = []
   const failures: RootDiff['failures'][number][] = []
+  const both = pairs.filter((pair) => pair.a !== undefined && pair.b !== undefined)
+  const heldA = HeldTopics.of(both.flatMap((pair) => pair.a ?? []))
+  const heldB = HeldTopics.of(both.flatMap((pair) => pair.b ?? []))
   let done = 0
-  for (const pair of pairs) {
-    const { name: partition } = pair
-    if (pair.a === undefined || pair.b === undefined) {
-      partitions.push({ partition, onlyIn: pair.b === undefined ? 'a' : 'b' })
-      continue
+  try {
+    for (const pair of pairs) {
+      const { name: partition } = pair
+      if (pair.a === undefined || pair.b === undefined) {
+        partitions.push({ partition, onlyIn: pair.b === undefined ? 'a' : 'b' })
+        continue
+      }
+      try {
+        const walk = walkOnListings(
+          [heldA.begin(pair.a), heldB.begin(pair.b)],
+          (listed) => diffReplicas(...(listed as [ListedPartition, ListedPartition])),
+          ({ damage }) => damage[0]?.message,
+        )
+        const diff = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
+        for (const each of [pair.a, pair.b]) reportMissing(source.omissions, each)
+        if (!areRoots) return diff
+        partitions.push({ partition, ...diff })
+      } catch (error) {
+        if (!areRoots) throw error
+        if (!(error instanceof PartitionDeletedError)) failures.push({ partition, error })
+        else if (error.file === pair.a.shown) heldA.reportDeleted(pair.a, error, source.omissions)
+        else heldB.reportDeleted(pair.b, error, source.omissions)
+      }
+      heldA.release(pair.a)
+      heldB.release(pair.b)
+      done += bytesOf(pair)
     }
-    try {
-      const walk = walkOnListings(
-        [pair.a, pair.b],
-        (listed) => diffReplicas(...(listed as [ListedPartition, ListedPartition])),
-        ({ damage }) => damage[0]?.message,
-      )
-      const diff = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
-      for (const each of [pair.a, pair.b]) reportMissing(source.omissions, each)
-      if (!areRoots) return diff
-      partitions.push({ partition, ...diff })
-    } catch (error) {
-      if (!areRoots) throw error
-      if (error instanceof PartitionDeletedError) source.note(error.message)
-      else failures.push({ partition, error })
-    }
-    done += bytesOf(pair)
+  } finally {
+    heldA.close()
+    heldB.close()
   }
   return { partitions, failures }
 }

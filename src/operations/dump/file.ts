@@ -16,7 +16,6 @@ import { segmentIndexes } from './index-entries.ts'
 import { dumpLog } from './log.ts'
 import { segmentFiles } from '../../sources/locate/segment-files.ts'
 import type { DumpKind, DumpTarget } from '../../sources/locate/file-target.ts'
-import type { Batch } from '../../records/batch.ts'
 import type { FileRange } from './range.ts'
 import { type DumpPause, withDecoded } from './decoding.ts'
 import type { RecordDecoder } from '../../formats/decode/record-decoder.ts'
@@ -38,13 +37,10 @@ export interface FileDumpOptions extends DumpFormatOptions {
   readonly skipDamaged: boolean
   readonly maxBytes?: number | undefined
   /** See `LogDumpOptions`. */
-  readonly fromOffset?: bigint | undefined
   readonly isBaseGuessed?: boolean | undefined
   readonly range?: FileRange | undefined
   /** Decodes keys and values. */
   readonly recordDecoder?: RecordDecoder | undefined
-  /** Is called after each intact batch that was printed. */
-  readonly onBatch?: ((batch: Batch) => void) | undefined
   /** Another process is appending to the log: an incomplete last batch is not damage. */
   readonly isBeingWritten: boolean
   /** Compare the entries of an index with the log beside it, if there is one, as Kafka's tool does. */
@@ -112,7 +108,6 @@ function* dumpBatches(
     unproven: deep && skipDamaged && !asKafka,
     isBeingWritten,
     maxBytes,
-    fromOffset: options.fromOffset,
     range: options.range,
     isBaseGuessed: options.isBaseGuessed,
   })
@@ -131,7 +126,6 @@ function* dumpBatches(
     try {
       const shown = recordDecoder === undefined ? item : yield* withDecoded(item, recordDecoder)
       for (const piece of format.batch(shown, target, options)) yield text(piece)
-      if (item.valid) options.onBatch?.(item.batch)
     } catch (error) {
       if (!isDataError(error)) throw error
       if (skipDamaged && !asKafka) {

@@ -36,8 +36,6 @@ import type { LogRecord } from '../../records/record.ts'
 export interface LogDumpOptions {
   /** Batches that lie within the first `maxBytes` bytes; all by default. */
   readonly maxBytes?: number | undefined
-  /** Intact batches that end below it are left out. */
-  readonly fromOffset?: bigint | undefined
   /** Intact batches outside it are left out. Their offsets then decide, so false ones are damage. */
   readonly range?: FileRange | undefined
   /** Batches come with all their bytes, so that their records can be read. */
@@ -149,7 +147,6 @@ export function* dumpLog(
         continue
       }
       const { batch } = event
-      if (kind === 'batch' && batch.lastOffset < (options.fromOffset ?? batch.lastOffset)) continue
       if (kind === 'batch' && range !== undefined) {
         const place = { segment: base, end: walk.position }
         const before = { nextOffset: nextOffset ?? base, isAdjacent: position === nextPosition }

@@ -17,7 +17,13 @@ import { segmentEntries, segmentIndexes } from './index-entries.ts'
 import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { type IndexMap, mapIndexes } from './index-map.ts'
 import { type IndexRow, indexRows } from './index-rows.ts'
-import { type Dumped, type DumpItem, dumpWhileChanging, orFailure } from './changing-files.ts'
+import {
+  type Dumped,
+  dumpHeld,
+  type DumpItem,
+  heldPartitionsOf,
+  orFailure,
+} from './held-partition.ts'
 import { type ResolvedPath, resolvePath, shownOn } from '../../sources/locate/resolve-path.ts'
 import type { ListedPartition } from '../../sources/locate/live-partition.ts'
 import { usedSizeOf } from '../../sources/locate/used-sizes.ts'
@@ -54,6 +60,7 @@ export function* dumpIndexes(
   render: (dump: IndexDump) => Iterable<Dumped>,
 ): Generator<Dumped, void, void> {
   const { fs, logTargets } = source
+  const held = heldPartitionsOf(logTargets)
   const dumpOf = (on: FileSystem, files: SegmentFiles): IndexDump =>
     indexDumpOf(
       on,
@@ -68,14 +75,16 @@ export function* dumpIndexes(
     const partitions = found === undefined || found.kind === 'file' ? [] : partitionsAt(found)
     if (partitions.some(({ hasLog }) => hasLog)) {
       for (const partition of partitions)
-        yield* dumpWhileChanging(partition, segmentsToDump(dumpOf, renderNamed), (text) =>
-          source.note(text),
-        )
+        yield* dumpHeld({ source, held, partition }, segmentsToDump(dumpOf, renderNamed))
     } else
       for (const files of findSegments(fs, path))
         yield* orFailure(() => renderNamed(dumpOf(fs, files)))
   }
-  for (const path of logTargets) yield* orFailure(() => ofPath(path))
+  try {
+    for (const path of logTargets) yield* orFailure(() => ofPath(path))
+  } finally {
+    held.close()
+  }
   // A path that cannot be resolved was reported above.
   ifReadable(() => survey(source, 'logs'))
 }
@@ -105,28 +114,17 @@ function segmentsToDump(
   dumpOf: (fs: FileSystem, files: SegmentFiles) => IndexDump,
   render: (dump: IndexDump) => Iterable<Dumped>,
 ): (listed: ListedPartition) => readonly DumpItem[] {
-  let shownBase = -1n
-  let repeatedBase = -1n
   return ({ fs, shown }) =>
-    segmentsIn(fs, shown)
-      .filter(({ baseOffset }) => baseOffset > shownBase)
-      .map((files) => ({
-        name: basename(files.log),
-        pieces: () => {
-          const dump = dumpOf(fs, files)
-          const names = [files.log, files.offsetIndex, files.timeIndex].map((path) =>
-            basename(path),
-          )
-          const isInDoubt = (dump.check?.problemCount ?? 0) > 0 && repeatedBase !== files.baseOffset
-          if (isInDoubt && fs.hasChangedAmong(names)) {
-            repeatedBase = files.baseOffset
-            fs.outdate()
-          }
-          if (fs.isOutdated) return []
-          shownBase = files.baseOffset
-          return render(dump)
-        },
-      }))
+    segmentsIn(fs, shown).map((files) => ({
+      name: basename(files.log),
+      pieces: () => {
+        const dump = dumpOf(fs, files)
+        const names = [files.log, files.offsetIndex, files.timeIndex].map((path) => basename(path))
+        const isInDoubt = (dump.check?.problemCount ?? 0) > 0 && fs.hasChangedAmong(names)
+        const checked = isInDoubt ? dumpOf(fs, files) : dump
+        return fs.isOutdated ? [] : render(checked)
+      },
+    }))
 }
 
 export function indexDumpOf(

@@ -1,23 +1,28 @@
 import { dirname, resolve } from 'node:path'
+import { weaklyMemoized } from '../../base/collections/memoized.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { dataRootOf, type FileSystem, hasLiveWriter, LOG_SUFFIX } from '../../storage/index.ts'
+import { dataRootOf, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
 import { type DumpTarget, dumpTargetsIn, needDumpTarget } from '../../sources/locate/file-target.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { type DecoderChoice, withDecoder } from '../../sources/read/decoder-choice.ts'
 import { dumpPieces, type FileDumpOptions, hasBatches, topicOf } from './file.ts'
 import type { DumpFormat } from './format.ts'
-import { type Dumped, type DumpItem, dumpWhileChanging, orFailure } from './changing-files.ts'
+import {
+  type Dumped,
+  dumpHeld,
+  heldPartitionsOf,
+  orFailure,
+  withTopicIds,
+} from './held-partition.ts'
 import {
   type PartitionPath,
   type ResolvedPath,
   resolvePath,
-  withTopicId,
 } from '../../sources/locate/resolve-path.ts'
-import { type ListedPartition, PartitionDeletedError } from '../../sources/locate/live-partition.ts'
-import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
-import type { Batch } from '../../records/batch.ts'
+import type { NeededFiles } from '../../sources/locate/held-topics.ts'
+import type { ListedPartition } from '../../sources/locate/live-partition.ts'
+import { HeldFiles } from '../../sources/scan/held-files.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
-import { isDamage } from '../../sources/read/damage.ts'
 import { namedFormat, namedTarget } from './named-files.ts'
 import { type DumpRange, isCutOff, RangeSearch } from './range.ts'
 import type { DecodersOf } from '../../formats/decode/decoding.ts'
@@ -38,13 +43,13 @@ export interface SourceDumpOptions extends Omit<
   readonly separator: string
 }
 
-type PartOptions = Pick<FileDumpOptions, 'fromOffset' | 'onBatch' | 'range' | 'recordDecoder'>
+type PartOptions = Pick<FileDumpOptions, 'range' | 'recordDecoder'>
 type FilePieces = (target: DumpTarget, part?: PartOptions) => Generator<Dumped, void, void>
 
-function withTopicIds(path: string | ResolvedPath): string | ResolvedPath {
-  if (typeof path === 'string' || path.kind === 'file') return path
-  if (path.kind === 'partition') return withTopicId(path)
-  return { ...path, partitions: path.partitions.map(withTopicId) }
+/** The files to dump, and where a range lies in them. */
+interface DumpPlan {
+  readonly targets: readonly DumpTarget[]
+  readonly search: RangeSearch | undefined
 }
 
 /** All files of a source in a format. */
@@ -55,6 +60,8 @@ export function* dumpSource(
 ): Generator<Dumped, void, void> {
   const { fs } = source
   const logTargets = source.logTargets.map(withTopicIds)
+  const held = heldPartitionsOf(logTargets)
+  const namedFiles = new HeldFiles(fs)
   let count = 0
   /** `maxBytes` has ended a file that has more batches of the range. */
   let isLimited = false
@@ -94,8 +101,13 @@ export function* dumpSource(
       all.return()
     }
   }
-  function piecesIn(partition: PartitionPath, targets: readonly DumpTarget[]): FilePieces {
-    const search = range && new RangeSearch(partition.fs, partition.dir, targets, range)
+  function planOf({ fs, dir }: PartitionPath, targets: readonly DumpTarget[]): DumpPlan {
+    return { targets, search: range && new RangeSearch(fs, dir, targets, range) }
+  }
+  const planOfListing = weaklyMemoized((listed: ListedPartition) =>
+    planOf(listed, dumpTargetsIn(listed.fs, listed.shown)),
+  )
+  function piecesIn(partition: PartitionPath, { targets, search }: DumpPlan): FilePieces {
     if (search !== undefined) starts.set(partition.dir, search.lossesFrom)
     const recordDecoder =
       decodersOf && new RecordDecoder(partition, decodersOf({ folder: partition }))
@@ -111,13 +123,19 @@ export function* dumpSource(
       if (note !== undefined) source.note(note)
     }
   }
+  const needed: NeededFiles = (listed) => {
+    const { targets, search } = planOfListing(listed)
+    if (search === undefined) return [...listed.fs.filesOf({}), ...targets.map(({ name }) => name)]
+    return listed.fs.filesOf({ from: search.lossesFrom, to: range?.endOffset })
+  }
   function* ofPath(path: string | ResolvedPath): Generator<Dumped, void, void> {
     const found = typeof path === 'string' ? resolvePath(path, fs) : path
     if (found.kind === 'file') {
       const target = needDumpTarget(found)
       if (range !== undefined && !hasBatches(target))
         source.note(`${found.shown} is left out, because a range selects only batches`)
-      return yield* piecesIn(found.partition, [target])(target)
+      const partition = { ...found.partition, fs: namedFiles }
+      return yield* piecesIn(partition, planOf(partition, [target]))(target)
     }
     const before = count
     const partitions = found.kind === 'partition' ? [found] : found.partitions
@@ -125,23 +143,34 @@ export function* dumpSource(
       for (const target of dumpTargetsIn(fs, found.shown))
         yield* orFailure(() => pieces(fs, target))
     for (const partition of partitions)
-      yield* dumpWhileChanging(partition, filesToDump(piecesIn), (text) => source.note(text))
+      yield* dumpHeld({ source, held, partition, needed }, (listed) => {
+        const plan = planOfListing(listed)
+        const piecesOf = piecesIn(listed, plan)
+        return plan.targets.map((target) => ({
+          name: target.name,
+          pieces: () => piecesOf(target),
+          again: () => piecesOf(target, { recordDecoder: undefined }),
+        }))
+      })
     if (count === before && partitions.every(({ hasLog }) => !hasLog))
       throw new NotAPartitionError(`${found.shown} holds no file that can be dumped`, {
         file: found.shown,
       })
   }
   let hasProblem = false
-  const isThere = (path: string | ResolvedPath): boolean => fs.exists(shownOf(path))
-  const existing = new Set(logTargets.filter(isThere))
-  for (const path of logTargets) {
-    for (const piece of orFailure(() => ofPath(path))) {
-      hasProblem ||= piece.kind === 'problem'
-      const isDeleted = piece.kind === 'problem' && existing.has(path) && !isThere(path)
-      if (isDeleted && !isDamage(piece.error))
-        source.note(new PartitionDeletedError({ shown: shownOf(path) }).message)
-      else yield piece
+  try {
+    namedFiles.hold(
+      logTargets.flatMap((it) => (typeof it !== 'string' && it.kind === 'file' ? it.path : [])),
+    )
+    for (const path of logTargets) {
+      for (const piece of orFailure(() => ofPath(path))) {
+        hasProblem ||= piece.kind === 'problem'
+        yield piece
+      }
     }
+  } finally {
+    held.close()
+    namedFiles.release()
   }
   if (isLimited) {
     source.note(
@@ -157,42 +186,4 @@ export function* dumpSource(
       reportMissing(source.omissions, each, (missing) =>
         missing.within({ from: starts.get(each.dir), to: range?.endOffset }),
       )
-}
-
-function shownOf(path: string | ResolvedPath): string {
-  return typeof path === 'string' ? path : path.shown
-}
-
-/** The files of a partition in the order of their names, and no batch twice. The cleaner moves batches into a file with an earlier name. */
-function filesToDump(
-  piecesIn: (listed: ListedPartition, targets: readonly DumpTarget[]) => FilePieces,
-): (listed: ListedPartition) => readonly DumpItem[] {
-  let lastName = ''
-  let nextOffset = 0n
-  let isFirstListing = true
-  const onBatch = ({ lastOffset }: Batch): void => void (nextOffset = lastOffset + 1n)
-  return (listed) => {
-    const { fs, dir, shown } = listed
-    const all = dumpTargetsIn(fs, shown)
-    const pieces = piecesIn(listed, all)
-    const isLog = ({ name }: DumpTarget): boolean => name.endsWith(LOG_SUFFIX)
-    const begun = all.findLast((target) => isLog(target) && target.name <= lastName)
-    const end =
-      begun?.baseOffset === undefined ? undefined : segmentEndOf(fs, dir, begun.baseOffset)
-    const fromOffset = isFirstListing ? undefined : nextOffset
-    isFirstListing = false
-    return all
-      .filter(
-        (target) =>
-          target.name > lastName || (target === begun && (end?.nextOffset ?? 0n) > nextOffset),
-      )
-      .map((target) => ({
-        name: target.name,
-        pieces: () => {
-          if (target.name > lastName) lastName = target.name
-          return pieces(target, isLog(target) ? { fromOffset, onBatch } : {})
-        },
-        again: () => pieces(target, { recordDecoder: undefined }),
-      }))
-  }
 }

@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import {
   type FileSystem,
@@ -19,7 +20,6 @@ import {
   PartitionDeletedError,
   requireSegment,
 } from '../../sources/locate/live-partition.ts'
-import { deletedNote, removedNote } from '../../sources/read/change-notes.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
 import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
@@ -33,7 +33,7 @@ export interface StreamRange {
   readonly offset: bigint
 }
 
-/** The bytes to stream of a partition, decided before the first of them is sent. */
+/** The bytes to stream of a partition, decided before the first of them is sent. It holds their files, so close it. */
 export interface StreamPlan {
   /** That of the ranges. */
   readonly fs: FileSystem
@@ -49,8 +49,7 @@ export interface StreamPlan {
   readonly bytes: number
   /** What ends the stream: damage, or an incomplete last batch, which is not damage while a process writes. */
   readonly end?: EarlyEnd
-  /** Plans what is left from a range on, if a broker has changed its file; undefined if an error has another cause. */
-  readonly replan?: (range: StreamRange, sentBytes: number) => StreamPlan | undefined
+  readonly close: () => void
 }
 
 export interface StreamSelection {
@@ -59,7 +58,7 @@ export interface StreamSelection {
   readonly maxBytes?: number | undefined
   /** Base offset of the one segment to send. */
   readonly segment?: bigint | undefined
-  /** Takes what a broker has removed before it was sent. */
+  /** Is told if a broker has deleted the partition before the stream began. */
   readonly onNote?: ((text: string) => void) | undefined
 }
 
@@ -70,48 +69,43 @@ export interface StreamSelection {
  * Throws NotAPartitionError for a directory without segments, OffsetOutOfRangeError for a start outside log start .. log end.
  */
 export function planStream(partition: PartitionPath, selection: StreamSelection = {}): StreamPlan {
-  return planOnListing(partition, selection, (reader) => startOffset(reader, selection.offset))
-}
-
-function planOnListing(
-  partition: PartitionPath,
-  selection: StreamSelection,
-  startIn: (reader: RecordReader) => bigint,
-): StreamPlan {
-  const { maxBytes, onNote } = selection
+  let close = (): void => undefined
   const planned = (listed: ListedPartition): StreamPlan => {
-    const first = planOnce(listed, selection, startIn)
-    const replan: StreamPlan['replan'] = ({ offset: from }, sentBytes) => {
-      if (!listed.fs.isOutdated) return undefined
-      const rest = { ...selection, maxBytes: maxBytes && maxBytes - sentBytes }
-      const plan = planOnListing({ ...listed, fs: listed.fs.current }, rest, (reader) =>
-        reader.nearest(from),
-      )
-      const note =
-        plan.offset > from
-          ? deletedNote(listed, { from, to: plan.offset })
-          : removedNote(listed, from)
-      onNote?.(note.text)
-      // After a truncation, a new batch may hold offsets that were sent already.
-      const isBehind = plan.firstOffset < (sentBytes > 0 ? from : first.firstOffset)
-      return isBehind || plan.offset < from ? { ...plan, ranges: [], bytes: 0 } : plan
-    }
-    return { ...first, replan }
+    close()
+    const { fs } = listed
+    fs.seeLogs()
+    const plan = planOnce(listed, selection)
+    close = () => fs.release(plan)
+    fs.hold(
+      plan,
+      plan.ranges.map(({ path }) => basename(path)),
+    )
+    const { path = '', position = 0, length = 0 } = plan.ranges.at(-1) ?? {}
+    if (basename(path) === fs.logNames.at(-1)) fs.needOnly(basename(path), position + length)
+    return { ...plan, close }
   }
   try {
     return onListing(partition, planned, ({ end }) => end?.error.message)
   } catch (error) {
+    close()
     if (!(error instanceof PartitionDeletedError)) throw error
-    onNote?.(error.message)
-    return { fs: partition.fs, offset: 0n, firstOffset: 0n, logEndOffset: 0n, ranges: [], bytes: 0 }
+    selection.onNote?.(error.message)
+    return {
+      fs: partition.fs,
+      offset: 0n,
+      firstOffset: 0n,
+      logEndOffset: 0n,
+      ranges: [],
+      bytes: 0,
+      close,
+    }
   }
 }
 
 function planOnce(
   partition: ListedPartition,
-  { segment, maxBytes }: StreamSelection,
-  startIn: (reader: RecordReader) => bigint,
-): StreamPlan {
+  { segment, maxBytes, offset: asked }: StreamSelection,
+): Omit<StreamPlan, 'close'> {
   const { fs, dir } = partition
   requireSegment(partition, segment)
   const reader = new RecordReader(dir, {
@@ -120,7 +114,7 @@ function planOnce(
     segment,
   })
   const { logEndOffset } = reader
-  const offset = startIn(reader)
+  const offset = startOffset(reader, asked)
   const context = readOnlyContext(fs, dir)
   const nothing = { fs, offset, firstOffset: offset, logEndOffset, ranges: [], bytes: 0 }
   const start = firstBatch(context, offset, segment)

@@ -5,11 +5,13 @@ import { ConnectionLostError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   canSendfile,
   type OpenFile,
+  osErrorCode,
   SENDFILE_FROM_BYTES,
   transfer,
   type TransferMethod,
 } from '../../storage/index.ts'
 import { systemErrorReason } from '../../base/platform/system-errors.ts'
+import { refuse } from '../../sources/omission.ts'
 import type { StreamPlan, StreamRange } from './plan.ts'
 
 /** What was sent, and how fast. */
@@ -90,7 +92,7 @@ export async function sendTo(
 }
 
 /**
- * Sends what was planned, one file open at a time. Rejects as `transfer` does, also if a segment is truncated while it is sent.
+ * Sends what was planned. Rejects as `transfer` does, also if a segment is truncated while it is sent.
  * The target stays open.
  */
 export async function sendPlan(
@@ -156,19 +158,16 @@ function adapt(pace: { pieceBytes: number }, tookMs: number): void {
 
 type OpenRange = StreamRange & { readonly file: OpenFile }
 
-/** Each file is open until the next one is asked for. The rest is planned again if a broker has changed one. */
-function* openRanges(first: StreamPlan): Generator<OpenRange, void, void> {
-  let plan = first
-  let sentBytes = 0
-  for (let at = 0, range = plan.ranges[0]; range !== undefined; range = plan.ranges[at]) {
+/** Each file is open until the next one is asked for. */
+function* openRanges({ fs, ranges }: StreamPlan): Generator<OpenRange, void, void> {
+  for (const range of ranges) {
     let file: OpenFile
     try {
-      file = plan.fs.open(range.path, 'read')
+      file = fs.open(range.path, 'read')
     } catch (error) {
-      const rest = plan.replan?.(range, sentBytes)
-      if (rest === undefined) throw error
-      ;[plan, at, sentBytes] = [rest, 0, 0]
-      continue
+      if (osErrorCode(error) !== 'ENOENT') throw error
+      const text = `${range.path} was deleted before it was sent, so the stream ends before offset ${range.offset}`
+      refuse({ cause: 'overtaken', text })
     }
     try {
       yield { ...range, file }
@@ -177,8 +176,6 @@ function* openRanges(first: StreamPlan): Generator<OpenRange, void, void> {
     } finally {
       file.close()
     }
-    sentBytes += range.length
-    at++
   }
 }
 

@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { findSegments, type SegmentFiles, segmentsIn } from '../../sources/locate/segment-files.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
@@ -7,9 +8,9 @@ import {
   type ListedPartition,
   onListing,
   PartitionDeletedError,
-  unlessDeleted,
   walkOnListing,
 } from '../../sources/locate/live-partition.ts'
+import { HeldTopics, WHOLE_LOG } from '../../sources/locate/held-topics.ts'
 import type { Absence } from '../../sources/locate/losses/absence.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { MissingOffsets, type SegmentEnds } from '../../sources/locate/losses/missing-offsets.ts'
@@ -129,33 +130,46 @@ export async function sumEach<R>(
   ) => Generator<number, SegmentsSum<R>, void>,
 ): Promise<SegmentSummaries<RowName & { readonly result: R }>> {
   const found = new Map<string, R>()
+  const held = HeldTopics.of(named.map(({ partition }) => partition))
   let done = 0
-  for (const each of named) {
-    const { partition, isWhole } = each
-    function* once(
-      listed: ListedPartition,
-    ): Generator<number, SegmentsSum<R> & { count: number; absences: Absence[] }, void> {
-      const { fs, shown } = listed
-      const isPlanned = listed === partition
-      const segments = isPlanned
-        ? each.segments
-        : sized(fs, isWhole ? segmentsIn(fs, shown) : each.segments)
-      const summed = yield* sum(fs, segments, isPlanned ? each : undefined)
-      const judge = (): Absence[] => new MissingOffsets(listed).within({}, summed.ends)
-      return {
-        ...summed,
-        count: segments.length,
-        absences: (isWhole ? ifReadable(judge) : undefined) ?? [],
+  try {
+    for (const each of named) {
+      const { partition, isWhole } = each
+      function* once(
+        listed: ListedPartition,
+      ): Generator<number, SegmentsSum<R> & { count: number; absences: Absence[] }, void> {
+        const { fs, shown } = listed
+        const isPlanned = listed === partition
+        const segments = isPlanned
+          ? each.segments
+          : sized(fs, isWhole ? segmentsIn(fs, shown) : each.segments)
+        const summed = yield* sum(fs, segments, isPlanned ? each : undefined)
+        const judge = (): Absence[] => new MissingOffsets(listed).within({}, summed.ends)
+        return {
+          ...summed,
+          count: segments.length,
+          absences: (isWhole ? ifReadable(judge) : undefined) ?? [],
+        }
       }
+      try {
+        const logs = new Set(each.segments.map(({ log }) => basename(log)))
+        const listed = held.begin(partition, (it) =>
+          isWhole ? WHOLE_LOG(it) : it.fs.names.filter((name) => logs.has(name)),
+        )
+        const walk = walkOnListing(listed, once, (it) => it.errors[0]?.message)
+        const summed = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
+        if (summed.count > 0) found.set(partition.shown, summed.result)
+        errors.push(...summed.errors)
+        reportAbsences(source.omissions, partition, summed.absences)
+      } catch (error) {
+        if (!isList) throw error
+        held.reportDeleted(partition, error, source.omissions)
+      }
+      held.release(partition)
+      done += bytesOf(each)
     }
-    const walk = walkOnListing(partition, once, (it) => it.errors[0]?.message)
-    const noted = isList ? unlessDeleted(walk, (text) => source.note(text)) : walk
-    const summed = await walkToEnd(countedAfter(done, noted), { ...options, totalBytes })
-    done += bytesOf(each)
-    if (summed === undefined) continue
-    if (summed.count > 0) found.set(partition.shown, summed.result)
-    errors.push(...summed.errors)
-    reportAbsences(source.omissions, partition, summed.absences)
+  } finally {
+    held.close()
   }
   const nameOf = rowNamer(source, [...found.keys()])
   return {

@@ -2,6 +2,7 @@ import type { KafkatsError } from '../../base/errors.ts'
 import { allowedThreads } from '../../base/platform/thread-budget.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { countedAfter, type OperationOptions, type Progress } from '../../sources/operation.ts'
+import { unlisted } from '../../sources/scan/partition-listing.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import {
   endOf,
@@ -83,7 +84,6 @@ function* taken(
 ): Generator<number, StatsState | undefined, void> {
   let state = ahead.take(log)
   for (; state === 'pending'; state = ahead.take(log)) yield 0
-  // The listing notices here if a worker may have read another file of the same name.
-  fs.stat(log)
-  return state
+  // A worker opens the log by its name, which may be that of another file by now.
+  return fs.stat(log)?.inode === unlisted(fs).stat(log)?.inode ? state : undefined
 }
