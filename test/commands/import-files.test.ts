@@ -77,6 +77,37 @@ describe('a directory', () => {
   })
 })
 
+describe('a file beside day-1.csv', () => {
+  const beside = (name: string, ...flags: string[]) =>
+    imported({ 'day-1.csv': 'value\n1\n', [name]: 'x' }, { flags })
+
+  test.each([
+    'day-2.csv.bz2',
+    'old/orders.JSON.zst',
+    'day-2.zip',
+    'day-2.txt',
+    'orders.xlsx',
+    'day-1.csv.1',
+    'day-1.csv-20260101.gz',
+  ])('is refused if it is named %s', async (name) => {
+    const { values, stderr } = await beside(name)
+    expect([values, stderr]).toEqual([[], expect.stringMatching(/^Error: .* also has data/)])
+  })
+
+  test.each([
+    ['README.md'],
+    ['notes.txt'],
+    ['day-1.csv.bz2'],
+    ['day-1.xlsx'],
+    ['day-1.csv.md5'],
+    ['download.zip'],
+    ['schema.json', '--format=csv'],
+  ])('gets a note if it is named %s', async (name, ...flags) => {
+    const { values, stderr } = await beside(name, ...flags)
+    expect([values, stderr]).toEqual([['1'], expect.stringContaining('are left out')])
+  })
+})
+
 test('several files are read in the order given, without the columns of their paths', async () => {
   const files = { 'day=2/a.csv': 'value\n2\n', 'day=1/a.json': '{"value":"1"}' }
   const { values, stderr } = await imported(files, { named: Object.keys(files) })

@@ -20,6 +20,12 @@ const NOT_DATA = /^(?:\.|_[^=]*$)/
 /** Delta Lake, Hudi and Iceberg keep the files of deleted and replaced rows, and only these logs tell which ones count. */
 const TABLE_LOG = /^_delta_log$|^\.hoodie$|^v?\d.*\.metadata\.json$/
 
+const PACKED =
+  /(?:\.(?:gz|gzip|bz2|zst|zstd|xz|lzma|lz4|lzo|br|sz|snappy|deflate|z|zip|7z|rar|tar|tgz))+$/i
+/** logrotate adds a number or a date to the name of an older file. */
+const ROTATED = /(?<=\.[a-z]+)[.-]\d[\d-]*$/i
+const OTHER_TABLE = /\.(?:avro|orc|xlsx?|ods|arrow|feather|pq|parq|psv)$/i
+
 /**
  * The files that the arguments of an import name, in order. A directory stands for the files below it, in the order of their names.
  * Throws InvalidArgumentError.
@@ -78,6 +84,16 @@ function tableIn(
     )
   }
   const others = all.filter((path) => !taken.has(path)).map((path) => relative(directory, path))
+  const stems = new Set([...taken].map((path) => stemOf(relative(directory, path))))
+  const data = others.filter((path) => showsData(path, stems, format))
+  if (data.length > 0) {
+    throw new InvalidArgumentError(
+      `${directory} also has data that cannot be imported as it is: ${listed(data)}`,
+      {
+        hint: 'unpack, convert or rename those files, or name the files to import',
+      },
+    )
+  }
   if (others.length > 0)
     onNote(
       `these files are left out, because their names do not show the format: ${listed(others)}`,
@@ -91,6 +107,31 @@ function tableIn(
       pathColumns: columns[index] ?? [],
     }))
     .filter(({ sizeInBytes }) => sizeInBytes > 0)
+}
+
+/**
+ * Whether the name of a file that is not imported shows rows that the others lack.
+ * @param stems those of the files that are imported; the same stem shows the original of one
+ * @param format the user has chosen it, which leaves out the files of other formats
+ */
+function showsData(path: string, stems: ReadonlySet<string>, format: string | undefined): boolean {
+  const unpacked = path.replace(PACKED, '')
+  const plain = unpacked.replace(ROTATED, '')
+  const own = formatOfName(plain)
+  if (own !== undefined && own !== (format ?? own)) return false
+  if (own !== undefined && plain !== unpacked) return true
+  const stem = stemOf(path)
+  if (stems.has(stem)) return false
+  if (own !== undefined || (format === undefined && OTHER_TABLE.test(plain))) return true
+  // Such as day-2.zip beside day-1.csv.
+  const shapeOf = (name: string): string => name.replaceAll(/\d+/g, '0')
+  const mayHoldRows = unpacked !== path || /\.(?:txt|dat)$/i.test(path)
+  return mayHoldRows && stems.values().some((each) => shapeOf(each) === shapeOf(stem))
+}
+
+/** A path without the endings of its format and its packing. */
+function stemOf(path: string): string {
+  return path.replace(PACKED, '').replace(/\.[a-z]\w*$/i, '')
 }
 
 function filesBelow(directory: string): string[] {
