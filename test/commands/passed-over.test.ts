@@ -187,7 +187,7 @@ describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
     return join(dir, namedPart)
   }
   const quiet = { ...OTHERS, ...(part === PARTITION && TWINS) }
-  const count = async (named: string) => kafkats(['read', named, '--count'])
+  const count = async (named: string) => kafkats(['read', named, '--count', '--skip-damaged'])
 
   test.each(Object.entries(LOGS))('%s is named, with a command that reads it', async (_, files) => {
     const named = scene({})
@@ -208,7 +208,7 @@ describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
   })
 
   test('each function of the library gives the note to onNote', async () => {
-    const named = scene({ [`${LATER}.gz`]: gzipSync(SEGMENT) })
+    const named = scene({ [`${FIRST}.gz`]: gzipSync(segmentAt(0n)) })
     const output = join(temporaryFolder(), 'records.ndjson')
     const calls: ((options: { onNote: (text: string) => void }) => Promise<unknown>)[] = [
       (options) => operations.exportRecords(named, { ...options, output }),
@@ -232,7 +232,7 @@ describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
 
   const alone = EXHAUSTIVE ? Object.entries(LOGS) : []
   test.each([['all kinds', () => merged(LOGS)] as const, ...alone])(
-    'every command prints one note on %s, and keeps its status',
+    'every command prints one note on %s and keeps its status, unless it needs those records',
     async (kind, files) => {
       // Both have the other files, because no broker starts on a log directory with their directories.
       const [without, named] = [scene(merged(quiet)), scene({ ...merged(quiet), ...files() })]
@@ -241,9 +241,17 @@ describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
       const before = linesOver(without, isPartition)
       for (const [n, line] of linesOver(named, isPartition).entries()) {
         const expected = await kafkats(before[n] ?? [])
-        const { stderr, exitStatus } = await kafkats(line)
+        const { stderr, output, exitStatus } = await kafkats(line)
         const title = `${line.join(' ')}\n${stderr}`
         expect(notesIn(expected.stderr), `${line[0]} ${expected.stderr}`).toEqual([])
+        if (
+          output.includes('the source is incomplete') ||
+          (line[0] === 'report' && exitStatus === 1)
+        ) {
+          expect(line[0], title).toMatch(/^(read|export|copy|adopt|verify|report)$/)
+          expect(exitStatus, title).not.toBe(0)
+          continue
+        }
         expect(exitStatus, title).toBe(expected.exitStatus)
         if (make === partitionsIn && line[0] === 'metadata') continue
         if (isOtherTopic && line.includes('--topic=keyed')) continue
@@ -306,7 +314,12 @@ test.each<[string, () => string]>([
     () => put(temporaryFolder(), { ...ORDERS, 'orders-0/a.gz': gzipSync(SEGMENT).subarray(0, -3) }),
   ],
 ])('a log in %s is named', async (_, make) => {
-  const { stdout, stderr, exitStatus } = await kafkats(['read', make(), '--template=%s\\n'])
+  const { stdout, stderr, exitStatus } = await kafkats([
+    'read',
+    make(),
+    '--template=%s\\n',
+    '--skip-damaged',
+  ])
   expect(exitStatus, stderr).toBe(0)
   expect(stdout).not.toContain(HIDDEN)
   const [note, ...others] = notesIn(stderr)
@@ -333,11 +346,11 @@ test('the command for many segments is short, and takes no twin', async () => {
     (base) => [`a-0/${logFileName(base)}.gz`, gzipSync(segmentAt(base))] as const,
   )
   const dir = put(temporaryFolder(), { ...Object.fromEntries(files), [`a-0/${FIRST}`]: OWN })
-  const [note] = notesIn((await kafkats(['read', dir, '--count'])).stderr)
+  const [note] = notesIn((await kafkats(['read', dir, '--count', '--skip-damaged'])).stderr)
   expect(note).toContain('/*.log.gz" reads them')
   expect((await followed(note)).stdout).toBe(`${HIDDEN}\n`.repeat(200))
   put(dir, { [`a-0/${FIRST}.gz`]: gzipSync(OWN) })
-  const [withTwin] = notesIn((await kafkats(['read', dir, '--count'])).stderr)
+  const [withTwin] = notesIn((await kafkats(['read', dir, '--count', '--skip-damaged'])).stderr)
   expect(withTwin).toContain('reads the first of them')
   expect((await followed(withTwin)).stdout).toBe(`${HIDDEN}\n`.repeat(50))
 })
@@ -349,7 +362,9 @@ test('what kafkats cannot look into is named with the reason', async () => {
     [`orders-0/${LATER}.zst`]: Buffer.from('28b52ffd0000', 'hex'),
     'large.tar': tarOf({ heap: noise.update(Buffer.alloc(5_000_000)), [LATER]: SEGMENT }),
   })
-  const [note, ...others] = notesIn((await kafkats(['read', dir, '--count'])).stderr)
+  const [note, ...others] = notesIn(
+    (await kafkats(['read', dir, '--count', '--skip-damaged'])).stderr,
+  )
   expect(others).toEqual([])
   expect(note).toMatch(/does not unpack that format; "zstd -dc .*\.zst'? \| kafkats read -"/)
   expect(note).toMatch(/large.tar is left out, and too large to search/)

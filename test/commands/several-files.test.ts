@@ -296,7 +296,8 @@ describe('a directory of gzipped files', () => {
 
   it('is read by its names if it has an ordinary segment', async () => {
     const dir = dirOf(saved([...FIVE.slice(0, 1), ...gzipped(FIVE.slice(1))]))
-    const { stdout, stderr } = await run(`read --count ${ALL}`, dir)
+    expect((await run(`read --count ${ALL}`, dir)).exitStatus).toBe(2)
+    const { stdout, stderr } = await run(`read --count --skip-damaged ${ALL}`, dir)
     expect(stdout).toBe('20\n')
     expect(stderr).toMatch(/^Note: .*0020\.log\.gz, .* look like logs, but are left out/)
   })

@@ -59,6 +59,7 @@ export async function sourceOfCall(call: Call): Promise<OpenedSource> {
   const paths = checkedPaths(path)
   const topic = topics === undefined ? (options as ReadingOptions).topic : undefined
   const { partition, remote, remoteKeys, s3Endpoint, signal, onNote } = options
+  const isOfRecords = name === 'readRecords' || name === 'exportRecords'
   signal?.throwIfAborted()
   let source: OpenedSource | undefined = undefined
   const omissions = new Omissions((text) => onNote?.(source?.shown(text) ?? text))
@@ -71,7 +72,8 @@ export async function sourceOfCall(call: Call): Promise<OpenedSource> {
     skipsDamage: call.skipsDamage ?? (takesPart || onError !== undefined),
     signal,
     topics,
-    skipsInternal: name === 'readRecords' || name === 'exportRecords',
+    skipsInternal: isOfRecords,
+    takesFreeLogs: isOfRecords,
     byNameOnly: name === 'verify' ? entryTest(paths) : () => name === 'recover',
     // An unset variable of the environment often arrives as an empty string.
     remote: remote || undefined,

@@ -66,6 +66,24 @@ export function isNamedLikeSegment(name: string): boolean {
   return /^\d{20}/.test(name) && splitName(name).suffix === '.log'
 }
 
+/** The base offset of the last batch that begins in the first megabytes of a segment, which may be gzipped. Throws StorageIoError. */
+export function findLastBase(fs: FileSystem, path: string): bigint | undefined {
+  const file = fs.open(path, 'read')
+  try {
+    const bytes = decompressed(bytesAt(file, 0, ARCHIVE_HEAD_BYTES))
+    let last: bigint | undefined
+    for (
+      let at = 0, size;
+      (size = findFirstBatchSize(bytes.subarray(at))) !== undefined;
+      at += size
+    )
+      last = bytes.readBigInt64BE(at)
+    return last
+  } finally {
+    file.close()
+  }
+}
+
 function isSegment(name: string, head: Buffer): boolean {
   const { suffix } = splitName(name)
   if ((suffix ?? '.log') !== '.log') return false

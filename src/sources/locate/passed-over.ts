@@ -20,6 +20,7 @@ import { findLikeness, isNamedLikeSegment, type Likeness } from './log-likeness.
 import { isRepairBackup } from './repair-backup.ts'
 import { type DataRootPath, follow, type PartitionPath, type ResolvedPath } from './resolve-path.ts'
 import { isCopyOfSegment } from './segment-copies.ts'
+import { findFirstBatchSize } from '../scan/first-batches.ts'
 
 /** A file or a directory that is not read. */
 export interface PassedOver {
@@ -28,6 +29,10 @@ export interface PassedOver {
   readonly kind: 'logs' | 'unreadable' | Likeness['kind']
   /** The program that unpacks a `packed` file. */
   readonly packer?: string | undefined
+  /** The partition whose directory has the file. */
+  readonly around?: PartitionPath | undefined
+  /** The offset of the first batch of a `segment`, unless that is damaged. */
+  readonly firstOffset?: bigint | undefined
 }
 
 /** Whether a command reads it once it is named. */
@@ -132,6 +137,13 @@ export class PassedOverSearch {
       const path = join(dir, name)
       if (isSideFile(name) || this.#isTaken(path)) continue
       const found = ifReadable(() => follow(fs, path))
+      // A link to a disk that is not mounted leads nowhere, unlike an entry that a broker has just deleted.
+      if (
+        found === undefined &&
+        isLivePartitionFolder(name) &&
+        ifReadable(() => fs.stat(path))?.isSymbolicLink === true
+      )
+        this.#add(path, 'unreadable')
       if (found === undefined || this.#taken.has(found.absolute)) continue
       if (found.isFile) this.#addFile(path, found.absolute, around)
       // A link is followed once, because it may lead to a directory above it.
@@ -144,15 +156,20 @@ export class PassedOverSearch {
     const name = basename(path)
     const place = { name, isInPartition: around !== undefined }
     const looked = ifReadable(() => ({ likeness: findLikeness(this.#fs, real, place) }))
-    if (looked === undefined && isNamedLikeSegment(name)) this.#add(path, 'unreadable')
+    if (looked === undefined && isNamedLikeSegment(name)) this.#add(path, 'unreadable', { around })
     const likeness = looked?.likeness
     if (likeness === undefined) return
     if (around !== undefined && ifReadable(() => isCopyOfSegment(around, name, likeness))) return
-    this.#add(path, likeness.kind, likeness.kind === 'packed' ? likeness.packer : undefined)
+    const hasBatch = likeness.kind === 'segment' && findFirstBatchSize(likeness.head) !== undefined
+    this.#add(path, likeness.kind, {
+      around,
+      packer: likeness.kind === 'packed' ? likeness.packer : undefined,
+      firstOffset: hasBatch ? likeness.head.readBigInt64BE() : undefined,
+    })
   }
 
-  #add(path: string, kind: PassedOver['kind'], packer?: string): void {
-    this.#found.set(resolve(path), { path, kind, packer })
+  #add(path: string, kind: PassedOver['kind'], facts: Partial<PassedOver> = {}): void {
+    this.#found.set(resolve(path), { path, kind, ...facts })
   }
 
   #isTaken(path: string): boolean {

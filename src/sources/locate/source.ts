@@ -40,11 +40,12 @@ import { untilNoneMoves } from './live-partition.ts'
 import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
 import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './joined-log.ts'
 import { archiveGuessNotes, folderGuessNotes } from './join-guesses.ts'
-import { findPassedOver } from './passed-over.ts'
+import { findPassedOver, type PassedOver } from './passed-over.ts'
 import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
 import { TopicSelection } from './topic-selection.ts'
 import { type Omission, omissionOf, Omissions, refuse } from '../omission.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { freeLogsOf } from './free-logs.ts'
 
 const MAX_LISTED = 10
 
@@ -63,6 +64,8 @@ export interface SourceOptions extends TopicChoice {
   readonly allReplicas?: boolean | undefined
   /** The topic or a path may name a partition whose directory is lost, for a caller that reports or rebuilds it. */
   readonly takesLost?: boolean | undefined
+  /** A directory also stands for its logs that are not named like partitions. Each is a topic of its own name. */
+  readonly takesFreeLogs?: boolean | undefined
   /** The topics that the caller chooses by itself. Like `topic`, they are taken even if the cluster has deleted them. */
   readonly namedTopics?: readonly string[] | undefined
   readonly onNote?: ((text: string) => void) | undefined
@@ -113,6 +116,7 @@ export class Source implements TopicChoice {
   protected kept: { close(): void }[] | undefined
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
+  readonly #takesFreeLogs: boolean
   readonly #skipsInternal: boolean
   readonly #namedTopics: SourceOptions['namedTopics']
   readonly #givenTopics: TopicSelection | undefined
@@ -124,8 +128,9 @@ export class Source implements TopicChoice {
   #clusters: readonly ClusterPaths[] | undefined
   #segments: NamedSegments | undefined
   readonly #noted = new Set<string>()
+  #passedOver: readonly PassedOver[] | undefined
   /** The absolute paths that a note has named. */
-  readonly #passedOver = new Set<string>()
+  readonly #notedPaths = new Set<string>()
 
   constructor(fs: FileSystem, paths: readonly string[], options: SourceOptions = {}) {
     this.fs = fs
@@ -134,6 +139,7 @@ export class Source implements TopicChoice {
     this.partition = options.partition
     this.allReplicas = options.allReplicas === true
     this.#takesLost = options.takesLost === true
+    this.#takesFreeLogs = options.takesFreeLogs === true
     this.#onNote = options.onNote
     this.omissions = options.omissions ?? new Omissions((text) => this.note(text))
     this.#namedTopics = options.namedTopics
@@ -164,6 +170,8 @@ export class Source implements TopicChoice {
       resolvePath(path, fs, nodes, this.paths)
     return (this.#named ??= untilNoneMoves(this.fs, () =>
       resolvePaths(this.paths, this.fs, resolveOne),
+    ).map((found, _, all) =>
+      this.#takesFreeLogs && found.kind === 'data-root' ? withFreeLogs(found, all) : found,
     ))
   }
 
@@ -252,7 +260,7 @@ export class Source implements TopicChoice {
       const partitions = partitionsAt(found).flatMap((each) => {
         const replica = ofCluster.get(keyOf(each))
         ofCluster.delete(keyOf(each))
-        return replica ?? (allReplicas ? each : [])
+        return replica ?? (allReplicas || each.partition < 0 ? each : [])
       })
       return { ...found, partitions }
     })
@@ -424,7 +432,12 @@ export class Source implements TopicChoice {
     const text = `this command works on the whole partition ${shown}, and not on one of its files`
     if (this.fs.mounts?.looseFileAt?.(shown) !== undefined || this.#noted.has(text)) return
     this.#noteOnce([text])
-    this.#notePassedOverIn([partition])
+    this.#notePassedOver(findPassedOver(this, [partition]))
+  }
+
+  /** What looks like a log in the named directories, and is not read with them. */
+  get passedOver(): readonly PassedOver[] {
+    return (this.#passedOver ??= findPassedOver(this, this.wholePartitions()))
   }
 
   /**
@@ -439,8 +452,8 @@ export class Source implements TopicChoice {
     readonly except?: readonly string[]
   } = {}): void {
     if (this.#onNote === undefined) return
-    for (const path of except) this.#passedOver.add(resolve(path))
-    this.#notePassedOverIn(this.wholePartitions(), command)
+    for (const path of except) this.#notedPaths.add(resolve(path))
+    this.#notePassedOver(this.passedOver, command)
     const chosen = this.named.filter(
       (each) => each.kind !== 'partition' || this.#chosenAt(each).length > 0,
     )
@@ -482,11 +495,9 @@ export class Source implements TopicChoice {
       .flatMap((found) => this.#chosenAt(found))
   }
 
-  #notePassedOverIn(partitions: readonly PartitionPath[], command?: TakingCommand): void {
-    const found = findPassedOver(this, partitions).filter(
-      ({ path }) => !this.#passedOver.has(resolve(path)),
-    )
-    for (const { path } of found) this.#passedOver.add(resolve(path))
+  #notePassedOver(all: readonly PassedOver[], command?: TakingCommand): void {
+    const found = all.filter(({ path }) => !this.#notedPaths.has(resolve(path)))
+    for (const { path } of found) this.#notedPaths.add(resolve(path))
     this.#noteAll(passedOverNotes(this.fs, found, command))
   }
 
@@ -726,6 +737,13 @@ function logOfFile(file: FilePath): SegmentFile {
   return isDeletedSegment(file)
     ? undeletedLog(file)
     : { partition: file.partition, segment: segmentOf(file) }
+}
+
+function withFreeLogs(root: DataRootPath, named: readonly ResolvedPath[]): DataRootPath {
+  const free = freeLogsOf(root, named)
+  const taken = new Set(free.map(({ name }) => name))
+  const otherNames = root.otherNames.filter((name) => !taken.has(name))
+  return { ...root, partitions: [...root.partitions, ...free], otherNames }
 }
 
 /** Only a partition that is named by itself must have a log. */

@@ -2,7 +2,7 @@
  * Finds what the named paths do not hold, before a command works on them. If its answer would be taken for all records, that is an
  * omission. A command that describes or repairs the files that are named gets a note, because its answer is whole.
  */
-import { resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -20,7 +20,12 @@ import {
   remoteNotes,
 } from '../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import { offsetOfFileName, type TopicPartition } from '../../storage/index.ts'
+import {
+  hasLiveWriter,
+  offsetOfFileName,
+  parsePartitionFolder,
+  type TopicPartition,
+} from '../../storage/index.ts'
 import { type Omission, omissionOf } from '../omission.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { searchTime } from '../scan/time-search.ts'
@@ -28,9 +33,13 @@ import { damageNotes } from './damage-notes.ts'
 import type { PartitionFilter } from './losses/lost-partitions.ts'
 import { mirrorGapNotes } from './losses/mirror-gaps.ts'
 import type { NodePaths } from './nodes.ts'
-import type { TakingCommand } from './passed-over-note.ts'
-import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
+import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
+import { type PartitionPath, type ResolvedPath, shownOn } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
+import { lostLogs } from './losses/loss-report.ts'
+import type { PassedOver } from './passed-over.ts'
+import { findGzipped, gunzipHint } from './losses/gzipped-segments.ts'
+import { findUnreadOffsets, holdsUnreadLog } from './unread-records.ts'
 
 /** Absent partitions that a command cannot do without. */
 export interface Need {
@@ -45,6 +54,7 @@ export interface Need {
 export interface ReadRange {
   readonly startAt?: bigint | 'earliest' | 'latest' | undefined
   readonly startTimestamp?: bigint | undefined
+  readonly endOffset?: bigint | undefined
 }
 
 export interface SurveyOptions {
@@ -56,6 +66,8 @@ export interface SurveyOptions {
   readonly needsEveryReplica?: boolean
   /** The partitions that are read; the chosen ones by default. */
   readonly read?: readonly PartitionPath[]
+  /** Logs in the named directories that the command takes by itself. */
+  readonly taken?: readonly PartitionPath[]
   readonly range?: ReadRange | undefined
   /** How the user tells the command that the part will do. It ends the hint. */
   readonly otherwise?: string
@@ -142,11 +154,13 @@ const replacedTopics: Finder = ({ fs, paths }) =>
 const mirrorGaps: Finder = (source) => mirrorGapNotes(source.fs, source.wholePartitions())
 
 /** A whole log that is gone is an omission of any answer about its offsets, also of one that describes files. */
-const lostLogs: Finder = (source) => source.lostLogs()
+const goneLogs: Finder = (source) => source.lostLogs()
 
 interface Use {
   readonly finders: readonly Finder[]
   readonly isWhole?: boolean
+  /** The answer lacks the records in files and directories that are passed over. */
+  readonly needsAllFiles?: boolean
   /** What the note on logs that are passed over proposes; `read` by default. */
   readonly command?: TakingCommand
 }
@@ -155,19 +169,24 @@ interface Use {
 const USES = {
   /** Records. */
   records: {
-    finders: [sideFiles, absentPartitions, neededOffsets, mirrorGaps, lostLogs],
+    finders: [sideFiles, absentPartitions, neededOffsets, mirrorGaps, goneLogs],
     isWhole: true,
+    needsAllFiles: true,
   },
   /** Partitions that are adopted. The adoption asks for consent to their losses. */
-  adopted: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorGaps], isWhole: true },
+  adopted: {
+    finders: [sideFiles, absentPartitions, remoteOffsets, mirrorGaps],
+    isWhole: true,
+    needsAllFiles: true,
+  },
   /** Partitions that are sent to a cluster. The restore tells all that a mirror lacks of its topics. */
-  restored: { finders: [absentPartitions, neededOffsets], isWhole: true },
+  restored: { finders: [absentPartitions, neededOffsets], isWhole: true, needsAllFiles: true },
   /** The partitions of a topic from which records are erased. */
   erased: { finders: [absentPartitions, mirrorGaps], isWhole: true },
   /** The offsets, epochs or producers of each partition that is there. */
-  offsets: { finders: [sideFiles, absentPartitions, mirrorGaps, lostLogs] },
+  offsets: { finders: [sideFiles, absentPartitions, mirrorGaps, goneLogs] },
   /** Segments as they lie on the disk. */
-  files: { finders: [absentPartitions, remoteOffsets, mirrorGaps, lostLogs] },
+  files: { finders: [absentPartitions, remoteOffsets, mirrorGaps, goneLogs] },
   /** The batches of logs that the command has chosen by itself. */
   batches: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorGaps] },
   /** Replicas that are compared. The comparison tells which of them are absent. */
@@ -177,18 +196,26 @@ const USES = {
   /** Partitions whose faults the command finds, repairs or lists by itself. */
   partitions: { finders: [absentPartitions, mirrorGaps] },
   /** The partitions of a topic that are checked. */
-  checked: { finders: [absentPartitions, mirrorGaps], command: 'verify' },
+  checked: { finders: [absentPartitions, mirrorGaps], needsAllFiles: true, command: 'verify' },
   /** Whole log directories that are checked with all they hold. */
-  directories: { finders: [replacedTopics, gapsAlone, mirrorGaps], command: 'verify' },
+  directories: {
+    finders: [replacedTopics, gapsAlone, mirrorGaps],
+    needsAllFiles: true,
+    command: 'verify',
+  },
   /** Logs whose user says by itself where the partitions of a node are. */
   logs: { finders: [mirrorGaps] },
 } as const satisfies Record<string, Use>
 
 /** Adds what a source does not hold for a use to its omissions, or notes it. */
 export function survey(source: Source, name: keyof typeof USES, options: SurveyOptions = {}): void {
-  const { finders, isWhole = false, command }: Use = USES[name]
-  const asked = { ...options, isWhole: isWhole && !source.omissions.isExcused('elsewhere') }
-  source.notePassedOver({ command })
+  const { finders, isWhole = false, needsAllFiles = false, command }: Use = USES[name]
+  const isExcused = source.omissions.isExcused('elsewhere')
+  const asked = { ...options, isWhole: isWhole && !isExcused }
+  const unread = needsAllFiles && !isExcused ? unreadIn(source, options) : []
+  const except = [...unread.map(({ path }) => path), ...(options.taken ?? []).map(({ dir }) => dir)]
+  source.notePassedOver({ command, except })
+  unreadOmissions(source, unread, options, command).forEach(source.omissions.add)
   for (const find of finders)
     for (const found of find(source, asked))
       if (typeof found === 'string') source.note(found)
@@ -202,32 +229,122 @@ export function notedNodeOf(source: Source): NodePaths {
   return found
 }
 
-/** The omission of the offsets in a range that are only in a bucket which was not given; none if there are no such offsets. */
-export function remoteOmissions(
-  partitions: readonly PartitionPath[],
-  options: SurveyOptions,
+/** The omissions of a range of one partition, for a reader that learns its range only after the survey. */
+export function omissionsInRange(
+  source: Source,
+  partition: PartitionPath,
+  range: ReadRange,
 ): Omission[] {
+  const unread = source.passedOver.filter(
+    (each) => each.around?.dir === partition.dir && isInRange(each, range),
+  )
+  return [...remoteOmissions([partition], { range }), ...unreadOmissions(source, unread, {})]
+}
+
+/** What is passed over, and has records of the answer. A directory that is not named like a partition is of no chosen topic. */
+function unreadIn(
+  source: Source,
+  { read, taken = [], range = {} }: SurveyOptions,
+): readonly PassedOver[] {
+  const { passedOver, topics, named, chooses } = source
+  if (passedOver.length === 0) return []
+  const dirs = new Set((read ?? wholeIn(source.best())).map(({ dir }) => dir))
+  const roots = named
+    .filter((found) => found.kind === 'data-root')
+    .map((root) => ({ ...root, partitions: [...root.partitions, ...taken] }))
+  return passedOver.filter((each) => {
+    const { path, kind, around } = each
+    if (around !== undefined) return dirs.has(around.dir) && isInRange(each, range)
+    const partition = kind === 'unreadable' ? parsePartitionFolder(basename(path)) : undefined
+    // The metadata log tells more of a partition that it knows.
+    if (partition !== undefined && roots.some(({ node }) => node.absenceOf(partition))) return false
+    const isChosen = partition === undefined ? topics === undefined : chooses(partition)
+    return (
+      isChosen && !taken.some(({ dir }) => dir === resolve(path)) && holdsUnreadLog(each, roots)
+    )
+  })
+}
+
+function isInRange(
+  file: PassedOver,
+  { startAt = 'earliest', startTimestamp, endOffset }: ReadRange,
+): boolean {
+  const { from, to } = findUnreadOffsets(file) ?? {}
+  if (file.around === undefined || from === undefined || from >= (endOffset ?? from + 1n))
+    return false
+  if (to === undefined) return true
+  if (startAt !== 'earliest') return startAt !== 'latest' && startAt < to
+  return startsBefore(file.around, to, startTimestamp)
+}
+
+function unreadOmissions(
+  { fs }: Source,
+  unread: readonly PassedOver[],
+  options: SurveyOptions,
+  command?: TakingCommand,
+): Omission[] {
+  const [first] = unread
+  if (first === undefined) return []
+  const { around, path } = first
+  const from = findUnreadOffsets(first)?.from ?? 0n
+  const gzipped = around && findGzipped(around, { from, to: from + 1n })
+  const hint =
+    around === undefined
+      ? `${first.kind === 'unreadable' ? 'make it readable' : 'name it too'}, or choose with --topic`
+      : gzipped === undefined
+        ? `give the segment Kafka's name and form again, or move it out of ${around.shown}`
+        : gunzipHint(around.shown, gzipped)
+  return elsewhere(passedOverNotes(fs, unread, command), hint, options, shownOn(fs, path))
+}
+
+/** The omission of the offsets in a range that are only in a bucket which was not given; none if there are no such offsets. */
+function remoteOmissions(partitions: readonly PartitionPath[], options: SurveyOptions): Omission[] {
   const tiered = partitions.filter((each) => needsRemote(each, options.range ?? {}))
   return elsewhere(remoteNotes(tiered, 'are left out'), REMOTE_HINT, options)
 }
 
 /** A reader itself refuses to start at an offset that is not on the disk. */
 function needsRemote(
-  { fs, node, dir, logNames }: PartitionPath,
+  partition: PartitionPath,
   { startAt = 'earliest', startTimestamp }: ReadRange,
 ): boolean {
   if (startAt !== 'earliest') return false
+  const { fs, node, dir, logNames } = partition
   const tiering = remoteOffsetsOf(node, dir, offsetOfFileName(logNames[0] ?? ''))
   // What a given bucket lacks is reported as damage where its segments are joined.
   if (tiering === undefined || fs.mounts?.remotePartOf(dir) !== undefined) return false
-  if (startTimestamp === undefined) return true
-  const range = { startOffset: tiering.localLogStartOffset }
-  const first = ifReadable(() => searchTime(readOnlyContext(fs, dir), 0n, range).found)
-  return first === undefined || startTimestamp < first.timestamp
+  return startsBefore(partition, tiering.localLogStartOffset, startTimestamp)
 }
 
+/** Whether a read from a time on begins before the record at an offset. */
+function startsBefore(
+  { fs, dir }: PartitionPath,
+  startOffset: bigint,
+  timestamp: bigint | undefined,
+): boolean {
+  if (timestamp === undefined) return true
+  const first = ifReadable(() => searchTime(readOnlyContext(fs, dir), 0n, { startOffset }).found)
+  return first === undefined || timestamp < first.timestamp
+}
+
+/** A copy of a log directory may have only some of its topics, but then it needs all partitions that the node has of them. */
 function needOfNodes(source: Source): Need {
-  return { isNeeded: (each) => each.whereabouts.kind === 'other-directory' && source.chooses(each) }
+  const roots = source.named.filter((found) => found.kind === 'data-root')
+  const topics = new Set(roots.flatMap(partitionsAt).map(({ topic }) => topic))
+  let lost: ReadonlySet<string> | undefined
+  const isMissing = ({ name, topic }: AbsentPartition): boolean =>
+    topics.has(topic) &&
+    source.partition === undefined &&
+    // A broker creates and deletes directories a moment apart from their metadata records.
+    !roots.some(({ dir }) => hasLiveWriter(source.fs, dir, dir)) &&
+    // The others are delivered before a loss is reported.
+    !(lost ??= new Set(lostLogs(source, source.chooses).map(({ path }) => path.name))).has(name)
+  return {
+    isNeeded: (each) =>
+      source.chooses(each) &&
+      (each.whereabouts.kind === 'other-directory' ||
+        (each.whereabouts.kind === 'missing' && isMissing(each))),
+  }
 }
 
 /** The partitions on those disks of the named nodes that are not named. The layout of a cluster does not tell its disks apart. */
@@ -270,6 +387,8 @@ function numberGaps(
 
 function absenceHint({ paths }: Source, absent: readonly AbsentPartition[]): string {
   const places = absent.map(({ whereabouts }) => whereabouts)
+  if (places.length > 0 && places.every(({ kind }) => kind === 'missing'))
+    return `put ${places.length === 1 ? 'its directory' : 'their directories'} here too, or name the partitions that you want`
   if (!places.some(({ kind }) => kind === 'other-directory'))
     return 'name the log directories of all brokers'
   const found = new Set(places.flatMap((each) => ('path' in each ? (each.path ?? []) : [])))
@@ -282,11 +401,18 @@ function elsewhere(
   texts: readonly string[],
   hint: string,
   { otherwise = '--skip-damaged takes only what is here' }: SurveyOptions,
+  file?: string,
 ): Omission[] {
   if (texts.length === 0) return []
   const message = `the source is incomplete: ${texts.join('; ')}`
   return [
-    omissionOf(new InvalidArgumentError(message, { hint: `${hint}; ${otherwise}` }), 'elsewhere'),
+    omissionOf(
+      new InvalidArgumentError(message, {
+        file,
+        hint: [hint, otherwise].filter(Boolean).join('; '),
+      }),
+      'elsewhere',
+    ),
   ]
 }
 

@@ -1,5 +1,5 @@
 import type { Source } from '../locate/source.ts'
-import { type ReadRange, remoteOmissions } from '../locate/survey.ts'
+import { type ReadRange, omissionsInRange } from '../locate/survey.ts'
 import { type Omission, refuse } from '../omission.ts'
 import { findLast } from './last-matches.ts'
 import {
@@ -9,6 +9,8 @@ import {
   type SourceReading,
   type SourceSelection,
 } from './record-source.ts'
+
+const NO_OFFSETS: ReadRange = { startAt: 'latest', endOffset: 0n }
 
 export interface WholeReading extends Pick<SourceReading, 'deliversPart'> {
   readonly selection: SourceSelection
@@ -30,30 +32,30 @@ export async function openWhole(
   const { last } = selection
   if (omissions.isExcused('elsewhere') || (last === undefined && !isResumed))
     return open({ range: selection, deliversPart })
-  const records = await open({ range: { ...selection, startAt: 'latest' }, deliversPart })
+  const records = await open({ range: NO_OFFSETS, deliversPart })
+  const omissionsOf = ({ folder, segment }: RecordSource, range: ReadRange): Omission[] =>
+    folder === undefined || segment !== undefined ? [] : omissionsInRange(source, folder, range)
+  const checkedAtOpening = (each: RecordSource): RecordSource =>
+    derivedSource(each, {
+      selectsLast: each.selectsLast,
+      open: (range) => {
+        omissionsOf(each, range).forEach(refuse)
+        return each.open(range)
+      },
+    })
   if (last === undefined) return { ...records, sources: records.sources.map(checkedAtOpening) }
   try {
-    for (const each of records.sources)
-      for (const omission of omissionsOf(each, selection))
-        if ((await findLast(each, selection)).count < last) omissions.add(omission)
+    for (const each of records.sources) {
+      if (omissionsOf(each, selection).length === 0) continue
+      const { count, start } = await findLast(each, selection)
+      omissionsOf(each, count < last ? selection : { ...selection, ...start }).forEach(
+        omissions.add,
+      )
+    }
     if (!deliversPart) omissions.refuse('elsewhere')
     return records
   } catch (error) {
     await records.close()
     throw error
   }
-}
-
-function checkedAtOpening(source: RecordSource): RecordSource {
-  return derivedSource(source, {
-    selectsLast: source.selectsLast,
-    open: (selection) => {
-      omissionsOf(source, selection).forEach(refuse)
-      return source.open(selection)
-    },
-  })
-}
-
-function omissionsOf({ folder, segment }: RecordSource, range: ReadRange): Omission[] {
-  return folder === undefined || segment !== undefined ? [] : remoteOmissions([folder], { range })
 }
