@@ -16,6 +16,7 @@ import {
   thisProcess,
 } from './lock-owner.ts'
 import { isOnLocalDisk, openLockFile, openWithPosixLock, tryPosixLock } from './posix-lock.ts'
+import { openFileLimit } from '../files/open-file-limit.ts'
 import { againIfRemoved } from './racing.ts'
 import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
@@ -27,6 +28,21 @@ const NEW_NAME = /^\.lock\.\d+\.new$/
 
 /** Locks that this process has given up, and that still name it, because the disk did not let it empty them, or their directory was away. */
 const stuckPaths = new Set<string>()
+
+/** The locks of this thread that hold a descriptor. */
+const holding = new Set<PartitionLock>()
+/** So many locks fit under any limit on open files. */
+const FEW_LOCKS = 16
+
+/**
+ * Locks take at most a quarter of the descriptors, so that a command can write more partitions than it may have files
+ * open. A further lock only names its process.
+ */
+function hasSpareDescriptor(): boolean {
+  return holding.size < FEW_LOCKS || holding.size < (mostHolding ??= openFileLimit() / 4)
+}
+
+let mostHolding: number | undefined
 
 export interface LockOptions {
   readonly owner?: LockOwner | undefined
@@ -78,6 +94,7 @@ export class PartitionLock {
     this.#fd = fd
     this.#replaced = replaced
     this.#hasOsLock = fd !== undefined
+    if (fd !== undefined) holding.add(this)
   }
 
   /** Throws PartitionLockedError if another writer has the directory. */
@@ -140,6 +157,7 @@ export class PartitionLock {
     const fd = locked ?? openLockFile(this.#path)
     if (fd === undefined) return
     this.#fd = fd
+    holding.add(this)
     this.#hasOsLock = locked !== undefined
     // The next lock of this process may get the same inode and descriptor, and must differ from this one.
     const held = { ...openFileId(fd), fd, isLocked: this.#hasOsLock, nonce: uniqueNumber() }
@@ -188,6 +206,7 @@ export class PartitionLock {
 
   #unlock(): void {
     if (this.#fd === undefined) return
+    holding.delete(this)
     closeSync(this.#fd)
     this.#fd = undefined
     this.#hasOsLock = false
@@ -308,7 +327,7 @@ function writeLock(
   staged: string = stagedPath(path),
 ): WrittenLock | undefined {
   const file = fs.open(staged, 'create-new')
-  const canHold = file.fd >= 0 && isSameProcess(owner)
+  const canHold = file.fd >= 0 && isSameProcess(owner) && hasSpareDescriptor()
   let fd = canHold && isOnLocalDisk(staged) ? openWithPosixLock(staged) : undefined
   const text = lockText({ ...owner, ...(fd !== undefined && { hasOsLock: true }) })
   try {
