@@ -39,7 +39,7 @@ name of --topic is copied. The filters and ranges of "kafkats read" choose recor
 copied as they are. The copy ends where the source ended when it began, so a topic can be replayed into itself; its records then \
 keep their partitions.
 
-If a copy into a topic ends early and its records stay, it says up to which offset each source partition was sent, and prints \
+A copy into a directory is all or nothing. If a copy into a cluster ends early, it says up to which offset each source partition was sent, and prints \
 the command that sends the rest. The same command would send everything again.`
   static override examples = [
     {

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { AppendCommand, type AppendResult, isNoSignal } from '../cli/base/append-command.ts'
+import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
 import type { ErrorJson } from '../sources/error-json.ts'
 import {
   appendFlags,
@@ -9,7 +9,7 @@ import {
   topicOptionsOf,
   writeFlags,
 } from '../cli/flags/append.ts'
-import { clusterFlags } from '../cli/flags/cluster.ts'
+import { clusterFlags, clusterTargetOf } from '../cli/flags/cluster.ts'
 import { nowOf, threadsFlag } from '../cli/flags/common.ts'
 import { importFlags, importOptionsOf, newLogOf } from '../cli/flags/import.ts'
 import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
@@ -62,8 +62,9 @@ then sets configs of the topic, and is refused if it could remove records that t
 delete the records, it is turned off for a topic that the command creates, and any other topic is refused unless \
 --config gives its retention.ms.
 
-If a record of a file is invalid or is rejected, nothing is appended, and the exit status is 1. Of a pipe, the earlier \
-batches are kept and reported.`
+If a record of a file is invalid or is rejected, nothing is appended, and the exit status is 1. If the import of a file \
+into a directory is killed, the directory is refused until the same command has run again, or until \
+"kafkats recover DIR --take-back" has removed its records. Of a pipe, the earlier batches are kept and reported.`
   static override examples = [
     {
       description: 'Show the records that would be appended.',
@@ -109,6 +110,9 @@ batches are kept and reported.`
   override async run(): Promise<ImportResult> {
     const { argv, flags, metadata } = await this.parse(Import)
     this.codecPool = openCodecPool(flags.threads)
+    const [dir, ...inputs] = argv.map(String)
+    const isToDirectory = dir !== undefined && clusterTargetOf(flags) === undefined
+    const whole = isToDirectory ? this.beginAgain('import', dir, inputs, flags) : undefined
     const target = appendTargetOf(argv.map(String), flags, { acceptsRoot: true })
     const folderOptions = folderOptionsOf('import', flags)
     const rows = new ExportedRows()
@@ -154,7 +158,8 @@ batches are kept and reported.`
           log === undefined
             ? target
             : ({ kind: 'folder', dir: destinationOf(log, { followLinks }) } as const)
-        const writing = disk ?? { takesBack: isFile ? isNoSignal : undefined }
+        const file = preview && { preview, sizeInBytes: input.sizeInBytes ?? 0 }
+        const writing = { ...disk, file, whole: isFile ? whole : undefined }
         return this.appendTo(to, flags, partitioner, { ...folderOptions, ...writing }, feed)
       }
       if (flags['dry-run']) {

@@ -13,6 +13,7 @@ import { hasWork, type RepairResult } from '../operations/repair/result.ts'
 import { salvagedName, salvagePartition, type SalvageResult } from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import { startErrors } from '../operations/repair/start-errors.ts'
+import { takeBackAt } from '../operations/repair/take-back.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { isDamagedPartition } from '../operations/verify/run.ts'
 import { salvageText } from '../render/repair/salvage.ts'
@@ -58,6 +59,9 @@ errors or warnings.
 controller, and give --from the log directory or __cluster_metadata-0 of every other node. The controller gets the \
 newest copy, and becomes the only voter. If partitions are newer than that copy, the repair needs --accept-loss.
 
+--take-back first removes the records of an import, a copy or an adoption that was killed. If another writer has \
+added records to one of its partitions since, nothing is changed.
+
 --json prints one object for a single partition, and a list for a log directory or several paths. A dry run \
 exits with 3 if it finds damage; routine cleanup that a broker does at every startup does not count.`
   static override examples = [
@@ -102,6 +106,10 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       summary: 'Make this node the only voter of its dynamic quorum instead.',
       exclusive: ['salvage', 'recovery-point', 'topic'],
     }),
+    'take-back': Flags.boolean({
+      summary: 'First remove what a killed import, copy or adopt has written.',
+      exclusive: ['salvage', 'from', 'only-voter', 'dry-run', 'topic'],
+    }),
     ...topicFlags,
     ...cutFlags,
     'remote-key': remoteFlags['remote-key'],
@@ -124,7 +132,11 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       recoveryPoint: flags['recovery-point'],
     }
     const takesLost = from !== undefined || (isPlain && folder === undefined)
-    const source = this.sourceOf(argv, { ...flags, takesLost }, options)
+    const paths = flags['take-back']
+      ? argv.filter((path) => takeBackAt(String(path), options, (text) => this.note(text)))
+      : argv
+    if (flags['take-back'] && paths.length === 0) return []
+    const source = this.sourceOf(paths, { ...flags, takesLost }, options)
     if (folder !== undefined) return this.#salvage(source, folder, options)
     const copies =
       from && (await this.open(from, flags, { skipsDamage: false, byNameOnly: () => true }))

@@ -5,13 +5,14 @@ import { StorageIoError } from '../../src/base/errors.ts'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Read from '../../src/commands/read.ts'
+import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
-import { diskFileSystem } from '../../src/storage/index.ts'
+import { diskFileSystem, logFileName } from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { logsOf } from '../support/folders/written-replicas.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
-const FIRST_LOG = '00000000000000000000.log'
 const TOPIC = ['--topic', 'orders', '--partitions', '3']
 
 async function source(): Promise<string> {
@@ -66,15 +67,19 @@ describe.each([
           expect([exitStatus !== 0, output]).toEqual([true, expect.stringMatching(/unfinished/)])
         }
       }
+      const other = temporaryFolder()
+      cpSync(state, other, { recursive: true })
+      await succeeds(Recover, other, '--take-back')
+      expect(Object.keys(contentsOf(other))).toEqual(existing)
       await succeeds(Copy, from, state, ...flags)
       expect(contentsOf(state)).toEqual(whole)
     }
   })
 })
 
-async function halfCopy(): Promise<{ from: string; half: string }> {
+async function halfCopy(flags = TOPIC): Promise<{ from: string; half: string }> {
   const [from, out] = [await source(), temporaryFolder()]
-  const states = await statesOf(out, () => succeeds(Copy, from, out, ...TOPIC))
+  const states = await statesOf(out, () => succeeds(Copy, from, out, ...flags))
   return { from, half: states.find((state) => namedIn(state).length === 2) ?? '' }
 }
 
@@ -95,14 +100,28 @@ test('nothing else writes to an unfinished copy, but another topic can go beside
   expect(contentsOf(half)).toMatchObject(before)
 })
 
-test('a partition that has changed since the kill is not replaced', async () => {
-  const { from, half } = await halfCopy()
-  appendFileSync(join(half, 'orders-1', FIRST_LOG), 'more')
-  const before = contentsOf(half)
-  const { exitStatus, stderr } = await runCommand(Copy, [from, half, ...TOPIC])
-  expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('orders-1 has changed')])
-  expect(contentsOf(half)).toEqual(before)
-})
+test.each([0, 1, 'a new one'] as const)(
+  'a partition is not replaced or taken back if segment %s has changed since the kill',
+  async (which) => {
+    const flags = [...TOPIC, '--batch-size', '1', '--config', 'segment.bytes=200']
+    const { from, half } = await halfCopy(flags)
+    const logs = logsOf(join(half, 'orders-1'))
+    expect(logs.length).toBeGreaterThan(1)
+    appendFileSync(
+      which === 'a new one' ? join(half, 'orders-1', logFileName(99n)) : logs[which],
+      'more',
+    )
+    const before = contentsOf(half)
+    for (const [command, ...argv] of [
+      [Copy, from, half, ...flags],
+      [Recover, half, '--take-back'],
+    ] as const) {
+      const { exitStatus, stderr } = await runCommand(command, argv)
+      expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('orders-1 has changed')])
+      expect(contentsOf(half)).toEqual(before)
+    }
+  },
+)
 
 test('a rename that fails leaves nothing', async () => {
   const [from, out] = [await source(), temporaryFolder()]

@@ -109,8 +109,11 @@ describe.each(['a cluster', 'a directory', 'the directory of a running broker'])
 
       interruptAfter(2)
       const first = await copy(...REPLAY, ...flags, '--throughput', '1e9')
-      expect([first.exitStatus, (await records('orders')).length]).toEqual([130, 2])
-      expect(await runHint(first)).toMatchObject({ exitStatus: 0, stderr: '' })
+      // A directory gets all records or none, so the same command follows there.
+      const kept = kind === 'a directory' ? 0 : 2
+      expect([first.exitStatus, (await records('orders')).length]).toEqual([130, kept])
+      const second = await (kept === 0 ? copy(...REPLAY, ...flags) : runHint(first))
+      expect(second).toMatchObject({ exitStatus: 0, stderr: '' })
       expect(byKey(await records('orders'))).toEqual(byKey(wanted))
     })
 
@@ -145,7 +148,7 @@ describe.each(['a cluster', 'a directory'])('a topic of %s', (kind) => {
     expect((await records('dlq', '--partition', '1')).join()).toBe([...before, ...before].join())
   })
 
-  test('is continued into itself up to its first end', async () => {
+  test.runIf(kind === 'a cluster')('is continued into itself up to its first end', async () => {
     const { copy, records } = await prepare(kind)
     const before = await records('dlq', '--partition', '0')
     interruptAfter(4)

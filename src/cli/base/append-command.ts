@@ -7,8 +7,9 @@ import {
 } from '../../operations/append/folder.ts'
 import { isDryRun } from '../../operations/append/dry-run.ts'
 import type { PartitionerFactory } from '../../operations/append/partitioner.ts'
-import { appendToRoot } from '../../operations/append/root.ts'
+import { appendToRoot, type RootAppendOptions } from '../../operations/append/root.ts'
 import type { AppendedTotals, AppendOutcome, RecordFeed } from '../../operations/append/sink.ts'
+import { allOrNothing, beginAgain, wordsOf } from '../../operations/append/take-back.ts'
 import { isStdin } from '../../formats/input/input.ts'
 import { appendText } from '../../render/append-text.ts'
 import { BaseCommand, EXIT, exitStatusFor } from './base-command.ts'
@@ -23,9 +24,10 @@ import { freelyNamed, partitionNameFor } from '../../sources/locate/destination.
 export type AppendResult =
   AppendedTotals | { readonly error: ErrorJson; readonly result: AppendedTotals }
 
-/** After any failure but a signal, an append of files or logs leaves nothing, so that the same command can run again. */
-export function isNoSignal(failure: unknown): boolean {
-  return !(failure instanceof InterruptedError)
+/** How a command writes to a directory. */
+type Writing = Omit<RootAppendOptions, 'onNote'> & {
+  /** The words of a command that is all or nothing, from {@link AppendCommand.beginAgain}. */
+  readonly whole?: string | undefined
 }
 
 /** A command that appends records. If records stay after a refusal, it reports both. */
@@ -38,23 +40,45 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     return true
   }
 
+  /**
+   * Takes back what the same command has left unfinished in a directory.
+   * @returns the words by which it is known
+   */
+  protected beginAgain(
+    command: string,
+    dir: string,
+    inputs: readonly string[],
+    flags: Parameters<typeof wordsOf>[2] &
+      Readonly<Record<'dry-run' | 'broker-is-stopped', boolean>>,
+  ): string {
+    const words = wordsOf(command, inputs, flags)
+    const onNote = (text: string): void => this.note(text)
+    if (!flags['dry-run'])
+      beginAgain(dir, words, flags, { brokerIsStopped: flags['broker-is-stopped'], onNote })
+    return words
+  }
+
   /** Appends to a partition directory, or to several of a log directory. */
   protected async appendTo(
     target: Exclude<Destination, { readonly kind: 'cluster' }>,
     flags: { readonly partitions?: number | undefined },
     partitioner: PartitionerFactory,
-    options: Omit<FolderAppendOptions, 'onNote'>,
+    { whole, ...options }: Writing,
     feed: RecordFeed,
   ): Promise<AppendOutcome<AppendedTotals>> {
     this.noteRedpanda(target.kind === 'root' ? target.root : dirname(target.dir))
     this.interruption.hold()
     const prefix = isDryRun(options) ? 'without --dry-run: ' : ''
     const all = { ...options, onNote: (text: string) => this.note(prefix + text) }
-    if (target.kind === 'folder') return this.appendToLog(target.dir, all, feed)
-    const { root, topic } = target
-    const { partitions } = flags
-    const destination = topic === undefined ? 'as-exported' : { topic, partitions, partitioner }
-    return appendToRoot(root, destination, all, feed)
+    const append = (writing: RootAppendOptions): Promise<AppendOutcome<AppendedTotals>> => {
+      if (target.kind === 'folder') return this.appendToLog(target.dir, writing, feed)
+      const { root, topic } = target
+      const { partitions } = flags
+      const destination = topic === undefined ? 'as-exported' : { topic, partitions, partitioner }
+      return appendToRoot(root, destination, writing, feed)
+    }
+    if (whole === undefined || isDryRun(options)) return append(all)
+    return allOrNothing(target, whole, all, (listed) => append({ ...all, fs: listed, listed }))
   }
 
   /** Appends to one partition directory, and says so if Kafka would not take the name of a new one. */

@@ -9,6 +9,7 @@ import {
   diskFileSystem,
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
+  type ListedAppend,
   type LockProbe,
   type Log,
   nextSequenceOf,
@@ -62,8 +63,8 @@ export interface FolderAppendOptions {
   readonly compressionType: CompressionType
   readonly producer?: AppendProducer | undefined
   readonly fsync: 'never' | 'batch' | 'end'
-  /** Whether the records that were appended before a failure are removed again. By default they stay. */
-  readonly takesBack?: ((failure: unknown) => boolean) | undefined
+  /** The list of an append that is all or nothing, which is also its `fs`. Without it the records before a failure stay. */
+  readonly listed?: ListedAppend | undefined
   /** Called with what opening the log repaired, and the path that keeps the bytes that it cut. */
   readonly onNote: (text: string) => void
 }
@@ -141,6 +142,7 @@ export class FolderAppender {
       nodes,
     )
     const { log } = writer
+    options.listed?.willContinue(log)
     if (isFirst)
       for (const text of [...defaultNotes(settings.configs), ...unenforcedNotes(settings.configs)])
         options.onNote(text)
@@ -175,7 +177,7 @@ export class FolderAppender {
     }
     let { totals } = this.appender
     try {
-      if (problem !== undefined && this.#options.takesBack?.(problem) === true)
+      if (problem !== undefined && this.#options.listed !== undefined)
         totals = takeBack(this.log, totals)
       if (problem !== undefined && totals.firstOffset === null) writer.discard()
       else writer.close({ flush: fsync !== 'never', isOnlyReplica: this.#isOnlyReplica })

@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
-import { InvalidArgumentError, LossNotAcceptedError } from '../../base/errors.ts'
+import { InvalidArgumentError, KafkatsError, LossNotAcceptedError } from '../../base/errors.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import {
   diskFileSystem,
@@ -22,9 +22,11 @@ import type { PartitionerFactory } from './partitioner.ts'
 import {
   DEFAULT_BATCH_BYTES,
   type AppendOutcome,
+  type FeedPreview,
   type PartitionTotals,
   type RecordFeed,
   type RecordSink,
+  walkFeed,
 } from './sink.ts'
 import { refuseUnknownPartition } from './unknown-partitions.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
@@ -43,6 +45,19 @@ export type RootDestination =
   /** Each to the partition that it was exported from. */
   | 'as-exported'
 
+export interface RootAppendOptions extends FolderAppendOptions {
+  /** Set if the input can be read twice. All its partitions are then checked before the first one changes. */
+  readonly file?: InputFile | undefined
+}
+
+interface InputFile {
+  readonly preview: FeedPreview
+  readonly sizeInBytes: number
+}
+
+/** Checking a partition takes about as long as reading so much input. */
+const BYTES_PER_CHECK = 256 * 1024
+
 /**
  * Appends to several partitions of a log directory, or of any directory, as their leader. A partition is opened for its first record.
  *
@@ -51,7 +66,7 @@ export type RootDestination =
 export async function appendToRoot(
   path: string,
   destination: RootDestination,
-  options: FolderAppendOptions,
+  options: RootAppendOptions,
   feed: RecordFeed,
 ): Promise<AppendOutcome<readonly PartitionTotals[]>> {
   const root = resolve(path)
@@ -67,6 +82,7 @@ export async function appendToRoot(
     const sink = new RootSink(root, folderOf, options, session)
     try {
       if (!isExported) sink.create(destination.topic, partitions)
+      else if (options.file !== undefined) await sink.check(options.file)
       await feed(sink)
     } catch (failure) {
       return await sink.end(failure)
@@ -212,29 +228,74 @@ class RootSink implements RecordSink {
    */
   create(topic: string, partitions: number): void {
     const names = Array.from({ length: partitions }, (_, n) => partitionFolderName(topic, n))
-    const opening = { ...leaderOptionsOf(this.#options, this.#session), acceptLoss: false }
+    if (partitions === 1) this.#writable(partitionFolderName(topic, 0))
     // A loss is accepted for the whole topic, whichever partitions get the records.
-    const isDue = (name: string): boolean => {
-      const dir = join(this.#root, name)
-      refuseOtherCase(dir)
-      refuseUnfinished(diskFileSystem, dir)
+    const losing = new Set(names.filter((name) => partitions > 1 && this.#check(name) === 'loses'))
+    const missing = names.filter((name) => !diskFileSystem.exists(join(this.#root, name)))
+    if (missing.length > 1 && this.#options.listed !== undefined) {
+      this.#session?.lock()
+      this.#options.listed.willCreate(missing.map((name) => join(this.#root, name)))
+    }
+    const due = losing.union(new Set(missing))
+    for (const name of names) if (due.has(name)) this.#open(name)
+  }
+
+  /**
+   * Throws what a partition that the rows name would be refused with. If no partition of the directory is refused, the
+   * names do not matter, so the cheaper of the two looks comes first.
+   */
+  async check({ preview, sizeInBytes }: InputFile): Promise<void> {
+    const [fs, root] = [diskFileSystem, this.#root]
+    const present = fs.exists(root)
+      ? partitionFoldersIn(fs, root).filter(isLivePartitionFolder)
+      : []
+    const opens = (name: string): boolean => {
       try {
-        if (partitions > 1) ensureOpensAsLeader(dir, opening, this.#nodes)
+        return name === METADATA_FOLDER || this.#check(name) !== undefined
       } catch (error) {
-        if (error instanceof LossNotAcceptedError && this.#options.acceptLoss === true) return true
+        if (error instanceof KafkatsError) return false
         throw error
       }
-      return !diskFileSystem.exists(dir)
     }
-    for (const name of names.filter(isDue)) this.#open(name)
+    if (present.length * BYTES_PER_CHECK <= sizeInBytes && present.every(opens)) return
+    const named = new Set<string | undefined>()
+    try {
+      await walkFeed(await preview(), ({ table, start, end }) => {
+        for (let row = start; row < end; row++) named.add(table.partitionOf(row))
+      })
+    } catch (error) {
+      // The append reports that row itself.
+      if (!(error instanceof KafkatsError)) throw error
+    }
+    for (const name of named)
+      if (name !== undefined && name !== METADATA_FOLDER && isLivePartitionFolder(name))
+        this.#check(name)
+  }
+
+  /** Throws what opening a partition would be refused with, and changes nothing. */
+  #check(name: string): 'opens' | 'loses' {
+    const dir = this.#writable(name)
+    const opening = { ...leaderOptionsOf(this.#options, this.#session), acceptLoss: false }
+    try {
+      ensureOpensAsLeader(dir, opening, this.#nodes)
+      return 'opens'
+    } catch (error) {
+      if (error instanceof LossNotAcceptedError && this.#options.acceptLoss === true) return 'loses'
+      throw error
+    }
+  }
+
+  #writable(name: string): string {
+    const dir = join(this.#root, name)
+    refuseOtherCase(dir)
+    refuseUnfinished(diskFileSystem, dir)
+    return dir
   }
 
   #open(name: string): FolderAppender {
-    refuseOtherCase(join(this.#root, name))
-    refuseUnfinished(diskFileSystem, join(this.#root, name))
     const isFirst = this.#folders.size === 0
     const folder = FolderAppender.open(
-      join(this.#root, name),
+      this.#writable(name),
       this.#options,
       this.#session,
       isFirst,

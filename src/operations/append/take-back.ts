@@ -1,5 +1,94 @@
+import { basename, resolve } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
-import type { AppendTotals, Log } from '../../storage/index.ts'
+import { messageOf } from '../../base/platform/system-errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { follow } from '../../sources/locate/resolve-path.ts'
+import {
+  type AppendPlace,
+  type AppendTotals,
+  diskFileSystem,
+  isFolder,
+  ListedAppend,
+  type Log,
+  partitionFolderName,
+  type RootSessionOptions,
+  takeBackRepeated,
+} from '../../storage/index.ts'
+import type { AppendedTotals, AppendOutcome } from './sink.ts'
+
+interface Writing extends RootSessionOptions {
+  readonly onNote: (text: string) => void
+}
+
+/**
+ * Runs an append that leaves all its records or none. After a kill it is unfinished.
+ * @param command see {@link wordsOf}
+ * @param append writes with the file system that it is given, and closes its logs
+ */
+export async function allOrNothing(
+  place: AppendPlace,
+  command: string,
+  options: Writing,
+  append: (listed: ListedAppend) => Promise<AppendOutcome<AppendedTotals>>,
+): Promise<AppendOutcome<AppendedTotals>> {
+  const listed = new ListedAppend(diskFileSystem, place, command)
+  const takeBackRest = (): void => {
+    try {
+      listed.takeBack(options)
+    } catch (error) {
+      const dir = 'dir' in place ? place.dir : place.root
+      options.onNote(
+        `the command is unfinished, because its records could not be removed: ${messageOf(error)}; run it again, or "kafkats recover ${shellQuoted(dir)} --take-back"`,
+      )
+    }
+  }
+  const outcome = await append(listed).catch((error: unknown) => {
+    takeBackRest()
+    throw error
+  })
+  let { failure } = outcome
+  try {
+    if (failure === undefined) listed.finish()
+  } catch (error) {
+    failure = error
+  }
+  if (failure === undefined) return outcome
+  takeBackRest()
+  const { totals } = outcome
+  return { totals: 'records' in totals ? withoutRecords(totals) : [], failure }
+}
+
+/** The topic and the partition that a command line names. */
+interface Named {
+  readonly topic?: string | undefined
+  readonly partition?: number | undefined
+}
+
+/**
+ * The words by which a repeated command knows its unfinished append. The directories of the inputs are left out,
+ * because a job may be repeated on another machine.
+ */
+export function wordsOf(
+  command: string,
+  inputs: readonly string[],
+  { topic, partition }: Named,
+): string {
+  const [first = '-', ...others] = inputs.map((path) => basename(resolve(path)))
+  const words = [command, first, ...(others.length > 0 ? ['…'] : [])]
+  if (topic !== undefined) words.push('--topic', topic)
+  if (partition !== undefined) words.push('--partition', String(partition))
+  return words.join(' ')
+}
+
+/** Takes back what the same command has left unfinished. Call it first, because nothing else reads or writes there. */
+export function beginAgain(dir: string, command: string, named: Named, options: Writing): void {
+  const fs = diskFileSystem
+  const { topic, partition } = named
+  const isOne = topic !== undefined && partition !== undefined
+  const path = resolve(dir, isOne ? partitionFolderName(topic, partition) : '')
+  if (takeBackRepeated(fs, isFolder(fs, path) ? follow(fs, path).absolute : path, command, options))
+    options.onNote('an earlier run of this command was unfinished, and has been taken back')
+}
 
 /** Removes the records of an append from a log that is still open, and returns the totals of what stays. A failing disk keeps them. */
 export function takeBack(log: Log, totals: AppendTotals): AppendTotals {
@@ -10,12 +99,11 @@ export function takeBack(log: Log, totals: AppendTotals): AppendTotals {
     if (error instanceof StorageIoError) return totals
     throw error
   }
+  return withoutRecords(totals)
+}
+
+function withoutRecords(totals: AppendTotals): AppendTotals {
   const nothing = { records: 0, batches: 0, bytes: 0, segmentsRolled: 0 }
-  return {
-    ...totals,
-    ...nothing,
-    firstOffset: null,
-    lastOffset: null,
-    logEndOffset: log.logEndOffset,
-  }
+  const logEndOffset = totals.firstOffset ?? totals.logEndOffset
+  return { ...totals, ...nothing, firstOffset: null, lastOffset: null, logEndOffset }
 }

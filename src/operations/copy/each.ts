@@ -12,7 +12,7 @@ import {
   isValidTopicName,
   parsePartitionFolder,
   partitionFolderName,
-  unfinishedCopiesIn,
+  unfinishedIn,
 } from '../../storage/index.ts'
 import { isPartitionName, refuseTopicInLog } from '../../sources/locate/destination.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
@@ -89,9 +89,9 @@ export async function copyEach<
 }
 
 /**
- * Fills a topic like {@link copyEach}, if it is new and not in a log directory. Otherwise it is an append, whose records stay.
+ * Fills a topic like {@link copyEach}, if it is new and not in a log directory. Otherwise it is an append in place.
  * Throws InvalidArgumentError if the topic is among the sources, unless the user has named the topic that is read.
- * @param append writes the topic into the directory that it is given
+ * @param append writes the topic into the directory that it is given. It gets a file system if that directory is staged.
  */
 export async function copyToTopic(
   from: {
@@ -106,7 +106,7 @@ export async function copyToTopic(
     readonly partitions: number | undefined
     readonly isDryRun: boolean
   },
-  append: (root: string, fs: FileSystem) => Promise<AppendOutcome<AppendedTotals>>,
+  append: (root: string, staged?: FileSystem) => Promise<AppendOutcome<AppendedTotals>>,
 ): Promise<AppendOutcome<AppendedTotals>> {
   const fs = diskFileSystem
   const { root, topic, partitions = 0 } = to
@@ -122,11 +122,11 @@ export async function copyToTopic(
       '--partitions cannot change a topic that is replayed into itself',
     )
   refuseTopicInLog(root, topic)
-  const copies = unfinishedCopiesIn(fs, root)
+  const copies = unfinishedIn(fs, root).filter(({ kind }) => kind === 'copy')
   const isOfTopic = (name: string): boolean =>
     parsePartitionFolder(name)?.topic === topic && !copies.some((copy) => isListedIn(copy, name))
   const isNew = !isFolder(fs, root) || (!isDataRoot(fs, root) && !fs.list(root).some(isOfTopic))
-  if (to.isDryRun || !isNew || partitions === 0 || !isValidTopicName(topic)) return append(root, fs)
+  if (to.isDryRun || !isNew || partitions === 0 || !isValidTopicName(topic)) return append(root)
   const dirs = Array.from({ length: partitions }, (_, n) =>
     join(root, partitionFolderName(topic, n)),
   )

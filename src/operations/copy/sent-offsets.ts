@@ -1,5 +1,4 @@
 import type { PartitionName } from '../../sources/read/record-pass.ts'
-import type { RecordFeed } from '../append/sink.ts'
 import type { LogReader } from './log-reader.ts'
 import type { RecordQueue } from './record-queue.ts'
 
@@ -60,8 +59,6 @@ class TakenRecords {
  * of the merge, and each partition of the destination acknowledges its own in that order.
  */
 export class SentOffsets {
-  /** Of all records that were acknowledged, also behind one of their source that was not. */
-  acknowledgedCount = 0
   #readers: readonly LogReader[] = []
   readonly #unplaced = new TakenRecords()
   readonly #unacknowledged: (TakenRecords | undefined)[] = []
@@ -81,28 +78,7 @@ export class SentOffsets {
   }
 
   acknowledge(partition: number, count: number): void {
-    this.#drop(this.#unacknowledged[partition], count)
-  }
-
-  /** The same feed for a sink that acknowledges nothing. What it takes counts as written, which its totals have to confirm. */
-  trusting(feed: RecordFeed): RecordFeed {
-    return (sink) =>
-      feed({
-        get hasPending() {
-          return sink.hasPending
-        },
-        add: (rows) => {
-          sink.add(rows)
-          this.#drop(this.#unplaced, rows.end - rows.start)
-        },
-        appendReady: () => sink.appendReady(),
-        flush: () => sink.flush(),
-      })
-  }
-
-  #drop(queue: TakenRecords | undefined, count: number): void {
-    this.acknowledgedCount += count
-    queue?.drop(count)
+    this.#unacknowledged[partition]?.drop(count)
   }
 
   /** Call it once, after the copy has ended. */

@@ -62,7 +62,7 @@ export function refuseVolume(fs: FileSystem, dir: string, shown: string): void {
   if (fs.exists(join(dir, UNFINISHED_NAME))) {
     throw new NotAPartitionError(`${shown} holds only an unfinished copy`, {
       file: shown,
-      hint: 'wait for the command that writes it, or run that command again',
+      hint: `wait for the command that writes it, or run that command again; "kafkats recover ${shellQuoted(shown)} --take-back" removes what it has written`,
     })
   }
   const below = logDirectoriesBelow(fs, dir, shown)

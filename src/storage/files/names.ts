@@ -35,7 +35,7 @@ export const PART_SUFFIX = '.part'
 export const LEADER_EPOCH_CHECKPOINT_NAME = 'leader-epoch-checkpoint'
 export const PARTITION_METADATA_NAME = 'partition.metadata'
 
-// Kafka writes none of the following files. It ignores them in a partition and in a log directory.
+// Kafka writes none of the following entries. It ignores them in a partition, and the files also in a log directory.
 
 /** Names the writer of a partition. */
 export const PARTITION_LOCK_NAME = '.lock'
@@ -43,7 +43,7 @@ export const PARTITION_LOCK_NAME = '.lock'
 export const OWN_CHECKPOINT_NAME = 'kafkats-checkpoint'
 /** Begins the name of a directory in a partition that has the backup of a repair. */
 export const BACKUP_FOLDER_PREFIX = 'kafkats-cut-'
-/** The directory in which partitions are written until they are complete. A process that is killed leaves it. */
+/** The directory with the staged partitions and the lists of commands that have not finished. */
 export const UNFINISHED_NAME = 'kafkats-unfinished'
 /** This file makes a log directory a mirror. */
 export const MIRROR_NAME = 'kafkats-mirror.json'

@@ -1,109 +1,139 @@
 /**
- * Several directories cannot get their names in one step. While they get them, `kafkats-unfinished` has a list of them, so that
- * half a copy is never taken for a whole one. It is a JSON object of the form `{ "PARTITION": { "SEGMENT.log": BYTES } }`.
+ * A command cannot change several directories in one step. While it changes them, `kafkats-unfinished` has a list of
+ * them, so that half of its work is never taken for the whole. docs/formats/kafkats-unfinished.md has the formats.
  */
 import { basename, dirname, join, resolve } from 'node:path'
-import { crc32 } from '../../base/bytes/checksum.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { isPlain } from '../../base/text/options.ts'
-import { isFolder, replaceFile } from '../files/file-operations.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { LOG_SUFFIX, parsePartitionFolder, UNFINISHED_NAME } from '../files/names.ts'
+import { parsePartitionFolder, UNFINISHED_NAME } from '../files/names.ts'
+import { isDataRoot } from '../locks/data-root.ts'
 
-const LIST_NAME = /^partitions-\d+\.json$/
+const COPY_LIST = /^partitions-\d+\.json$/
+export const APPEND_FOLDER: RegExp = /^append\.\d+$/
+export const APPEND_LIST_NAME = 'partitions.ndjson'
+export const APPEND_BATCHES_NAME = 'batches'
+/** In the list of an append, this name stands for the directory that has the `kafkats-unfinished`. */
+export const ITSELF = '.'
 const MAX_LIST_BYTES = 256 * 1024 * 1024
 
-/** The list of a command that has not given all its partitions their names. */
-export interface UnfinishedCopy {
+/** The lists of the commands that run in this thread. Their work is not unfinished for themselves. */
+export const OWN_LISTS: Set<string> = new Set()
+
+/** The list of a command that has not finished. */
+export interface UnfinishedWork {
+  /** A copy lists the directories that it creates. An append also lists the logs that it continues. */
+  readonly kind: 'copy' | 'append'
+  /** The directory that has the `kafkats-unfinished`. */
+  readonly dir: string
   readonly path: string
-  /** The size of each `.log` file, by the name of its partition and its own. */
+  /** The words by which the same command knows its append. */
+  readonly command?: string | undefined
+  /** What the list says of each partition, by its name. Nothing of it has been checked. */
   readonly partitions: Readonly<Record<string, unknown>>
 }
 
-/**
- * Writes the list of some complete partitions into each `kafkats-unfinished` that has one of them, durably.
- * @param onPath is told each path before it is written
- */
-export function listUnfinished(
-  fs: FileSystem,
-  staged: readonly string[],
-  onPath: (path: string) => void,
-): void {
-  const partitions = Object.fromEntries(staged.map((dir) => [basename(dir), logSizesIn(fs, dir)]))
-  const bytes = Buffer.from(`${JSON.stringify(partitions)}\n`)
-  // Commands that write other partitions may use the same directory.
-  const name = `partitions-${crc32(Buffer.from(basename(staged[0] ?? '')))}.json`
-  for (const holder of new Set(staged.map((dir) => dirname(dir)))) {
-    onPath(join(holder, name))
-    replaceFile(fs, join(holder, name), bytes)
-    fs.syncDirectory(dirname(holder))
-  }
-}
-
 /** The lists in the `kafkats-unfinished` of a directory. */
-export function unfinishedCopiesIn(fs: FileSystem, dir: string): readonly UnfinishedCopy[] {
+export function unfinishedIn(fs: FileSystem, dir: string): readonly UnfinishedWork[] {
   const holder = join(dir, UNFINISHED_NAME)
   const names = ifReadable(() => (isFolder(fs, holder) ? fs.list(holder) : [])) ?? []
-  return names
-    .filter((name) => LIST_NAME.test(name))
-    .map((name) => join(holder, name))
-    .map((path) => ({ path, partitions: readList(fs, path) }))
+  return names.flatMap((name): UnfinishedWork[] => {
+    const isAppend = APPEND_FOLDER.test(name)
+    const path = join(holder, name, isAppend ? APPEND_LIST_NAME : '')
+    if (OWN_LISTS.has(path) || !(isAppend ? fs.exists(path) : COPY_LIST.test(name))) return []
+    const lines = readLines(fs, path)
+    if (!isAppend) return [{ kind: 'copy', dir, path, partitions: lines[0] ?? {} }]
+    const command = lines.shift()?.['command']
+    const partitions = Object.fromEntries(lines.flatMap((line) => Object.entries(line)))
+    const words = typeof command === 'string' ? command : undefined
+    return [{ kind: 'append', dir, path, command: words, partitions }]
+  })
 }
 
-/** A list that is damaged, or has just been removed, names no partition. */
-function readList(fs: FileSystem, path: string): UnfinishedCopy['partitions'] {
+/** A line that is torn or damaged names no partition, and neither does a list that has just been removed. */
+function readLines(fs: FileSystem, path: string): Readonly<Record<string, unknown>>[] {
   const text = ifReadable(() => fs.readFile(path, MAX_LIST_BYTES).toString()) ?? ''
-  try {
-    const list: unknown = JSON.parse(text)
-    return isPlain(list) ? list : {}
-  } catch {
-    return {}
-  }
+  return text.split('\n').map((line) => {
+    try {
+      const list: unknown = JSON.parse(line)
+      return isPlain(list) ? list : {}
+    } catch {
+      return {}
+    }
+  })
 }
 
-export function isListedIn({ partitions }: UnfinishedCopy, dir: string): boolean {
+export function isListedIn({ partitions }: UnfinishedWork, dir: string): boolean {
   return Object.hasOwn(partitions, basename(dir))
 }
 
-/** Whether a directory has only such segments as the copy has written. Anything else is somebody's data. */
-export function isAsListed(fs: FileSystem, { partitions }: UnfinishedCopy, dir: string): boolean {
-  const listed = partitions[basename(dir)]
-  return (
-    isPlain(listed) &&
-    Object.entries(logSizesIn(fs, dir)).every(([name, size]) => listed[name] === size)
+/** The lists in a directory, and those beside it that name it. */
+export function unfinishedAt(fs: FileSystem, dir: string): readonly UnfinishedWork[] {
+  const beside = unfinishedIn(fs, dirname(dir)).filter((each) => isListedIn(each, dir))
+  return [...unfinishedIn(fs, dir), ...beside]
+}
+
+/** The lists inside some partitions. Outside a log directory, a partition that exists can have its list in itself. */
+export function unfinishedAmong(
+  fs: FileSystem,
+  dir: string,
+  names: readonly string[],
+): readonly UnfinishedWork[] {
+  return names.flatMap((name) =>
+    parsePartitionFolder(name) === undefined ? [] : unfinishedIn(fs, join(dir, name)),
   )
 }
 
-function logSizesIn(fs: FileSystem, dir: string): Record<string, number | undefined> {
-  const names = fs.list(dir).filter((name) => name.endsWith(LOG_SUFFIX))
-  return Object.fromEntries(names.map((name) => [name, fs.stat(join(dir, name))?.size]))
-}
-
-/** Throws NotAPartitionError for a partition of an unfinished copy, and for a directory that has one. */
+/** Throws NotAPartitionError for a partition that a list names, and for a directory that has a list. */
 export function refuseUnfinished(fs: FileSystem, shown: string, dir = resolve(shown)): void {
   // No command writes there, and each look would be a request.
   if (fs.mounts?.isOverNetwork(dir) === true) return
-  const beside = unfinishedCopiesIn(fs, dirname(dir)).filter((each) => isListedIn(each, dir))
-  refuseAny(shown, [...unfinishedCopiesIn(fs, dir), ...beside])
+  const [work] = unfinishedAt(fs, dir)
+  if (work !== undefined) throw unfinishedError(fs, shown, work)
 }
 
-/** The same for the entries of a directory. A partition directory that existed before the copy has the list in itself. */
+/** The same for the entries of a directory that is no log directory. */
 export function refuseUnfinishedAmong(
   fs: FileSystem,
   { dir, shown }: { readonly dir: string; readonly shown: string },
   names: readonly string[],
 ): void {
   if (fs.mounts?.isOverNetwork(dir) === true) return
-  for (const name of names)
-    if (parsePartitionFolder(name) !== undefined)
-      refuseAny(shown, unfinishedCopiesIn(fs, join(dir, name)))
+  const [work] = unfinishedAmong(fs, dir, names)
+  if (work !== undefined) throw unfinishedError(fs, shown, work)
 }
 
-function refuseAny(shown: string, [copy]: readonly UnfinishedCopy[]): void {
-  if (copy === undefined) return
-  throw new NotAPartitionError(`the copy in ${shown} is unfinished`, {
+/** Both refusals, for a directory that is opened as a log directory. */
+export function refuseUnfinishedRoot(fs: FileSystem, shown: string): void {
+  const dir = resolve(shown)
+  refuseUnfinished(fs, shown, dir)
+  if (isFolder(fs, dir) && !isDataRoot(fs, dir))
+    refuseUnfinishedAmong(fs, { dir, shown }, fs.list(dir))
+}
+
+export function unfinishedError(
+  fs: FileSystem,
+  shown: string,
+  work: UnfinishedWork,
+): NotAPartitionError {
+  return new NotAPartitionError(`${nameOfWork(work)} in ${shown} is unfinished`, {
     file: shown,
-    hint: `wait for the command that writes it, or run that command again; to take the copy as it is, remove ${copy.path}`,
+    hint: `wait for the command that writes it, or run that command again; "kafkats recover ${shellQuoted(shown)} --take-back" removes what it has written; ${keepingHint(fs, work)}`,
   })
+}
+
+/** What a message calls some work. */
+export function nameOfWork({ kind, command = 'import' }: UnfinishedWork): string {
+  return kind === 'copy' ? 'the copy' : `"${command}"`
+}
+
+/** Names the whole `kafkats-unfinished` if it has nothing else, because Kafka does not start beside an empty one either. */
+export function keepingHint(fs: FileSystem, { kind, dir, path }: UnfinishedWork): string {
+  const holder = join(dir, UNFINISHED_NAME)
+  const own = kind === 'copy' ? path : dirname(path)
+  const isAlone = ifReadable(() => fs.list(holder).length) === 1
+  return `to keep the records as they are, remove ${isAlone ? holder : own}`
 }

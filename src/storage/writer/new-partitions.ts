@@ -1,27 +1,39 @@
 import { strict as assert } from 'node:assert'
 import { basename, dirname, join, resolve } from 'node:path'
+import { crc32 } from '../../base/bytes/checksum.ts'
 import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../../base/errors.ts'
+import { isPlain } from '../../base/text/options.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { DeferredSyncs, FileSystemWithoutSyncs, MANY_PARTITIONS } from '../files/deferred-syncs.ts'
-import { isFolder, makeDurableDirectory } from '../files/file-operations.ts'
+import { isFolder, makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { refuseOtherCase } from '../files/letter-case.ts'
-import { isInEmptyFolder, TMP_SUFFIX, UNFINISHED_NAME } from '../files/names.ts'
+import {
+  isInEmptyFolder,
+  LOG_SUFFIX,
+  parsePartitionFolder,
+  TMP_SUFFIX,
+  UNFINISHED_NAME,
+} from '../files/names.ts'
 import { limitForCopy } from '../files/permissions.ts'
 import { removeTree, tryRemoveTree } from '../files/remove-tree.ts'
 import { hasLiveWriter } from '../locks/data-root-guard.ts'
+import { isDataRoot } from '../locks/data-root.ts'
+import { PartitionLock } from '../locks/partition-lock.ts'
 import {
-  isAsListed,
   isListedIn,
-  listUnfinished,
-  type UnfinishedCopy,
-  unfinishedCopiesIn,
+  OWN_LISTS,
+  unfinishedError,
+  unfinishedIn,
+  type UnfinishedWork,
 } from '../opening/unfinished.ts'
+import { isEntryName, lowerCheckpoints, notTakenBack, removeIfEmpty } from './cut-back.ts'
 
 /** Throws InvalidArgumentError unless the directory is absent or empty. What a killed command has left does not count. */
 export function requireEmpty(fs: FileSystem, dir: string): void {
   if (!fs.exists(dir)) return
   const isDirectory = isFolder(fs, dir)
-  const copies = unfinishedCopiesIn(fs, dir)
+  const copies = unfinishedIn(fs, dir).filter(({ kind }) => kind === 'copy')
   const isLeft = (name: string): boolean =>
     isBesideData(name) || copies.some((copy) => isListedIn(copy, name))
   if (isDirectory && fs.list(dir).every(isLeft)) return
@@ -35,9 +47,10 @@ function isBesideData(name: string): boolean {
   return name === UNFINISHED_NAME || isInEmptyFolder(name)
 }
 
-/** What the caller of {@link NewPartitions} refuses. Each function throws. */
-export interface PlaceChecks {
-  /** Is called with each directory that will be created. */
+export interface NewPartitionsOptions {
+  /** The directories are in a log directory, and replace partitions in which the caller has found no record. */
+  readonly isAdoption?: boolean
+  /** Is called with each directory that will be created, and may refuse it. */
   readonly checkPlace?: (dir: string) => void
   /** Is called with each path that will be removed, and with the hint for a refusal. */
   readonly checkRemoval?: (path: string, hint: string) => void
@@ -60,17 +73,23 @@ export class NewPartitions {
   readonly #lists = new Set<string>()
   /** The directories of that copy that have got their names. */
   readonly #named = new Set<string>()
+  /** The sizes that the list allows each segment, by the name of its partition and its own. */
+  readonly #sizes = new Map<string, Record<string, number[]>>()
+  readonly #isAdoption: boolean
+  /** An adoption has no log open while it copies, so it locks its `kafkats-unfinished` instead. */
+  #lock: PartitionLock | undefined
   #isFinishing = false
 
   /** Changes nothing yet. Throws InvalidArgumentError for a directory that is not empty, or is named twice. */
-  constructor(fs: FileSystem, dirs: readonly string[], checks: PlaceChecks = {}) {
+  constructor(fs: FileSystem, dirs: readonly string[], options: NewPartitionsOptions = {}) {
     this.#fs = fs
+    this.#isAdoption = options.isAdoption === true
     this.#syncs = new DeferredSyncs(fs)
-    this.#findUnfinished(dirs, checks)
+    this.#findUnfinished(dirs, options)
     for (const dir of dirs) {
       const path = resolve(dir)
-      if (!this.#named.has(path)) requireEmpty(fs, dir)
-      checks.checkPlace?.(dir)
+      if (!this.#named.has(path) && !this.#isAdoption) requireEmpty(fs, dir)
+      options.checkPlace?.(dir)
       if (this.#staged.has(path)) {
         throw new InvalidArgumentError(`two partitions would be copied to ${dir}`, {
           file: dir,
@@ -78,10 +97,11 @@ export class NewPartitions {
         })
       }
       // A directory that exists may be a mount point, or the only one that the user may write to.
-      const stays = fs.exists(this.#named.has(path) ? join(path, UNFINISHED_NAME) : path)
+      const stays =
+        !this.#isAdoption && fs.exists(this.#named.has(path) ? join(path, UNFINISHED_NAME) : path)
       const holder = join(stays ? path : dirname(path), UNFINISHED_NAME)
       const staged = join(holder, basename(path))
-      checks.checkRemoval?.(
+      options.checkRemoval?.(
         staged,
         `move it out of ${UNFINISHED_NAME}, or name another destination`,
       )
@@ -94,25 +114,43 @@ export class NewPartitions {
     }
   }
 
+  /** Removes an unfinished copy. Throws InvalidArgumentError if one of its partitions has changed. */
+  static takeBack(fs: FileSystem, copy: UnfinishedWork): void {
+    const names = Object.keys(copy.partitions)
+    if (names.length === 0 || !names.every(isEntryName))
+      throw notTakenBack(fs, copy, `${copy.path} is damaged`)
+    const own = basename(copy.dir)
+    // A partition directory that existed before the copy has the list in itself.
+    const isInside = names.includes(own) && !fs.exists(join(copy.dir, own))
+    const dirs = names.map((name) => join(isInside ? dirname(copy.dir) : copy.dir, name))
+    const created = new NewPartitions(fs, dirs)
+    created.#removeUnfinished()
+    created.close()
+  }
+
   /** Throws InvalidArgumentError if an unfinished copy is in the way that cannot be replaced as a whole. */
-  #findUnfinished(dirs: readonly string[], checks: PlaceChecks): void {
+  #findUnfinished(dirs: readonly string[], options: NewPartitionsOptions): void {
     const fs = this.#fs
     const paths = dirs.map((dir) => resolve(dir))
     const names = new Set(paths.map((path) => basename(path)))
     const copies = [...new Set(paths.map((path) => dirname(path))), ...paths]
-      .flatMap((dir) => unfinishedCopiesIn(fs, dir))
-      .filter((copy) => paths.some((path) => isListedIn(copy, path)))
+      .flatMap((dir) => unfinishedIn(fs, dir))
+      .filter((work) =>
+        paths.some(
+          (path) => isListedIn(work, path) || (path === work.dir && work.kind === 'append'),
+        ),
+      )
     for (const copy of copies) {
+      if (copy.kind === 'append') throw unfinishedError(fs, copy.dir, copy)
       const other = Object.keys(copy.partitions).find((name) => !names.has(name))
-      if (other !== undefined)
-        throw notReplaced(copy, `it has ${other}, which this command does not write`)
+      if (other !== undefined) throw notReplaced(copy, other)
       this.#lists.add(copy.path)
     }
     for (const path of paths) {
       const copy = copies.find((each) => isListedIn(each, path))
       if (copy === undefined || !isFolder(fs, path)) continue
-      if (!isAsListed(fs, copy, path)) throw notReplaced(copy, `${path} has changed since`)
-      checks.checkRemoval?.(path, 'name another destination')
+      if (!isAsListed(fs, copy, path)) throw notTakenBack(fs, copy, `${path} has changed since`)
+      options.checkRemoval?.(path, 'name another destination')
       this.#named.add(path)
     }
   }
@@ -121,6 +159,11 @@ export class NewPartitions {
   #removeUnfinished(): void {
     const fs = this.#fs
     const changed = new Set<string>()
+    const [first] = this.#named
+    if (first !== undefined && isDataRoot(fs, dirname(first))) {
+      const gone = [...this.#named].map((path) => [basename(path), undefined] as const)
+      lowerCheckpoints(fs, dirname(first), new Map(gone))
+    }
     for (const path of this.#named) {
       const stays = fs.exists(join(path, UNFINISHED_NAME))
       if (!stays) removeTree(fs, path)
@@ -128,33 +171,56 @@ export class NewPartitions {
         for (const name of fs.list(path)) if (!isBesideData(name)) removeTree(fs, join(path, name))
       changed.add(stays ? path : dirname(path))
     }
-    this.#removeLists(changed)
+    for (const dir of changed) fs.syncDirectory(dir)
+    this.#removeLists()
   }
 
-  /** @param changed directories whose entries must be durable before */
-  #removeLists(changed: ReadonlySet<string>): void {
+  #removeLists(): void {
     const fs = this.#fs
-    for (const dir of changed) fs.syncDirectory(dir)
-    this.#named.clear()
     for (const list of this.#lists) {
       fs.remove(list)
       fs.syncDirectory(dirname(list))
     }
+    this.#named.clear()
+    this.#forgetLists()
+  }
+
+  #forgetLists(): void {
+    for (const list of this.#lists) OWN_LISTS.delete(list)
     this.#lists.clear()
   }
 
   /**
    * An empty directory in which to write each of some of them.
    * @param sources the partitions that their records come from; they are no more readable than those
+   * @param keepsGroup see `limitForCopy`
    */
-  begin(dirs: readonly string[], sources: Parameters<typeof limitForCopy>[0]): string[] {
+  begin(
+    dirs: readonly string[],
+    sources: Parameters<typeof limitForCopy>[0],
+    keepsGroup = false,
+  ): string[] {
     this.#removeUnfinished()
+    if (this.#isAdoption) this.#lockHolder()
     const staged = dirs.map((dir) => this.#makeEmpty(dir))
     const holders = [...new Set(staged.map((dir) => dirname(dir)))]
-    const limit = limitForCopy(sources, holders[0] ?? '')
+    const limit = limitForCopy(sources, holders[0] ?? '', keepsGroup)
     for (const holder of holders) limit(holder)
     for (const dir of staged) this.#limits.set(dir, limit)
     return staged
+  }
+
+  /** Also removes what other adoptions have staged, because Kafka does not start until the directory is gone. */
+  #lockHolder(): void {
+    if (this.#lock !== undefined) return
+    const fs = this.#fs
+    const [staged = ''] = this.#staged.values()
+    const holder = dirname(staged)
+    makeDurableDirectory(fs, holder)
+    this.#lock = PartitionLock.acquire(fs, holder)
+    for (const name of fs.list(holder))
+      if (parsePartitionFolder(name) !== undefined || name.endsWith(TMP_SUFFIX))
+        removeTree(fs, join(holder, name))
   }
 
   #makeEmpty(dir: string): string {
@@ -184,22 +250,63 @@ export class NewPartitions {
     this.#staged.delete(resolve(dir))
   }
 
-  finish(): void {
+  /** Lets a segment have another size too, because the caller is going to change it after {@link place}. */
+  allow(dir: string, segment: string, size: number): void {
+    const sizes = this.#sizes.get(basename(dir)) ?? {}
+    this.#sizes.set(basename(dir), sizes)
+    sizes[segment] = [...new Set([...(sizes[segment] ?? []), size])]
+  }
+
+  /** Writes the list into each `kafkats-unfinished` that has one of the partitions, durably. */
+  writeList(): void {
+    const staged = [...this.#staged.values()]
+    const listed = (sizes: Record<string, number[]> = {}): object =>
+      Object.fromEntries(
+        Object.entries(sizes).map(([name, all]) => [name, all.length === 1 ? all[0] : all]),
+      )
+    const names = staged.map((dir) => basename(dir))
+    const partitions = Object.fromEntries(
+      names.map((name) => [name, listed(this.#sizes.get(name))]),
+    )
+    const bytes = Buffer.from(`${JSON.stringify(partitions)}\n`)
+    // Commands that write other partitions may use the same directory.
+    const name = `partitions-${crc32(Buffer.from(names[0] ?? ''))}.json`
+    for (const holder of new Set(staged.map((dir) => dirname(dir)))) {
+      this.#lists.add(join(holder, name))
+      OWN_LISTS.add(join(holder, name))
+      replaceFile(this.#fs, join(holder, name), bytes)
+      this.#fs.syncDirectory(dirname(holder))
+    }
+  }
+
+  /** Gives the directories their names, durably. For other commands they are unfinished until {@link finish}. */
+  place(): void {
     const fs = this.#fs
     this.#syncs.sync()
     this.#isFinishing = true
-    listUnfinished(fs, [...this.#staged.values()], (list) => this.#lists.add(list))
+    for (const staged of this.#staged.values())
+      for (const [name, size] of logSizesIn(fs, staged)) this.allow(staged, name, size)
+    this.writeList()
     const changed = new Set<string>()
     for (const [path, staged] of this.#staged) {
       this.#limits.get(staged)?.(staged)
       const exists = dirname(dirname(staged)) === path
+      if (this.#isAdoption) removeTree(fs, path)
       if (!exists) fs.rename(staged, path)
       this.#named.add(path)
       if (exists)
         for (const name of fs.list(staged)) fs.rename(join(staged, name), join(path, name))
       changed.add(exists ? path : dirname(path))
+      // An adoption goes on to write the log, which must not come back under its old name as well.
+      if (this.#isAdoption) changed.add(dirname(staged))
     }
-    this.#removeLists(changed)
+    for (const dir of changed) fs.syncDirectory(dir)
+  }
+
+  /** Makes the directories count, and first places them if the caller has not. */
+  finish(): void {
+    if (!this.#isFinishing) this.place()
+    this.#removeLists()
     this.#isFinishing = false
   }
 
@@ -207,25 +314,55 @@ export class NewPartitions {
   close(): void {
     const fs = this.#fs
     this.#syncs.close()
-    for (const staged of this.#staged.values()) tryRemoveTree(fs, staged)
-    try {
-      if (this.#isFinishing) {
-        for (const list of this.#lists) fs.remove(list + TMP_SUFFIX)
-        this.#removeUnfinished()
-      }
-      for (const dir of this.#created)
-        if (fs.exists(dir) && fs.list(dir).length === 0) fs.removeDirectory(dir)
-    } catch (error) {
-      // Another command may have begun to use a directory, and a copy that stays keeps its list.
-      if (!(error instanceof StorageIoError)) throw error
-    }
+    if (!this.#isAdoption || this.#lock !== undefined)
+      for (const staged of this.#staged.values()) tryRemoveTree(fs, staged)
+    if (this.#isFinishing) unlessFailing(() => this.#undoPlacing())
+    this.#isFinishing = false
+    this.#forgetLists()
+    unlessFailing(() => this.#lock?.release())
+    this.#lock = undefined
+    unlessFailing(() => {
+      for (const dir of this.#created) removeIfEmpty(fs, dir)
+    })
+  }
+
+  #undoPlacing(): void {
+    const fs = this.#fs
+    // A list that was removed before its sync failed must be back before the first partition goes.
+    if (this.#named.size > 0 && [...this.#lists].some((list) => !fs.exists(list))) this.writeList()
+    for (const list of this.#lists) fs.remove(list + TMP_SUFFIX)
+    this.#removeUnfinished()
   }
 }
 
-function notReplaced({ path }: UnfinishedCopy, reason: string): InvalidArgumentError {
-  const dir = dirname(dirname(path))
-  return new InvalidArgumentError(`the unfinished copy in ${dir} is not replaced: ${reason}`, {
-    file: dir,
-    hint: `name another destination, or remove ${path} and the partitions that it lists`,
-  })
+/** Another command may have begun to use a directory, and a copy that stays keeps its list. */
+function unlessFailing(change: () => void): void {
+  try {
+    change()
+  } catch (error) {
+    if (!(error instanceof StorageIoError)) throw error
+  }
+}
+
+function notReplaced({ dir }: UnfinishedWork, other: string): InvalidArgumentError {
+  return new InvalidArgumentError(
+    `the unfinished copy in ${dir} is not replaced: it has ${other}, which this command does not write`,
+    {
+      file: dir,
+      hint: `name another destination; "kafkats recover ${shellQuoted(dir)} --take-back" removes that copy`,
+    },
+  )
+}
+
+/** Whether a directory has only such segments as the copy has written. Anything else is somebody's data. */
+function isAsListed(fs: FileSystem, { partitions }: UnfinishedWork, dir: string): boolean {
+  const listed = partitions[basename(dir)]
+  const isListed = ([name, size]: readonly [string, number]): boolean =>
+    size === 0 || (isPlain(listed) && [listed[name]].flat().includes(size))
+  return logSizesIn(fs, dir).every(isListed)
+}
+
+function logSizesIn(fs: FileSystem, dir: string): (readonly [string, number])[] {
+  const names = fs.list(dir).filter((name) => name.endsWith(LOG_SUFFIX))
+  return names.map((name) => [name, fs.stat(join(dir, name))?.size ?? 0])
 }

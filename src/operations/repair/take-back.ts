@@ -1,0 +1,29 @@
+import { join, resolve } from 'node:path'
+import { keepRegistered } from '../../internal-topics/placement/keep-registered.ts'
+import { follow } from '../../sources/locate/resolve-path.ts'
+import { holdsSegments, isFolder, nameOfWork, takeBackAll } from '../../storage/index.ts'
+import type { RepairOptions } from './run.ts'
+
+/**
+ * Removes what killed commands have written at a path. The logs that stay need recovery, as after any kill.
+ * @returns false if no log is left there
+ */
+export function takeBackAt(
+  path: string,
+  options: RepairOptions,
+  onNote: (text: string) => void,
+): boolean {
+  const { fs } = options
+  const dir = isFolder(fs, resolve(path)) ? follow(fs, path).absolute : resolve(path)
+  const wasFolder = isFolder(fs, dir)
+  const taken = takeBackAll(fs, dir, options)
+  for (const work of taken) {
+    if (work.kind === 'copy') keepRegistered(fs, work.dir, Object.keys(work.partitions))
+    onNote(`${nameOfWork(work)} in ${path} was taken back`)
+  }
+  // The repair says what is wrong with any other path.
+  if (taken.length === 0 && !wasFolder) return true
+  if (taken.length === 0) onNote(`nothing in ${path} is unfinished`)
+  if (!isFolder(fs, dir)) return false
+  return ['.', ...fs.list(dir)].some((name) => holdsSegments(fs, join(dir, name)))
+}

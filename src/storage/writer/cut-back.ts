@@ -1,0 +1,273 @@
+/** Removes what the list of an unfinished append names, and nothing that another writer has added since. */
+import { basename, dirname, join } from 'node:path'
+import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
+import { countWhile } from '../../base/collections/count-while.ts'
+import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { isPlain } from '../../base/text/options.ts'
+import { END_CHECKPOINT_NAMES } from '../checkpoints/end-checkpoints.ts'
+import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
+import {
+  CLEANER_OFFSET_CHECKPOINT_NAME,
+  LOG_START_OFFSET_CHECKPOINT_NAME,
+} from '../checkpoints/offset-checkpoint.ts'
+import {
+  rereadOffsetCheckpoint,
+  setCheckpointedOffsets,
+} from '../checkpoints/parsed-checkpoints.ts'
+import { readStoredStart } from '../checkpoints/stored-offsets.ts'
+import { isFolder } from '../files/file-operations.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { unshare } from '../files/hard-links.ts'
+import {
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  logFileName,
+  parseFileName,
+  PARTITION_LOCK_NAME,
+  type PartitionFileName,
+} from '../files/names.ts'
+import { removeTree } from '../files/remove-tree.ts'
+import { segmentBases } from '../files/segment-bases.ts'
+import { hasLiveWriter } from '../locks/data-root-guard.ts'
+import { dataRootOf, isDataRoot } from '../locks/data-root.ts'
+import type { PartitionLock } from '../locks/partition-lock.ts'
+import { lockDataRoot } from '../locks/root-lock.ts'
+import {
+  APPEND_BATCHES_NAME,
+  ITSELF,
+  keepingHint,
+  nameOfWork,
+  type UnfinishedWork,
+} from '../opening/unfinished.ts'
+import { LogWalk } from '../segments/log-walk.ts'
+import { LISTED_BATCH_BYTES, listedBatch } from './held-batches.ts'
+import type { RootSessionOptions } from './root-session.ts'
+
+/** Where a log ended before an append, as its list has it. A partition that the append creates is listed as null. */
+export interface ListedEnd {
+  /** The base offset of the active segment. */
+  readonly segment: string
+  readonly bytes: number
+  readonly endOffset: string
+}
+
+interface OldEnd {
+  readonly dir: string
+  readonly isCreated: boolean
+  readonly segment: bigint
+  readonly bytes: number
+  readonly endOffset: bigint
+}
+
+/**
+ * Cuts each log of an append back, removes the partitions that it has created, and then its list. The caller has the
+ * lock of the list. Throws InvalidArgumentError before any change if a partition has records of another writer.
+ */
+export function takeBackAppend(
+  fs: FileSystem,
+  work: UnfinishedWork,
+  options: RootSessionOptions,
+): void {
+  const ends = Object.keys(work.partitions).map((name) => oldEndOf(fs, work, name))
+  const root = isDataRoot(fs, work.dir) ? work.dir : dataRootOf(fs, work.dir)
+  const lock = root === undefined ? undefined : lockDataRoot(fs, root, options)
+  try {
+    const present = ends.filter(({ dir }) => isFolder(fs, dir))
+    const isOwn = ownBatchTest(fs, join(dirname(work.path), APPEND_BATCHES_NAME))
+    for (const end of present) {
+      refuseLiveWriter(fs, end.dir)
+      if (!hasOnlyOwn(fs, end, isOwn))
+        throw notTakenBack(
+          fs,
+          work,
+          `${end.dir} has changed since it wrote from offset ${end.endOffset} on`,
+        )
+    }
+    const offsets = ends.map(
+      ({ dir, isCreated, endOffset }) =>
+        [basename(dir), isCreated ? undefined : endOffset] as const,
+    )
+    if (root !== undefined) lowerCheckpoints(fs, root, new Map(offsets))
+    for (const end of present) {
+      if (end.isCreated) removeTree(fs, end.dir)
+      else cutBack(fs, end)
+    }
+    fs.syncDirectory(work.dir)
+  } finally {
+    lock?.release()
+  }
+  fs.remove(work.path)
+  fs.syncDirectory(dirname(work.path))
+}
+
+export function refuseLiveWriter(fs: FileSystem, dir: string): void {
+  if (isFolder(fs, dir) && hasLiveWriter(fs, dir, undefined))
+    throw new PartitionLockedError(`another command is writing ${dir}`, { file: dir })
+}
+
+export function notTakenBack(
+  fs: FileSystem,
+  work: UnfinishedWork,
+  reason: string,
+): InvalidArgumentError {
+  return new InvalidArgumentError(
+    `${nameOfWork(work)} in ${work.dir} is unfinished, and is not taken back: ${reason}`,
+    { file: work.dir, hint: keepingHint(fs, work) },
+  )
+}
+
+/** Whether a name of a list is an entry of its directory, and leads nowhere else. */
+export function isEntryName(name: string): boolean {
+  return name === basename(name) && !['', '.', '..'].includes(name)
+}
+
+function oldEndOf(fs: FileSystem, work: UnfinishedWork, name: string): OldEnd {
+  const [dir, end] = [join(work.dir, name), work.partitions[name]]
+  if (end === null && isEntryName(name))
+    return { dir, isCreated: true, segment: 0n, bytes: 0, endOffset: 0n }
+  const { segment, bytes, endOffset } = isPlain(end) ? end : {}
+  const isOffset = (text: unknown): text is string => typeof text === 'string' && /^\d+$/.test(text)
+  const isSize = typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= 0
+  if (
+    !(name === ITSELF || isEntryName(name)) ||
+    !isOffset(segment) ||
+    !isOffset(endOffset) ||
+    !isSize
+  )
+    throw notTakenBack(fs, work, `${work.path} is damaged`)
+  return { dir, isCreated: false, segment: BigInt(segment), bytes, endOffset: BigInt(endOffset) }
+}
+
+type OwnBatchTest = (baseOffset: bigint, crc: number) => boolean
+
+function ownBatchTest(fs: FileSystem, path: string): OwnBatchTest {
+  const bytes = fs.exists(path) ? fs.readFile(path, MAX_INT32) : Buffer.alloc(0)
+  const listed = new BigUint64Array(Math.floor(bytes.length / LISTED_BATCH_BYTES))
+    .map((_, n) => bytes.readBigUInt64BE(n * LISTED_BATCH_BYTES))
+    .sort()
+  return (baseOffset, crc) => {
+    const wanted = listedBatch(baseOffset, crc)
+    return listed[countWhile(listed.length, (n) => (listed[n] ?? 0n) < wanted)] === wanted
+  }
+}
+
+/** Whether the old end is where it was, and every intact batch after it is in the list. A power cut leaves holes among those. */
+function hasOnlyOwn(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
+  const bases = segmentBases(fs, end.dir)
+  if (!end.isCreated) {
+    // The name of a new, empty segment may not have reached the disk.
+    const isThere =
+      bases.includes(end.segment) || (end.bytes === 0 && bases.every((base) => base < end.segment))
+    const start = ifReadable(() => readStoredStart(fs, end.dir)) ?? 0n
+    if (!isThere || start > end.endOffset) return false
+  }
+  return bases.every((base) => {
+    if (base < end.segment) return true
+    const oldBytes = base === end.segment ? end.bytes : 0
+    const path = join(end.dir, logFileName(base))
+    if ((fs.stat(path)?.size ?? 0) <= oldBytes) return true
+    const file = fs.open(path, 'read')
+    const walk = new LogWalk(file, {
+      read: 'checked',
+      bounds: () => ({ first: base, last: MAX_INT64 }),
+    })
+    try {
+      for (let event = walk.next(); event !== undefined; event = walk.next()) {
+        if (event.kind !== 'batch') continue
+        const { batch, position } = event
+        const isOld = position + batch.sizeInBytes <= oldBytes && batch.lastOffset < end.endOffset
+        if (!isOld && !(position >= oldBytes && isOwn(batch.baseOffset, batch.crc))) return false
+      }
+      return !walk.hasGivenUp
+    } finally {
+      walk.close()
+      file.close()
+    }
+  })
+}
+
+/**
+ * Lets the checkpoints of a log directory claim no more than will be left, because that would prove a loss.
+ * @param ends by partition; undefined for one that is removed
+ */
+export function lowerCheckpoints(
+  fs: FileSystem,
+  root: string,
+  ends: ReadonlyMap<string, bigint | undefined>,
+): void {
+  const names = [
+    ...END_CHECKPOINT_NAMES,
+    CLEANER_OFFSET_CHECKPOINT_NAME,
+    LOG_START_OFFSET_CHECKPOINT_NAME,
+  ]
+  for (const path of names.map((name) => join(root, name))) {
+    const offsets = fs.exists(path) ? ifReadable(() => rereadOffsetCheckpoint(fs, path)) : undefined
+    const changes = [...ends].filter(([name, end = -1n]) => (offsets?.get(name) ?? -1n) > end)
+    if (changes.length > 0) setCheckpointedOffsets(fs, path, new Map(changes))
+  }
+}
+
+/**
+ * Works on the files, because a log that a power cut has left with holes would not open without consent. The indexes
+ * of the segment that is cut are removed, and the next writer or broker rebuilds them.
+ */
+function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): void {
+  const path = join(dir, logFileName(segment))
+  const size = fs.stat(path)?.size ?? 0
+  const files = fs.list(dir).flatMap((name) => {
+    const parsed = parseFileName(name)
+    return parsed === undefined ? [] : [{ ...parsed, path: join(dir, name) }]
+  })
+  const isLater = ({ kind, baseOffset = -1n }: PartitionFileName): boolean =>
+    kind !== 'kraft-snapshot' && baseOffset > (kind === 'snapshot' ? endOffset : segment)
+  // Without a lock the log was closed, so its indexes agree with it.
+  const isCut = size !== bytes || fs.exists(join(dir, PARTITION_LOCK_NAME))
+  const isIndex = ({ kind, baseOffset }: PartitionFileName): boolean =>
+    isCut && baseOffset === segment && (kind === 'offset-index' || kind === 'time-index')
+  for (const file of files) if (isLater(file) || isIndex(file)) fs.remove(file.path)
+  fs.syncDirectory(dir)
+  const epochs = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
+  const last = ifReadable(() => LeaderEpochs.read(fs, epochs).entries.at(-1))
+  if (last !== undefined && last.startOffset > endOffset)
+    LeaderEpochs.open(fs, epochs).truncateFromEnd(endOffset + 1n)
+  if (!fs.exists(path)) return
+  let file = fs.open(path, 'read-write')
+  try {
+    if (size > bytes) {
+      file = unshare(fs, path, file)
+      file.truncate(bytes)
+    }
+    // An earlier attempt may have cut the file without syncing it.
+    file.sync()
+  } finally {
+    file.close()
+  }
+}
+
+/**
+ * Removes the directory of an append that has no list any more, and the `kafkats-unfinished` if that is empty then.
+ * Kafka does not start beside one, so the removal is durable.
+ * @param lock of the directory; without it, only what is empty is removed
+ */
+export function removeAppendFolder(
+  fs: FileSystem,
+  folder: string,
+  lock: PartitionLock | undefined,
+): void {
+  if (lock !== undefined) {
+    try {
+      for (const name of fs.list(folder))
+        if (name !== PARTITION_LOCK_NAME) fs.remove(join(folder, name))
+    } finally {
+      lock.release()
+    }
+  }
+  removeIfEmpty(fs, folder)
+  removeIfEmpty(fs, dirname(folder))
+}
+
+export function removeIfEmpty(fs: FileSystem, dir: string): void {
+  if (!isFolder(fs, dir) || fs.list(dir).length > 0) return
+  fs.removeDirectory(dir)
+  fs.syncDirectory(dirname(dir))
+}

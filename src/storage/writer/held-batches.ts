@@ -1,0 +1,169 @@
+import { performance } from '../../base/platform/timers.ts'
+import { CRC_POSITION, LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../records/layout.ts'
+import { syncAside } from '../files/file-operations.ts'
+import type { OpenFile } from '../files/file-system.ts'
+import { ForwardingFile } from '../files/forwarding.ts'
+
+/** So many bytes, or the batches of so much time, share one sync of the list. */
+const HELD_BYTES = 16 * 1024 * 1024
+const HELD_MS = 250
+
+/** A batch is listed as the lower half of its base offset, followed by its checksum. */
+export const LISTED_BATCH_BYTES = 8
+
+/** What the list has of a batch, as one number. */
+export function listedBatch(baseOffset: bigint, crc: number): bigint {
+  return (BigInt.asUintN(32, baseOffset) << 32n) | BigInt(crc >>> 0)
+}
+
+interface BatchList {
+  /** Makes durable whatever must be known before any file of a partition speaks of a new batch. */
+  beforeHolding(): void
+  /** Adds batches to the list, durably. */
+  list(batches: Buffer): void
+}
+
+interface HeldWrite {
+  readonly to: OpenFile
+  readonly bytes: Buffer
+  readonly position: number
+}
+
+/**
+ * Keeps the batches that are appended to some segments in memory until a list has them on the disk. Any other use of
+ * such a file writes them first. If that fails, each file that lacks a batch fails from then on, so that no log counts
+ * as closed without it.
+ */
+export class HeldBatches {
+  readonly #list: BatchList
+  #memory: Buffer | undefined
+  #writes: HeldWrite[] = []
+  #byteCount = 0
+  #sinceMs = 0
+  readonly #waiting = new Set<OpenFile>()
+  readonly #failures = new Map<OpenFile, unknown>()
+
+  constructor(list: BatchList) {
+    this.#list = list
+  }
+
+  /** @param isAppended whether the writes to the file are whole batches at its end by now */
+  over(file: OpenFile, isAppended: () => boolean): OpenFile {
+    return new HoldingFile(file, this, isAppended)
+  }
+
+  hold(to: OpenFile, buffers: readonly Uint8Array[], position: number): void {
+    if (this.#failures.has(to)) throw this.#failures.get(to)
+    this.#list.beforeHolding()
+    const length = buffers.reduce((sum, each) => sum + each.length, 0)
+    if (this.#byteCount + length > HELD_BYTES) this.#write()
+    if (this.#writes.length === 0) this.#sinceMs = performance.now()
+    const memory = (this.#memory ??= Buffer.allocUnsafeSlow(HELD_BYTES))
+    const bytes =
+      length > HELD_BYTES
+        ? Buffer.allocUnsafe(length)
+        : memory.subarray(this.#byteCount, this.#byteCount + length)
+    let at = 0
+    for (const buffer of buffers) {
+      bytes.set(buffer, at)
+      at += buffer.length
+    }
+    this.#writes.push({ to, bytes, position })
+    this.#byteCount += length
+    this.#waiting.add(to)
+    if (performance.now() - this.#sinceMs >= HELD_MS) this.#write()
+  }
+
+  /** Returns when a file has all its batches, or throws why it lacks some. */
+  settle(file: OpenFile): void {
+    if (this.#waiting.has(file)) this.#write()
+    if (this.#failures.has(file)) throw this.#failures.get(file)
+  }
+
+  isWaiting(file: OpenFile): boolean {
+    return this.#waiting.has(file)
+  }
+
+  #write(): void {
+    const writes = this.#writes
+    this.#writes = []
+    this.#byteCount = 0
+    this.#waiting.clear()
+    let done = 0
+    try {
+      if (writes.length > 0) this.#list.list(listedBatchesOf(writes))
+      for (const { to, bytes, position } of writes) {
+        to.write(bytes, position)
+        done++
+      }
+    } catch (error) {
+      for (const { to } of writes.slice(done)) this.#failures.set(to, error)
+      throw error
+    }
+  }
+}
+
+function listedBatchesOf(writes: readonly HeldWrite[]): Buffer {
+  const halves: number[] = []
+  for (const { bytes } of writes)
+    for (let at = 0; at < bytes.length;) {
+      halves.push(bytes.readUInt32BE(at + 4), bytes.readUInt32BE(at + CRC_POSITION))
+      at += LOG_OVERHEAD_BYTES + bytes.readUInt32BE(at + SIZE_POSITION)
+    }
+  const listed = Buffer.allocUnsafe(4 * halves.length)
+  halves.forEach((half, n) => listed.writeUInt32BE(half, 4 * n))
+  return listed
+}
+
+class HoldingFile extends ForwardingFile {
+  readonly #batches: HeldBatches
+  readonly #isAppended: () => boolean
+
+  constructor(file: OpenFile, batches: HeldBatches, isAppended: () => boolean) {
+    super(file)
+    this.#batches = batches
+    this.#isAppended = isAppended
+  }
+
+  override write(bytes: Uint8Array, position: number): void {
+    this.writev([bytes], position)
+  }
+
+  override writev(buffers: readonly Uint8Array[], position: number): void {
+    if (this.#isAppended()) this.#batches.hold(this.file, buffers, position)
+    else this.file.writev(buffers, position)
+  }
+
+  get #settled(): OpenFile {
+    this.#batches.settle(this.file)
+    return this.file
+  }
+
+  override read(target: Uint8Array, targetStart: number, length: number, position: number): number {
+    return this.#settled.read(target, targetStart, length, position)
+  }
+
+  override truncate(length: number): void {
+    this.#settled.truncate(length)
+  }
+
+  override size(): number {
+    return this.#settled.size()
+  }
+
+  override sync(): void {
+    this.#settled.sync()
+  }
+
+  async syncAhead(): Promise<void> {
+    await syncAside(this.#settled)
+  }
+
+  override close(): void {
+    try {
+      if (this.#batches.isWaiting(this.file)) this.#batches.settle(this.file)
+    } finally {
+      this.file.close()
+    }
+  }
+}

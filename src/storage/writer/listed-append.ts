@@ -1,0 +1,191 @@
+import { basename, dirname, join, resolve } from 'node:path'
+import { crc32 } from '../../base/bytes/checksum.ts'
+import { StorageIoError } from '../../base/errors.ts'
+import { makeDurableDirectory, replaceFile, restoreModified } from '../files/file-operations.ts'
+import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
+import { ForwardingFileSystem } from '../files/forwarding.ts'
+import { inStoredCase } from '../files/letter-case.ts'
+import { LOG_SUFFIX, TMP_SUFFIX, UNFINISHED_NAME } from '../files/names.ts'
+import { dataRootOf } from '../locks/data-root.ts'
+import { PartitionLock } from '../locks/partition-lock.ts'
+import type { Log } from '../log/log.ts'
+import {
+  APPEND_BATCHES_NAME,
+  APPEND_LIST_NAME,
+  ITSELF,
+  OWN_LISTS,
+  unfinishedError,
+  unfinishedIn,
+} from '../opening/unfinished.ts'
+import { HeldBatches } from './held-batches.ts'
+import type { RootSessionOptions } from './root-session.ts'
+import { type ListedEnd, removeAppendFolder, takeBackAppend } from './cut-back.ts'
+
+/** One partition directory, or any partitions of a directory. */
+export type AppendPlace = { readonly dir: string } | { readonly root: string }
+
+/**
+ * The file system of an append that is all or nothing. Each change reaches the disk only after the list has it: a
+ * partition that is created, the end of a log that is continued, and the checksum of each batch. So the append can be
+ * taken back after a kill or a power cut, and its batches can be told from those of any later writer.
+ *
+ * Nothing is written before the first change. Call {@link finish} or {@link takeBack} when all logs are closed.
+ */
+export class ListedAppend extends ForwardingFileSystem {
+  readonly #command: string
+  /** The directory that gets the `kafkats-unfinished`. */
+  readonly #base: string
+  /** The one partition, if the append has no others. */
+  readonly #only: string | undefined
+  readonly #folder: string
+  readonly #list: string
+  readonly #mtimeMs: number | undefined
+  /** The directories above the list that are missing, the deepest first. */
+  readonly #created: string[] = []
+  /** What the list has or is about to get, by the path of each partition. */
+  readonly #ends = new Map<string, ListedEnd | null>()
+  #unwritten = ''
+  readonly #batches: HeldBatches
+  #lock: PartitionLock | undefined
+  readonly #files = new Map<string, { readonly file: OpenFile; size: number }>()
+
+  /** @param command the words by which the same command knows the list, and by which a refusal names it */
+  constructor(fs: FileSystem, place: AppendPlace, command: string) {
+    super(fs)
+    this.#command = command
+    const path = inStoredCase(resolve('dir' in place ? place.dir : place.root))
+    this.#only = 'dir' in place ? path : undefined
+    // A partition that exists may be the only directory that the user may write to.
+    const isBeside = 'dir' in place && (!fs.exists(path) || dataRootOf(fs, path) !== undefined)
+    this.#base = isBeside ? dirname(path) : path
+    const id = crc32(Buffer.from(isBeside ? `${command}/${basename(path)}` : command))
+    this.#folder = join(this.#base, UNFINISHED_NAME, `append.${id}`)
+    this.#list = join(this.#folder, APPEND_LIST_NAME)
+    this.#mtimeMs = fs.stat(this.#base)?.mtimeMs
+    for (let up = this.#base; !fs.exists(up); up = dirname(up)) this.#created.push(up)
+    this.#batches = new HeldBatches({
+      beforeHolding: () => this.#writeList(),
+      list: (checksums) => this.#append(APPEND_BATCHES_NAME, checksums),
+    })
+  }
+
+  /** Lists partitions that are about to be created. For many, this saves a sync for each. */
+  willCreate(dirs: readonly string[]): void {
+    for (const dir of dirs) this.#add(join(inStoredCase(dirname(dir)), basename(dir)), null)
+    this.#writeList()
+  }
+
+  /** Call it for each log before its first append. */
+  willContinue({ dir, segments, logEndOffset }: Log): void {
+    const { baseOffset = 0n, size = 0 } = segments.at(-1) ?? {}
+    this.#add(dir, { segment: String(baseOffset), bytes: size, endOffset: String(logEndOffset) })
+  }
+
+  #add(dir: string, end: ListedEnd | null): void {
+    if (this.#ends.has(dir)) return
+    this.#ends.set(dir, end)
+    this.#unwritten += `${JSON.stringify({ [dir === this.#base ? ITSELF : basename(dir)]: end })}\n`
+  }
+
+  #isPartition(dir: string): boolean {
+    return this.#only === undefined ? dirname(dir) === this.#base : dir === this.#only
+  }
+
+  override makeDirectory(dir: string): void {
+    if (this.#isPartition(dir) && !this.exists(dir)) this.willCreate([dir])
+    super.makeDirectory(dir)
+  }
+
+  override open(path: string, mode: OpenMode): OpenFile {
+    const file = super.open(path, mode)
+    const isSegment = path.endsWith(LOG_SUFFIX) && this.#isPartition(dirname(path))
+    return isSegment ? this.#batches.over(file, () => this.#ends.has(dirname(path))) : file
+  }
+
+  #writeList(): void {
+    if (this.#unwritten === '') return
+    if (this.#lock === undefined) this.#begin()
+    else this.#append(APPEND_LIST_NAME, Buffer.from(this.#unwritten))
+    this.#unwritten = ''
+  }
+
+  #begin(): void {
+    const fs = this.below
+    makeDurableDirectory(fs, this.#folder)
+    const lock = PartitionLock.acquire(fs, this.#folder)
+    // The same command may have begun at the same time, and have been killed.
+    const other = unfinishedIn(fs, this.#base).find(({ path }) => path === this.#list)
+    if (other !== undefined) {
+      lock.release()
+      throw unfinishedError(fs, this.#base, other)
+    }
+    this.#lock = lock
+    OWN_LISTS.add(this.#list)
+    const batches = join(this.#folder, APPEND_BATCHES_NAME)
+    fs.remove(batches)
+    fs.open(batches, 'create-new').close()
+    const head = JSON.stringify({ command: this.#command })
+    replaceFile(fs, this.#list, Buffer.from(`${head}\n${this.#unwritten}`))
+  }
+
+  #append(name: string, bytes: Uint8Array): void {
+    let open = this.#files.get(name)
+    if (open === undefined) {
+      const file = this.below.open(join(this.#folder, name), 'read-write')
+      this.#files.set(name, (open = { file, size: file.size() }))
+    }
+    open.file.write(bytes, open.size)
+    open.file.sync()
+    open.size += bytes.length
+  }
+
+  /** Makes the append count. If that throws, it is still unfinished, and can be taken back. */
+  finish(): void {
+    const fs = this.below
+    this.#closeFiles()
+    if (this.#lock === undefined) return this.#leave()
+    try {
+      fs.rename(this.#list, this.#list + TMP_SUFFIX)
+      fs.syncDirectory(this.#folder)
+    } catch (error) {
+      if (!fs.exists(this.#list)) fs.rename(this.#list + TMP_SUFFIX, this.#list)
+      throw error
+    }
+    this.#leave()
+  }
+
+  /** Removes whatever is left of the append. If that throws, the list stays. */
+  takeBack(options: RootSessionOptions): void {
+    const fs = this.below
+    OWN_LISTS.delete(this.#list)
+    try {
+      this.#closeFiles()
+      const work = unfinishedIn(fs, this.#base).find(({ path }) => path === this.#list)
+      if (work !== undefined && this.#lock !== undefined) takeBackAppend(fs, work, options)
+    } catch (error) {
+      this.#lock?.release()
+      throw error
+    }
+    const hasBegun = this.#lock !== undefined
+    this.#leave()
+    if (hasBegun && this.#mtimeMs !== undefined) restoreModified(fs, this.#base, this.#mtimeMs)
+  }
+
+  #closeFiles(): void {
+    for (const { file } of this.#files.values()) file.close()
+    this.#files.clear()
+  }
+
+  #leave(): void {
+    const fs = this.below
+    OWN_LISTS.delete(this.#list)
+    try {
+      removeAppendFolder(fs, this.#folder, this.#lock)
+      for (const dir of this.#created)
+        if (fs.exists(dir) && fs.list(dir).length === 0) fs.removeDirectory(dir)
+    } catch (error) {
+      // What stays without a list counts as nothing, and must not make a finished append look failed.
+      if (!(error instanceof StorageIoError)) throw error
+    }
+  }
+}
