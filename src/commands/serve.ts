@@ -202,7 +202,7 @@ not start if it would ignore a config or an ACL that keeps clients out.`
     flags: ServeFlags,
     onPlanned: AdoptOptions['onPlanned'],
   ): Promise<void> {
-    requireDataRoot(to, diskFileSystem)
+    requireDataRoot(to, diskFileSystem, true)
     const { adoptEach } = await import('../cli/adopt.ts')
     const onNote = (text: string): void => this.note(text)
     const { adoption, refused } = await adoptEach(

@@ -1,11 +1,12 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { readMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { releaseOfLevel } from '../../internal-topics/metadata/releases.ts'
 import {
@@ -13,11 +14,19 @@ import {
   type ConfigProperties,
   diskFileSystem,
   type FileSystem,
+  isDataRoot,
   isLivePartitionFolder,
+  limitForCopy,
+  lockDataRoot,
+  type Log,
   LOG_SUFFIX,
+  logFileName,
   LogManager,
+  makeDurableDirectory,
+  NewPartitions,
   partitionFolderName,
   readRootCheckpoint,
+  removeTree,
   replaceFile,
   tryRemoveTree,
   writeOffsetCheckpoint,
@@ -29,13 +38,16 @@ import { renewOffsets } from './offsets.ts'
 import { CHECKPOINTS, type Source, type SourceOptions, sourcesOf } from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { keepRegistered } from '../../internal-topics/placement/keep-registered.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
 import type { FormerRetention } from '../../internal-topics/placement/destination-configs.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { StoredAccess } from '../security/access.ts'
 import { aclNotes, aclsToAdopt } from './acls.ts'
-import { StagedCopies } from './staged-copies.ts'
+import { copyFiles } from './copy-partition.ts'
+import { beginAgain, formerStagingOf } from './unfinished.ts'
 import { type CopiedDamage, damageNote, ensureNoDamage, findDamage } from './wrong-checksums.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { plannedLevel, sourceLevel, wantedNode } from './node.ts'
@@ -63,6 +75,11 @@ export interface AdoptOptions {
    * @internal
    */
   readonly onPlanned?: ((access: StoredAccess) => void) | undefined
+  /**
+   * May add empty segments to the copies, whose logs are closed. Until it returns, the adoption is unfinished.
+   * @internal
+   */
+  readonly beforeFinish?: ((adoption: Adoption) => void) | undefined
 }
 
 export interface AdoptedPartition {
@@ -136,12 +153,13 @@ export function* adoptInSteps(
   const given = wantedNode(options)
   const named = sourcesOf(fs, dirs, options)
   if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
+  beginAgain(root, new Set(named.map(({ name }) => name)))
   ensureWholeNode(root, new NodeLayout([root], { fs: diskFileSystem }), false)
   const wanted = { ...given, level: given.level ?? sourceLevel(root, named) }
   const level = plannedLevel(root, wanted)
   const { image, state } = readMetadata(root, diskFileSystem) ?? {}
   for (const source of named) ensureOwnTopic(source, root, image)
-  const planned = planTopics(named, image, options)
+  const planned = planTopics(root, named, image, options)
   ensureRoom(root, image !== undefined, named)
   for (const topic of planned) ensureOwnRecordsStay(root, topic, image)
   const keyed = new Set(planned.filter(({ needsKeys }) => needsKeys).map(({ topic }) => topic))
@@ -164,20 +182,22 @@ export function* adoptInSteps(
   })
   yield
   const namesBefore = existsSync(root) ? new Set(readdirSync(root)) : undefined
-  const copies = new StagedCopies(
-    root,
-    topics.flatMap(({ topicId, sources: of }) => of.map((source) => ({ ...source, topicId }))),
-  )
+  const places = sources.map(({ name }) => join(root, name))
+  const copies = new NewPartitions(diskFileSystem, places, { isAdoption: true })
   let restoreCheckpoints = (): void => undefined
+  let isPlaced = false
   let logs: LogManager | undefined
   let store: KraftMetadataStore | undefined
   try {
-    yield* copies.write(link)
+    makeDurableDirectory(diskFileSystem, root)
+    // Its metadata log will have the configs and the ACLs of the sources.
+    if (namesBefore === undefined) limitForCopy(sources, root)(root)
+    const staged = yield* stage(copies, root, topics, link)
     const damage: CopiedDamage[] = []
     // Links are made without reading the segments, which is what they are for.
     for (const source of link ? [] : sources) {
       const log = tried.get(source.name)
-      const found = log && (yield* findDamage(source, copies.pathOf(source.name), log))
+      const found = log && (yield* findDamage(source, staged.get(source.name) ?? '', log))
       if (found !== undefined) damage.push(found)
     }
     if (!acceptLoss) ensureNoDamage(damage)
@@ -188,8 +208,13 @@ export function* adoptInSteps(
       onLocked: () => {
         ensureRoom(root, image !== undefined, sources)
         restoreCheckpoints = keepCheckpoints(root)
-        mergeCheckpoints(root, sources)
+        // Opening may cut a copy, as it has done in the trial.
+        for (const [name, { segments }] of tried)
+          for (const { baseOffset, size } of segments)
+            copies.allow(name, logFileName(baseOffset), size)
+        isPlaced = true
         copies.place()
+        mergeCheckpoints(root, sources)
         // The copies of logs that were not closed need recovery, and the marker is for all logs of the root.
         if (sources.some(({ from }) => !from.wasClosed)) {
           diskFileSystem.remove(join(root, CLEAN_SHUTDOWN_NAME))
@@ -201,7 +226,8 @@ export function* adoptInSteps(
     const now = BigInt(wallClockMs())
     for (const { topic, name } of sources) {
       const log = topic === OFFSETS_TOPIC ? logs.logs.get(name)?.log : undefined
-      if (log !== undefined) yield* renewOffsets(log, now, level)
+      if (log !== undefined)
+        yield* renewOffsets(log, now, level, (bytes) => allowAppend(copies, log, bytes))
     }
     store = KraftMetadataStore.open(root, { ...wanted, keepsListeners: true })
     store.apply([
@@ -214,6 +240,7 @@ export function* adoptInSteps(
     }))
     store.close()
     logs.close({ brokerEpoch: store.brokerEpoch })
+    keepRegistered(diskFileSystem, resolve(root), addedEmpty(topics, named, image, store.image))
     const { nodeId, clusterId } = store.image
     const node = { nodeId, clusterId, releaseVersion: releaseOfLevel(level) ?? String(level) }
     const notes = [
@@ -221,18 +248,75 @@ export function* adoptInSteps(
       ...aclNotes(acls),
       ...guessedCountNotes(topics, store.image),
     ]
+    const adoption = { root, node, topics: topics.map(summaryOf), partitions }
+    options.beforeFinish?.(adoption)
+    copies.finish()
+    copies.close()
     for (const text of notes) options.onNote?.(text)
-    return { root, node, topics: topics.map(summaryOf), partitions }
+    return adoption
   } catch (error) {
     store?.abandon()
     logs?.abandon()
-    copies.remove()
+    copies.close()
     restoreCheckpoints()
     // If another process has taken the directory meanwhile, its files must stay.
     if (image === undefined && !(error instanceof PartitionLockedError))
       removeNew(root, namesBefore)
+    else if (isPlaced)
+      ifReadable(() => keepRegistered(diskFileSystem, resolve(root), [...tried.keys()]))
     throw error
   }
+}
+
+/** Copies the files of the sources. @returns where each copy is until it gets its name */
+function* stage(
+  copies: NewPartitions,
+  root: string,
+  topics: readonly PlannedTopic[],
+  link: boolean,
+): Steps<ReadonlyMap<string, string>> {
+  // A group that may write to a log directory is that of its broker.
+  const isOfGroup = isDataRoot(diskFileSystem, root) && (statSync(root).mode & 0o020) !== 0
+  const staged = new Map<string, string>()
+  const lock = lockDataRoot(diskFileSystem, root, {})
+  try {
+    for (const { topicId, sources } of topics)
+      for (const source of sources) {
+        removeTree(diskFileSystem, formerStagingOf(root, source.name))
+        const [dir = ''] = copies.begin([join(root, source.name)], [source], isOfGroup)
+        yield* copyFiles(source.fs, source.dir, dir, { topicId, link })
+        staged.set(source.name, dir)
+      }
+  } finally {
+    lock.release()
+  }
+  return staged
+}
+
+/** The partitions of users' topics that the adoption has registered, and that no source has. */
+function addedEmpty(
+  topics: readonly PlannedTopic[],
+  named: readonly Source[],
+  before: MetadataImage | undefined,
+  after: MetadataImage,
+): string[] {
+  const names = new Set(named.map(({ name }) => name))
+  return topics
+    .filter(({ topic }) => !topic.startsWith('__'))
+    .flatMap(({ topic }) =>
+      (after.topics.get(topic)?.partitions ?? [])
+        .map((_, number) => partitionFolderName(topic, number))
+        .slice(before?.topics.get(topic)?.partitions.length),
+    )
+    .filter((name) => !names.has(name))
+}
+
+/** Lists the sizes that a batch can give the active segment or a new one. */
+function allowAppend(copies: NewPartitions, log: Log, bytes: number): void {
+  const { baseOffset = 0n, size = 0 } = log.segments.at(-1) ?? {}
+  copies.allow(log.dir, logFileName(baseOffset), size + bytes)
+  copies.allow(log.dir, logFileName(log.logEndOffset), bytes)
+  copies.writeList()
 }
 
 /** Without metadata the highest partition gives the count, and a gap below it shows that the sources are not the whole topic. */
@@ -312,6 +396,7 @@ function adoptedPartition(
 }
 
 function planTopics(
+  root: string,
   sources: readonly Source[],
   image: MetadataImage | undefined,
   options: AdoptOptions,
@@ -325,7 +410,10 @@ function planTopics(
   const taken = new Set(image?.topicsById.keys())
   return Array.from(byTopic, ([topic, of]) => {
     const existing = image?.topics.get(topic)
-    if (existing !== undefined && topic.startsWith('__')) {
+    const count = Math.max(partitionsBefore(topic, of), ...of.map(({ partition }) => partition + 1))
+    // An adoption that was taken back may have left the topic empty.
+    const fits = existing?.partitions.length === count && !isUsed(root, topic, image)
+    if (existing !== undefined && topic.startsWith('__') && !fits) {
       throw new InvalidArgumentError(`the log directory already has ${topic}`, {
         hint: 'groups and transactions can be adopted only into a new log directory; name the partitions of the other topics instead',
       })
@@ -362,7 +450,9 @@ function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source
   const folders = existsSync(root)
     ? partitionFoldersIn(diskFileSystem, root).filter(isLivePartitionFolder)
     : []
-  if (!hasMetadata && folders.length > 0) {
+  // An adoption that was killed may have left an empty metadata log.
+  const isData = (name: string): boolean => name !== METADATA_FOLDER || hasRecords(join(root, name))
+  if (!hasMetadata && folders.some(isData)) {
     throw new InvalidArgumentError(`${root} has partitions without metadata`, {
       file: root,
       hint: `adopt all into a new log directory: "kafkats adopt ${shellQuoted(root)} DIR --into NEW"`,
@@ -384,9 +474,12 @@ function ensureOwnRecordsStay(
   { topic, removing }: PlannedTopic,
   image: MetadataImage | undefined,
 ): void {
-  const isUsed = (_: unknown, partition: number): boolean =>
-    hasRecords(join(root, partitionFolderName(topic, partition)))
-  if (removing !== undefined && image?.topics.get(topic)?.partitions.some(isUsed)) throw removing
+  if (removing !== undefined && isUsed(root, topic, image)) throw removing
+}
+
+function isUsed(root: string, topic: string, image: MetadataImage | undefined): boolean {
+  const partitions = image?.topics.get(topic)?.partitions ?? []
+  return partitions.some((_, number) => hasRecords(join(root, partitionFolderName(topic, number))))
 }
 
 function hasRecords(dir: string): boolean {

@@ -13,8 +13,14 @@ const BATCH_BYTES = 16_384
  * Lets the offsets in an adopted partition of `__consumer_offsets` count as committed now. A broker would remove those of an old
  * backup at its first check.
  * @param level of metadata.version
+ * @param beforeAppend is told the size of each batch
  */
-export function* renewOffsets(log: Log, now: bigint, level: number): Steps<void> {
+export function* renewOffsets(
+  log: Log,
+  now: bigint,
+  level: number,
+  beforeAppend: (bytes: number) => void,
+): Steps<void> {
   const replay = new GroupReplay()
   // The user has accepted any damage by now, and a coordinator checks no checksums either.
   const isRead = ifReadable(() => {
@@ -31,6 +37,7 @@ export function* renewOffsets(log: Log, now: bigint, level: number): Steps<void>
     const bytes = builder.build()
     builder = new BatchBuilder({ baseSequence: 0 })
     if (bytes === undefined) return
+    beforeAppend(bytes.length)
     log.appendAsLeader(bytes, { leaderEpoch, origin: 'coordinator' })
     log.updateHighWatermark(log.logEndOffset)
   }

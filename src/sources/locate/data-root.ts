@@ -1,6 +1,12 @@
 import { join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { type FileSystem, holdsLog, isDataRoot, isLogFolder } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  holdsLog,
+  isDataRoot,
+  isLogFolder,
+  UNFINISHED_NAME,
+} from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
 import { refuseVolume } from './below.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -9,8 +15,9 @@ import { ifReadable } from '../../base/machine-failure.ts'
  * Throws InvalidArgumentError for a path that cannot be a log directory: a file, a volume with log directories further down, or the
  * directory of one partition, in which a broker would write its files between those of the log.
  * A path that does not exist is a new log directory, but not in another one.
+ * @param isAdopting what a killed command has staged there is replaced
  */
-export function requireDataRoot(dir: string, fs: FileSystem): void {
+export function requireDataRoot(dir: string, fs: FileSystem, isAdopting = false): void {
   refuseNewStranger(fs, dir)
   const stat = fs.stat(dir)
   if (stat?.isFile === true) {
@@ -24,7 +31,8 @@ export function requireDataRoot(dir: string, fs: FileSystem): void {
   const isRoot =
     isDataRoot(fs, dir) || names.some((name) => ifReadable(() => holdsLog(fs, join(dir, name))))
   if (!holdsLog(fs, dir) && !isLogFolder(fs, dir)) {
-    if (!isRoot) refuseVolume(fs, resolve(dir), dir)
+    if (!isRoot && !(isAdopting && names.includes(UNFINISHED_NAME)))
+      refuseVolume(fs, resolve(dir), dir)
     return
   }
   throw new InvalidArgumentError(`${dir} is a partition directory, a log directory is needed`, {

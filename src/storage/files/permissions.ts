@@ -10,6 +10,7 @@ import {
   logFileName,
   parseFileName,
   parsePartitionFolder,
+  UNFINISHED_NAME,
   UNSHARED_DRAFT_END,
 } from './names.ts'
 
@@ -160,7 +161,7 @@ function ofFile(path: string): Permissions | undefined {
   const suffix = [REPLACING, UNSHARED_DRAFT_END].find((each) => each.test(path))
   const replaced = suffix && fileAt(path.replace(suffix, ''))
   // The directory above is the log directory of a new partition, or the partition of a backup.
-  const like = replaced ?? logOf(path) ?? fileIn(dir, path) ?? fileIn(dirname(dir), path)
+  const like = replaced ?? logOf(path) ?? fileIn(dir, path) ?? fileIn(parentOf(dir), path)
   if (like === undefined) return undefined
   const folder = fs.statSync(dir)
   // A file of root in another user's directory was left there by mistake.
@@ -176,8 +177,14 @@ function logOf(path: string): fs.Stats | undefined {
   return parsePartitionFolder(basename(dir)) && fileAt(join(dir, logFileName(baseOffset)))
 }
 
-function ofDirectory(path: string): Permissions | undefined {
+/** A staged partition gets the permissions of the directory in which it will get its name. */
+function parentOf(path: string): string {
   const dir = dirname(path)
+  return basename(dir) === UNFINISHED_NAME ? dirname(dir) : dir
+}
+
+function ofDirectory(path: string): Permissions | undefined {
+  const dir = parentOf(path)
   if (fileIn(dir, path) === undefined) return undefined
   const { uid, gid, mode } = fs.statSync(dir)
   return { uid, gid, mode: (mode & 0o2777) | 0o700 }

@@ -22,7 +22,7 @@ function duringCopy(disturb: () => void): () => void {
   let count = 0
   const spy = vi.spyOn(diskFileSystem, 'makeDirectory').mockImplementation((dir) => {
     makeDirectory(dir)
-    if (/unfinished|-stray/.test(dir) && ++count === 2) disturb()
+    if (/unfinished.+-\d+$/.test(dir) && ++count === 2) disturb()
   })
   atEndOfTest(() => spy.mockRestore())
   return () => spy.mockRestore()
@@ -66,9 +66,8 @@ describe.each([
     const stop = duringCopy(() => cpSync(folder, killed, { recursive: true, filter }))
     await succeeds(command, ...SOURCES, ...flag, folder)
     stop()
-    expect(readdirSync(killed).filter((name) => !/unfinished$|-stray$/.test(name))).toEqual([])
-    if (command !== Adopt)
-      expect((await runCommand(Verify, [killed])).output).toContain('only an unfinished copy')
+    expect(readdirSync(killed).filter((name) => name !== 'kafkats-unfinished')).toEqual([])
+    expect((await runCommand(Verify, [killed])).output).toContain('only an unfinished copy')
     await succeeds(command, ...SOURCES, ...flag, killed)
     expect(readdirSync(killed)).toEqual(readdirSync(folder))
   })

@@ -2,13 +2,18 @@ import { diskFileSystem, type OpenFile } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../cleanup.ts'
 
 const OF_NAMES = ['open', 'rename', 'remove', 'link', 'copy'] as const
+const OF_FOLDERS = ['makeDirectory', 'removeDirectory'] as const
 const OF_BYTES = ['write', 'writev', 'truncate'] as const
 
 /**
  * Calls a function after each operation that changes a file below a directory, until the test
  * ends. The writer stands still meanwhile, as it does for a reader that is faster than its disk.
  */
-export function watchDisk(dir: string, onChange: (operation: string) => void): void {
+export function watchDisk(
+  dir: string,
+  onChange: (operation: string) => void,
+  { withFolders = false } = {},
+): void {
   const original = { ...diskFileSystem }
   let isLooking = false
   const changed = (name: string, path: string): void => {
@@ -29,14 +34,14 @@ export function watchDisk(dir: string, onChange: (operation: string) => void): v
       }
     }
   }
-  for (const name of OF_NAMES) {
+  for (const name of [...OF_NAMES, ...(withFolders ? OF_FOLDERS : [])]) {
     const call = original[name].bind(original) as (...args: string[]) => OpenFile | undefined
     const watched = (path: string, other: string): OpenFile | undefined => {
       if (name === 'open' && other === 'read') return call(path, other)
       const existed = original.exists(path)
       const file = call(path, other)
       if (file !== undefined) watch(file)
-      if (existed !== (name === 'open')) changed(name, path)
+      if (existed !== ['open', 'makeDirectory'].includes(name)) changed(name, path)
       return file
     }
     Object.assign(diskFileSystem, { [name]: watched })
