@@ -1,4 +1,5 @@
 // Every command that writes, without a terminal and without consent, on every kind of damage and loss.
+// killed-imports.crash.test.ts kills those that are all or nothing.
 import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
@@ -86,7 +87,7 @@ async function served(argv: readonly string[]): Promise<CommandRun> {
 }
 
 /** @param dir a partition directory, alone in its temporary directory with what lies beside it */
-async function expectNothingTaken([line, names]: Writer, dir: string): Promise<void> {
+async function expectNothingTaken([line, names]: Writer, dir: string): Promise<CommandRun> {
   const root = dirname(dir)
   const words: Record<string, () => string | Promise<string>> = {
     DIR: () => dir,
@@ -100,6 +101,11 @@ async function expectNothingTaken([line, names]: Writer, dir: string): Promise<v
       writeFileSync(path, 'key,value\nk,v\n')
       return path
     },
+    EXPORT: () => {
+      const path = join(temporaryFolder(), 'export.csv')
+      writeFileSync(path, 'topic,partition,offset,key,value\npayments,0,0,a,v\npayments,1,0,b,v\n')
+      return path
+    },
     TARGET: async () => (newStateDirectory(), (await newTarget()).bootstrap),
   }
   const [id, ...argv] = await Promise.all(
@@ -107,18 +113,21 @@ async function expectNothingTaken([line, names]: Writer, dir: string): Promise<v
   )
   const [records, files] = [await validRecords(dir), folderState(root)]
   const run = await (id === 'serve' ? served(argv) : runCommand(COMMANDS.get(id), argv))
-  expect(run.output, line).not.toMatch(/KAFKATS_INTERNAL|This is unexpected|Nonexistent flag/)
+  expect(run.output, line).not.toMatch(/KAFKATS_INTERNAL|This is unexpected/)
+  // A refusal must be about the directory. A line with a wrong argument would take nothing either.
+  if (run.exitStatus === 2) expect.soft(run.output, line).toContain(basename(root))
   const left = await validRecords(dir)
   const taken = [...records].filter(([at, text]) => left.get(at) !== text && !names?.(at))
-  if (taken.length === 0) return
+  if (taken.length === 0) return run
   if (id === 'serve' && run.exitStatus === 0) {
     // Like Kafka, a broker cuts a log at damage after a crash. It keeps a backup.
     expect(existsSync(join(root, '.kafka_cleanshutdown')), run.output).toBe(true)
     expect(readdirSync(root, { recursive: true }).join(), run.output).toMatch(/kafkats-cut-|-stray/)
-    return
+    return run
   }
   expect(run.exitStatus, `${line} has taken ${taken.length} records: ${run.output}`).not.toBe(0)
   expect(folderState(root), line).toEqual(files)
+  return run
 }
 
 const STOPS: Record<string, LogHarm> = {
@@ -155,7 +164,7 @@ function reportedCases(): string[] {
   return [...new Set(partitions.map(dirname))].filter((it) => partitionsIn(it).length > 0).sort()
 }
 
-const SMALL = smallRoot()
+const SMALL = smallRoot(2, { 'internal.segment.bytes': '800' })
 const SCENES: readonly (readonly [name: string, make: () => string])[] = [
   ...DAMAGES.map(({ name, before }) => [name, () => copyOf(before)] as const),
   ...reportedCases().map(
@@ -170,6 +179,43 @@ it.each(SCENES.map(([name, make], row) => [name, make, row] as const))(
     for (const writer of partOfRow(row, WRITERS, 5)) await expectNothingTaken(writer, make())
   },
 )
+
+/** These are refused as a whole, before the first partition changes. */
+const TO_TOPIC: readonly Writer[] = [
+  ['append ROOT --topic TOPIC --value v'],
+  ['copy INTACT ROOT --topic TOPIC'],
+  ['import ROOT EXPORT'],
+  ['import ROOT ROWS --topic TOPIC'],
+]
+const OF_SEVERAL: readonly Writer[] = [
+  ...TO_TOPIC,
+  ['adopt ROOT --into OUT'],
+  ['copy ROOT OUT'],
+  ['erase ROOT --topic TOPIC --key none --yes'],
+  ...WRITERS.filter(([line]) => /^(recover|reindex|restore|retain|serve) ROOT/.test(line)),
+]
+
+describe('a later partition counts as the first does', () => {
+  it.each(HARMS.map(([name, harm], row) => [name, harm, row] as const))(
+    '%s',
+    async (_, harm, row) => {
+      for (const writer of partOfRow(row, OF_SEVERAL, 6)) {
+        const first = await expectNothingTaken(writer, harmed(SMALL, 'payments-0', harm))
+        const dir = harmed(SMALL, 'payments-1', harm)
+        const files = folderState(dirname(dir))
+        const { exitStatus, output } = await expectNothingTaken(writer, dir)
+        expect(exitStatus, `${writer[0]}: ${output}`).toBe(first.exitStatus)
+        if (exitStatus !== 0 && TO_TOPIC.includes(writer))
+          expect(folderState(dirname(dir)), writer[0]).toEqual(files)
+      }
+    },
+  )
+})
+
+it.each([...new Set([...WRITERS, ...OF_SEVERAL])])('%s works on a sound log', async (...writer) => {
+  const { exitStatus, output } = await expectNothingTaken(writer, join(copyOf(SMALL), 'payments-0'))
+  expect(exitStatus, output).toBe(0)
+})
 
 /** These write only to partitions of their own kind. */
 const OTHERS: Record<string, (harm: LogHarm) => Promise<void>> = {

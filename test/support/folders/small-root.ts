@@ -7,8 +7,12 @@ import { temporaryFolder } from './temporary.ts'
  * Writes a log directory that was shut down cleanly. Its partition `payments-0` has four segments
  * of 20 offsets, each with a leader epoch of its own and six batches: two plain ones, two of a
  * transaction, the marker, and another plain one. The first and third transactions are aborted.
+ * Further partitions have the same batches.
  */
-export function smallRoot(): string {
+export function smallRoot(
+  partitionCount = 1,
+  config: Record<string, string> = { 'segment.bytes': '800' },
+): string {
   const segments = [0, 1, 2, 3].map((epoch): NumberedBatch[] => {
     const [at, times] = [20 * epoch, [0, 1, 2, 3].map((n) => 20 * epoch + n)]
     return [
@@ -21,8 +25,10 @@ export function smallRoot(): string {
     ]
   })
   const root = join(temporaryFolder(), 'data')
-  adopt([writeNumberedLog(join(temporaryFolder(), 'payments-0'), segments)], root, {
-    config: { 'segment.bytes': '800' },
-  })
+  const from = temporaryFolder()
+  const dirs = Array.from({ length: partitionCount }, (_, n) =>
+    writeNumberedLog(join(from, `payments-${n}`), segments),
+  )
+  adopt(dirs, root, { config })
   return root
 }
