@@ -259,7 +259,8 @@ function ensureOwnMetadata(
   { found, writesIdentity, identity }: MetadataPlan,
 ): void {
   if (found !== undefined || writesIdentity) return
-  if (partitionFoldersIn(disk, root).length === 0) return
+  // A first start that has failed may have left the directory of the metadata log, and nothing in it.
+  if (partitionFoldersIn(disk, root).every((name) => name === METADATA_FOLDER)) return
   throw new InvalidArgumentError(
     `${root} is node ${identity.nodeId} of a cluster, or has lost its metadata log`,
     {

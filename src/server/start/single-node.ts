@@ -345,10 +345,13 @@ async function startOnce(
       onClosed,
     }
   } catch (error) {
-    metadata?.close()
-    // If only the address was taken, the next start need not recover.
-    if (readOnly || isOpen) logs.close({ brokerEpoch: metadata?.brokerEpoch })
-    else logs.abandon()
+    try {
+      metadata?.close()
+      // If only the address was taken, the next start need not recover.
+      if (readOnly || isOpen) logs.close({ brokerEpoch: metadata?.brokerEpoch })
+    } finally {
+      logs.abandon()
+    }
     throw error
   }
 }

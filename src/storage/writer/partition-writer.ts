@@ -219,7 +219,11 @@ export class PartitionWriter {
     root?.keepMarkerAway()
     try {
       const hasFailed = !log.isOpen
-      log.close()
+      try {
+        log.close()
+      } finally {
+        log.abandon()
+      }
       if (this.#created !== undefined) removeEmptyLog(this.#fs, log.dir, this.#created)
       else if (!hasFailed) this.#restoreFolder()
       // A failed append may have left bytes that only recovery can judge.
