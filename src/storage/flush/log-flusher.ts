@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { encodePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import type { OpenFile } from '../files/file-system.ts'
@@ -154,9 +154,18 @@ export class LogFlusher {
     this.#added = []
   }
 
+  /** A broker does not wait for the name of a new partition, so the first flush has to sync the log directory. */
+  get unsyncedParent(): string | undefined {
+    const { recoveryPoint, context } = this.#log.local
+    const isFirst = this.checkpoint !== undefined && recoveryPoint === 0n
+    return isFirst ? dirname(context.dir) : undefined
+  }
+
   /** Resolves when what the log holds now is durable. */
   flush(): Promise<void> {
-    return (this.#nextFlush ??= this.#run(() => {
+    return (this.#nextFlush ??= this.#run(async () => {
+      const parent = this.unsyncedParent
+      if (parent !== undefined) await syncFolderAside(this.#log.local.context.fs, parent)
       this.#nextFlush = undefined
       return this.#flushUpTo(this.#log.local.logEnd.offset)
     }))

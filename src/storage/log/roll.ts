@@ -48,6 +48,8 @@ export function flush(state: LogState, includeEmptyActive = false): void {
   if (state.isAsClosed) return
   state.writing(() => {
     const { isFlushDue } = state
+    const parent = isFlushDue ? state.flusher?.unsyncedParent : undefined
+    if (parent !== undefined) state.context.fs.syncDirectory(parent)
     state.flusher?.settle()
     state.local.flushUpTo(state.logEndOffset, includeEmptyActive)
     if (isFlushDue) state.advanceHighWatermark()
