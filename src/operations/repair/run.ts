@@ -21,6 +21,7 @@ import {
   type LogOptions,
   OverlayFileSystem,
   parseKafkaVersion,
+  PARTITION_LOCK_NAME,
   type Permit,
   permitFor,
   type Permitted,
@@ -180,6 +181,8 @@ export interface RepairPlan extends TriedWork {
   readonly permit: Permit | undefined
   /** Those that will be made. */
   readonly changes: readonly FileChange[]
+  /** Nothing changes, but the last writer has failed or was killed, so what it has left may not be on the disk. */
+  readonly isRepeated: boolean
   /** Undefined if nothing is to be kept. */
   readonly backup: BackupPlan | undefined
   readonly deferral: (hasBackup: boolean) => Deferral
@@ -317,7 +320,9 @@ function describe(
     (giveUp !== undefined ||
       (changes.length > 0 && needsBackup(plan, changes, context, options.backupDir)))
   const backup = keeps ? { command, changes, findings, createsDirectory } : undefined
-  return { result, plan: { ...trial, permit, changes, backup, deferral, isSideOnly } }
+  const lock = join(target.dir, PARTITION_LOCK_NAME)
+  const isRepeated = reported.length === 0 && all.some(({ path }) => path === lock)
+  return { result, plan: { ...trial, permit, changes, isRepeated, backup, deferral, isSideOnly } }
 }
 
 /** Does the work a second time, on the disk. @returns the directory of the backup, as it is shown */
@@ -327,7 +332,8 @@ function apply(target: RepairTarget, options: RepairOptions, plan: RepairPlan): 
   if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, overlay, fs)
   // The mark of an accepted gap may change no more than the time of a file.
   const givesUp = giveUp !== undefined && plan.outcome.loaded !== undefined
-  if (permit === undefined || (changes.length === 0 && !givesUp)) return undefined
+  if (permit === undefined || (changes.length === 0 && !givesUp && !plan.isRepeated))
+    return undefined
   options.beforeChange?.()
   const backup = plan.backup && beginBackup(target, options, plan.backup)
   if (backup === undefined) ensureRoomToUnshare(fs, truncatedPaths(changes))

@@ -1,4 +1,6 @@
 import type { ByteRange } from '../../base/platform/file-holes.ts'
+import { StorageIoError } from '../../base/errors.ts'
+import { writeFileAgain } from './file-operations.ts'
 import type { FileSystem, OpenDisk, OpenFile, OpenMode } from './file-system.ts'
 import { ForwardingFile, ForwardingFileSystem } from './forwarding.ts'
 
@@ -13,6 +15,7 @@ export class DeferredSyncs {
   readonly #fs: FileSystem
   /** Undefined while no sync is deferred. */
   #disk: OpenDisk | undefined
+  readonly #files = new Set<string>()
 
   constructor(fs: FileSystem) {
     this.#fs = fs
@@ -27,9 +30,25 @@ export class DeferredSyncs {
     return this.#disk !== undefined && this.#disk.holds?.(path) !== false
   }
 
+  /** Notes a file whose sync is left out, because {@link takes} has said yes. */
+  add(path: string): void {
+    this.#files.add(path)
+  }
+
+  /** A failure does not say which files lack their bytes, so all are written again. */
   sync(): void {
     try {
       this.#disk?.sync()
+    } catch (error) {
+      for (const path of this.#files) {
+        try {
+          writeFileAgain(this.#fs, path)
+        } catch (second) {
+          // The file may have been removed, and the caller is to see the first failure.
+          if (!(second instanceof StorageIoError)) throw second
+        }
+      }
+      throw error
     } finally {
       this.close()
     }
@@ -39,14 +58,23 @@ export class DeferredSyncs {
   close(): void {
     const disk = this.#disk
     this.#disk = undefined
+    this.#files.clear()
     disk?.close()
   }
 }
 
 /** Another file system without any sync, for paths that {@link DeferredSyncs} has taken. */
 export class FileSystemWithoutSyncs extends ForwardingFileSystem {
+  readonly #syncs: DeferredSyncs | undefined
+
+  /** @param syncs is told of each file. Without it, the caller removes the files if the sync of the disk fails. */
+  constructor(below: FileSystem, syncs?: DeferredSyncs) {
+    super(below)
+    this.#syncs = syncs
+  }
+
   override open(path: string, mode: OpenMode): OpenFile {
-    return new FileWithoutSync(super.open(path, mode))
+    return new FileWithoutSync(super.open(path, mode), this.#syncs)
   }
 
   override syncDirectory(): void {}
@@ -56,9 +84,18 @@ export class FileSystemWithoutSyncs extends ForwardingFileSystem {
 
 /** Another open file without its sync, for a path that {@link DeferredSyncs} has taken. */
 export class FileWithoutSync extends ForwardingFile {
+  readonly #syncs: DeferredSyncs | undefined
+
+  constructor(file: OpenFile, syncs: DeferredSyncs | undefined) {
+    super(file)
+    this.#syncs = syncs
+  }
+
   dataRanges(range: ByteRange): readonly ByteRange[] {
     return this.file.dataRanges?.(range) ?? [range]
   }
 
-  override sync(): void {}
+  override sync(): void {
+    this.#syncs?.add(this.path)
+  }
 }

@@ -151,7 +151,7 @@ export class DescriptorPool extends ForwardingFileSystem {
   }
 
   override syncDirectory(dir: string): void {
-    if (!this.leavesSync(dir)) this.#withDescriptor(() => super.syncDirectory(dir))
+    if (!this.#leavesSync(dir)) this.#withDescriptor(() => super.syncDirectory(dir))
   }
 
   override syncDirectoryAside(dir: string): Promise<void> | undefined {
@@ -192,8 +192,14 @@ export class DescriptorPool extends ForwardingFileSystem {
     this.#deferred.sync()
   }
 
-  /** Whether a sync of the file or directory is left out. */
-  leavesSync(path: string): boolean {
+  /** Whether the sync of a file is left to {@link syncDisk}. */
+  defersSync(path: string): boolean {
+    const isLeft = this.#leavesSync(path)
+    if (isLeft) this.#deferred.add(path)
+    return isLeft
+  }
+
+  #leavesSync(path: string): boolean {
     if (!this.#isSyncedLater || replacesAnother(path)) return false
     return ++this.#syncs > SYNCED_AT_ONCE && this.#deferred.takes(path)
   }
@@ -469,7 +475,7 @@ class PooledFile implements OpenFile {
 
   sync(): void {
     this.#unsyncedBytes = 0
-    if (this.#changes === this.#syncedChanges || this.#pool.leavesSync(this.path)) return
+    if (this.#changes === this.#syncedChanges || this.#pool.defersSync(this.path)) return
     const file = this.#use()
     this.#holds++
     file.sync()

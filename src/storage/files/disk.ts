@@ -6,15 +6,14 @@ import { type ByteRange, dataRangesOf } from '../../base/platform/file-holes.ts'
 import { syncsDirectories } from '../../base/platform/system.ts'
 import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
-import { FileSyncs } from './file-syncs.ts'
+import { FileSyncs, syncNames, syncNamesAside } from './file-syncs.ts'
 import { inheritPermissions } from './permissions.ts'
 import { writeBuffers } from './gathered-writes.ts'
-import { attempt, osErrorCode, storageIoError, syncError } from './io-errors.ts'
+import { attempt, osErrorCode, storageIoError } from './io-errors.ts'
 import { openDisk } from './whole-disk.ts'
 import { isZeroBytes } from './zeros.ts'
 
 const close = promisify(fs.close)
-const fsync = promisify(fs.fsync)
 const readv = promisify(fs.readv)
 
 /** One write call takes at most this much; Linux itself stops at 2 GiB - 4 KiB. */
@@ -118,7 +117,7 @@ class DiskFile implements OpenFile {
 
   writeAgain(from: number): void {
     const end = this.size()
-    const buffer = Buffer.allocUnsafe(REWRITTEN_BYTES)
+    const buffer = Buffer.allocUnsafe(Math.min(Math.max(end - from, 0), REWRITTEN_BYTES))
     this.#syncs.changed(from)
     for (let at = from; at < end; at += buffer.length) {
       const piece = buffer.subarray(0, this.read(buffer, 0, buffer.length, at))
@@ -358,30 +357,22 @@ export const diskFileSystem: FileSystem = {
 
   syncDirectory(dir) {
     if (!syncsDirectories()) return
+    const fd = attempt('sync directory', dir, () => fs.openSync(dir, O_RDONLY))
     try {
-      const fd = fs.openSync(dir, O_RDONLY)
-      try {
-        fs.fsyncSync(fd)
-      } finally {
-        fs.closeSync(fd)
-      }
-    } catch (error) {
-      throw syncError('sync directory', dir, error)
+      syncNames(dir, fd)
+    } finally {
+      fs.closeSync(fd)
     }
   },
 
   async syncDirectoryAside(dir) {
     if (!syncsDirectories()) return
+    // At once: the directory may be renamed before a thread has time for it.
+    const fd = attempt('sync directory', dir, () => fs.openSync(dir, O_RDONLY))
     try {
-      // At once: the directory may be renamed before a thread has time for it.
-      const fd = fs.openSync(dir, O_RDONLY)
-      try {
-        await fsync(fd)
-      } finally {
-        fs.closeSync(fd)
-      }
-    } catch (error) {
-      throw syncError('sync directory', dir, error)
+      await syncNamesAside(dir, fd)
+    } finally {
+      fs.closeSync(fd)
     }
   },
 

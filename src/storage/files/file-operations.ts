@@ -106,6 +106,17 @@ export function copyAndSync(fs: FileSystem, from: string, to: string, target = f
   }
 }
 
+/** Makes a file durable although an earlier sync of it may have failed. */
+export function writeFileAgain(fs: FileSystem, path: string): void {
+  const file = fs.open(path, 'read-write')
+  try {
+    file.writeAgain?.(0)
+    file.sync()
+  } finally {
+    file.close()
+  }
+}
+
 /** Creates a directory and those above it that are missing, so that all their names outlive a power loss. */
 export function makeDurableDirectory(fileSystem: FileSystem, dir: string): void {
   const parents: string[] = []

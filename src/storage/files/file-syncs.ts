@@ -129,6 +129,31 @@ export class FileSyncs {
   }
 }
 
+/**
+ * Syncs a directory. Names cannot be written again, and a file system that has lost some takes no further change. So a
+ * failure is followed by a second try, for the next writer, who finds the names and has no reason to sync them.
+ */
+export function syncNames(dir: string, fd: number): void {
+  try {
+    fs.fsyncSync(fd)
+  } catch (error) {
+    try {
+      fs.fsyncSync(fd)
+    } catch {
+      // The caller is to see the first failure.
+    }
+    throw syncError('sync directory', dir, error)
+  }
+}
+
+/** {@link syncNames} in another thread. */
+export function syncNamesAside(dir: string, fd: number): Promise<void> {
+  return fsync(fd).catch(async (error: unknown) => {
+    await fsync(fd).catch(() => undefined)
+    throw syncError('sync directory', dir, error)
+  })
+}
+
 /** On other systems a second descriptor would not help. */
 function reportsToEachDescriptor(): boolean {
   return process.platform === 'linux'

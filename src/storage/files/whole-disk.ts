@@ -4,7 +4,7 @@ import { release } from 'node:os'
 import { getSystemErrorName } from 'node:util'
 import { linuxCalls } from '../../base/platform/linux.ts'
 import type { OpenDisk } from './file-system.ts'
-import { attempt } from './io-errors.ts'
+import { attempt, syncError } from './io-errors.ts'
 
 /** Before this version of Linux, syncfs says nothing of writes that failed. */
 const REPORTS_FAILURES_SINCE = [5, 8] as const
@@ -32,7 +32,7 @@ export function openDisk(path: string): OpenDisk | undefined {
   return {
     holds: (other) => deviceOf(other) === device,
     sync: () => {
-      attempt('sync the disk of', path, () => {
+      try {
         const result = calls.syncfs(fd)
         if (result !== 0) {
           const code = getSystemErrorName(result)
@@ -40,7 +40,9 @@ export function openDisk(path: string): OpenDisk | undefined {
         }
         // Before Linux 5.17, only fsync reports that the journal could not be written.
         fs.fsyncSync(fd)
-      })
+      } catch (error) {
+        throw syncError('sync the disk of', path, error)
+      }
     },
     close: () => {
       fs.closeSync(fd)

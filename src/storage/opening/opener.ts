@@ -1,5 +1,7 @@
 import assert from 'node:assert'
 import { basename } from 'node:path'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { highest } from '../../base/collections/highest.ts'
 import {
   CorruptBatchError,
   InvalidArgumentError,
@@ -177,6 +179,8 @@ function* openForWriting(
       syncedPart: options.syncedPart,
       permit: options.permit,
     }).load()
+    if (!hadCleanShutdown && (lock?.tookOver === true || acknowledgesSyncs(context, options)))
+      writeEndAgain(segments, loaded)
     locateFirstUnstable(segments, producerState, loaded)
     const topicId =
       options.knownTopicId ??
@@ -191,6 +195,21 @@ function* openForWriting(
     lock?.abandon()
     throw error
   }
+}
+
+/** Whether a `LogManager` promises durable records. A broker without `flush.messages` does not, and starts as fast as Kafka. */
+function acknowledgesSyncs({ config }: SegmentContext, options: LogOptions): boolean {
+  const isBroker = options.backgroundSync !== undefined
+  return options.rootIsLocked === true && (!isBroker || config.flushMessages < MAX_INT64)
+}
+
+/**
+ * A writer that was killed in a failed sync has left bytes that only the cache has, and no call tells which. They are
+ * above the recovery point, and in the last segment, because a roll first syncs the one before.
+ */
+function writeEndAgain({ last }: LogSegments, { recoveryPoint }: LoadedOffsets): void {
+  const first = last?.translateOffset(highest(recoveryPoint, last.baseOffset))
+  if (first !== undefined) last?.file.writeAgain?.(first.position)
 }
 
 /**

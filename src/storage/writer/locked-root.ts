@@ -121,7 +121,7 @@ export class LockedRoot extends ForwardingFileSystem {
    */
   changeSideFiles(change: SideChange, deferral: Exclude<Deferral, 'nothing'>): void {
     if (deferral === 'syncs' && this.#syncs?.takes(change.dir) === true) {
-      writeSideFiles(new FileSystemWithoutSyncs(this.below), change)
+      writeSideFiles(new FileSystemWithoutSyncs(this.below, this.#syncs), change)
       if (namingSteps(change).some((step) => step.length > 0)) this.#drafted.push(change)
     } else changeSideFiles(this.below, change)
     this.#waiting.push(change.dir)
@@ -236,7 +236,7 @@ export class LockedRoot extends ForwardingFileSystem {
     const file = this.#of(path).open(path, mode)
     const isDeferred =
       mode !== 'read' && dirname(path) === this.#unsyncedDir && !replacesAnother(path)
-    return isDeferred ? new FileWithoutSync(file) : file
+    return isDeferred ? new FileWithoutSync(file, this.#syncs) : file
   }
 
   override exists(path: string): boolean {

@@ -1,7 +1,8 @@
 /** Writes the files beside the segments of a partition from a plan, without opening its log. */
 import { StorageIoError } from '../../base/errors.ts'
+import { writeFileAgain } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { OFFSET_INDEX_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
+import { LOG_SUFFIX, OFFSET_INDEX_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
 
 export interface SideFile {
   readonly path: string
@@ -18,7 +19,7 @@ export interface SideFile {
 export interface SideChange {
   readonly dir: string
   readonly files: readonly SideFile[]
-  /** Files that stay as they are, and must be durable before the recovery point rises. */
+  /** Files that keep their bytes, and must be durable before the recovery point rises. */
   readonly flushed: readonly string[]
 }
 
@@ -33,8 +34,16 @@ export function namingSteps({ files }: SideChange): readonly (readonly SideFile[
   return [named.filter((file) => !isLast(file)), named.filter(isLast)]
 }
 
-/** Writes the drafts, and the files that need none. After a failure no draft remains. */
+/**
+ * Writes the drafts, and the files that need none. After a failure no draft remains.
+ *
+ * Bytes that are right already are written too. A run that was killed in a failed sync has left them only in the cache.
+ */
 export function writeSideFiles(fs: FileSystem, change: SideChange): void {
+  for (const path of change.flushed) {
+    if (path.endsWith(LOG_SUFFIX)) syncFile(fs, path)
+    else writeFileAgain(fs, path)
+  }
   try {
     for (const { path, bytes, inPlaceFrom } of change.files) {
       if (bytes === undefined) continue
@@ -48,12 +57,20 @@ export function writeSideFiles(fs: FileSystem, change: SideChange): void {
   }
 }
 
+function syncFile(fs: FileSystem, path: string): void {
+  const file = fs.open(path, 'read-write')
+  try {
+    file.sync()
+  } finally {
+    file.close()
+  }
+}
+
 function write(fs: FileSystem, path: string, bytes: Uint8Array, from: number | 'new'): void {
   const file = fs.open(path, from === 'new' ? 'create-new' : 'read-write')
   try {
-    const kept = from === 'new' ? 0 : from
-    if (from !== 'new') file.truncate(kept)
-    if (kept < bytes.length) file.write(bytes.subarray(kept), kept)
+    if (from !== 'new') file.truncate(from)
+    if (bytes.length > 0) file.write(bytes, 0)
     file.sync()
   } finally {
     file.close()
@@ -80,14 +97,6 @@ export function removeDrafts(fs: FileSystem, change: SideChange): void {
 
 /** Makes the whole change, and syncs each of its files. */
 export function changeSideFiles(fs: FileSystem, change: SideChange): void {
-  for (const path of change.flushed) {
-    const file = fs.open(path, 'read-write')
-    try {
-      file.sync()
-    } finally {
-      file.close()
-    }
-  }
   writeSideFiles(fs, change)
   const steps = namingSteps(change).filter((step) => step.length > 0)
   try {

@@ -7,7 +7,7 @@ import { type Event, eventsOf, type Node } from './watch.ts'
 export interface PowerCut {
   /** A copy of the directory with nothing but what is on the disk. */
   readonly dir: string
-  /** The files whose bytes or names differ between the cache and the disk, relative to the directory. */
+  /** The files whose bytes or names differ between the cache and the disk, relative to the directory, but for locks. */
   readonly unsynced: readonly string[]
 }
 
@@ -21,7 +21,7 @@ export interface PowerCut {
  */
 export async function onFailingDisk(
   dir: string,
-  isFailing: (path: string) => boolean,
+  isFailing: (path: string, isWholeDisk: boolean) => boolean,
   work: () => Promise<unknown> | void,
 ): Promise<PowerCut> {
   const root = fs.realpathSync(dir)
@@ -36,7 +36,8 @@ export async function onFailingDisk(
     .filter(([path, content]) => !isSame(content, stored.get(path)))
   const names = new Set(cached.map(({ path }) => relative(root, path)))
   const removed = [...stored.keys()].filter((path) => !names.has(path))
-  return { dir: copy, unsynced: [...unsynced.map(([path]) => path), ...removed] }
+  const paths = [...unsynced.map(([path]) => path), ...removed]
+  return { dir: copy, unsynced: paths.filter((path) => !path.includes('.lock')) }
 }
 
 /** The bytes of a file: `data`, and then zeros up to `size`. */

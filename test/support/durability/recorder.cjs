@@ -90,7 +90,7 @@ function treeOf(path, inode = inodeOf(path)) {
  * @param native the module with `syncfs`
  * @param claims the names of files whose renaming also records all of `root`
  * @param withBytes the nodes have the bytes of their files
- * @param isFailing is asked before each sync of this thread, with its path; that of a syncfs is `root`
+ * @param isFailing is asked before each sync of this thread, with its path, and whether it is a syncfs
  */
 function record({ root, journal, native, claims, withBytes = false, isFailing }) {
   keepsBytes = withBytes
@@ -112,7 +112,7 @@ function record({ root, journal, native, claims, withBytes = false, isFailing })
   function beginSync(find) {
     const begun = now()
     const nodes = find()
-    if (nodes.length > 0 && isFailing?.(nodes[0].path) === true) {
+    if (nodes.length > 0 && isFailing?.(nodes[0].path, nodes.length > 1) === true) {
       hasFailed = true
       write({ kind: 'failure', begun, nodes })
       return undefined
