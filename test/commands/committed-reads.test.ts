@@ -6,6 +6,8 @@ import Copy from '../../src/commands/copy.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { openLog } from '../../src/index.ts'
+import { PartitionReader } from '../../src/operations/cluster/partition-reader.ts'
+import { RecordPass } from '../../src/sources/read/record-pass.ts'
 import { TransactionScan } from '../../src/sources/read/transaction-scan.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { copyFixture } from '../support/fixtures.ts'
@@ -127,6 +129,42 @@ describe('beside a writer', () => {
     for await (const { key } of log.read({ follow: true })) if (keys.push(String(key)) === 5) break
     await ending
     expect(keys).toEqual(['a', 'paid', 'open', 'b', 'last'])
+  })
+})
+
+describe.each(['a cluster', 'the directory of its broker'])('following %s', (place) => {
+  it.each([
+    ['--offset latest', 'debit other credit '],
+    ['--offset latest --isolation read_committed', 'debit other credit '],
+    ['--last 0', 'debit other credit '],
+    ['--last 1', 'earlier debit other credit '],
+  ])('with %s shows the whole of a transaction that is open', async (flags, keys) => {
+    const dir = temporaryFolder()
+    const broker = await served({ dir, topics: { pay: {} } })
+    const bootstrap = broker.bootstrapServers.join()
+    const [plain, payer] = [producerAt(bootstrap), producerAt(bootstrap, 'payer')]
+    const message = (key: string) => ({ topic: 'pay', messages: [{ key, value: key }] })
+    for (const producer of [plain, payer]) await producer.connect()
+    await plain.send(message('earlier'))
+    const transaction = await payer.transaction()
+    await transaction.send(message('debit'))
+    await plain.send(message('other'))
+
+    // A pass is refreshed when it has reached the end, so it has chosen its start by then.
+    const refresh = vi.spyOn(
+      (place === 'a cluster' ? PartitionReader : RecordPass).prototype,
+      'refresh',
+    )
+    atEndOfTest(() => refresh.mockRestore())
+    const at = place === 'a cluster' ? ['--bootstrap-server', bootstrap] : [dir]
+    const reading = read(...at, '--topic=pay', '--follow', '--until-offset=4', ...flags.split(' '))
+    await vi.waitFor(() => expect(refresh).toHaveBeenCalled(), 30_000)
+    await transaction.send(message('credit'))
+    await transaction.commit()
+    for (const producer of [plain, payer]) await producer.disconnect()
+    await vi.waitFor(async () => expect(await broker.records('pay')).toHaveLength(4), 30_000)
+    await broker.services.logs.checkpointHighWatermarksAsync()
+    expect((await reading).stdout).toBe(keys)
   })
 })
 

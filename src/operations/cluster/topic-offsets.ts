@@ -78,7 +78,7 @@ export class OffsetListing {
         ).withNearest(startAt < logStartOffset ? logStartOffset : highWatermark)
       }
       startOffset = startAt
-    } else if (startAt === 'latest') startOffset = highWatermark
+    } else if (startAt === 'latest') startOffset = end
     // Below zero are the names of start and end.
     else if (startAt === undefined && startTimestamp !== undefined && startTimestamp >= 0n) {
       startOffset = await this.#startOfTime(from, startTimestamp, { logStartOffset, highWatermark })

@@ -151,6 +151,29 @@ export class RecordReader {
     return offset > logEndOffset ? logEndOffset : offset
   }
 
+  /**
+   * Where a reader begins that wants only what is appended from now on. One that follows committed records begins at the first open
+   * transaction, as Kafka's consumer does, or it would get only the rest of that.
+   */
+  latestOffset({
+    follow,
+    isolation = 'read_uncommitted',
+    highWatermark,
+  }: Omit<Selection, 'startOffset'>): bigint {
+    const { logEndOffset } = this
+    // The writer in this process ends no transaction, and neither is one ended in an earlier segment.
+    const mayGoOn = follow === true && highWatermark === undefined && this.nextSegment === undefined
+    if (!mayGoOn || isolation === 'read_uncommitted') return logEndOffset
+    const start = this.#newestSnapshot(logEndOffset)
+    const lookahead = this.#lookAhead(true, () => ({ start }))
+    try {
+      const open = lookahead.openAfter(logEndOffset - 1n)
+      return this.nearest(lowest(logEndOffset, ...open.map(({ firstOffset }) => firstOffset)))
+    } finally {
+      lookahead.close()
+    }
+  }
+
   /** The high watermark, within log start and log end. */
   get highWatermark(): bigint {
     return this.nearest(this.#options.highWatermark ?? this.logEndOffset)
@@ -269,7 +292,7 @@ export class RecordReader {
     transactions: TransactionView | undefined,
     committed: CommittedRecords | undefined,
   ): bigint {
-    let end = lowest(this.logEndOffset, selection.endOffset, selection.highWatermark?.())
+    let end = lowest(this.latestOffset(selection), selection.endOffset, selection.highWatermark?.())
     const isLeftOut = (batch: Batch): boolean => {
       const fate = committed?.fateFor(batch) ?? 'given'
       if (fate === 'held') end = lowest(end, batch.baseOffset)
