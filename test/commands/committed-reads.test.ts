@@ -13,7 +13,7 @@ import { atEndOfTest } from '../support/cleanup.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { withPieces } from '../support/pieces.ts'
-import { runCommand } from '../support/run-command.ts'
+import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
 import { succeeds } from '../support/succeeds.ts'
 import { producerAt } from '../support/transaction-ledger.ts'
@@ -167,6 +167,65 @@ describe.each(['a cluster', 'the directory of its broker'])('following %s', (pla
     expect((await reading).stdout).toBe(keys)
   })
 })
+
+describe.each(['a cluster', 'the directory of its broker'])(
+  'an open transaction in %s',
+  (place) => {
+    it('is named in the results of export and copy', async () => {
+      const dir = temporaryFolder()
+      const broker = await served({ dir, topics: { pay: { partitions: 2 }, copied: {} } })
+      const bootstrap = broker.bootstrapServers.join()
+      const [plain, payer] = [producerAt(bootstrap), producerAt(bootstrap, 'payer')]
+      const message = (key: string, partition = 1) => ({
+        topic: 'pay',
+        messages: [{ key, value: key, partition }],
+      })
+      for (const producer of [plain, payer]) await producer.connect()
+      await plain.send(message('a', 0))
+      await plain.send(message('b'))
+      await (await payer.transaction()).send(message('open'))
+      await plain.send(message('c'))
+      for (const producer of [plain, payer]) await producer.disconnect()
+      await broker.services.logs.checkpointHighWatermarksAsync()
+
+      const cluster = ['--bootstrap-server', bootstrap]
+      const resultOf = ({ exitStatus, stdout, stderr }: CommandRun): unknown => {
+        expect(exitStatus, stderr).toBe(0)
+        return JSON.parse(stdout)
+      }
+      const exported = async (name: string, ...flags: string[]) => {
+        const words = [
+          ...(place === 'a cluster' ? cluster : [dir]),
+          '--topic=pay',
+          '--json',
+          ...flags,
+        ]
+        return resultOf(await runCommand(Export, [...words, '-o', join(temporaryFolder(), name)]))
+      }
+      const copied = async (...flags: string[]) => {
+        const words = [...(place === 'a cluster' ? [] : [dir]), ...cluster, '--json', ...flags]
+        return resultOf(await runCommand(Copy, [...words, '--from-topic=pay', '--topic=copied']))
+      }
+      const stoppedAt = [{ partition: 'pay-1', offset: 1 }]
+      for (const flags of [
+        [],
+        ['--latest-per-key'],
+        ['--merge=time'],
+        ['--isolation=read_committed'],
+      ])
+        expect(await exported('out.csv', ...flags), flags.join()).toMatchObject({
+          records: 2,
+          stoppedAt,
+        })
+      expect(await exported('out.parquet')).toMatchObject({ records: 2, stoppedAt })
+      for (const flags of [ALL, ['--until-offset=1']])
+        expect(await exported('out.csv', ...flags)).not.toHaveProperty('stoppedAt')
+      expect(await copied()).toMatchObject([{ partition: 'copied-0', records: 2, stoppedAt }])
+      expect(await copied('--key=c')).toEqual([{ records: 0, stoppedAt }])
+      expect(await copied('--dry-run')).toEqual({ dryRun: true, records: 2, stoppedAt })
+    })
+  },
+)
 
 it('a cluster is read up to its first open transaction', async () => {
   const broker = await served({ topics: { pay: {} } })

@@ -29,12 +29,12 @@ export class PartitionReader implements SourcePass {
   #hasShownTransaction = false
   #skipped: ReadEvent | undefined
   #isDone = false
-  /** It comes after the last batch that the log had at first. */
-  #stopNote: ReadEvent | undefined
+  /** It is told after the last batch that the log had at first. */
+  #openAt: bigint | undefined
 
   /** @param openAt the offset of an open transaction that keeps records of the selection back */
   constructor(batches: BatchFetcher, selection: SourceSelection, openAt?: bigint) {
-    if (openAt !== undefined) this.#stopNote = stopNote(batches.name, openAt, selection.follow)
+    this.#openAt = openAt
     this.#batches = batches
     this.#selection = selection
     this.#window = new RecordWindow(
@@ -67,10 +67,17 @@ export class PartitionReader implements SourcePass {
       }
       event = this.#eventOf(found)
     }
-    if (event !== undefined) return event
-    const note = this.#stopNote
-    this.#stopNote = undefined
-    return note
+    return event ?? this.#stop()
+  }
+
+  /** Whoever has asked for `read_committed` knows that it stops there, and needs no note. */
+  #stop(): ReadEvent | undefined {
+    const [offset, partition] = [this.#openAt, this.#batches.name]
+    const { follow, isolation, onStop } = this.#selection
+    this.#openAt = undefined
+    if (offset === undefined) return undefined
+    if (follow !== true) onStop?.({ partition, offset })
+    return isolation === 'default' ? stopNote(partition, offset, follow) : undefined
   }
 
   nextWindow(): RecordWindow | undefined {
@@ -142,7 +149,7 @@ export class PartitionReader implements SourcePass {
 
   close(): void {
     this.#isDone = true
-    this.#stopNote = undefined
+    this.#openAt = undefined
     this.#batches.close()
   }
 }

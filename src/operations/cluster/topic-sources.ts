@@ -55,13 +55,13 @@ export async function sourcesOfTopic(
 
 type FetchedSelection = SourceSelection & { readonly isolation: Isolation }
 
-/** The last stable offset, if it ends a read with the default isolation early. The listing has both offsets already. */
+/** The last stable offset, if it ends a read of committed records early. The listing has both offsets already. */
 async function openOffsetOf(
   from: TopicPartition,
   { isolation, endOffset }: SourceSelection,
   listing: OffsetListing,
 ): Promise<bigint | undefined> {
-  if (isolation !== 'default') return undefined
+  if (fetchIsolationOf({ isolation }) !== 'read_committed') return undefined
   const stable = await listing.rangeOf(from, { endOffset, isolation: 'read_committed' })
   const all = await listing.rangeOf(from, { endOffset })
   return (stable.endOffset ?? 0n) < (all.endOffset ?? 0n) ? stable.endOffset : undefined
