@@ -240,7 +240,8 @@ export function* adoptInSteps(
     }))
     store.close()
     logs.close({ brokerEpoch: store.brokerEpoch })
-    keepRegistered(diskFileSystem, resolve(root), addedEmpty(topics, named, image, store.image))
+    const refused = new Set(named.filter((each) => !isWhole(each)).map(({ name }) => name))
+    keepRegistered(diskFileSystem, resolve(root), [...tried.keys()], refused)
     const { nodeId, clusterId } = store.image
     const node = { nodeId, clusterId, releaseVersion: releaseOfLevel(level) ?? String(level) }
     const notes = [
@@ -291,24 +292,6 @@ function* stage(
     lock.release()
   }
   return staged
-}
-
-/** The partitions of users' topics that the adoption has registered, and that no source has. */
-function addedEmpty(
-  topics: readonly PlannedTopic[],
-  named: readonly Source[],
-  before: MetadataImage | undefined,
-  after: MetadataImage,
-): string[] {
-  const names = new Set(named.map(({ name }) => name))
-  return topics
-    .filter(({ topic }) => !topic.startsWith('__'))
-    .flatMap(({ topic }) =>
-      (after.topics.get(topic)?.partitions ?? [])
-        .map((_, number) => partitionFolderName(topic, number))
-        .slice(before?.topics.get(topic)?.partitions.length),
-    )
-    .filter((name) => !names.has(name))
 }
 
 /** Lists the sizes that a batch can give the active segment or a new one. */
