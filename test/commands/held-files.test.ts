@@ -135,6 +135,22 @@ it.each([
   expect(held).toEqual(expected)
 })
 
+it.each(['--offset 10', `--timestamp ${FIRST_TIME + 10}`, '--last 10'])(
+  'a table from %s is whole if the segments before it go too',
+  async (flags) => {
+    const root = rootOf(['t-0'], 20)
+    const dir = join(root, 't-0')
+    const remove = atSegment(dir, 15, () => removeSegments(dir, 19))
+    const { openLogs } = watchedDisk({ onRead: (path) => openLogs().length > 10 && remove(path) })
+    const { exitStatus, stdout, stderr } = await run(
+      `read ROOT --latest-per-key ${flags} --count`,
+      root,
+    )
+    expect(readdirSync(dir)).not.toContain(logFileName(0n))
+    expect([exitStatus, stdout, stderr]).toEqual([0, '10\n', ''])
+  },
+)
+
 describe('without descriptors for its files', () => {
   it('a merge takes back those that are held', async () => {
     const root = rootOf(

@@ -75,7 +75,7 @@ export class StoredLog {
     const partition = { ...partitionAt(this.#fs, dir), isCleaned: this.#isCleaned }
     const held = HeldTopics.of([partition])
     return {
-      reader: new FolderReader(partition, { held }),
+      reader: new FolderReader(partition, { held, isRequired: true }),
       isBeingWritten: () => writer === undefined && hasLiveWriter(this.#fs, dir, partition.root),
       close: () => held.close(),
     }

@@ -40,6 +40,13 @@ import { searchTime } from '../scan/time-search.ts'
 
 const NO_NAMES: FalseNames = new Map()
 
+/** Where the last intact batch ends. */
+export interface LogEnd {
+  readonly offset: bigint
+  /** In the last segment that is read. */
+  readonly position: number
+}
+
 export interface RecordReaderOptions {
   readonly fs: FileSystem
   readonly node?: LogPlace['node']
@@ -51,6 +58,8 @@ export interface RecordReaderOptions {
   readonly logStartOffset?: bigint | undefined
   /** From `replication-offset-checkpoint`; the log end by default. */
   readonly highWatermark?: bigint | undefined
+  /** That of an earlier reader of the same files, so that both end there although the log has grown. */
+  readonly end?: LogEnd | undefined
   /** Base offset of the one segment to read. */
   readonly segment?: bigint | undefined
   /** Segments that were renamed count by their batches; for those who skip damage. */
@@ -70,11 +79,12 @@ export class RecordReader {
   readonly #allBases: readonly bigint[]
   /** Base offset of the one segment to read. */
   readonly #segment: bigint | undefined
-  #end: { readonly offset: bigint; readonly position: number } | undefined
+  #end: LogEnd | undefined
 
   /** Throws NotAPartitionError for a directory without segments. */
   constructor(dir: string, options: RecordReaderOptions) {
     this.dir = dir
+    this.#end = options.end
     this.#options = { ...options, fs: PartitionListing.of(options.fs, dir) }
     const context = readOnlyContext(this.#options.fs, dir)
     const names = options.corrects === true ? falseNames(context.fs, dir) : NO_NAMES
@@ -122,16 +132,15 @@ export class RecordReader {
 
   /** The offset after the last intact batch. */
   get logEndOffset(): bigint {
-    return (this.#end ??= this.#readEnd()).offset
+    return this.end.offset
   }
 
-  /** The byte position after that batch, in the last segment that is read. */
-  get logEndPosition(): number {
-    return (this.#end ??= this.#readEnd()).position
+  get end(): LogEnd {
+    return (this.#end ??= this.#readEnd())
   }
 
   /** The highest offset counts, because a false one in the last batch would end reading before it. */
-  #readEnd(): { offset: bigint; position: number } {
+  #readEnd(): LogEnd {
     const last = this.#bases.at(-1) ?? 0n
     const end = { offset: highest(last, this.logStartOffset), position: 0 }
     endOfSegmentAt(this.#context, last, {
@@ -182,7 +191,8 @@ export class RecordReader {
   /** The marker of a transaction may be in a later segment than the one that is read. */
   get #partitionHighWatermark(): bigint {
     if (this.#segment === undefined) return this.highWatermark
-    return new RecordReader(this.dir, { ...this.#options, segment: undefined }).highWatermark
+    return new RecordReader(this.dir, { ...this.#options, segment: undefined, end: undefined })
+      .highWatermark
   }
 
   /** Damaged batches at the end have offsets that no header tells. A pass from the log end reports them. */

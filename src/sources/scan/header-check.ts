@@ -12,7 +12,7 @@ import {
   LeaderEpochs,
   LOG_SUFFIX,
   logFileName,
-  offsetOfFileName,
+  offsetsOfFiles,
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
 import { type BatchClaim, LaterBatches } from './false-offsets.ts'
@@ -86,11 +86,14 @@ export class HeaderCheck {
   }
 
   static ofPartition(fs: FileSystem, dir: string): HeaderCheck {
-    const bases = offsetsOfFiles(fs, dir, LOG_SUFFIX)
+    const names = fs.list(dir)
+    const isLog = (name: string): boolean =>
+      name.endsWith(LOG_SUFFIX) && fs.stat(join(dir, name))?.isFile === true
+    const bases = offsetsOfFiles(names.filter(isLog), LOG_SUFFIX)
     return new HeaderCheck(fs, {
       bases,
       logs: bases.map((base) => join(dir, logFileName(base))),
-      snapshots: offsetsOfFiles(fs, dir, SNAPSHOT_SUFFIX),
+      snapshots: offsetsOfFiles(names, SNAPSHOT_SUFFIX),
       epochs: knownEpochs(fs, dir),
     })
   }
@@ -261,15 +264,6 @@ function doubt({ baseOffset, lastOffset }: BatchClaim, neighbour: string): Offse
 }
 
 /** The offsets that the names of files with a suffix have, in order. */
-function offsetsOfFiles(fs: FileSystem, dir: string, suffix: string): bigint[] {
-  return fs
-    .list(dir)
-    .filter((name) => name.endsWith(suffix) && fs.stat(join(dir, name))?.isFile === true)
-    .map(offsetOfFileName)
-    .filter((offset) => offset !== undefined)
-    .sort((a, b) => (a < b ? -1 : a > b ? 1 : 0))
-}
-
 /** What `leader-epoch-checkpoint` lists; nothing if it cannot be read. */
 export function knownEpochs(fs: FileSystem, dir: string): readonly EpochEntry[] {
   try {

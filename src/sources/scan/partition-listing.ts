@@ -66,6 +66,8 @@ export class PartitionListing extends ForwardingFileSystem {
   readonly #neededBytes = new Map<string, number>()
   readonly #listed: ReadonlySet<string>
   readonly #seen = new Map<string, Seen>()
+  /** The whole status of each log that {@link seeLogs} has looked at. */
+  readonly #seenLogs = new Map<string, FileStat | undefined>()
   /** Readers name the directory as the user did, or by its absolute path. */
   readonly #spellings = new Set<string>()
   #isOutdated = false
@@ -104,7 +106,7 @@ export class PartitionListing extends ForwardingFileSystem {
   seeLogs(): void {
     const unseen = this.logNames.filter((name) => !this.#seen.has(name))
     if (this.mounts !== undefined || unseen.length === 0) return
-    for (const name of unseen) this.stat(join(this.dir, name))
+    for (const name of unseen) this.#seenLogs.set(name, this.stat(join(this.dir, name)))
     const names = ifReadable(() => this.current.list(this.dir)) ?? []
     if (!areSame(names, this.names) && !areSame(logNamesIn(names), this.logNames)) this.outdate()
   }
@@ -234,9 +236,13 @@ export class PartitionListing extends ForwardingFileSystem {
   }
 
   override stat(path: string): FileStat | undefined {
-    const stat = this.below.stat(path)
     const name = this.#nameOf(path)
-    if (name === undefined) return stat
+    if (name === undefined) return this.below.stat(path)
+    // A broker may remove the segments outside a held range, which matters only to a reader that opens them.
+    const isOutside = this.#holders.size > 0 && this.#held.heldStat(path) === undefined
+    const seen = isOutside && name !== this.logNames.at(-1) ? this.#seenLogs.get(name) : undefined
+    if (seen !== undefined) return seen
+    const stat = this.below.stat(path)
     if (stat === undefined ? OF_LOG.test(name) : !this.#isAsSeen(name, stat))
       this.#isOutdated = true
     return stat
