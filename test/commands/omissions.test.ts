@@ -162,6 +162,15 @@ describe('a segment that is packed or renamed', () => {
     expect((await run('read', renamed, '--count')).exitStatus).toBe(2)
   })
 
+  test('is also looked for in a freely named log', async () => {
+    const root = temporaryFolder()
+    await run('append', join(root, 'ledger-0'), '--value', 'v')
+    cpSync(gzipped(savedSegments(), 0n), join(root, 'outbox'), { recursive: true })
+    writeFileSync(join(root, 'outbox', 'leader-epoch-checkpoint'), '0\n0\n')
+    await expectRefused(root, '.gz looks like a log')
+    expect((await run('verify', root)).stdout).toContain('Not fully checked')
+  })
+
   test('is needed only by a range that reaches it', async () => {
     const dir = gzipped(savedSegments(), 10n)
     const statusOf = async (flag: string) => (await run('read', dir, '--count', flag)).exitStatus

@@ -103,8 +103,9 @@ it.each(['kafka-logs', 'old disk/var/kafka', 'keyed-0/saved', 'broker-1'])(
     flip(nth(storedBatches(join(copyTo(join(incident, path)), '__cluster_metadata-0')), 3))
     const { findings } = await verify(incident)
     const hint = findings.find(({ code }) => code === 'N11-not-checked')?.hint ?? ''
-    const { stderr } = await runCommand(Verify, [incident])
-    for (const text of [hint, /left out; .*/.exec(stderr)?.[0] ?? ''])
+    const { message = '' } = findings.find(({ code }) => code === 'N5-unreadable') ?? {}
+    expect((await runCommand(Verify, [incident])).exitStatus).toBe(1)
+    for (const text of [hint, message])
       expect((await runLine(/"kafkats (.*)"/.exec(text)?.[1] ?? '')).exitStatus).toBe(3)
   },
 )

@@ -2,9 +2,7 @@
  * Finds what the named paths do not hold, before a command works on them. If its answer would be taken for all records, that is an
  * omission. A command that describes or repairs the files that are named gets a note, because its answer is whole.
  */
-import { basename, resolve } from 'node:path'
-import { InvalidArgumentError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { resolve } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
@@ -13,64 +11,42 @@ import {
   replacedTopicNotes,
 } from '../../internal-topics/placement/mirror-directory.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import {
-  absenceNotes,
-  gapNotes,
-  REMOTE_HINT,
-  remoteNotes,
-} from '../../internal-topics/placement/notes.ts'
-import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import {
-  hasLiveWriter,
-  offsetOfFileName,
-  parsePartitionFolder,
-  type TopicPartition,
-} from '../../storage/index.ts'
-import { type Omission, omissionOf } from '../omission.ts'
-import { readOnlyContext } from '../scan/partition-walk.ts'
-import { searchTime } from '../scan/time-search.ts'
+import { absenceNotes, gapNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
+import { hasLiveWriter, type TopicPartition } from '../../storage/index.ts'
+import type { Omission } from '../omission.ts'
 import { damageNotes } from './damage-notes.ts'
+import {
+  elsewhere,
+  type Reading,
+  remoteOmissions,
+  unreadIn,
+  unreadOmissions,
+  wholeIn,
+} from './elsewhere.ts'
+import { lostLogs } from './losses/loss-report.ts'
 import type { PartitionFilter } from './losses/lost-partitions.ts'
 import { mirrorGapNotes } from './losses/mirror-gaps.ts'
 import type { NodePaths } from './nodes.ts'
-import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
-import { type PartitionPath, type ResolvedPath, shownOn } from './resolve-path.ts'
+import type { TakingCommand } from './passed-over-note.ts'
+import type { PartitionPath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
-import { lostLogs } from './losses/loss-report.ts'
-import type { PassedOver } from './passed-over.ts'
-import { findGzipped, gunzipHint } from './losses/gzipped-segments.ts'
-import { findUnreadOffsets, holdsUnreadLog } from './unread-records.ts'
 
 /** Absent partitions that a command cannot do without. */
 export interface Need {
   readonly isNeeded: (absent: AbsentPartition) => boolean
   /** Tells the same of a partition that only a gap in the numbers shows, because there is no metadata log. */
   readonly isNumbered?: PartitionFilter
-  /** It ends the hint, in place of {@link SurveyOptions.otherwise}. */
+  /** It ends the hint, in place of {@link Reading.otherwise}. */
   readonly otherwise?: string
 }
 
-/** The records that are read of each partition; all by default. */
-export interface ReadRange {
-  readonly startAt?: bigint | 'earliest' | 'latest' | undefined
-  readonly startTimestamp?: bigint | undefined
-  readonly endOffset?: bigint | undefined
-}
-
-export interface SurveyOptions {
+export interface SurveyOptions extends Reading {
   /** The partitions that the command creates if they are absent. */
   readonly created?: readonly PartitionPath[]
   /** By default a whole answer needs the chosen partitions of the named nodes, and not those of other brokers. */
   readonly needs?: readonly Need[]
   /** The replica on another broker cannot stand in for that of a named one. */
   readonly needsEveryReplica?: boolean
-  /** The partitions that are read; the chosen ones by default. */
-  readonly read?: readonly PartitionPath[]
-  /** Logs in the named directories that the command takes by itself. */
-  readonly taken?: readonly PartitionPath[]
-  readonly range?: ReadRange | undefined
-  /** How the user tells the command that the part will do. It ends the hint. */
-  readonly otherwise?: string
 }
 
 interface Survey extends SurveyOptions {
@@ -229,104 +205,6 @@ export function notedNodeOf(source: Source): NodePaths {
   return found
 }
 
-/** The omissions of a range of one partition, for a reader that learns its range only after the survey. */
-export function omissionsInRange(
-  source: Source,
-  partition: PartitionPath,
-  range: ReadRange,
-): Omission[] {
-  const unread = source.passedOver.filter(
-    (each) => each.around?.dir === partition.dir && isInRange(each, range),
-  )
-  return [...remoteOmissions([partition], { range }), ...unreadOmissions(source, unread, {})]
-}
-
-/** What is passed over, and has records of the answer. A directory that is not named like a partition is of no chosen topic. */
-function unreadIn(
-  source: Source,
-  { read, taken = [], range = {} }: SurveyOptions,
-): readonly PassedOver[] {
-  const { passedOver, topics, named, chooses } = source
-  if (passedOver.length === 0) return []
-  const dirs = new Set((read ?? wholeIn(source.best())).map(({ dir }) => dir))
-  const roots = named
-    .filter((found) => found.kind === 'data-root')
-    .map((root) => ({ ...root, partitions: [...root.partitions, ...taken] }))
-  return passedOver.filter((each) => {
-    const { path, kind, around } = each
-    if (around !== undefined) return dirs.has(around.dir) && isInRange(each, range)
-    const partition = kind === 'unreadable' ? parsePartitionFolder(basename(path)) : undefined
-    // The metadata log tells more of a partition that it knows.
-    if (partition !== undefined && roots.some(({ node }) => node.absenceOf(partition))) return false
-    const isChosen = partition === undefined ? topics === undefined : chooses(partition)
-    return (
-      isChosen && !taken.some(({ dir }) => dir === resolve(path)) && holdsUnreadLog(each, roots)
-    )
-  })
-}
-
-function isInRange(
-  file: PassedOver,
-  { startAt = 'earliest', startTimestamp, endOffset }: ReadRange,
-): boolean {
-  const { from, to } = findUnreadOffsets(file) ?? {}
-  if (file.around === undefined || from === undefined || from >= (endOffset ?? from + 1n))
-    return false
-  if (to === undefined) return true
-  if (startAt !== 'earliest') return startAt !== 'latest' && startAt < to
-  return startsBefore(file.around, to, startTimestamp)
-}
-
-function unreadOmissions(
-  { fs }: Source,
-  unread: readonly PassedOver[],
-  options: SurveyOptions,
-  command?: TakingCommand,
-): Omission[] {
-  const [first] = unread
-  if (first === undefined) return []
-  const { around, path } = first
-  const from = findUnreadOffsets(first)?.from ?? 0n
-  const gzipped = around && findGzipped(around, { from, to: from + 1n })
-  const hint =
-    around === undefined
-      ? `${first.kind === 'unreadable' ? 'make it readable' : 'name it too'}, or choose with --topic`
-      : gzipped === undefined
-        ? `give the segment Kafka's name and form again, or move it out of ${around.shown}`
-        : gunzipHint(around.shown, gzipped)
-  return elsewhere(passedOverNotes(fs, unread, command), hint, options, shownOn(fs, path))
-}
-
-/** The omission of the offsets in a range that are only in a bucket which was not given; none if there are no such offsets. */
-function remoteOmissions(partitions: readonly PartitionPath[], options: SurveyOptions): Omission[] {
-  const tiered = partitions.filter((each) => needsRemote(each, options.range ?? {}))
-  return elsewhere(remoteNotes(tiered, 'are left out'), REMOTE_HINT, options)
-}
-
-/** A reader itself refuses to start at an offset that is not on the disk. */
-function needsRemote(
-  partition: PartitionPath,
-  { startAt = 'earliest', startTimestamp }: ReadRange,
-): boolean {
-  if (startAt !== 'earliest') return false
-  const { fs, node, dir, logNames } = partition
-  const tiering = remoteOffsetsOf(node, dir, offsetOfFileName(logNames[0] ?? ''))
-  // What a given bucket lacks is reported as damage where its segments are joined.
-  if (tiering === undefined || fs.mounts?.remotePartOf(dir) !== undefined) return false
-  return startsBefore(partition, tiering.localLogStartOffset, startTimestamp)
-}
-
-/** Whether a read from a time on begins before the record at an offset. */
-function startsBefore(
-  { fs, dir }: PartitionPath,
-  startOffset: bigint,
-  timestamp: bigint | undefined,
-): boolean {
-  if (timestamp === undefined) return true
-  const first = ifReadable(() => searchTime(readOnlyContext(fs, dir), 0n, { startOffset }).found)
-  return first === undefined || timestamp < first.timestamp
-}
-
 /** A copy of a log directory may have only some of its topics, but then it needs all partitions that the node has of them. */
 function needOfNodes(source: Source): Need {
   const roots = source.named.filter((found) => found.kind === 'data-root')
@@ -394,31 +272,6 @@ function absenceHint({ paths }: Source, absent: readonly AbsentPartition[]): str
   const found = new Set(places.flatMap((each) => ('path' in each ? (each.path ?? []) : [])))
   const all = [...paths, ...found].map(shellQuoted).join(' ')
   return `name all log directories of the node${found.size > 0 ? `: ${all}` : ''}`
-}
-
-/** One omission for all sentences; none without a sentence. */
-function elsewhere(
-  texts: readonly string[],
-  hint: string,
-  { otherwise = '--skip-damaged takes only what is here' }: SurveyOptions,
-  file?: string,
-): Omission[] {
-  if (texts.length === 0) return []
-  const message = `the source is incomplete: ${texts.join('; ')}`
-  return [
-    omissionOf(
-      new InvalidArgumentError(message, {
-        file,
-        hint: [hint, otherwise].filter(Boolean).join('; '),
-      }),
-      'elsewhere',
-    ),
-  ]
-}
-
-/** A segment that is named by itself lacks nothing. */
-function wholeIn(named: readonly ResolvedPath[]): readonly PartitionPath[] {
-  return named.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
 }
 
 /** Several nodes may lack the same partition. The last of them counts. */

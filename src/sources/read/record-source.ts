@@ -9,7 +9,8 @@ import type { ListedPartition } from '../locate/live-partition.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import type { JoinedLog } from '../locate/joined-log.ts'
 import { type JoinedPart, JoinedReader } from './joined-reader.ts'
-import { type ReadRange, survey } from '../locate/survey.ts'
+import { survey } from '../locate/survey.ts'
+import type { ReadRange } from '../locate/elsewhere.ts'
 
 export type { SourceSelection }
 

@@ -1,5 +1,5 @@
 import type { Source } from '../locate/source.ts'
-import { type ReadRange, omissionsInRange } from '../locate/survey.ts'
+import { type ReadRange, omissionsInRange } from '../locate/elsewhere.ts'
 import { type Omission, refuse } from '../omission.ts'
 import { findLast } from './last-matches.ts'
 import {
