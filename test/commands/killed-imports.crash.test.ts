@@ -342,3 +342,17 @@ it('an adoption replaces what a killed one of release 0.7.0 has staged', async (
   await succeed(dir, 'adopt KAFKA/keyed-0 --into @/data')
   expect(existsSync(left)).toBe(false)
 })
+
+it('another topic can be read and written beside a killed import', async () => {
+  const { dir } = await halfImport('import into a used topic')
+  await succeed(
+    dir,
+    'import @/data IN/other.csv --topic other --partitions 1',
+    'export @/data --topic other --output @/out.csv',
+    'copy @/data @/out --topic replay --from-topic other --partitions 1',
+    'verify @/data --topic other',
+  )
+  expect((await run(dir, 'read @/data --topic other --count')).output).toBe('40\n')
+  for (const topics of ['t', 'other,t', "'.*'"])
+    expect((await run(dir, `read @/data --topic ${topics}`)).stderr).toMatch(/is\s+unfinished/)
+})

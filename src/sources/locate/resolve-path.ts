@@ -15,6 +15,7 @@ import {
   logFileName,
   offsetOfFileName,
   osErrorCode,
+  type OtherWork,
   parseFileName,
   parsePartitionFolder,
   pathIn,
@@ -121,12 +122,14 @@ const HINT =
  * Throws NotAPartitionError for a path that does not exist or is none of the three.
  * @param nodes shared by all paths of a command
  * @param namedPaths those paths
+ * @param isOther by default all unfinished work in a directory is refused
  */
 export function resolvePath(
   path: string,
   fs: FileSystem,
   nodes: NodeLookup = nodeLookup(fs),
   namedPaths: readonly string[] = [],
+  isOther?: OtherWork,
 ): ResolvedPath {
   const refusal = fs.mounts?.refusalOf?.(path)
   if (refusal !== undefined) throw refusal
@@ -138,7 +141,7 @@ export function resolvePath(
   }
   const { absolute, shown } = found
   const names = fs.list(absolute)
-  refuseUnfinished(fs, shown, absolute)
+  refuseUnfinished(fs, shown, absolute, isOther)
   const partition = (): PartitionPath =>
     partitionPath(fs, absolute, shown, nodes(dirname(absolute)), { names, namedPaths })
   if (names.some((name) => isSegmentFile(fs, absolute, name))) return partition()
@@ -146,7 +149,7 @@ export function resolvePath(
   const hasFiles = names.some((name) => parseFileName(name) !== undefined)
   if (!isDataRoot(fs, absolute)) {
     if (looksLikePartition && hasFiles) return partition()
-    refuseUnfinishedAmong(fs, { dir: absolute, shown }, names)
+    refuseUnfinishedAmong(fs, { dir: absolute, shown }, names, isOther)
     if (!names.some((name) => holdsFiles(fs, absolute, name))) {
       const isInRoot = looksLikePartition && dataRootOf(fs, absolute) !== undefined
       if (hasFiles || isInRoot) return partition()

@@ -6,8 +6,10 @@ import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import {
   type FileSystem,
   inStoredCase,
+  type OtherWork,
   parseFileName,
   type TopicPartition,
+  topicsOfWork,
 } from '../../storage/index.ts'
 import { findGonePartition, lostPartitions } from './losses/lost-partitions.ts'
 import { groupByNode, needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
@@ -121,6 +123,8 @@ export class Source implements TopicChoice {
   readonly #namedTopics: SourceOptions['namedTopics']
   readonly #givenTopics: TopicSelection | undefined
   #topics: TopicSelection | undefined
+  /** Set if the paths have unfinished partitions of topics that were not chosen. */
+  #hasOtherWork = false
   #named: readonly ResolvedPath[] | undefined
   #shownDirs: ReadonlyMap<string, string> | undefined
   #knownPartitions: readonly TopicPartition[] | undefined
@@ -163,11 +167,19 @@ export class Source implements TopicChoice {
     partition === (this.partition ?? partition) &&
     (this.topics?.has(topic) ?? !(this.#skipsInternal && isKafkasOwn(topic)))
 
+  readonly #isOtherWork: OtherWork = (work) => {
+    const [given, topics] = [this.#givenTopics, topicsOfWork(work)]
+    // A damaged list names no topic, and may be about any.
+    if (given?.hasExpressions !== false || topics.length === 0) return false
+    if (topics.some((topic) => given.has(topic))) return false
+    return (this.#hasOtherWork = true)
+  }
+
   /** What each path is, whatever topic is chosen. The log directories of a cluster take the place of their parent. */
   get named(): readonly ResolvedPath[] {
     const resolveOne: typeof resolvePath = (path, fs, nodes) =>
       (this.#takesLost ? findGonePartition(path, fs) : undefined) ??
-      resolvePath(path, fs, nodes, this.paths)
+      resolvePath(path, fs, nodes, this.paths, this.#isOtherWork)
     return (this.#named ??= untilNoneMoves(this.fs, () =>
       resolvePaths(this.paths, this.fs, resolveOne),
     ).map((found, _, all) =>
@@ -389,7 +401,9 @@ export class Source implements TopicChoice {
       omissions: this.omissions,
     }
     const other = new Source(fs, paths, { ...own, ...options })
-    other.#named = this.named
+    const { named } = this
+    // The other one may choose those topics.
+    if (!this.#hasOtherWork) other.#named = named
     other.kept = this.kept
     other.#clusters = this.clusters
     return other

@@ -87,11 +87,19 @@ export function unfinishedAmong(
   )
 }
 
+/** Tells the work that does not concern a reader, because that has chosen other topics. */
+export type OtherWork = (work: UnfinishedWork) => boolean
+
 /** Throws NotAPartitionError for a partition that a list names, and for a directory that has a list. */
-export function refuseUnfinished(fs: FileSystem, shown: string, dir = resolve(shown)): void {
+export function refuseUnfinished(
+  fs: FileSystem,
+  shown: string,
+  dir = resolve(shown),
+  isOther?: OtherWork,
+): void {
   // No command writes there, and each look would be a request.
   if (fs.mounts?.isOverNetwork(dir) === true) return
-  const [work] = unfinishedAt(fs, dir)
+  const work = unfinishedAt(fs, dir).find((each) => isOther?.(each) !== true)
   if (work !== undefined) throw unfinishedError(fs, shown, work)
 }
 
@@ -100,10 +108,17 @@ export function refuseUnfinishedAmong(
   fs: FileSystem,
   { dir, shown }: { readonly dir: string; readonly shown: string },
   names: readonly string[],
+  isOther?: OtherWork,
 ): void {
   if (fs.mounts?.isOverNetwork(dir) === true) return
-  const [work] = unfinishedAmong(fs, dir, names)
+  const work = unfinishedAmong(fs, dir, names).find((each) => isOther?.(each) !== true)
   if (work !== undefined) throw unfinishedError(fs, shown, work)
+}
+
+/** The topics of the partitions that a list names. A log with a free name is its own topic. */
+export function topicsOfWork({ dir, partitions }: UnfinishedWork): readonly string[] {
+  const names = Object.keys(partitions).map((name) => (name === ITSELF ? basename(dir) : name))
+  return names.map((name) => parsePartitionFolder(name)?.topic ?? name)
 }
 
 /** Both refusals, for a directory that is opened as a log directory. */
