@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Export from '../../src/commands/export.ts'
@@ -9,6 +9,7 @@ import { exportRecords, readRecords } from '../../src/operations/index.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { withPieces } from '../support/pieces.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -80,7 +81,7 @@ test('a directory and a cluster give the same table', async () => {
 test('a key in several partitions of a topic is refused', async () => {
   const root = temporaryFolder()
   for (const name of ['t-0', 't-1']) await fill(join(root, name))
-  for (const flags of [['--count'], ['--merge=offset'], ['--key=c']]) {
+  for (const flags of [['--count'], ['--merge=offset'], ['--key=a']]) {
     const { stderr, exitStatus } = await runCommand(Read, [root, '--latest-per-key', ...flags])
     expect(stderr).toMatch(/^Error: a key of t occurs in both.*\nHint: --partition N .*\n$/)
     expect(exitStatus).toBe(1)
@@ -94,6 +95,64 @@ test('a key in several partitions of a topic is refused', async () => {
   expect(await succeeds(Read, folder, '--latest-per-key', '--count')).toBe('3\n')
   const topics = [await partition(), await partition('u-1')]
   expect(await succeeds(Read, ...topics, '--latest-per-key', '--count')).toBe('6\n')
+})
+
+/** Each partition gets its lines of `KEY:VALUE`, in which no value is a tombstone. */
+async function topicOf(partitions: readonly string[], ...flags: string[]): Promise<string[]> {
+  const root = temporaryFolder()
+  for (const [n, stdin] of partitions.entries()) {
+    const run = await runCommand(Append, [join(root, `t-${n}`), '-K:', '-Z', ...flags], { stdin })
+    expect(run.exitStatus, run.output).toBe(0)
+  }
+  return [root, '--topic=t', '--latest-per-key', '--template=%s']
+}
+
+test('one key of many that has moved is refused, whichever thread finds it', async () => {
+  const lines = Array.from({ length: 30_000 }, (_, n) => `user-${n}:old`).join('\n')
+  const [moved, other] = [await topicOf([lines, 'user-7:new']), await topicOf([lines, 'user:new'])]
+  const check = async (...flags: string[]) => {
+    const { exitStatus, stderr } = await runCommand(Read, [...moved, ...flags])
+    expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('the partitions 0 and 1')])
+    expect((await runCommand(Read, [...other, ...flags])).exitStatus).toBe(0)
+  }
+  await check('--threads=1')
+  await withPieces(1000, 'workers', () => check('--threads=2'))
+})
+
+describe('keys of several schemas without a decoder', () => {
+  const hex = (text: string) => Buffer.from(text).toString('hex')
+  const envelope = (type: string, id: number) =>
+    hex(`{"schema":{"type":"${type}"},"payload":${id}}`)
+  const FORMS = {
+    ids: (schema: number, id: number) => `000000000${schema}0${id}`,
+    envelopes: (schema: number, id: number) => envelope(schema === 1 ? 'int32' : 'int64', id),
+  }
+
+  describe.each(Object.entries(FORMS))('with %s', (_, key) => {
+    const read = async (partitions: string[][], ...flags: string[]) => {
+      const lines = partitions.map((each) => each.join('\n'))
+      return runCommand(Read, [...(await topicOf(lines, '--encoding=hex')), ...flags])
+    }
+    const [a, b] = [`${key(1, 2)}:61`, `${key(1, 4)}:62`]
+
+    test.each([
+      ['deleted', [[a, b, `${key(2, 2)}:`]]],
+      ['updated', [[a, b, `${key(2, 2)}:63`]]],
+      ['deleted in another partition', [[a, b], [`${key(2, 2)}:`]]],
+    ])('are refused if a row is %s under another schema', async (_, partitions) => {
+      const { exitStatus, stderr } = await read(partitions)
+      expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('--key-decoder avro')])
+      expect((await read(partitions, '--key-decoder=hex')).exitStatus).toBe(0)
+    })
+
+    test('give their table if the schemas change nothing', async () => {
+      const again = [a, b, `${key(1, 2)}:`, `${key(2, 2)}:63`]
+      expect(await read([again, [`${key(2, 6)}:64`]])).toMatchObject({
+        stdout: 'bcd',
+        exitStatus: 0,
+      })
+    })
+  })
 })
 
 test('an export that reads twice does not bring a deleted key back', async () => {

@@ -7,7 +7,7 @@ const OPEN_OBJECT = 0x7b
 const ENVELOPE = /^\{\s*"schema"\s*:[^]*?"payload"\s*:/
 const SCHEMA_FIRST = Buffer.from('{"schema"')
 const READS_SCHEMAS = /(?:^|:)(?:avro|protobuf|json-schema|connect|debezium)$/i
-const READS_OTHERS = /(?:^|:)(?:int|long|double|uuid|checkpoints|offset-syncs|heartbeats)$/i
+const READS_OTHERS = /(?:^|:)(?:int|long|double|uuid|hex|checkpoints|offset-syncs|heartbeats)$/i
 /** Keys with more different beginnings are binary data that only looks like ids. */
 const MAX_SCHEMAS = 16
 const LONG_BYTES = 8
@@ -24,7 +24,6 @@ export function readsSchemas(decoder = ''): boolean {
 export class KeySchemas {
   /** The keys that have shown something new. They stand for all that it has seen. */
   readonly telling: Uint8Array[] = []
-  readonly #topic: string
   /** Without a decoder that says so, the keys count as having schemas only if all of them seem to. */
   readonly #isKnown: boolean
   readonly #prefixes: Buffer[] = []
@@ -35,7 +34,6 @@ export class KeySchemas {
   #areAllVarints = true
 
   constructor(topic: string, keyDecoder = '') {
-    this.#topic = topic
     this.#isKnown = readsSchemas(keyDecoder)
     this.#isDone = isKafkasOwn(topic) || READS_OTHERS.test(keyDecoder)
   }
@@ -85,14 +83,17 @@ export class KeySchemas {
     return this.#prefixes.length > 1 && !areNumbers && !areWindowed
   }
 
-  /** The note for keys of several schemas that no decoder reads. It is given only once. */
-  takeNote(): string | undefined {
-    if (!this.areSeveral) return undefined
-    const have = this.#isCertain ? 'have' : 'seem to have'
-    const ids = this.#prefixes.splice(0).flatMap((it) => (it[0] === 0 ? it.readInt32BE(1) : []))
-    const which = ids.length < 2 ? '' : ` (the ids ${ids.sort((a, b) => a - b).join(', ')})`
-    this.#isDone = true
-    return `the keys of ${this.#topic} ${have} several schemas${which}; without a --key-decoder that reads them, --latest-per-key compares the stored bytes, as compaction does, and keeps a record whose key was updated or deleted under another schema`
+  /** The length of the schema with which a stored key begins; 0 unless it is one of those that were seen. */
+  readonly schemaBytesOf = (bytes: Buffer, start: number, length: number): number => {
+    for (const prefix of this.#prefixes)
+      if (prefix.length <= length && isAt(bytes, start, prefix)) return prefix.length
+    return 0
+  }
+
+  /** The ids among the schemas, rising. */
+  get ids(): number[] {
+    const ids = this.#prefixes.flatMap((it) => (it[0] === 0 ? it.readInt32BE(1) : []))
+    return ids.sort((a, b) => a - b)
   }
 
   get #isCertain(): boolean {

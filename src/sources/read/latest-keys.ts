@@ -1,7 +1,6 @@
 import { consume, type ConsumeOptions } from './consume.ts'
 import { KeySchemas } from './key-schemas.ts'
-import type { KeySample } from './latest-key-sample.ts'
-import { LatestOffsets } from './latest-offsets.ts'
+import { type KeyHashes, LatestOffsets } from './latest-offsets.ts'
 import { type OffsetList, offsetListOf } from './offset-list.ts'
 import type { OutputJob } from './pieces/cut.ts'
 import type { SourcePass } from './record-pass.ts'
@@ -14,6 +13,10 @@ export interface LatestJob extends OutputJob {
   readonly keepsTombstones: boolean
   readonly listsKeyless: boolean
   readonly keyDecoder: string | undefined
+  /** See {@link LatestOffsets}. */
+  readonly seed: string
+  /** The topics of which several partitions are read, so that their keys have to be compared. */
+  readonly comparedTopics: ReadonlySet<string>
 }
 
 /** What the first pass of `--latest-per-key` finds in a partition, as plain data. */
@@ -24,25 +27,37 @@ export interface LatestKeys {
   readonly keyless: OffsetList
   /** See {@link KeySchemas.telling}. */
   readonly tellingKeys: readonly Uint8Array[]
-  readonly sample: KeySample
+  /** Only for one of the job's `comparedTopics`. */
+  readonly hashes: KeyHashes | undefined
+  /** The same keys without their schemas, if that was asked for. */
+  readonly bare?: Pick<LatestKeys, 'offsets' | 'hashes'> | undefined
+}
+
+/** By default only the stored keys are compared. */
+export interface KeyComparison {
+  /** Gives what is compared in place of a record's key. */
+  readonly identityOf?: ((view: RecordView) => Buffer) | undefined
+  /** With it the keys are also compared without their schemas. */
+  readonly schemaBytesOf?: KeySchemas['schemaBytesOf'] | undefined
 }
 
 /** Reads a first pass, and closes it. Returns undefined if the signal or `isWanted` has ended it. */
 export async function readLatestKeys(
   pass: SourcePass,
   source: RecordSource,
-  { keepsTombstones, listsKeyless, keyDecoder }: LatestJob,
+  { keepsTombstones, listsKeyless, keyDecoder, seed, comparedTopics }: LatestJob,
   {
     isWanted,
     identityOf,
+    schemaBytesOf,
     ...options
-  }: Omit<ConsumeOptions, 'take'> & {
-    readonly isWanted: (latest: LatestOffsets) => boolean
-    /** Gives what is compared in place of a record's key. */
-    readonly identityOf?: ((view: RecordView) => Buffer) | undefined
-  },
+  }: Omit<ConsumeOptions, 'take'> &
+    KeyComparison & {
+      readonly isWanted: (latest: LatestOffsets) => boolean
+    },
 ): Promise<LatestKeys | undefined> {
-  const latest = new LatestOffsets()
+  const latest = new LatestOffsets(seed)
+  const bare = schemaBytesOf && new LatestOffsets(seed)
   const keySchemas = new KeySchemas(source.topic, keyDecoder)
   let keylessCount = 0
   const keyless: (number | bigint)[] = []
@@ -57,6 +72,12 @@ export async function readLatestKeys(
       } else if (identityOf === undefined) {
         keySchemas.see(key.source, key.start, key.length)
         latest.put(key.source, key.start, key.end, kept)
+        bare?.put(
+          key.source,
+          key.start + (schemaBytesOf?.(key.source, key.start, key.length) ?? 0),
+          key.end,
+          kept,
+        )
       } else {
         const identity = identityOf(view)
         latest.put(identity, 0, identity.length, kept)
@@ -75,11 +96,15 @@ export async function readLatestKeys(
     },
   }).finally(() => pass.close())
   if (made !== undefined || end === 'stopped') return made
+  const finished = (keys: LatestOffsets): Pick<LatestKeys, 'offsets' | 'hashes'> => ({
+    hashes: comparedTopics.has(source.topic) ? keys.hashes() : undefined,
+    offsets: keys.finish(),
+  })
   return {
-    offsets: latest.finish(),
+    ...finished(latest),
     keylessCount,
     keyless: offsetListOf(BigInt64Array.from(keyless, BigInt).sort()),
     tellingKeys: keySchemas.telling,
-    sample: latest.sample,
+    bare: bare && finished(bare),
   }
 }

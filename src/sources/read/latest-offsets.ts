@@ -1,38 +1,33 @@
-import { createHash, hash, randomFillSync } from 'node:crypto'
+import { createHash, hash } from 'node:crypto'
 import { freeBuffer } from '../../base/bytes/free-buffer.ts'
-import { type KeySample, LowestKeys } from './latest-key-sample.ts'
+import { HashTable, TABLE_COUNT } from './hash-table.ts'
 import { type OffsetList, offsetListOf } from './offset-list.ts'
 
 /** A slot has three words of the key's hash, of which the first is never 0, and two of the offset. */
 const SLOT_WORDS = 5
 const OFFSET_WORD = 3
-/** The tables grow one at a time and in small steps, so that little memory is held twice or unused. */
-const TABLE_BITS = 4
-const TABLE_COUNT = 1 << TABLE_BITS
-const GROWTH = 1.25
-const MAX_LOAD = 0.85
-const FIRST_SLOTS = 16
+export const HASH_WORDS = 3
 /** A longer key is replaced by its SHA-256, which is then the faster hash. */
 const MAX_TABULATED_BYTES = 128
 const DIGEST_BYTES = 32
+
+/** The words of the hash of each key in turn. The lowest bit of the first one says instead whether the key was left out. */
+export type KeyHashes = Int32Array
+
+let lastWords: { readonly seed: string; readonly words: Int32Array } | undefined
 
 /**
  * Four random words for each value of a byte at each position, and then for those of a digest. A key's hash is the XOR of the words
  * of its bytes (tabulation hashing). Keys are other people's input, but any two collide only as often as two random numbers do.
  */
-const RANDOM = withRanks(
-  randomFillSync(new Int32Array((MAX_TABULATED_BYTES + DIGEST_BYTES) * 256 * 4)),
-)
-
-/** The lowest bits of the fourth word choose a table. The others get fixed values, and so give a key's rank in the sample for free. */
-function withRanks(words: Int32Array): Int32Array {
-  const fixed = new Int32Array(words.length / 4)
-  new Uint8Array(fixed.buffer).set(
-    createHash('shake128', { outputLength: fixed.byteLength }).digest(),
-  )
-  for (let i = 0, at = 3; i < fixed.length; i++, at += 4)
-    words[at] = ((fixed[i] ?? 0) << TABLE_BITS) | ((words[at] ?? 0) & (TABLE_COUNT - 1))
-  return words
+function randomWordsOf(seed: string): Int32Array {
+  if (lastWords?.seed !== seed) {
+    const words = new Int32Array((MAX_TABULATED_BYTES + DIGEST_BYTES) * 256 * 4)
+    const bytes = createHash('shake128', { outputLength: words.byteLength }).update(seed).digest()
+    new Uint8Array(words.buffer).set(bytes)
+    lastWords = { seed, words }
+  }
+  return lastWords.words
 }
 
 /**
@@ -40,14 +35,14 @@ function withRanks(words: Int32Array): Int32Array {
  * of the key, but it grows, because a reader cannot leave keys for a later round.
  */
 export class LatestOffsets {
-  readonly #tables = Array.from({ length: TABLE_COUNT }, () => new Table())
+  readonly #tables = Array.from({ length: TABLE_COUNT }, () => new HashTable(SLOT_WORDS))
   readonly #slot = new Int32Array(SLOT_WORDS)
   readonly #digest = Buffer.alloc(DIGEST_BYTES)
-  readonly #sample = new LowestKeys()
+  readonly #random: Int32Array
 
-  /** Some of the keys, including those that were left out. It depends only on the keys that were put. */
-  get sample(): KeySample {
-    return this.#sample.keys
+  /** @param seed a random text, with which every thread gives a key the same hash */
+  constructor(seed: string) {
+    this.#random = randomWordsOf(seed)
   }
 
   get keyCount(): number {
@@ -70,7 +65,7 @@ export class LatestOffsets {
   }
 
   #putHashed(bytes: Buffer, start: number, end: number, firstPosition: number): void {
-    const random = RANDOM
+    const random = this.#random
     let a = 0
     let b = 0
     let c = 0
@@ -86,10 +81,23 @@ export class LatestOffsets {
     slot[0] = a | 1
     slot[1] = b
     slot[2] = c
-    const isNew = this.#tables[d & (TABLE_COUNT - 1)]?.put(slot, 0)
-    const rank = d >>> TABLE_BITS
-    if (isNew === true && rank < this.#sample.limit)
-      this.#sample.add(bytes.toString('latin1', start, end), { rank })
+    this.#tables[d & (TABLE_COUNT - 1)]?.put(slot, 0)
+  }
+
+  /** The hashes of all keys, including those that were left out. */
+  hashes(): KeyHashes {
+    const hashes = new Int32Array(this.keyCount * HASH_WORDS)
+    let to = 0
+    for (const { words } of this.#tables) {
+      for (let at = 0; at < words.length; at += SLOT_WORDS) {
+        if (words[at] === 0) continue
+        const isLeftOut = words[at + OFFSET_WORD] === -1
+        hashes[to++] = (words[at] ?? 0) ^ Number(!isLeftOut)
+        hashes[to++] = words[at + 1] ?? 0
+        hashes[to++] = words[at + 2] ?? 0
+      }
+    }
+    return hashes
   }
 
   /** Returns the offsets, and gives back all other memory. */
@@ -109,43 +117,5 @@ export class LatestOffsets {
     const list = offsetListOf(offsets.subarray(0, count).sort())
     freeBuffer(new Uint8Array(offsets.buffer))
     return list
-  }
-}
-
-/** A hash table with linear probing. */
-class Table {
-  words = new Int32Array(FIRST_SLOTS * SLOT_WORDS)
-  size = 0
-
-  /** Copies the slot that begins at `from`, and returns whether its key is new. */
-  put(source: Int32Array, from: number): boolean {
-    const { words } = this
-    const slots = words.length / SLOT_WORDS
-    const first = source[from] ?? 0
-    // Slots lie in the order of their hashes, so growing reads and writes memory from one end to the other.
-    let at = Math.floor(((first >>> 0) / 2 ** 32) * slots) * SLOT_WORDS
-    while (words[at] !== 0) {
-      if (
-        words[at] === first &&
-        words[at + 1] === source[from + 1] &&
-        words[at + 2] === source[from + 2]
-      )
-        break
-      at += SLOT_WORDS
-      if (at === words.length) at = 0
-    }
-    const isNew = words[at] === 0
-    if (isNew) this.size++
-    for (let i = 0; i < SLOT_WORDS; i++) words[at + i] = source[from + i] ?? 0
-    if (this.size > slots * MAX_LOAD) this.#grow(Math.ceil(slots * GROWTH))
-    return isNew
-  }
-
-  #grow(slots: number): void {
-    const old = this.words
-    this.words = new Int32Array(slots * SLOT_WORDS)
-    this.size = 0
-    for (let at = 0; at < old.length; at += SLOT_WORDS) if (old[at] !== 0) this.put(old, at)
-    freeBuffer(new Uint8Array(old.buffer))
   }
 }

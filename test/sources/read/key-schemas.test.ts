@@ -5,22 +5,21 @@ const envelope = (type: string, payload: number): string =>
   Buffer.from(JSON.stringify({ schema: { type, field: 'payload' }, payload })).toString('hex')
 const WINDOW = '0000019b76daa800'
 
-test.each<[string, string[], string | undefined, string?]>([
-  ['two ids without a decoder', ['000000000102', '000000000202'], 'seem to have'],
-  ['the id 256', ['00000000ff02', '000000010002'], '(the ids 255, 256)'],
-  ['ids before three bytes', ['0000000001808001', '0000000002808001'], 'seem to have'],
-  ['two versions of Glue', [`0300${'aa'.repeat(16)}02`, `0300${'bb'.repeat(16)}02`], 'seem to'],
-  ['two envelopes', [envelope('int32', 1), envelope('int64', 1)], 't have several'],
-  ['one envelope', [envelope('int32', 1), envelope('int32', 22)], undefined],
-  ['large longs', ['0000000001000001', '0000000002000002'], undefined],
-  ['decoded longs', ['0000000001808001', '0000000002808001'], undefined, 'long'],
-  ['windowed integers', [`00000001${WINDOW}`, `00000002${WINDOW}`], undefined],
-  ['any bytes', ['000000000102', '000000000202', 'ff'], undefined],
-])('the note for keys with %s', (_, keys, note, decoder) => {
+test.each<[string, string[], boolean, string?]>([
+  ['two ids without a decoder', ['000000000102', '000000000202'], true],
+  ['the id 256', ['00000000ff02', '000000010002'], true],
+  ['ids before three bytes', ['0000000001808001', '0000000002808001'], true],
+  ['two versions of Glue', [`0300${'aa'.repeat(16)}02`, `0300${'bb'.repeat(16)}02`], true],
+  ['two envelopes', [envelope('int32', 1), envelope('int64', 1)], true],
+  ['one envelope', [envelope('int32', 1), envelope('int32', 22)], false],
+  ['large longs', ['0000000001000001', '0000000002000002'], false],
+  ['decoded longs', ['0000000001808001', '0000000002808001'], false, 'long'],
+  ['windowed integers', [`00000001${WINDOW}`, `00000002${WINDOW}`], false],
+  ['any bytes', ['000000000102', '000000000202', 'ff'], false],
+])('tells whether keys with %s have several schemas', (_, keys, areSeveral, decoder) => {
   const schemas = new KeySchemas('t', decoder)
   for (const key of keys) schemas.see(Buffer.from(`ff${key}ff`, 'hex'), 1, key.length / 2)
-  expect(schemas.takeNote()).toEqual(note && expect.stringContaining(note))
-  expect(schemas.takeNote()).toBeUndefined()
+  expect(schemas.areSeveral).toBe(areSeveral)
 })
 
 test.each([

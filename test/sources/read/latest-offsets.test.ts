@@ -5,7 +5,7 @@ import { offsetAt } from '../../../src/sources/read/offset-list.ts'
 test.each([0n, 2n ** 32n - 9000n, 2n ** 62n])(
   'keeps the last offset of each key while it grows, from %d',
   (base) => {
-    const latest = new LatestOffsets()
+    const latest = new LatestOffsets('seed')
     const model = new Map<string, bigint>()
     for (let i = 0; i < 20_000; i++) {
       const key = i === 0 ? '' : String((i * i) % 15_013).padStart([0, 128, 129][i % 3] ?? 0, '\0')
