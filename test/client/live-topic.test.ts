@@ -2,14 +2,18 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import Copy from '../../src/commands/copy.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { type Broker, type Intervention, startBroker } from '../../src/server/index.ts'
+import { runInBackground } from '../../src/server/scheduling/background.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf, follow, numbered, put } from '../support/follower.ts'
 import { clusterOf } from '../support/kafka/test-cluster.ts'
 import { runCommand } from '../support/run-command.ts'
 import { needLinux } from '../support/linux.ts'
+import { served } from '../support/server/served.ts'
+import { succeeds } from '../support/succeeds.ts'
 
 const brokerConfig = { 'log.retention.ms': '-1' }
 /** More than one response holds. */
@@ -54,6 +58,81 @@ async function deleteBefore(at: string, offset: string, partition = 0) {
   await admin.deleteTopicRecords({ topic: 't', partitions: [{ partition, offset }] })
   return 'pass' as const
 }
+
+describe('a table beside a compaction', () => {
+  const KEYS = numbered(20, 'k')
+  const rowsOf = (value: string, keys = KEYS) => keys.map((key) => ({ key, value }))
+
+  async function compacted() {
+    const config = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0' }
+    const broker = await served({
+      config,
+      brokerConfig: { 'log.cleaner.enable': 'false' },
+      topics: { t: {}, copy: {} },
+    })
+    const { logs } = broker.services
+    const log = logs.logs.get('t-0')?.log ?? expect.fail('no log')
+    const update = async (value: string, keys = KEYS) => {
+      await broker.seed('t', rowsOf(value, keys))
+      log.roll()
+      while (log.pending !== undefined) await log.pending
+      await runInBackground(logs.cleanDirtyInSteps())
+      return 'pass' as const
+    }
+    await update('oldest')
+    await update('old')
+    expect(await broker.records('t')).toHaveLength(KEYS.length)
+    return { broker, update, at: broker.bootstrapServers.join() }
+  }
+
+  it.each([[KEYS], [KEYS.slice(5, 6)]])(
+    'has the keys that are replaced before their first read',
+    async (keys) => {
+      const { broker, update, at } = await compacted()
+      beforeFetch(broker, 1, () => update('new', keys))
+      const { values, exitStatus, stderr } = await read(at, '--latest-per-key')
+      expect([exitStatus, stderr]).toEqual([0, ''])
+      expect(values.sort()).toEqual(KEYS.map((key) => (keys.includes(key) ? 'new' : 'old')).sort())
+    },
+  )
+
+  it('has them in a copy too', async () => {
+    const { broker, update, at } = await compacted()
+    beforeFetch(broker, 1, () => update('new'))
+    await succeeds(
+      Copy,
+      '--bootstrap-server',
+      at,
+      '--from-topic=t',
+      '--topic=copy',
+      '--latest-per-key',
+    )
+    expect(await broker.records('copy')).toHaveLength(KEYS.length)
+  })
+
+  it.each([[KEYS], [KEYS.slice(0, 1)], [KEYS.slice(5, 6)], [KEYS.slice(-1)]])(
+    'fails if a chosen record is replaced before its second read',
+    async (keys) => {
+      const { broker, update, at } = await compacted()
+      beforeFetch(broker, 2, () => update('new', keys))
+      const { exitStatus, stderr } = await read(at, '--latest-per-key')
+      expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('the table may lack keys')])
+    },
+  )
+
+  it('ends although a topic with an idle cleaner grows at each request', async () => {
+    const { broker, at } = await compacted()
+    broker.intercept('ListOffsets', () => broker.seed('t', rowsOf('busy')).then(() => 'pass'))
+    const { values, exitStatus } = await read(at, '--latest-per-key')
+    expect([exitStatus, values]).toEqual([0, KEYS.map(() => 'busy')])
+  })
+
+  it('fails if the cleaner outruns it every time', async () => {
+    const { broker, update, at } = await compacted()
+    broker.intercept('Fetch', () => update('newer'))
+    expect((await read(at, '--latest-per-key')).exitStatus).toBe(1)
+  })
+})
 
 describe('reading to the end', () => {
   // The start, the high watermark and the last stable offset each take one request for all partitions.

@@ -14,34 +14,61 @@ import { PayloadBuffer } from '../../records/payload-buffer.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { Isolation } from '../../client/topic-fetcher.ts'
 import type { BatchFetcher, FetchEvent } from '../../client/batch-fetcher.ts'
+import { TableGaps } from './table-gaps.ts'
 
 /** A cluster may still end each open transaction, so by default it is read as a consumer of committed records reads it. */
 export function fetchIsolationOf({ isolation = 'read_uncommitted' }: SourceSelection): Isolation {
   return isolation === 'default' ? 'read_committed' : isolation
 }
 
+/** A first pass of a table gives up if a compaction takes records from so many ranges in a row. */
+const MAX_RANGES = 20
+
+/** A range of a partition. */
+export interface FetchedPart {
+  readonly batches: BatchFetcher
+  /** The offset of an open transaction that keeps records of the selection back. */
+  readonly openAt?: bigint | undefined
+}
+
 /** Reads a partition of a cluster with the selection, and in the order and form, of a directory that is read. */
 export class PartitionReader implements SourcePass {
-  readonly #batches: BatchFetcher
+  #batches: BatchFetcher
   readonly #selection: SourceSelection
   #window: RecordWindow
-  readonly #counter: QuietCounter
+  #counter: QuietCounter
   #hasShownTransaction = false
-  #skipped: ReadEvent | undefined
+  /** The events that come next. */
+  readonly #waiting: ReadEvent[] = []
   #isDone = false
   /** It is told after the last batch that the log had at first. */
   #openAt: bigint | undefined
+  /** Only in the passes of a table. */
+  #gaps: TableGaps | undefined
+  #rangeCount = 1
+  readonly #partFrom: ((offset: bigint) => Promise<FetchedPart>) | undefined
 
-  /** @param openAt the offset of an open transaction that keeps records of the selection back */
-  constructor(batches: BatchFetcher, selection: SourceSelection, openAt?: bigint) {
+  /** @param partFrom gives the records from an offset up to the end that the log has by then */
+  constructor(
+    { batches, openAt }: FetchedPart,
+    selection: SourceSelection,
+    partFrom?: (offset: bigint) => Promise<FetchedPart>,
+  ) {
     this.#openAt = openAt
     this.#batches = batches
     this.#selection = selection
-    this.#window = new RecordWindow(
-      { ...selection, ...batches.range, onEnd: () => (this.#isDone = true) },
-      this.#isCommitted,
-    )
+    this.#partFrom = partFrom
+    this.#window = this.#newWindow()
     this.#counter = new QuietCounter(this.#window.range)
+    if (selection.findsLatest === true || selection.chosen !== undefined)
+      this.#gaps = new TableGaps(selection, batches.range)
+  }
+
+  #newWindow(): RecordWindow {
+    // The pass of a table still has to judge the end of its range.
+    const onEnd = (): boolean => (this.#isDone ||= this.#gaps === undefined)
+    const range = { ...this.#selection, ...this.#batches.range, onEnd }
+    return new RecordWindow(range, this.#isCommitted)
   }
 
   /** A broker names aborted transactions only to those who leave them out. */
@@ -54,20 +81,56 @@ export class PartitionReader implements SourcePass {
   }
 
   next(): ReadEvent | undefined | Promise<ReadEvent | undefined> {
-    let event = this.#skipped
-    this.#skipped = undefined
+    let event = this.#waiting.shift()
     while (event === undefined && !this.#isDone) {
       const found = this.#batches.next()
       if (found instanceof Promise) {
         return found.then((late) => (late && this.#eventOf(late)) ?? this.next())
       }
       if (found === undefined) {
-        this.#isDone = this.#batches.isAtEnd
+        if (!this.#batches.isAtEnd) break
+        this.#gaps?.end()
+        const later = this.#readOn()
+        if (later !== undefined) return later
+        this.#isDone = true
         break
       }
       event = this.#eventOf(found)
     }
-    return event ?? this.#stop()
+    return event ?? this.#missed() ?? this.#stop()
+  }
+
+  /**
+   * A compaction replaces a record only by a later one of its key. So a table has all keys once the pass has read a range without a
+   * gap, or the log has stopped growing.
+   */
+  #readOn(): Promise<ReadEvent | undefined> | undefined {
+    const { findsLatest, endOffset } = this.#selection
+    const end = this.#batches.range.endOffset
+    if (findsLatest !== true || this.#gaps?.hasGap !== true) return undefined
+    if (end === undefined || end === endOffset) return undefined
+    if (this.#rangeCount++ < MAX_RANGES) {
+      return this.#partFrom?.(end).then(({ batches, openAt }) => {
+        if (this.#isDone) return void batches.close()
+        this.#batches = batches
+        this.#openAt = openAt
+        this.#window = this.#newWindow()
+        this.#counter = new QuietCounter(this.#window.range)
+        this.#gaps = new TableGaps(this.#selection, batches.range)
+        return this.next()
+      })
+    }
+    this.#gaps.missed = end
+    return undefined
+  }
+
+  /** Only the first record that a table lacks is reported. */
+  #missed(): ReadEvent | undefined {
+    const offset = this.#gaps?.missed
+    if (offset === undefined) return undefined
+    this.#gaps = undefined
+    const text = `${this.#batches.name} was compacted or deleted near offset ${offset} while it was read, so the table may lack keys`
+    return { kind: 'omission', cause: 'overtaken', text }
   }
 
   /** Whoever has asked for `read_committed` knows that it stops there, and needs no note. */
@@ -81,11 +144,14 @@ export class PartitionReader implements SourcePass {
   }
 
   nextWindow(): RecordWindow | undefined {
-    if (this.#isDone || this.#selection.delivers !== undefined) return undefined
+    if (this.#isDone || this.#waiting.length > 0 || this.#selection.delivers !== undefined)
+      return undefined
     const window = this.#window
     const { startOffset, endOffset } = window.range
     window.clear()
     this.#batches.passFetched((batch, isAborted) => {
+      this.#gaps?.see(batch)
+      if (this.#gaps?.missed !== undefined) return false
       if (!mayHoldSelected(batch, this.#selection)) return true
       if (isAborted) return this.#selection.onLeftOut === undefined
       return (
@@ -110,6 +176,13 @@ export class PartitionReader implements SourcePass {
     }
     const { batch, isAborted, error } = found
     if (error !== undefined) return this.#damage(batch, error)
+    this.#gaps?.see(batch)
+    const [missed, event] = [this.#missed(), this.#eventOfBatch(batch, isAborted)]
+    if (missed !== undefined && event !== undefined) this.#waiting.unshift(event)
+    return missed ?? event
+  }
+
+  #eventOfBatch(batch: Batch, isAborted: boolean): ReadEvent | undefined {
     if (!mayHoldSelected(batch, this.#selection)) return undefined
     const { onLeftOut, delivers = 'given' } = this.#selection
     if (isAborted) this.#counter.leaveOut(batch, onLeftOut)
@@ -125,7 +198,7 @@ export class PartitionReader implements SourcePass {
 
   #damage(batch: Batch, error: CorruptBatchError): ReadEvent {
     const { name } = this.#batches
-    this.#skipped = { kind: 'skipped', file: name, position: 0, bytes: batch.sizeInBytes }
+    this.#waiting.push({ kind: 'skipped', file: name, position: 0, bytes: batch.sizeInBytes })
     return { kind: 'damage', error }
   }
 

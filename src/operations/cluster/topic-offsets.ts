@@ -41,6 +41,13 @@ export class TopicOffsets {
     }
     return listing
   }
+
+  /** Lists a partition again, for this pass and all later ones. */
+  renew(from: TopicPartition): OffsetListing {
+    const listing = new OffsetListing(this.#cluster, [from])
+    this.#opened.set(from, listing)
+    return listing
+  }
 }
 
 /** The offsets of partitions at one time. Each kind of offset is listed once for all of them, when it is first needed. */

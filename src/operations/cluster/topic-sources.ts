@@ -15,7 +15,7 @@ import type {
 import { ChosenPartitions, type TopicsChoice } from './chosen-partitions.ts'
 import { FollowedTopics } from './followed-topics.ts'
 import { startOfLast } from './last-records.ts'
-import { fetchIsolationOf, PartitionReader } from './partition-reader.ts'
+import { type FetchedPart, fetchIsolationOf, PartitionReader } from './partition-reader.ts'
 import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
 
 /** Partitions that are read in turn get their first records in groups of this size, so that small ones cost no request each. */
@@ -98,10 +98,18 @@ class TopicSources implements TopicChanges {
       this.#unread.add(each)
     }
     const open = async (from: TopicPartition, selection: SourceSelection): Promise<SourcePass> => {
-      const listing = offsets.listingFor(from)
       const fetched = { ...selection, isolation: fetchIsolationOf(selection) }
-      const batches = await this.#batchesOf(from, fetched, listing)
-      return new PartitionReader(batches, selection, await openOffsetOf(from, selection, listing))
+      const partOf = async (
+        listing: OffsetListing,
+        own: FetchedSelection,
+      ): Promise<FetchedPart> => ({
+        batches: await this.#batchesOf(from, own, listing),
+        openAt: await openOffsetOf(from, selection, listing),
+      })
+      const first = await partOf(offsets.listingFor(from), fetched)
+      return new PartitionReader(first, selection, (startAt) =>
+        partOf(offsets.renew(from), { ...fetched, startAt }),
+      )
     }
     return partitions.map((each) => ({
       name: each.name,
@@ -151,7 +159,8 @@ class TopicSources implements TopicChanges {
     const isUnread = this.#unread.delete(from)
     if (last !== undefined) {
       const all = { isolation, control, maxDecompressedBytes }
-      const read = (piece: OffsetRange): PartitionReader => new PartitionReader(fetch(piece), all)
+      const read = (piece: OffsetRange): PartitionReader =>
+        new PartitionReader({ batches: fetch(piece) }, all)
       range = { ...range, startOffset: await startOfLast(range, last, read) }
     }
     if (follow === true) {

@@ -19,13 +19,13 @@ export class ChosenOffsets {
 
   mayBeIn(batch: Batch): boolean {
     // A compressed message of an older format does not tell its first offset.
-    return batch.magic < MAGIC_VALUE_V2 || this.#firstFrom(batch.baseOffset) <= batch.lastOffset
+    return batch.magic < MAGIC_VALUE_V2 || this.firstFrom(batch.baseOffset) <= batch.lastOffset
   }
 
-  readonly has = (offset: number | bigint): boolean => this.#firstFrom(offset) <= offset
+  readonly has = (offset: number | bigint): boolean => this.firstFrom(offset) <= offset
 
-  /** A pass asks for rising offsets, so only its first one needs a search. */
-  #firstFrom(offset: number | bigint): number | bigint {
+  /** The first offset that is not below one, or Infinity. A pass asks for rising offsets, so only its first one needs a search. */
+  firstFrom(offset: number | bigint): number | bigint {
     if (offset < this.#asked) {
       this.#runEnd = 0
       this.#moveTo(indexFrom(this.list, offset))
