@@ -142,7 +142,7 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
     const found = new Set(logs.partitions.map(nameOf))
     const strays = planTopics(logs, trial, options)
     const result = trial.judge(evidenceOf(options, logs, strays))
-    const losses = lossesOf(trial, result, ends)
+    const losses = lossesOf(trial, result, new Map([...ends, ...(options.prior?.ends ?? [])]))
     const shortened = withoutLosses(behind, losses)
     for (const name of logs.partitions.map(nameOf)) {
       const endOffsetBefore = ends.get(name) ?? 0n

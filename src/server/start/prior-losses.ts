@@ -7,6 +7,8 @@ import { LostOffsets } from '../replicas/lost-offsets.ts'
 export interface PriorLosses {
   /** The partitions that have lost offsets, as `topic-partition`. */
   readonly names: ReadonlySet<string>
+  /** How far those had reached that have lost their ends. An accepted loss is no longer in the checkpoints. */
+  readonly ends: ReadonlyMap<string, bigint>
   /** Which offsets they lack, a sentence each. */
   readonly texts: readonly string[]
   /** What else the directory has that is not served, a sentence each. */
@@ -32,7 +34,9 @@ export async function priorLosses(
   const atStake = (unserved: ReadonlySet<string>): Stake[] =>
     acceptLoss ? [] : stakesOf(absences.filter(({ path }) => !unserved.has(path.name)))
   const names = new Set(absences.map(({ path }) => path.name))
-  return { names, texts: absences.map(unservedNote), notes, atStake }
+  const atEnds = absences.filter(({ absence }) => absence.where === 'end')
+  const ends = new Map(atEnds.map(({ path, absence }) => [path.name, absence.to]))
+  return { names, ends, texts: absences.map(unservedNote), notes, atStake }
 }
 
 /** What a read-only broker asks before a consumer passes a gap. */
