@@ -210,8 +210,9 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         }
         return copyToCluster(target.cluster, { ...topicOptions, ...destination }, feed)
       }
+      const writing = { ...folderOptions, isRepeatable: isOfFiles || flags.value !== undefined }
       if (target.kind === 'root' || flags.input !== 'batches' || files === undefined) {
-        return this.appendTo(target, flags, partitioner, folderOptions, lines)
+        return this.appendTo(target, flags, partitioner, writing, lines)
       }
       this.noteRedpanda(dirname(target.dir))
       const as = flags.as ?? 'leader'
@@ -223,7 +224,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         onProgress,
         signal: this.interruption.hold(),
       })
-      return this.appendToLog(target.dir, { ...folderOptions, onNote }, batches)
+      return this.appendToLog(target.dir, { ...writing, onNote }, batches)
     }).finally(() => {
       limit?.close()
       files?.close()

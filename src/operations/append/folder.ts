@@ -1,5 +1,6 @@
 import { basename, join } from 'node:path'
-import { InvalidArgumentError, InvalidTxnStateError } from '../../base/errors.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { InvalidArgumentError, InvalidTxnStateError, KafkatsError } from '../../base/errors.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import {
   type AppendTotals,
@@ -15,6 +16,7 @@ import {
   nextSequenceOf,
   type PartitionWriter,
   type RootSession,
+  SyncError,
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
@@ -65,6 +67,8 @@ export interface FolderAppendOptions {
   readonly fsync: 'never' | 'batch' | 'end'
   /** The list of an append that is all or nothing, which is also its `fs`. Without it the records before a failure stay. */
   readonly listed?: ListedAppend | undefined
+  /** The input can be given again, so a failed sync removes all its records, and not only those that were not synced. */
+  readonly isRepeatable?: boolean | undefined
   /** Called with what opening the log repaired, and the path that keeps the bytes that it cut. */
   readonly onNote: (text: string) => void
 }
@@ -91,7 +95,10 @@ export async function appendToFolder(
     failure = error
   }
   await folder.log.syncing
-  return folder.end(failure)
+  const outcome = folder.end(failure)
+  return outcome.failure instanceof SyncError
+    ? { ...outcome, totals: folder.cutUnacknowledged(outcome.totals) }
+    : outcome
 }
 
 /** Gives the partitions of one command a pool of descriptors, which lets the disk write while the command still encodes. */
@@ -109,6 +116,8 @@ export class FolderAppender {
   readonly #writer: PartitionWriter
   readonly #options: FolderAppendOptions
   readonly #isOnlyReplica: boolean
+  /** A failed sync removes the records from this offset on. */
+  #keptEnd: bigint
 
   private constructor(
     writer: PartitionWriter,
@@ -118,6 +127,7 @@ export class FolderAppender {
   ) {
     this.#isOnlyReplica = isOnlyReplica
     this.log = writer.log
+    this.#keptEnd = this.log.logEndOffset
     this.appender = new BatchAppender(this.log, appenderOptions(this.log, latestEpoch, options))
     this.#writer = writer
     this.#options = options
@@ -176,6 +186,8 @@ export class FolderAppender {
       problem = error
     }
     let { totals } = this.appender
+    if (this.#options.isRepeatable !== true)
+      this.#keptEnd = highest(this.#keptEnd, this.log.recoveryPoint)
     try {
       if (problem !== undefined && this.#options.listed !== undefined)
         totals = takeBack(this.log, totals)
@@ -185,6 +197,34 @@ export class FolderAppender {
       problem ??= error
     }
     return problem === undefined ? { totals } : { totals, failure: problem }
+  }
+
+  /**
+   * Opens the log again after a failed sync, which may have come after it was closed, and removes the records that the
+   * user will send again. Call it when the command holds no lock.
+   * @returns the totals of what stays
+   */
+  cutUnacknowledged(totals: AppendTotals): AppendTotals {
+    const options = { ...this.#options, acceptLoss: false, verifiedLogs: undefined, onNote() {} }
+    const { fs = diskFileSystem, listed } = options
+    if (listed !== undefined || !fs.exists(this.log.dir)) return totals
+    let left = totals
+    try {
+      const { writer } = openAsLeader(this.log.dir, leaderOptionsOf(options, undefined))
+      const { log } = writer
+      try {
+        // Another writer may have appended meanwhile.
+        if (log.logEndOffset <= totals.logEndOffset) {
+          left = takeBack(log, totals, this.#keptEnd)
+        }
+      } finally {
+        writer.close({ flush: true, isOnlyReplica: this.#isOnlyReplica })
+      }
+    } catch (error) {
+      // The command reports the first failure, and the records that a failing disk has kept.
+      if (!(error instanceof KafkatsError)) throw error
+    }
+    return left
   }
 }
 

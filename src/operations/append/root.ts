@@ -3,15 +3,19 @@ import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { InvalidArgumentError, KafkatsError, LossNotAcceptedError } from '../../base/errors.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import {
+  type AppendTotals,
   diskFileSystem,
+  holdsSegments,
   isDataRoot,
   isLivePartitionFolder,
   isValidTopicName,
   parsePartitionFolder,
+  PARTITION_LOCK_NAME,
   partitionFolderName,
   refuseOtherCase,
   refuseUnfinished,
   RootSession,
+  SyncError,
   VerifiedLogs,
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
@@ -78,19 +82,15 @@ export async function appendToRoot(
   const session = isDataRoot(diskFileSystem, root)
     ? RootSession.prepare(options.fs ?? diskFileSystem, root, options)
     : undefined
+  const sink = new RootSink(root, folderOf, options, session)
   try {
-    const sink = new RootSink(root, folderOf, options, session)
-    try {
-      if (!isExported) sink.create(destination.topic, partitions)
-      else if (options.file !== undefined) await sink.check(options.file)
-      await feed(sink)
-    } catch (failure) {
-      return await sink.end(failure)
-    }
-    return await sink.end()
-  } finally {
-    session?.end()
+    if (!isExported) sink.create(destination.topic, partitions)
+    else if (options.file !== undefined) await sink.check(options.file)
+    await feed(sink)
+  } catch (failure) {
+    return await sink.end(failure)
   }
+  return await sink.end()
 }
 
 /** The directory of a record, undefined for one that is left out. */
@@ -237,7 +237,8 @@ class RootSink implements RecordSink {
       this.#options.listed.willCreate(missing.map((name) => join(this.#root, name)))
     }
     const due = losing.union(new Set(missing))
-    for (const name of names) if (due.has(name)) this.#open(name)
+    for (const name of names)
+      if (due.has(name) || isHalfMade(join(this.#root, name))) this.#open(name)
   }
 
   /**
@@ -328,11 +329,11 @@ class RootSink implements RecordSink {
     return undefined
   }
 
-  /** Closes all partitions, whatever happens to one of them. */
+  /** Closes all partitions, whatever happens to one of them, and ends the session. */
   async end(failure?: unknown): Promise<AppendOutcome<readonly PartitionTotals[]>> {
     for (const { log } of this.#folders.values()) await log.syncing
     let problem = failure
-    const totals: PartitionTotals[] = []
+    const ended: (readonly [string, FolderAppender, AppendTotals])[] = []
     const opened = [...this.#folders]
     const sorted = opened.toSorted(([a], [b]) => byPartition(a, b))
     const close = (): void => {
@@ -340,20 +341,33 @@ class RootSink implements RecordSink {
       for (const [partition, folder] of failure === undefined ? sorted : opened.toReversed()) {
         const outcome = folder.end(failure)
         problem ??= outcome.failure
-        const { firstOffset, lastOffset, records, batches, bytes } = outcome.totals
-        if (firstOffset === null || lastOffset === null) continue
-        totals.push({ partition, firstOffset, lastOffset, records, batches, bytes })
+        ended.push([partition, folder, outcome.totals])
       }
     }
-    try {
-      if (this.#session === undefined) close()
-      else this.#session.checkpointOnce(close)
-    } catch (error) {
-      problem ??= error
+    const session = this.#session
+    const steps = session ? [() => session.checkpointOnce(close), () => session.end()] : [close]
+    for (const step of steps) {
+      try {
+        step()
+      } catch (error) {
+        problem ??= error
+      }
     }
+    const totals = ended.flatMap(([partition, folder, all]): PartitionTotals[] => {
+      const left = problem instanceof SyncError ? folder.cutUnacknowledged(all) : all
+      const { firstOffset, lastOffset, records, batches, bytes } = left
+      if (firstOffset === null || lastOffset === null) return []
+      return [{ partition, firstOffset, lastOffset, records, batches, bytes }]
+    })
     totals.sort((a, b) => byPartition(a.partition, b.partition))
     return problem === undefined ? { totals } : { totals, failure: problem }
   }
+}
+
+/** A run that has failed may have left a partition without its first segment, or without having closed it. */
+function isHalfMade(dir: string): boolean {
+  const fs = diskFileSystem
+  return fs.exists(join(dir, PARTITION_LOCK_NAME)) || !holdsSegments(fs, dir)
 }
 
 function byPartition(a: string, b: string): number {

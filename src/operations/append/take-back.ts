@@ -90,16 +90,34 @@ export function beginAgain(dir: string, command: string, named: Named, options: 
     options.onNote('an earlier run of this command was unfinished, and has been taken back')
 }
 
-/** Removes the records of an append from a log that is still open, and returns the totals of what stays. A failing disk keeps them. */
-export function takeBack(log: Log, totals: AppendTotals): AppendTotals {
-  if (totals.firstOffset === null || !log.isOpen) return totals
+/**
+ * Removes the records of an append from a log that is still open, and returns the totals of what stays. A failing disk
+ * may keep them.
+ * @param from the first offset to remove, where a batch begins
+ */
+export function takeBack(log: Log, totals: AppendTotals, from = totals.firstOffset): AppendTotals {
+  if (from === null || !log.isOpen || from >= log.logEndOffset) return totals
+  const size = log.sizeInBytes
+  const left = totalsBelow(log, totals, from)
   try {
-    log.truncateTo(totals.firstOffset)
+    log.truncateTo(from)
   } catch (error) {
-    if (error instanceof StorageIoError) return totals
-    throw error
+    if (!(error instanceof StorageIoError)) throw error
+    // The failure may have come after the cut, from its sync.
+    if (size - log.sizeInBytes < totals.bytes - left.bytes) return totals
   }
-  return withoutRecords(totals)
+  return left
+}
+
+function totalsBelow(log: Log, totals: AppendTotals, offset: bigint): AppendTotals {
+  if (offset <= (totals.firstOffset ?? offset)) return withoutRecords(totals)
+  let { records, batches, bytes } = totals
+  for (const batch of log.uncheckedBatches({ startOffset: offset })) {
+    records -= batch.count ?? Number(batch.lastOffset - batch.baseOffset) + 1
+    batches--
+    bytes -= batch.sizeInBytes
+  }
+  return { ...totals, records, batches, bytes, lastOffset: offset - 1n, logEndOffset: offset }
 }
 
 function withoutRecords(totals: AppendTotals): AppendTotals {

@@ -127,14 +127,17 @@ export function makeDurableDirectory(fileSystem: FileSystem, dir: string): void 
   )
     parents.push(dirname(path))
   fileSystem.makeDirectory(dir)
+  const failures: unknown[] = []
   for (const parent of parents) {
     try {
       fileSystem.syncDirectory(parent)
     } catch (error) {
       // A user may be allowed to write to a directory without reading it, which a sync needs.
-      if (!isPermissionDenied(error)) throw error
+      if (!isPermissionDenied(error)) failures.push(error)
     }
   }
+  // The other parents are synced first, because the next run finds the directories and syncs none.
+  if (failures.length > 0) throw failures[0]
 }
 
 /** For reading; undefined if that fails. */

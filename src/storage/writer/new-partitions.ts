@@ -329,7 +329,9 @@ export class NewPartitions {
   #undoPlacing(): void {
     const fs = this.#fs
     // A list that was removed before its sync failed must be back before the first partition goes.
-    if (this.#named.size > 0 && [...this.#lists].some((list) => !fs.exists(list))) this.writeList()
+    // If the disk refuses it, they go all the same, because the repeated command would add to them.
+    if (this.#named.size > 0 && [...this.#lists].some((list) => !fs.exists(list)))
+      unlessFailing(() => this.writeList())
     for (const list of this.#lists) fs.remove(list + TMP_SUFFIX)
     this.#removeUnfinished()
   }

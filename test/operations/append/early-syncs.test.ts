@@ -125,7 +125,7 @@ describe('early syncs', () => {
         await log.syncing
         await feedOf(5)(appender)
       })
-      expect(outcome).toMatchObject({ failure: FAILURE, totals: { records: 9 } })
+      expect(outcome).toMatchObject({ failure: FAILURE, totals: { records: 0 } })
     })
   })
 })
