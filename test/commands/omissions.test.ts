@@ -95,7 +95,9 @@ describe('a freely named log', () => {
     expect(await valuesIn(copy)).toBe('ledger-0 cart-ab12f outbox ')
     expect(await valuesIn(dir, '--topic=outbox')).toBe('outbox ')
     expect(await valuesIn(dir, join(dir, 'outbox'))).toBe('ledger-0 cart-ab12f outbox ')
-    expect(await Array.fromAsync(readRecords(dir))).toHaveLength(3)
+    const topics = []
+    for await (const { topic } of readRecords(dir)) topics.push(topic)
+    expect(topics).toEqual(['ledger', 'cart-ab12f', 'outbox'])
     expect(await verify(dir)).toMatchObject({ ok: true, partitions: 3, findings: [] })
     truncateSync(join(dir, 'outbox', logFileName(0n)), 70)
     expect((await run('verify', dir)).exitStatus).toBe(3)
