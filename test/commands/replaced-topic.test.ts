@@ -66,7 +66,6 @@ describe.each([
     'export ROOT -o OUT.parquet',
     'copy ROOT OUT',
     'redact ROOT --output OUT',
-    'dump ROOT --print-data-log',
   ])('fails "%s"', async (words) => {
     const { root, out } = changedAt(partition)
     const line = words.replace(/(ROOT|OUT)(\S*)/g, (_, name, rest: string) =>
@@ -79,6 +78,15 @@ describe.each([
     expect([join(out, 't-0'), `${out}.parquet`].filter((it) => diskFileSystem.exists(it))).toEqual(
       [],
     )
+  })
+
+  it('is left out of a dump that has shown none of it', async () => {
+    const { root } = changedAt(partition)
+    const { exitStatus, stdout, stderr } = await runLine(
+      `dump ${shellQuoted(root)} --print-data-log`,
+    )
+    expect([exitStatus, stderr]).toEqual([0, expect.stringContaining('t-0 was deleted')])
+    expect(stdout).not.toContain('t-0')
   })
 
   it('fails a read on several threads', async () => {

@@ -1,7 +1,11 @@
 import { KafkatsError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { HeldTopics, type NeededFiles } from '../../sources/locate/held-topics.ts'
-import type { ListedPartition } from '../../sources/locate/live-partition.ts'
+import {
+  type ListedPartition,
+  PartitionDeletedError,
+  TopicReplacedError,
+} from '../../sources/locate/live-partition.ts'
 import {
   type PartitionPath,
   type ResolvedPath,
@@ -72,7 +76,11 @@ export function* dumpHeld(
     const text = `a broker has changed ${partition.shown} while it was read; its later files are left out`
     if (fs.isOutdated) source.omissions.add({ cause: 'overtaken', text })
   } catch (error) {
-    yield* orFailure(() => (held.reportDeleted(partition, error, source.omissions), []))
+    // A topic that is newer than the dump is no part of it, whatever its name.
+    const isGone = error instanceof PartitionDeletedError || error instanceof TopicReplacedError
+    if (isGone)
+      held.reportDeleted(partition, new PartitionDeletedError(partition), source.omissions)
+    else yield { kind: 'problem', error }
   }
   held.release(partition)
 }

@@ -3,7 +3,6 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
 import type { Omission, Reporting } from '../omission.ts'
 import { roomForFiles } from '../scan/held-files.ts'
-import { unlisted } from '../scan/partition-listing.ts'
 import { type ListedPartition, LivePartition, PartitionDeletedError } from './live-partition.ts'
 import type { PartitionPath } from './resolve-path.ts'
 
@@ -128,8 +127,9 @@ export class HeldTopics {
   /** Whether the answer has records of a topic, so that it is not whole without a partition that a broker has deleted. */
   isMissed(partition: PartitionPath): boolean {
     const topic = this.#entries.get(partition)?.topic
-    const isInAnswer = ({ state, live: { path } }: Entry): boolean =>
-      state !== 'new' || (path.dir !== partition.dir && unlisted(path.fs).exists(path.dir))
+    const isInAnswer = ({ state, live }: Entry): boolean =>
+      state !== 'new' ||
+      (live.path.dir !== partition.dir && ifReadable(() => live.listed) !== undefined)
     return topic !== undefined && (topic.hasRest ??= topic.entries.some(isInAnswer))
   }
 

@@ -45,6 +45,11 @@ export class PartitionDeletedError extends NotAPartitionError {
   }
 }
 
+/** A broker has deleted the topic since the command began, and has created another one of its name. */
+export class TopicReplacedError extends StorageIoError {
+  override readonly name = 'StorageIoError'
+}
+
 /**
  * A partition that a broker may be changing. It decides when what was read has to be read again, and then lists the directory again,
  * wherever the broker has moved it.
@@ -78,12 +83,12 @@ export class LivePartition {
     return (this.#listed = listed)
   }
 
-  /** Throws StorageIoError if the path has a topic id, and the directory has another one by now, unless its file is held. */
+  /** Throws TopicReplacedError if the path has a topic id, and the directory has another one by now, unless its file is held. */
   requireSameTopic(): void {
     const { fs, dir, shown, topic, topicId } = this.#path
     const files = this.#listed?.fs.unwatched ?? unlisted(fs)
     if (topicId === undefined || (topicIdIn(files, dir) ?? topicId) === topicId) return
-    throw new StorageIoError(`the topic ${topic} was deleted and created again meanwhile`, {
+    throw new TopicReplacedError(`the topic ${topic} was deleted and created again meanwhile`, {
       file: shown,
       hint: 'run the command again to read the new topic',
     })
