@@ -181,7 +181,7 @@ export interface RepairPlan extends TriedWork {
   readonly permit: Permit | undefined
   /** Those that will be made. */
   readonly changes: readonly FileChange[]
-  /** Nothing changes, but the last writer has failed or was killed, so what it has left may not be on the disk. */
+  /** The last writer has failed or was killed. What it has left may not be on the disk, so the work is done in any case. */
   readonly isRepeated: boolean
   /** Undefined if nothing is to be kept. */
   readonly backup: BackupPlan | undefined
@@ -276,7 +276,9 @@ function describe(
           after,
         )
   const context = { dir: target.dir, before: fs, after: overlay, ...after, now: options.now }
-  const isLeft = isNeedless === true && reported.every((change) => isRoutine(change, context))
+  const isRepeated = all.some(({ path }) => path === join(target.dir, PARTITION_LOCK_NAME))
+  const isLeft =
+    isNeedless === true && !isRepeated && reported.every((change) => isRoutine(change, context))
   const changes = isLeft ? [] : reported
   const loadFindings = isLeft ? [] : (loaded ?? [])
   const findings = [...loadFindings.map((finding) => repairFinding(target, finding)), ...found]
@@ -320,8 +322,6 @@ function describe(
     (giveUp !== undefined ||
       (changes.length > 0 && needsBackup(plan, changes, context, options.backupDir)))
   const backup = keeps ? { command, changes, findings, createsDirectory } : undefined
-  const lock = join(target.dir, PARTITION_LOCK_NAME)
-  const isRepeated = reported.length === 0 && all.some(({ path }) => path === lock)
   return { result, plan: { ...trial, permit, changes, isRepeated, backup, deferral, isSideOnly } }
 }
 
