@@ -9,7 +9,7 @@ const LONG_TESTS = [
   '**/*.property.test.ts',
   'commands/{damaged-side-files,every-consent,every-damage,every-source,every-writer,hostile-folders}.test.ts',
   'commands/{backup-histories,cluster-histories,healthy-histories,small-logs}.test.ts',
-  'commands/{changing-log,wrong-checksums}.test.ts',
+  'commands/{changing-log,failed-syncs,wrong-checksums}.test.ts',
   'library-damage.test.ts',
   'sources/read/every-byte.test.ts',
   'sources/read/moved-batches.test.ts',

@@ -10,6 +10,7 @@ export const LINUX_TESTS = [
   'client/trust.test.ts',
   'server/cluster-broker/security.test.ts',
   'commands/every-writer.test.ts',
+  'commands/failed-syncs.test.ts',
   'commands/examples.test.ts',
   'docs/blocks.test.ts',
   'docs/cluster.test.ts',

@@ -100,6 +100,7 @@ const UNDO: Step = (dir) => {
   const parent = join(dir, 'backup/payments-0')
   renameSync(join(parent, nth(readdirSync(parent), 0)), join(dir, 'undo'))
 }
+const SECRET = '--secret=the-same-in-every-run'
 const COMPACT = '--config=cleanup.policy=compact --config=segment.bytes=1500 --yes'
 
 /** A command line, which may end in a comment, and the steps before it. */
@@ -178,8 +179,8 @@ export const LINES: readonly (readonly [string, ...Step[]])[] = [
   ['recover @/data --topic=payments --accept-loss # a directory', DATA, removed('data/payments-0')],
   ['recover @/many --yes', ...DOZEN, TORN],
   ['recover @/many --yes --no-backup', ...DOZEN, TORN],
-  ['redact @/data --output=@/new/redacted', DATA],
-  ['redact @/many --output=@/new', ...DOZEN],
+  [`redact @/data --output=@/new/redacted ${SECRET}`, DATA],
+  [`redact @/many --output=@/new ${SECRET}`, ...DOZEN],
   ['reindex @/data/payments-0 --config=index.interval.bytes=50', DATA],
   ['reindex @/ledger-0', damaged('no-epochs')],
   [
