@@ -46,12 +46,19 @@ export class HashTable {
     const slotWords = this.#slotWords
     if (words[at] === 0) this.size++
     for (let i = 0; i < slotWords; i++) words[at + i] = source[from + i] ?? 0
-    if (this.size * slotWords > words.length * MAX_LOAD) this.#grow()
+    if (this.size * slotWords > words.length * MAX_LOAD) this.#grow(0)
   }
 
-  #grow(): void {
+  /** Makes room for more slots. Those that come in the order of their hashes would crowd at one end of a table that is too small. */
+  reserve(count: number): void {
+    const slots = Math.ceil((this.size + count) / MAX_LOAD)
+    if (slots * this.#slotWords > this.words.length) this.#grow(slots)
+  }
+
+  #grow(leastSlots: number): void {
     const [old, slotWords] = [this.words, this.#slotWords]
-    this.words = new Int32Array(Math.ceil((old.length / slotWords) * GROWTH) * slotWords)
+    const slots = Math.max(leastSlots, Math.ceil((old.length / slotWords) * GROWTH))
+    this.words = new Int32Array(slots * slotWords)
     this.size = 0
     for (let at = 0; at < old.length; at += slotWords) if (old[at] !== 0) this.put(old, at)
     freeBuffer(new Uint8Array(old.buffer))

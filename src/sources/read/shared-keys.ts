@@ -7,7 +7,7 @@ const OWN_BITS = 20
 const HASH_MASK = -1 << OWN_BITS
 
 /**
- * Finds a key that occurs in several partitions of one topic, whose offsets do not tell which record is the latest. It keeps 78 bits
+ * Finds a key that occurs in several partitions of one topic, whose offsets do not tell which record is the latest. It keeps 79 bits
  * of each key's hash, in about 16 bytes.
  */
 export class SharedKeys {
@@ -23,16 +23,13 @@ export class SharedKeys {
     if (!this.#partitions.includes(partition)) this.#partitions.push(partition)
     const place = this.#partitions.indexOf(partition)
     const slot = new Int32Array(HASH_WORDS)
+    for (const table of this.#tables) table.reserve(hashes.length / HASH_WORDS / TABLE_COUNT)
     for (let from = 0; from < hashes.length; from += HASH_WORDS) {
-      const [first, second, third] = [
-        hashes[from] ?? 0,
-        hashes[from + 1] ?? 0,
-        hashes[from + 2] ?? 0,
-      ]
+      const first = hashes[from] ?? 0
+      const third = hashes[from + 2] ?? 0
       const isDeleted = first & 1
-      // The keys come in the order of their first word, in which they would all crowd at one end of a growing table.
-      slot[0] = second | 1
-      slot[1] = first | 1
+      slot[0] = first | 1
+      slot[1] = hashes[from + 1] ?? 0
       slot[2] = (third & HASH_MASK) | (place << 1) | isDeleted
       const table = this.#tables[third & (TABLE_COUNT - 1)] as HashTable
       const at = table.find(slot, 0)
