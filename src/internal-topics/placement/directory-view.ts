@@ -23,7 +23,8 @@ const NO_OFFSETS: OffsetLookup = new Map<string, bigint>()
 
 /**
  * The files of a log directory that all its partitions share. A checkpoint has a line for each partition, so a view reads it once,
- * when it is first asked. One that cannot be read counts as empty, as it does for a broker, but log starts are salvaged.
+ * when it is first asked. One that cannot be read counts as empty, as it does for a broker, but log starts are
+ * salvaged.
  */
 export class DirectoryView {
   readonly #fs: FileSystem

@@ -101,8 +101,8 @@ export class PartitionReader implements SourcePass {
   }
 
   /**
-   * A compaction replaces a record only by a later one of its key. So a table has all keys once the pass has read a range without a
-   * gap, or the log has stopped growing.
+   * A compaction replaces a record only by a later one of its key. So a table has all keys once the pass has read a
+   * range without a gap, or the log has stopped growing.
    */
   #readOn(): Promise<ReadEvent | undefined> | undefined {
     const { findsLatest, endOffset } = this.#selection

@@ -6,8 +6,8 @@ import { ChosenOffsets } from '../../sources/read/chosen-offsets.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
 
 /**
- * Notices in the passes of a table what a compaction may have taken. A broker does not tell that, so only missing offsets show it. The
- * first pass looks for any gap, and a later one for the offsets that the first has chosen.
+ * Notices in the passes of a table what a compaction may have taken. A broker does not tell that, so only missing
+ * offsets show it. The first pass looks for any gap, and a later one for the offsets that the first has chosen.
  */
 export class TableGaps {
   /** An offset of the range had no record. */

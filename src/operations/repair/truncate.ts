@@ -139,7 +139,8 @@ export function cutEnd(
   const next = segment?.translateOffsetAsKafka(offset)
   const batchEnd = segment === undefined ? offset : endBelow(segment, offset)
   const start = lowest(offset, log.logStartOffset)
-  // All that would be left was deleted before. A broker removes a log that ends before its start, and a kill must not leave one.
+  // All that would be left was deleted before. A broker removes a log that ends before its start, and a kill must not
+  // leave one.
   if (batchEnd < start || losesOwnStart(log, start, offset)) {
     log.truncateFullyAndStartAt(start)
     return []
@@ -162,7 +163,10 @@ export function cutEnd(
   ]
 }
 
-/** Whether a truncation leaves no batch that confirms the start of a log outside a log directory. Its deleted records would be back. */
+/**
+ * Whether a truncation leaves no batch that confirms the start of a log outside a log directory. Its deleted records
+ * would be back.
+ */
 function losesOwnStart(log: Log, start: bigint, offset: bigint): boolean {
   const { fs, dir, segments } = log
   if (start <= (segments[0]?.baseOffset ?? 0n) || dataRootOf(fs, dir) !== undefined) return false

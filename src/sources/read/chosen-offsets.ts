@@ -24,7 +24,10 @@ export class ChosenOffsets {
 
   readonly has = (offset: number | bigint): boolean => this.firstFrom(offset) <= offset
 
-  /** The first offset that is not below one, or Infinity. A pass asks for rising offsets, so only its first one needs a search. */
+  /**
+   * The first offset that is not below one, or Infinity. A pass asks for rising offsets, so only its first one needs a
+   * search.
+   */
   firstFrom(offset: number | bigint): number | bigint {
     if (offset < this.#asked) {
       this.#runEnd = 0

@@ -20,7 +20,10 @@ export class HashTable {
     this.#mask = mask
   }
 
-  /** The index in {@link words} of the slot that has the same hash as the one at `from`, or of the empty one in which it belongs. */
+  /**
+   * The index in {@link words} of the slot that has the same hash as the one at `from`, or of the empty one in which it
+   * belongs.
+   */
   find(source: Int32Array, from: number): number {
     const { words } = this
     const slotWords = this.#slotWords
@@ -49,7 +52,10 @@ export class HashTable {
     if (this.size * slotWords > words.length * MAX_LOAD) this.#grow(0)
   }
 
-  /** Makes room for more slots. Those that come in the order of their hashes would crowd at one end of a table that is too small. */
+  /**
+   * Makes room for more slots. Those that come in the order of their hashes would crowd at one end of a table that is
+   * too small.
+   */
   reserve(count: number): void {
     const slots = Math.ceil((this.size + count) / MAX_LOAD)
     if (slots * this.#slotWords > this.words.length) this.#grow(slots)

@@ -11,7 +11,9 @@ export const HASH_WORDS = 3
 const MAX_TABULATED_BYTES = 128
 const DIGEST_BYTES = 32
 
-/** The words of the hash of each key in turn. The lowest bit of the first one says instead whether the key was left out. */
+/**
+ * The words of the hash of each key in turn. The lowest bit of the first one says instead whether the key was left out.
+ */
 export type KeyHashes = Int32Array
 
 let lastWords: { readonly seed: string; readonly words: Int32Array } | undefined

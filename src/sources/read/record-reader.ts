@@ -161,8 +161,8 @@ export class RecordReader {
   }
 
   /**
-   * Where a reader begins that wants only what is appended from now on. One that follows committed records begins at the first open
-   * transaction, as Kafka's consumer does, or it would get only the rest of that.
+   * Where a reader begins that wants only what is appended from now on. One that follows committed records begins at
+   * the first open transaction, as Kafka's consumer does, or it would get only the rest of that.
    */
   latestOffset({
     follow,

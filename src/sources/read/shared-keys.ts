@@ -2,13 +2,15 @@ import { freeBuffer } from '../../base/bytes/free-buffer.ts'
 import { HashTable, TABLE_COUNT } from './hash-table.ts'
 import { HASH_WORDS, type KeyHashes } from './latest-offsets.ts'
 
-/** The low bits of a slot's third word have the place of the partition, and below it whether the key is deleted there. */
+/**
+ * The low bits of a slot's third word have the place of the partition, and below it whether the key is deleted there.
+ */
 const OWN_BITS = 20
 const HASH_MASK = -1 << OWN_BITS
 
 /**
- * Finds a key that occurs in several partitions of one topic, whose offsets do not tell which record is the latest. It keeps 79 bits
- * of each key's hash, in about 16 bytes.
+ * Finds a key that occurs in several partitions of one topic, whose offsets do not tell which record is the latest. It
+ * keeps 79 bits of each key's hash, in about 16 bytes.
  */
 export class SharedKeys {
   readonly #tables = Array.from({ length: TABLE_COUNT }, () => new HashTable(HASH_WORDS, HASH_MASK))

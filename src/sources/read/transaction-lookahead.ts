@@ -36,8 +36,8 @@ interface Begun {
 
 /**
  * Finds out how the transaction of a batch has ended. It reads nothing until it is asked, and at first only from that batch to its marker.
- * It forgets the transactions before the batch, and begins again if it is asked for one of them. A marker counts wherever the high
- * watermark is. Close it.
+ * It forgets the transactions before the batch, and begins again if it is asked for one of them. A marker counts
+ * wherever the high watermark is. Close it.
  */
 export class TransactionLookahead {
   readonly #options: LookaheadOptions

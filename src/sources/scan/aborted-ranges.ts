@@ -2,7 +2,10 @@ import type { Batch } from '../../records/batch.ts'
 import { OFFSET_POSITION, PRODUCER_ID_POSITION } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 
-/** An int64 that is a bigint only where a number would round it. A bigint for each batch would cost more than reading it. */
+/**
+ * An int64 that is a bigint only where a number would round it. A bigint for each batch would cost more than reading
+ * it.
+ */
 export type Int64 = number | bigint
 
 /** Below so many transactions, forgetting is not worth a pass over the producers. */
@@ -60,7 +63,9 @@ export class AbortedRanges {
 }
 
 class ProducerRanges {
-  /** The first offset and the marker of each transaction in turn. A long list leaves the heap, unless it has a bigint. */
+  /**
+   * The first offset and the marker of each transaction in turn. A long list leaves the heap, unless it has a bigint.
+   */
   #offsets: Int64[] | Float64Array
   #count = 1
 

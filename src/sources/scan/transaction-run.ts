@@ -17,8 +17,8 @@ interface Producer {
 }
 
 /**
- * Does what `OpenTransactions.observe` does for intact batches that follow each other without a gap, but in numbers, and without an
- * object for each batch. Their offsets must be safe integers. Call {@link end} after the last one.
+ * Does what `OpenTransactions.observe` does for intact batches that follow each other without a gap, but in numbers,
+ * and without an object for each batch. Their offsets must be safe integers. Call {@link end} after the last one.
  */
 export class TransactionRun {
   readonly #open: OpenTransactions

@@ -27,7 +27,9 @@ export function isBlankCheckpoint(fs: FileSystem, path: string): boolean {
   return (fs.stat(path)?.size ?? 0) < HEAD_BYTES
 }
 
-/** The log starts of a log directory by `topic-partition`: from its checkpoint if that is sound, and otherwise salvaged. */
+/**
+ * The log starts of a log directory by `topic-partition`: from its checkpoint if that is sound, and otherwise salvaged.
+ */
 export function readLogStarts(fs: FileSystem, root: string): Map<string, bigint> {
   const path = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
   if (!isBlankCheckpoint(fs, path)) {
@@ -44,7 +46,10 @@ export function readLogStarts(fs: FileSystem, root: string): Map<string, bigint>
   return starts
 }
 
-/** Finds the start of each partition when it is first asked for: in a whole line of the checkpoint, or else in its leader epochs. */
+/**
+ * Finds the start of each partition when it is first asked for: in a whole line of the checkpoint, or else in its
+ * leader epochs.
+ */
 export function salvagedStarts(fs: FileSystem, root: string): OffsetLookup {
   const lines = wholeLinesOf(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
   const get = memoized((name: string) => {

@@ -159,7 +159,8 @@ export class LocalLog {
 
   /**
    * Removes everything and starts again, empty, at `offset`.
-   * @param formerStart the segments that end below it go first, because a kill must not leave a log that ends before its start
+   * @param formerStart the segments that end below it go first, because a kill must not leave a log that ends before
+   * its start
    */
   truncateFullyAndStartAt(offset: bigint, formerStart: bigint): void {
     const { all } = this.segments

@@ -113,7 +113,9 @@ function* findFirstFrom(
   return undefined
 }
 
-/** The first record that has the largest timestamp among those that were not deleted. Kafka counts the deleted ones too. */
+/**
+ * The first record that has the largest timestamp among those that were not deleted. Kafka counts the deleted ones too.
+ */
 function* findNewest(params: TimestampLookupParams): Steps<OffsetForTimestamp | undefined> {
   const { segments, logStartOffset, codecs } = params
   const newestFirst = (): LogSegment[] =>

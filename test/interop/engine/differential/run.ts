@@ -127,7 +127,10 @@ export class DifferentialRun {
     return BigInt(Math.max(-1, Math.round(fraction * end)))
   }
 
-  /** Kafka counts deleted records, and searches only the first segment that reaches a time. Such answers differ on purpose. */
+  /**
+   * Kafka counts deleted records, and searches only the first segment that reaches a time. Such answers differ on
+   * purpose.
+   */
   async #lookUp(timestamp: bigint): Promise<void> {
     const command = { cmd: 'offsetForTimestamp', timestamp } as const
     const theirs = await this.#oracle.call({ ...command, now: this.#now })
