@@ -115,7 +115,8 @@ async function expectNothingTaken([line, names]: Writer, dir: string): Promise<C
   const run = await (id === 'serve' ? served(argv) : runCommand(COMMANDS.get(id), argv))
   expect(run.output, line).not.toMatch(/KAFKATS_INTERNAL|This is unexpected/)
   // A refusal must be about the directory. A line with a wrong argument would take nothing either.
-  if (run.exitStatus === 2) expect.soft(run.output, line).toContain(basename(root))
+  const isAboutIt = [root, dir].some((path) => run.output.includes(basename(path)))
+  expect(run.exitStatus !== 2 || isAboutIt, `${line}: ${run.output}`).toBe(true)
   const left = await validRecords(dir)
   const taken = [...records].filter(([at, text]) => left.get(at) !== text && !names?.(at))
   if (taken.length === 0) return run
@@ -222,15 +223,18 @@ const OTHERS: Record<string, (harm: LogHarm) => Promise<void>> = {
   async groups(harm) {
     const root = await smallBackup()
     const reset = 'groups ROOT --group g --topic t --reset-offsets --to-latest --execute'
-    for (let n = 0; n < 2; n++)
-      await expectNothingTaken([reset], join(root, '__consumer_offsets-1'))
+    for (let n = 0; n < 2; n++) {
+      const sound = await expectNothingTaken([reset], join(root, '__consumer_offsets-1'))
+      expect(sound.exitStatus, sound.output).toBe(0)
+    }
     await expectNothingTaken([reset], harmed(root, '__consumer_offsets-1', harm))
   },
   async mirror(harm) {
     const broker = await source({ dir: copyOf(SMALL) })
     const line = `mirror ROOT --once --keep forever --bootstrap-server ${addressOf(broker)}`
     const root = temporaryFolder()
-    await expectNothingTaken([line], join(root, 'payments-0'))
+    const sound = await expectNothingTaken([line], join(root, 'payments-0'))
+    expect(sound.exitStatus, sound.output).toBe(0)
     await expectNothingTaken([line], harmed(root, 'payments-0', harm))
   },
 }
