@@ -145,7 +145,7 @@ export function nameOfWork({ kind, command = 'import' }: UnfinishedWork): string
   return kind === 'copy' ? 'the copy' : `"${command}"`
 }
 
-/** Names the whole `kafkats-unfinished` if it has nothing else, because Kafka does not start beside an empty one either. */
+/** Names the whole `kafkats-unfinished` if it has nothing else, because an empty one stops Kafka too. */
 export function keepingHint(fs: FileSystem, { kind, dir, path }: UnfinishedWork): string {
   const holder = join(dir, UNFINISHED_NAME)
   const own = kind === 'copy' ? path : dirname(path)

@@ -151,7 +151,7 @@ function ownBatchTest(fs: FileSystem, path: string): OwnBatchTest {
   }
 }
 
-/** Whether the old end is where it was, and every intact batch after it is in the list. A power cut leaves holes among those. */
+/** Whether the old end is where it was, and every intact batch after it is in the list, also beyond a hole. */
 function hasOnlyOwn(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
   const bases = segmentBases(fs, end.dir)
   if (!end.isCreated) {
