@@ -91,7 +91,7 @@ async function nextAfterNotes(
 ): Promise<ReadEvent | undefined> {
   for (;;) {
     const event = await pass.next()
-    if (event === undefined || !['note', 'lost', 'passed'].includes(event.kind)) return event
+    if (event === undefined || !['note', 'omission', 'passed'].includes(event.kind)) return event
     notes.push(event)
   }
 }
