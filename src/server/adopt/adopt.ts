@@ -218,6 +218,7 @@ export function* adoptInSteps(
         // The copies of logs that were not closed need recovery, and the marker is for all logs of the root.
         if (sources.some(({ from }) => !from.wasClosed)) {
           diskFileSystem.remove(join(root, CLEAN_SHUTDOWN_NAME))
+          diskFileSystem.syncDirectory(root)
         }
       },
     })
