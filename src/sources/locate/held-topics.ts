@@ -95,7 +95,7 @@ export class HeldTopics {
     entry.topic.waiting.delete(entry)
   }
 
-  /** Holds the other partitions of a topic. One that cannot be listed fails in its own turn. */
+  /** Holds the other partitions of a topic. */
   holdRest(partition: PartitionPath, needed: NeededFiles): void {
     const own = this.#entries.get(partition)
     if (own?.live.listed.fs.canHold !== true) return
@@ -105,7 +105,12 @@ export class HeldTopics {
       const namesOf: NeededFiles = named ? ({ fs }) => fs.filesOf(named) : needed
       own.topic.waiting.delete(entry)
       this.#holding.add(entry)
-      ifReadable(() => live.untilStill((listed) => live.hold(listed, namesOf(listed))))
+      try {
+        live.untilStill((listed) => live.hold(listed, namesOf(listed)))
+      } catch {
+        // The error comes again in the turn of that partition, after the records before it.
+        live.renew()
+      }
     }
   }
 
