@@ -204,6 +204,7 @@ export function* adoptInSteps(
     logs = LogManager.open(root, {
       permit,
       alwaysRebuilds: true,
+      isSynced: true,
       configOf,
       onLocked: () => {
         ensureRoom(root, image !== undefined, sources)

@@ -22,6 +22,7 @@ import { pathIn } from '../files/path-in.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { makeDurableDirectory } from '../files/file-operations.ts'
+import { isShared } from '../files/hard-links.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
 import { damageOf, topicIdIn } from '../checkpoints/damaged-files.ts'
 import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
@@ -179,8 +180,9 @@ function* openForWriting(
       syncedPart: options.syncedPart,
       permit: options.permit,
     }).load()
-    if (!hadCleanShutdown && (lock?.tookOver === true || acknowledgesSyncs(context, options)))
-      writeEndAgain(segments, loaded)
+    const isTrusted = hadCleanShutdown || options.isSynced === true
+    if (!isTrusted && (lock?.tookOver === true || acknowledgesSyncs(context, options)))
+      writeEndAgain(fs, segments, loaded)
     locateFirstUnstable(segments, producerState, loaded)
     const topicId =
       options.knownTopicId ??
@@ -207,9 +209,15 @@ function acknowledgesSyncs({ config }: SegmentContext, options: LogOptions): boo
  * A writer that was killed in a failed sync has left bytes that only the cache has, and no call tells which. They are
  * above the recovery point, and in the last segment, because a roll first syncs the one before.
  */
-function writeEndAgain({ last }: LogSegments, { recoveryPoint }: LoadedOffsets): void {
-  const first = last?.translateOffset(highest(recoveryPoint, last.baseOffset))
-  if (first !== undefined) last?.file.writeAgain?.(first.position)
+function writeEndAgain(
+  fs: FileSystem,
+  { last }: LogSegments,
+  { recoveryPoint }: LoadedOffsets,
+): void {
+  // That writer would have replaced a file with another hard link before its first append.
+  if (last === undefined || isShared(fs, last.logPath)) return
+  const first = last.translateOffset(highest(recoveryPoint, last.baseOffset))
+  if (first !== undefined) last.file.writeAgain?.(first.position)
 }
 
 /**

@@ -44,6 +44,7 @@ export const LOG_OPTION_TYPES: OptionTypes<LogOptions> = {
   logStartOffset: BIGINT,
   recoveryPoint: BIGINT,
   alwaysRebuilds: internal(BOOLEAN),
+  isSynced: internal(BOOLEAN),
   backgroundSync: internal(OBJECT),
   beforeLoad: internal(FUNCTION),
   beforeTruncation: internal(FUNCTION),

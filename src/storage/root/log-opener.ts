@@ -174,6 +174,7 @@ export class LogOpener {
       clockSkew: this.#parts.options.clockSkew,
       producerIdExpirationMs: this.#parts.options.producerIdExpirationMs,
       alwaysRebuilds: this.#parts.options.alwaysRebuilds,
+      isSynced: this.#parts.options.isSynced,
       acceptLoss: this.#parts.options.acceptLoss,
       onLoss: this.#parts.options.onLoss,
       ignoresLostOffsets: this.#parts.options.ignoresLostOffsets,

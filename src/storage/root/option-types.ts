@@ -25,6 +25,7 @@ export const MANAGER_OPTION_TYPES: OptionTypes<LogManagerOptions> = {
   maxOpenFiles: WHOLE_NUMBER,
   ahead: internal(FILE_SYSTEM),
   alwaysRebuilds: internal(BOOLEAN),
+  isSynced: internal(BOOLEAN),
   areReplicas: internal(BOOLEAN),
   backgroundSync: internal(BOOLEAN),
   clockSkew: internal(FUNCTION),
