@@ -32,13 +32,15 @@ interface Disk {
 /**
  * Runs a case on a sound disk, and then for each of its syncs on a disk that fails there: once, and also for every
  * file until the writer has reported a failure.
- * @param taken how many of these a run takes without EXHAUSTIVE
+ * @param taken how many failures of segments a run takes without EXHAUSTIVE, and how many of other files
  */
 async function failEachSync(taken: number, test: (disk: Disk) => Promise<void>): Promise<void> {
-  async function syncsOf(failed: number, keepsFailing: boolean): Promise<number> {
-    let [count, isBroken] = [0, false]
+  async function syncsOf(failed: number, keepsFailing: boolean): Promise<string[]> {
+    const paths: string[] = []
+    let isBroken = false
     const isFailing = (path: string, isWholeDisk: boolean): boolean => {
-      if (count++ !== failed) return isBroken && (isWholeDisk || statSync(path).isFile())
+      if (paths.push(path) - 1 !== failed)
+        return isBroken && (isWholeDisk || statSync(path).isFile())
       disk.what = `sync ${failed}, of ${basename(path)}${keepsFailing ? ', and the next ones' : ''}`
       isBroken = keepsFailing
       return true
@@ -52,7 +54,7 @@ async function failEachSync(taken: number, test: (disk: Disk) => Promise<void>):
         try {
           return await work()
         } catch (error) {
-          if (!(error instanceof KafkatsError) || count <= failed) throw error
+          if (!(error instanceof KafkatsError) || paths.length <= failed) throw error
           disk.mend()
           return work()
         }
@@ -65,13 +67,15 @@ async function failEachSync(taken: number, test: (disk: Disk) => Promise<void>):
     } finally {
       await endTest()
     }
-    return count
+    return paths
   }
-  const numbers = [...Array(await syncsOf(-1, false)).keys()]
-  expect(numbers).not.toEqual([])
-  const failures = [false, true].flatMap((keeps) => numbers.map((n) => [n, keeps] as const))
-  for (const [n, keeps] of part(failures, Math.ceil(failures.length / taken)))
-    await syncsOf(n, keeps)
+  const paths = await syncsOf(-1, false)
+  const failures = [false, true].flatMap((keeps) => paths.map((path, n) => ({ path, n, keeps })))
+  expect(failures).not.toEqual([])
+  // Few syncs are those of segments, but they matter most.
+  const kinds = Map.groupBy(failures, ({ path }) => /(?<!metadata-0)\/\d+\.log$/.test(path))
+  for (const kind of kinds.values())
+    for (const { n, keeps } of part(kind, Math.ceil(kind.length / taken))) await syncsOf(n, keeps)
 }
 
 /** Reading throws at a wrong checksum. */
@@ -127,11 +131,11 @@ function secondRunOf(line: string): string {
 }
 
 // After the failure, the second run and the power cut, the disk has all that one run on a sound disk leaves.
-it.each(part(LINES, 6).map(([line, ...steps]) => [line, steps] as const))(
+it.each(part(LINES, 7).map(([line, ...steps]) => [line, steps] as const))(
   '%s',
   async (line, steps) => {
     let expected: Record<string, unknown> | undefined
-    await failEachSync(3, async (disk) => {
+    await failEachSync(2, async (disk) => {
       const dir = await prepared(steps)
       let hasReported = false
       const cut = await disk.run(dir, async () => {
@@ -170,7 +174,7 @@ it.each([
 })
 
 it('mirror', async () => {
-  await failEachSync(3, async (disk) => {
+  await failEachSync(2, async (disk) => {
     const broker = await source({ dir: join(await prepared([DATA]), 'data') })
     const line = `mirror @/copy --once --keep=0 --bootstrap-server=${addressOf(broker)}`
     const dir = temporaryFolder()
@@ -196,7 +200,7 @@ describe.each([
 
   /** @param write must end with each of the values on the disk once */
   function expectEachOnce(write: (dir: string, disk: Disk) => Promise<unknown>): Promise<void> {
-    return failEachSync(6, async (disk) => {
+    return failEachSync(4, async (disk) => {
       const dir = await prepared(steps)
       const cut = await disk.run(dir, () => write(join(dir, name), disk))
       const values = valuesIn(join(cut.dir, name))
@@ -236,7 +240,7 @@ describe.each([
 })
 
 it('a Log with flush.messages=1 repeats each append that has thrown', () =>
-  failEachSync(6, async (disk) => {
+  failEachSync(4, async (disk) => {
     const dir = temporaryFolder()
     const config = { 'segment.bytes': '1000', 'flush.messages': '1' }
     let log: Log | undefined
@@ -258,7 +262,7 @@ it('a Log with flush.messages=1 repeats each append that has thrown', () =>
   }))
 
 it.each(['goes on', 'is restarted'])('a broker with flush.messages=1 %s', (how) =>
-  failEachSync(3, async (disk) => {
+  failEachSync(2, async (disk) => {
     const dir = temporaryFolder()
     const clock = new ManualClock(Date.now())
     const config = { 'flush.messages': '1', 'segment.ms': '15' }

@@ -92,9 +92,12 @@ class Inode {
     this.pending = []
   }
 
-  /** As Linux does: the pages count as clean although they never arrived, and a later sync succeeds. */
+  /**
+   * As Linux does: the pages count as clean although they never arrived, and a later sync succeeds. A new size is in
+   * the journal and not in a page, so it waits for that sync.
+   */
   failSync(): void {
-    this.pending = []
+    this.pending = this.pending.filter(({ kind }) => kind === 'truncate')
   }
 }
 

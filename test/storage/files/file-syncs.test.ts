@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import { diskFileSystem, type OpenFile } from '../../../src/storage/index.ts'
+import { diskFileSystem, type OpenFile, syncAside } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { failing, onFailingDisk } from '../../support/durability/failing-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -95,9 +95,9 @@ describe('while a sync runs in the background', () => {
 
   it('later ones wait for it, and share the next', async () => {
     const [begun, file] = [held(), opened()]
-    const first = [file.syncAhead?.(), file.syncAhead?.()]
+    const first = [syncAside(file), syncAside(file)]
     file.write(Buffer.from('new'), 0)
-    const later = Promise.all([file.syncAhead?.(), file.syncAhead?.()])
+    const later = Promise.all([syncAside(file), syncAside(file)])
     await nextTurn()
     expect(begun).toHaveLength(1)
     begun[0]?.end()
@@ -110,9 +110,9 @@ describe('while a sync runs in the background', () => {
 
   it('one that waits shares its failure', async () => {
     const [begun, file] = [held(), opened()]
-    const first = file.syncAhead?.()
+    const first = syncAside(file)
     file.write(Buffer.from('new'), 0)
-    const outcomes = Promise.allSettled([first, file.syncAhead?.()])
+    const outcomes = Promise.allSettled([first, syncAside(file)])
     begun[0]?.end(ioError())
     await nextTurn()
     begun[1]?.end()
@@ -133,7 +133,7 @@ describe('while a sync runs in the background', () => {
     })
     const used: number[] = []
     replace('fsyncSync', (fd: number) => used.push(fd))
-    const running = file.syncAhead?.()
+    const running = syncAside(file)
     file.sync()
     expect(openBefore.map(Number).filter((fd) => fd !== file.fd)).toEqual(used)
     expect(used).toHaveLength(1)
@@ -145,7 +145,7 @@ describe('while a sync runs in the background', () => {
   it('the file may be closed', async () => {
     const [begun, file] = [held(), opened()]
     const { fd } = file
-    const running = file.syncAhead?.()
+    const running = syncAside(file)
     file.close()
     expect(fs.fstatSync(fd).isFile()).toBe(true)
     begun[0]?.end()
