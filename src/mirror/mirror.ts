@@ -3,7 +3,7 @@ import { Cluster, type ClusterOptions } from '../client/cluster.ts'
 import { InvalidArgumentError, type KafkatsError } from '../base/errors.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
-import { MirrorFolder, type MirrorOrigin, originOf } from './folder.ts'
+import { holdsLogs, MirrorFolder, type MirrorOrigin, originOf } from './folder.ts'
 import { mendLosses } from './losses.ts'
 import { Mirroring, type MirrorOptions } from './mirroring.ts'
 import { Selection } from './selection.ts'
@@ -60,14 +60,16 @@ export async function mirror(
     else onNote([error.message, error.hint].join('; '))
   }
   const cluster = await Cluster.connect(target)
+  let folder: MirrorFolder | undefined
   try {
     const catalog = await cluster.retrying(() => readCatalog(cluster))
     const image = stored && options.topics && readMetadataImage(root)
     await selection.check(cluster, catalog, [...(image?.topics.keys() ?? [])])
     const origin = { clusterId: catalog.clusterId, internal, keepMs }
-    const losses = (stored?.clusterId === catalog.clusterId && options.findLosses?.()) || []
+    const hasBegun = stored?.clusterId === catalog.clusterId && holdsLogs(root)
+    const losses = (hasBegun && options.findLosses?.()) || []
     await mendLosses(losses, { ...origin, cluster, catalog, root, now, onNote, onLoss })
-    const folder = MirrorFolder.open(root, origin)
+    folder = MirrorFolder.open(root, origin)
     const run = { ...options, keepMs, losses, onLoss }
     const mirroring = new Mirroring(cluster, folder, selection, run)
     await mirroring.run(catalog).catch((error: unknown) => failures.push(error))
@@ -91,6 +93,7 @@ export async function mirror(
     }
   } catch (error) {
     failures.push(error)
+    folder?.abandon()
   } finally {
     await cluster.close()
   }
