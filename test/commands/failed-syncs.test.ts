@@ -124,6 +124,9 @@ function resultIn(root: string): Record<string, unknown> {
   return result
 }
 
+/** Work whose last sync has failed may be complete. A second run then finds nothing left of what it names. */
+const IS_DONE = /is not a backup|has records of \S+ already|has no records of the topic/
+
 /** An output that is in the way needs the flag that the hint names. */
 function secondRunOf(line: string): string {
   if (/--force|--resume/.test(line)) return line
@@ -146,9 +149,7 @@ it.each(part(LINES, 7).map(([line, ...steps]) => [line, steps] as const))(
         // `append` needs a disk that works to remove its records, and otherwise reports them.
         hasReported = disk.keepsFailing && line.startsWith('append') && /offsets? \d/.test(stdout)
         const again = await attempt(dir, secondRunOf(line))
-        // Only the removal of its backup was left of a restore.
-        if (!again.stderr.includes('is not a backup'))
-          expect(again.exitStatus, again.output).toBe(0)
+        if (!IS_DONE.test(again.stderr)) expect(again.exitStatus, again.output).toBe(0)
       })
       expect(cut.unsynced.filter((path) => !ASIDE.test(path))).toEqual([])
       expect(resultIn(cut.dir)).toEqual(hasReported ? resultIn(dir) : (expected ??= resultIn(dir)))

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { InvalidArgumentError } from '../../base/errors.ts'
+import { InvalidArgumentError, StorageIoError } from '../../base/errors.ts'
 import {
   type FileSystem,
   hiddenRecords,
@@ -8,6 +8,7 @@ import {
   type PartitionWriterOptions,
   type Permitted,
   readRootState,
+  SyncError,
 } from '../../storage/index.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
@@ -48,10 +49,26 @@ export function withWriter<T>(
     // A log whose index hides its last records cannot roll, which is no fault of the arguments.
     const cause = error instanceof InvalidArgumentError ? hiddenRecords(writer.log) : undefined
     writer.abandon()
+    keepNames(fs, target.dir, error)
     throw cause ?? error
   }
-  writer.close({ flush: true })
+  try {
+    writer.close({ flush: true })
+  } catch (error) {
+    keepNames(fs, target.dir, error)
+    throw error
+  }
   return result
+}
+
+/** After a failed sync, a second run finds the removed segments gone, and may have no reason to sync their directory. */
+function keepNames(fs: FileSystem, dir: string, failure: unknown): void {
+  try {
+    if (failure instanceof SyncError) fs.syncDirectory(dir)
+  } catch (error) {
+    // The caller is to see the first failure.
+    if (!(error instanceof StorageIoError)) throw error
+  }
 }
 
 /** Gives the log the high watermark of its log directory, or its end without one: above it nothing may be removed. */
