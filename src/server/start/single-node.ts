@@ -155,8 +155,8 @@ async function startOnce(
     readOnly,
     toEnd: (partition) => options.toEnd === true || node.isSoleInSync(partition),
     keepsTopic: hasTopic,
-    // The plan has the permit for the start. A log that is opened again after a failed write is recovered as in Kafka.
-    acceptLoss: !readOnly,
+    // The start settles lost offsets, and keeps a backup of what it cuts. Later, a log may lose only a torn tail.
+    ignoresLostOffsets: true,
     configOf: (topic) =>
       topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
     onLateFailure: (name, failure) => onLateFailure?.(name, failure),

@@ -1,5 +1,13 @@
 import { once } from 'node:events'
-import { existsSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -25,7 +33,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { DecompressedOutput } from '../../../src/records/decompressed-output.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
-import type { Log } from '../../../src/storage/index.ts'
+import type { Log, LogManager } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
@@ -164,6 +172,30 @@ it('an older segment that somebody else has cut ends one connection, and then fa
 })
 
 describe('a log whose write failed', () => {
+  it('goes offline if its recovery would remove acknowledged records, until a start keeps a backup', async () => {
+    const dir = temporaryFolder()
+    const onOffline = vi.fn()
+    const broker = await served({ dir, topics: { orders: {} }, onOffline })
+    const client = await connected(broker)
+    for (const value of ['one', 'two', 'six', 'rotten', 'last'])
+      expect(await produce(client, Buffer.from(value))).toBe(0)
+    const log = logOf(broker, 'orders-0')
+    const path = log.segments[0]?.logPath ?? ''
+    const bytes = readFileSync(path)
+    bytes.write('R', bytes.indexOf('rotten'))
+    writeFileSync(path, bytes)
+    log.failFrom(log.logEndOffset)
+    runToCompletion((broker.logs as LogManager).reopenFailedInSteps(() => undefined))
+    expect(statSync(path).size).toBe(bytes.length)
+    expect(String(onOffline.mock.calls)).toMatch(/^orders-0,.*would remove valid records/)
+    expect(await produce(client, Buffer.from('new'))).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
+    await broker.close()
+
+    const again = await served({ dir, acceptLoss: true })
+    expect(logOf(again, 'orders-0').logEndOffset).toBe(3n)
+    expect(readdirSync(log.dir).join()).toContain('kafkats-cut-')
+  })
+
   it('answers KAFKA_STORAGE_ERROR, after which producers retry, and has no leader', async () => {
     const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
     const client = await connected(broker)
