@@ -100,7 +100,10 @@ function planOf(
   const place = { fs, dir, node: nodeAround(fs, dir, nodes), isCleaned: options.isCleaned }
   refuseUnknownPartition(place, isProgram)
   const settings = topicSettings(fs, nodes)(dir, config)
-  const { opening, notes } = appendLosses(place, { keepsProof: isProgram && !acceptLoss })
+  const { opening, notes } = appendLosses(place, {
+    keepsProof: isProgram && !acceptLoss,
+    acceptLoss,
+  })
   return {
     place,
     settings,

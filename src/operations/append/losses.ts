@@ -10,6 +10,7 @@ import { findLostDirectory } from '../../sources/locate/losses/lost-directories.
 import { lostOffsetsOf, WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
+import { isOfNewerKafka } from '../../sources/start-checks/newer-kafka.ts'
 import {
   type FileSystem,
   type LostOffsets,
@@ -30,8 +31,12 @@ export interface AppendLosses {
 /**
  * @param options.keepsProof a log that has lost an earlier segment opens, and its reads keep failing.
  * That suits a program, which could otherwise not even delete the rest.
+ * @param options.acceptLoss a last batch that no read gets past is cut, even if recovery would keep it
  */
-export function appendLosses(place: LogPlace, { keepsProof = false } = {}): AppendLosses {
+export function appendLosses(
+  place: LogPlace,
+  { keepsProof = false, acceptLoss = false } = {},
+): AppendLosses {
   const { fs, dir } = place
   if (!fs.exists(dir)) return ofMissingDirectory(place)
   const losses = new WriterLosses(place)
@@ -47,6 +52,8 @@ export function appendLosses(place: LogPlace, { keepsProof = false } = {}): Appe
       losses: { atStake, giveUp: (disk) => losses.giveUp(disk, isAsked) },
       keptProof: keepsProof ? proofToKeep(place, losses.missing) : undefined,
       ...(damage !== undefined && recoveryOver(fs, dir, damage)),
+      // A batch of a newer Kafka only looks damaged.
+      unreadableEnd: acceptLoss && !isOfNewerKafka(place.node) ? damage?.unreadableEnd : undefined,
     },
   }
 }
@@ -67,6 +74,8 @@ interface EndDamage {
   readonly isTail: boolean
   /** Set if no intact batch follows. Recovery does not see all damage, such as false offsets. */
   readonly lastBatch: LostOffsets | undefined
+  /** Where the damage after the last intact batch begins. */
+  readonly unreadableEnd?: PartitionWriterOptions['unreadableEnd']
 }
 
 /** Like Kafka, opening trusts a log that was closed, but no read would get past a damaged last batch. */
@@ -77,16 +86,24 @@ function findDamageAtEnd(fs: FileSystem, dir: string): EndDamage | undefined {
   let found: EndDamage | undefined
   for (const event of walk) {
     if (event.kind === 'tail') found ??= { error: event.error, isTail: true, lastBatch: undefined }
-    else if (event.kind === 'batch') found &&= { ...found, lastBatch: undefined }
+    else if (event.kind === 'batch')
+      found &&= { ...found, lastBatch: undefined, unreadableEnd: undefined }
     else if (event.kind === 'damage') {
       const { error } = event
       const message = `no read would reach new records of ${dir}: ${error.message}`
       const firstOffset = lowest(startOffset, error.offset)
       const lastBatch = { firstOffset, lastOffset: startOffset, message }
-      found = { error: found?.error ?? error, isTail: false, lastBatch }
+      const unreadableEnd = found?.unreadableEnd ?? placeOf(error)
+      found = { error: found?.error ?? error, isTail: false, lastBatch, unreadableEnd }
     }
   }
   return found
+}
+
+function placeOf({ file = '', position, message }: KafkatsError): EndDamage['unreadableEnd'] {
+  const segment = offsetOfFileName(basename(file))
+  if (segment === undefined || position === undefined) return undefined
+  return { segment, position, reason: message }
 }
 
 /** The options with which opening recovers the segment that has the damage. */

@@ -28,7 +28,7 @@ import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
 import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { isRoutine } from './routine.ts'
-import { remainingDamage, withUnmendedDamage } from './remaining-damage.ts'
+import { remainingDamage, withRemainingDamage, withUnmendedDamage } from './remaining-damage.ts'
 import type { SideRepairKind } from './side-plan.ts'
 import { needsThreads, RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
@@ -86,12 +86,15 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
     const work = { ...recoveryWork(target, options, verifiedLogs), losses }
     const result = runRepair(target, options, work)
     const left = trustedDamage(log, losses.missing, uncheckedBelow, result)
-    return {
+    const whole: RepairResult = {
       ...result,
       findings: [...result.findings, ...findings, ...left],
       ...(left.length > 0 && { isStillDamaged: true }),
       ...(uncheckedBelow !== undefined && { uncheckedBelow }),
     }
+    return verifiedLogs.hasDoubtfulBatch && left.length === 0
+      ? withRemainingDamage(whole, target, options)
+      : whole
   } finally {
     threads.close()
   }

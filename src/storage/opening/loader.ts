@@ -33,7 +33,7 @@ import type { Steps } from '../../base/concurrency/steps.ts'
 import { LogSegment, type SegmentContext } from '../segments/segment.ts'
 import type { LogSegments } from '../segments/segments.ts'
 import { finishedSwaps, offsetsOfSwaps } from './swap-files.ts'
-import type { SyncedPart } from '../segments/recovery.ts'
+import type { SyncedPart, UnreadableEnd } from '../segments/recovery.ts'
 
 export interface LoadParams {
   readonly context: SegmentContext
@@ -53,6 +53,8 @@ export interface LoadParams {
   readonly recoveryPointCheckpoint: bigint
   /** See `LogOptions`. */
   readonly syncedPart?: SyncedPart | undefined
+  /** See `LogOptions`. */
+  readonly unreadableEnd?: UnreadableEnd | undefined
   readonly permit: Permit
 }
 
@@ -315,9 +317,11 @@ export class LogLoader {
       yield* producerState.takeSnapshotInSteps()
       return 0
     }
+    const { unreadableEnd } = this.#params
     const truncated = yield* segment.recoverAfter(synced, {
       producerState,
       leaderEpochs,
+      unreadableEnd: unreadableEnd?.segment === segment.baseOffset ? unreadableEnd : undefined,
       beforeCut: (bytes, reason) => {
         const position = segment.file.size() - bytes
         this.#reportLoss(

@@ -178,6 +178,7 @@ function* openForWriting(
       keptProof: options.keptProof ?? options.lostSegments,
       recoveryPointCheckpoint: options.recoveryPoint ?? 0n,
       syncedPart: options.syncedPart,
+      unreadableEnd: options.unreadableEnd,
       permit: options.permit,
     }).load()
     const isTrusted = hadCleanShutdown || options.isSynced === true

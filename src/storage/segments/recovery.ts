@@ -38,6 +38,14 @@ export interface SyncedPart extends IndexState {
   readonly endOffset: bigint
 }
 
+/** Where a log ends with a batch that no read gets past, although its checksum may be right. */
+export interface UnreadableEnd {
+  /** The base offset of the segment. */
+  readonly segment: bigint
+  readonly position: number
+  readonly reason: string
+}
+
 export interface RecoveryParams {
   /** The position of the first batch to check. The indexes have the entries of those before it. */
   readonly start: number
@@ -47,6 +55,8 @@ export interface RecoveryParams {
   /** Called with the number of bytes about to be cut, and what is wrong with the first of them. */
   readonly beforeCut: (bytes: number, reason: string) => void
   readonly verifiedLogs: VerifiedLogs | undefined
+  /** The segment is cut there at the latest. */
+  readonly unreadableEnd?: UnreadableEnd | undefined
 }
 
 /**
@@ -60,7 +70,7 @@ export function* recoverSegment(
   params: RecoveryParams,
 ): Steps<number> {
   const { log, logPath, indexes, indexIntervalBytes } = segment
-  const { start, leaderEpochs, beforeCut, verifiedLogs } = params
+  const { start, leaderEpochs, beforeCut, verifiedLogs, unreadableEnd } = params
   const { size } = log
   const verifiedTo = verifiedLogs?.verifiedTo(logPath, size) ?? 0
   const { known, keep } = verifiedLogs?.walk(logPath, size, start) ?? {}
@@ -74,6 +84,10 @@ export function* recoverSegment(
   try {
     for (let stepEnd = STEP_BYTES; ;) {
       const { position } = scanner
+      if (position === unreadableEnd?.position) {
+        reason = unreadableEnd.reason
+        break
+      }
       if (position >= stepEnd) {
         yield
         yield* params.producerState.shedExpired()
@@ -100,6 +114,9 @@ export function* recoverSegment(
       }
       validBytes += batch.sizeInBytes
       if (batch.magic >= 2) {
+        const isDoubtful =
+          batch.magic > 2 || (endOffset !== undefined && batch.baseOffset < endOffset)
+        if (isDoubtful && verifiedLogs !== undefined) verifiedLogs.hasDoubtfulBatch = true
         const epoch = batch.partitionLeaderEpoch
         highestEpoch = Math.max(highestEpoch, epoch)
         const { latestEpoch } = leaderEpochs

@@ -45,6 +45,8 @@ export class VerifiedLogs {
   readonly #plain = new Map<string, PlainLog>()
   readonly #ahead: HeaderSource | undefined
   #headerBytes = 0
+  /** Recovery has kept a batch with an unknown magic or with offsets that do not rise, as Kafka's does. */
+  hasDoubtfulBatch = false
 
   /** @param ahead knows of logs that were not walked yet */
   constructor(ahead?: HeaderSource) {

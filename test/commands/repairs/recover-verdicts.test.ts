@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import Append from '../../../src/commands/append.ts'
@@ -6,6 +6,7 @@ import Recover from '../../../src/commands/recover.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { logFileName, offsetIndexFileName, snapshotFileName } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 function broker() {
@@ -43,6 +44,50 @@ describe('a closed segment that was cut short', () => {
     expect([refused.exitStatus, statSync(path).size]).toEqual([3, size])
     expect((await runCommand(Recover, [dir, '--accept-loss'])).exitStatus).toBe(0)
     expect(statSync(path).size).toBeLessThan(size)
+  })
+})
+
+describe('damage that no checksum covers', () => {
+  const BATCH_BYTES = 71
+  const [OFFSET_END, MAGIC] = [7, 16]
+
+  async function damaged(batch: number, at: number, byte: number) {
+    const dir = join(temporaryFolder(), 't-0')
+    for (const value of ['one', 'two', 'six']) await runCommand(Append, [dir, '--value', value])
+    const path = join(dir, logFileName(0n))
+    const bytes = readFileSync(path)
+    bytes[batch * BATCH_BYTES + at] = byte
+    writeFileSync(path, bytes)
+    return { dir, bytes }
+  }
+
+  test.each([
+    ['an unknown magic of the last batch', 2, MAGIC, 7],
+    ['an unknown magic of an earlier batch', 1, MAGIC, 7],
+    ['offsets that do not rise', 1, OFFSET_END, 0],
+  ])('%s gives 3 in each run of recover, as in verify', async (_, batch, at, byte) => {
+    const { dir } = await damaged(batch, at, byte)
+    for (let run = 0; run < 2; run++) {
+      const { stdout, exitStatus } = await runCommand(Recover, [dir])
+      expect(stdout).toContain('damage remains')
+      expect(exitStatus).toBe(3)
+    }
+    expect((await runCommand(Verify, [dir])).exitStatus).toBe(3)
+  })
+
+  test.each([
+    ['an unknown magic', MAGIC, 7],
+    ['offsets that are too low', OFFSET_END, 0],
+    ['offsets that are too high', OFFSET_END, 9],
+  ])('append --accept-loss cuts a last batch with %s, and keeps it', async (_, at, byte) => {
+    const { dir, bytes } = await damaged(2, at, byte)
+    expect((await runCommand(Append, [dir, '--value', 'new'])).exitStatus).toBe(3)
+    const { stdout } = await runCommand(Append, [dir, '--value', 'new', '--accept-loss'])
+    expect(stdout).toContain('at offset 2,')
+    expect((await runCommand(Verify, [dir])).exitStatus).toBe(0)
+    const backup = join(dir, readdirSync(dir).find((name) => name.startsWith('kafkats-cut')) ?? '')
+    const kept = readdirSync(backup).map((name) => readFileSync(join(backup, name)))
+    expect(kept).toContainEqual(bytes.subarray(2 * BATCH_BYTES))
   })
 })
 
