@@ -58,6 +58,7 @@ export interface FolderAppendOptions {
   readonly acceptLoss?: boolean | undefined
   /** What an earlier look at the log has checked. */
   readonly verifiedLogs?: VerifiedLogs | undefined
+  readonly checked?: LeaderOptions['checked']
   readonly leaderEpoch?: number | undefined
   readonly allowLowerEpoch?: boolean | undefined
   /** {@link DEFAULT_BATCH_BYTES} by default. */
@@ -145,7 +146,7 @@ export class FolderAppender {
     isFirst = true,
     nodes?: NodeLookup,
   ): FolderAppender {
-    const opening = leaderOptionsOf(options, rootSession)
+    const opening = { ...leaderOptionsOf(options, rootSession), checked: options.checked }
     const { writer, place, settings, latestEpoch, isOnlyReplica } = openAsLeader(
       dir,
       opening,

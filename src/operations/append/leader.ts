@@ -1,4 +1,5 @@
 import { basename, dirname, join } from 'node:path'
+import { ifReadable } from '../../base/machine-failure.ts'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
@@ -8,9 +9,13 @@ import { type TopicSettings, topicSettings } from '../../sources/locate/topic-se
 import {
   type ConfigProperties,
   diskFileSystem,
+  type FileSystem,
   lastBatchEpoch,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
+  LOG_SUFFIX,
+  logFileName,
+  offsetsOfFiles,
   parseLogConfig,
   parsePartitionFolder,
   PartitionWriter,
@@ -31,7 +36,14 @@ export interface LeaderOptions extends PartitionWriterOptions, Pick<LogPlace, 'i
    * its log directory with the program's other logs, and opens after a lost earlier segment.
    */
   readonly writer: 'program' | 'command'
+  /** What {@link ensureOpensAsLeader} has returned for the same options. It saves a second trial. */
+  readonly checked?: CheckedLeader | undefined
 }
+
+type LeaderPlan = Pick<Leader, 'place' | 'settings'> & AppendLosses
+
+/** Returns the plan of a check, unless the directory has changed since. */
+export type CheckedLeader = () => LeaderPlan | undefined
 
 /** A partition directory that is open for appends. The caller closes its writer. */
 export interface Leader {
@@ -58,7 +70,7 @@ export function openAsLeader(
   nodes: NodeLookup = nodeLookup(options.fs ?? diskFileSystem),
 ): Leader {
   const { onNote, fs = diskFileSystem } = options
-  const { place, settings, opening, notes } = planOf(dir, options, nodes)
+  const { place, settings, opening, notes } = options.checked?.() ?? planOf(dir, options, nodes)
   // The epochs are read first, because opening drops one that has no records yet.
   const epochs = LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   const lostStart = lostStartNote(place, options.writer === 'program')
@@ -84,16 +96,32 @@ export function openAsLeader(
 }
 
 /** Throws what {@link openAsLeader} would refuse the directory with, and changes nothing. */
-export function ensureOpensAsLeader(dir: string, options: LeaderOptions, nodes: NodeLookup): void {
-  const { place, opening } = planOf(dir, options, nodes)
-  PartitionWriter.ensureOpens(dir, opening, place.node?.viewOf(dirname(dir)).stateOf(basename(dir)))
-}
-
-function planOf(
+export function ensureOpensAsLeader(
   dir: string,
   options: LeaderOptions,
   nodes: NodeLookup,
-): Pick<Leader, 'place' | 'settings'> & AppendLosses {
+): CheckedLeader {
+  const { fs = diskFileSystem } = options
+  const stamp = stampOf(fs, dir)
+  const leader = planOf(dir, options, nodes)
+  const state = leader.place.node?.viewOf(dirname(dir)).stateOf(basename(dir))
+  const plan = PartitionWriter.ensureOpens(dir, leader.opening, state)
+  return () =>
+    stamp !== undefined && stamp === stampOf(fs, dir)
+      ? { ...leader, opening: { ...leader.opening, plan } }
+      : undefined
+}
+
+/** Changes when another writer takes the directory or appends to it. Undefined if it has no log. */
+function stampOf(fs: FileSystem, dir: string): string | undefined {
+  const names = ifReadable(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
+  const last = offsetsOfFiles(names, LOG_SUFFIX).at(-1)
+  if (last === undefined) return undefined
+  const log = fs.stat(join(dir, logFileName(last)))
+  return [fs.stat(dir)?.mtimeMs, names.length, last, log?.size, log?.mtimeMs].join()
+}
+
+function planOf(dir: string, options: LeaderOptions, nodes: NodeLookup): LeaderPlan {
   const { config, fs = diskFileSystem, acceptLoss = false } = options
   const isProgram = options.writer === 'program'
   refuseNewStranger(fs, dir, undefined, nodes)

@@ -21,7 +21,7 @@ import {
 import { partitionNameFor } from '../../sources/locate/destination.ts'
 import { logBytesOf, nodeAround, partitionPath } from '../../sources/locate/resolve-path.ts'
 import { FolderAppender, type FolderAppendOptions, leaderOptionsOf, pooled } from './folder.ts'
-import { ensureOpensAsLeader } from './leader.ts'
+import { type CheckedLeader, ensureOpensAsLeader } from './leader.ts'
 import type { PartitionerFactory } from './partitioner.ts'
 import {
   DEFAULT_BATCH_BYTES,
@@ -209,6 +209,7 @@ class RootSink implements RecordSink {
   readonly #session: RootSession | undefined
   readonly #nodes = nodeLookup(diskFileSystem)
   readonly #folders = new Map<string, FolderAppender>()
+  readonly #checked = new Map<string, CheckedLeader>()
 
   constructor(
     root: string,
@@ -278,7 +279,9 @@ class RootSink implements RecordSink {
     const dir = this.#writable(name)
     const opening = { ...leaderOptionsOf(this.#options, this.#session), acceptLoss: false }
     try {
-      ensureOpensAsLeader(dir, opening, this.#nodes)
+      const checked = ensureOpensAsLeader(dir, opening, this.#nodes)
+      // With consent, a log is opened in another way than it was checked.
+      if (this.#options.acceptLoss !== true) this.#checked.set(name, checked)
       return 'opens'
     } catch (error) {
       if (error instanceof LossNotAcceptedError && this.#options.acceptLoss === true) return 'loses'
@@ -297,7 +300,7 @@ class RootSink implements RecordSink {
     const isFirst = this.#folders.size === 0
     const folder = FolderAppender.open(
       this.#writable(name),
-      this.#options,
+      { ...this.#options, checked: this.#checked.get(name) },
       this.#session,
       isFirst,
       this.#nodes,

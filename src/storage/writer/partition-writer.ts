@@ -39,6 +39,8 @@ export interface PartitionWriterOptions extends OpeningOptions {
   readonly lockLeftovers?: readonly string[] | undefined
   /** From a caller that has made the trial. Otherwise the log is opened in memory first, so that a refusal keeps every byte. */
   readonly permit?: Permit | undefined
+  /** What {@link PartitionWriter.ensureOpens} has returned for the same options, if the directory has not changed since. */
+  readonly plan?: OpeningPlan | undefined
   /** Outside a log directory, recovery begins at the partition's own recovery point, and not at its start. */
   readonly usesOwnRecoveryPoint?: boolean | undefined
   /** The session of the log directory, if several of its partitions are written at once; its owner ends it. */
@@ -150,7 +152,7 @@ export class PartitionWriter {
    * Throws what {@link open} would refuse a directory with, and changes nothing.
    * @param state what the log directory records of it, from a caller that looks at many partitions
    */
-  static ensureOpens(dir: string, options: PartitionWriterOptions, state?: RootState): void {
+  static ensureOpens(dir: string, options: PartitionWriterOptions, state?: RootState): OpeningPlan {
     const fs = options.fs ?? diskFileSystem
     const path = inStoredCase(resolve(dir))
     const root = options.rootSession?.dir ?? dataRootOf(fs, path)
@@ -158,7 +160,7 @@ export class PartitionWriter {
       root === undefined
         ? openingAlone(fs, path, options)
         : openingInRoot(fs, root, path, options, state)
-    planned(fs, path, logOptions)
+    return planned(fs, path, logOptions)
   }
 
   /** Where the partition is in a log directory. */
@@ -298,7 +300,8 @@ function openingInRoot(
 
 /** Refuses a directory before anything of it changes, and finds what opening it would cut. */
 function planned(fs: FileSystem, path: string, options: PartitionWriterOptions): OpeningPlan {
-  const { permit } = options
+  const { permit, plan } = options
+  if (plan !== undefined) return plan
   if (permit !== undefined) return { permit, keep: () => undefined, restore: undefined }
   return againIfRemoved(() => planOpening(fs, path, options))
 }
