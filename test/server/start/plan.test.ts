@@ -107,7 +107,7 @@ describe('a start that would lose more than it keeps', () => {
 
     const lines = await losses(root, { acceptLoss: true })
     expect(lines[0]).toMatch(
-      /^__cluster_metadata-0 lost no intact record: 0{20}\.log truncated at byte /,
+      /^__cluster_metadata-0 lost offsets 24 to 399, among them 0 intact records: 0{20}\.log truncated at byte /,
     )
     expect(lines).toContainEqual(
       expect.stringMatching(
