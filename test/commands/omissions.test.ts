@@ -13,6 +13,7 @@ import {
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
+import { openLog } from '../../src/index.ts'
 import { readRecords, verify } from '../../src/operations/index.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
@@ -64,6 +65,13 @@ describe('a partition that the metadata log places here', () => {
       [dir, join(FIXTURES, 'broker-4.1.0/keyed-1')],
     ])
       expect((await run('read', ...argv, '--count')).exitStatus, argv.join(' ')).toBe(0)
+  })
+
+  test('is needed beside a program that writes to another topic', async () => {
+    const dir = copyWith('keyed-0', 'keyed-2', 'keyed-3', 'orders-none-0')
+    await using log = await openLog(join(dir, 'orders-none-0'))
+    await log.append({ value: 'v' })
+    expect((await run('read', dir, '--topic=keyed', '--count')).exitStatus).toBe(2)
   })
 
   test('is not needed in a copy of some whole topics', async () => {

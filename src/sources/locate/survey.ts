@@ -2,7 +2,7 @@
  * Finds what the named paths do not hold, before a command works on them. If its answer would be taken for all records, that is an
  * omission. A command that describes or repairs the files that are named gets a note, because its answer is whole.
  */
-import { resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
@@ -12,7 +12,7 @@ import {
 } from '../../internal-topics/placement/mirror-directory.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes, gapNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
-import { hasLiveWriter, type TopicPartition } from '../../storage/index.ts'
+import { isLogInUse, type TopicPartition } from '../../storage/index.ts'
 import type { Omission } from '../omission.ts'
 import { damageNotes } from './damage-notes.ts'
 import {
@@ -214,7 +214,7 @@ function needOfNodes(source: Source): Need {
     topics.has(topic) &&
     source.partition === undefined &&
     // A broker creates and deletes directories a moment apart from their metadata records.
-    !roots.some(({ dir }) => hasLiveWriter(source.fs, dir, dir)) &&
+    !roots.some(({ dir }) => isLogInUse(source.fs, join(dir, name), dir)) &&
     // The others are delivered before a loss is reported.
     !(lost ??= new Set(lostLogs(source, source.chooses).map(({ path }) => path.name))).has(name)
   return {
