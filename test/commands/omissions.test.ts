@@ -1,4 +1,5 @@
 /** An answer about a directory has all its records, or its status is not 0. */
+import { execFileSync } from 'node:child_process'
 import {
   cpSync,
   existsSync,
@@ -10,7 +11,7 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { openLog } from '../../src/index.ts'
@@ -89,6 +90,25 @@ test('a partition whose link leads nowhere is refused', async () => {
   expect((await run('read', dir, '--topic=a')).exitStatus).toBe(2)
   expect((await run('read', dir, '--topic=b')).exitStatus).toBe(0)
 })
+
+test.each(['a-1', `a-0/${logFileName(0n)}`])(
+  'an archive in which %s is a symbolic link is refused',
+  async (name) => {
+    needLinux()
+    const [dir, moved, archive] = [temporaryFolder(), newPath(), `${newPath()}.tar`]
+    for (const each of ['a-0', 'a-0', 'a-1', 'b-0'])
+      await run('append', join(dir, each), '--value=v', '--config=segment.bytes=100')
+    renameSync(join(dir, name), moved)
+    symlinkSync(moved, join(dir, name))
+    // Nothing else shows that the log has had the first segment.
+    for (const kind of ['index', 'timeindex'])
+      rmSync(join(dir, 'a-0', logFileName(0n).replace('log', kind)))
+    execFileSync('tar', ['-cf', archive, '-C', dir, '.'])
+    await expectRefused(archive, basename(name))
+    expect((await run('read', archive)).stderr).toContain('Hint: create the archive with "tar -h"')
+    expect((await run('read', archive, '--topic=b', '--count')).exitStatus).toBe(0)
+  },
+)
 
 describe('a freely named log', () => {
   async function logsIn(...names: string[]): Promise<string> {

@@ -93,8 +93,9 @@ export function unreadOmissions(
   const { around, path } = first
   const from = findUnreadOffsets(first)?.from ?? 0n
   const gzipped = around && findGzipped(around, { from, to: from + 1n })
-  const hint =
-    around === undefined
+  const hint = fs.mounts?.links?.includes(path)
+    ? 'create the archive with "tar -h"'
+    : around === undefined
       ? `${first.kind === 'unreadable' ? 'make it readable' : 'name it too'}, or choose with --topic`
       : gzipped === undefined
         ? `give the segment Kafka's name and form again, or move it out of ${around.shown}`

@@ -96,6 +96,12 @@ export class PassedOverSearch {
   /** Searches what the resolving of a log directory or a partition has passed over. */
   addResolved(found: DataRootPath | PartitionPath): void {
     const { dir, shown } = found
+    for (const link of this.#fs.mounts?.links ?? []) {
+      if (resolve(link, '..') !== dir) continue
+      const name = basename(link)
+      if (found.kind === 'data-root' ? isLivePartitionFolder(name) : isLogName(name))
+        this.#add(link, 'unreadable', found.kind === 'data-root' ? {} : { around: found })
+    }
     const names = found.otherNames.filter((name) => !isSideFile(name))
     if (names.length === 0 || isRepairBackup({ fs: this.#fs, dir })) return
     if (found.kind === 'data-root') this.addEntries(shown, names)

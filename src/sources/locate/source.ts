@@ -466,7 +466,9 @@ export class Source implements TopicChoice {
     readonly except?: readonly string[]
   } = {}): void {
     if (this.#onNote === undefined) return
-    for (const path of except) this.#notedPaths.add(resolve(path))
+    // The links of an archive have had their note when it was opened.
+    for (const path of [...except, ...(this.fs.mounts?.links ?? [])])
+      this.#notedPaths.add(resolve(path))
     this.#notePassedOver(this.passedOver, command)
     const chosen = this.named.filter(
       (each) => each.kind !== 'partition' || this.#chosenAt(each).length > 0,

@@ -168,7 +168,7 @@ it('follows no link, drops .. from names, and leaves no file behind', async () =
   mkdirSync(temporary)
   vi.stubEnv('TMPDIR', temporary)
   atEndOfTest(() => void vi.unstubAllEnvs())
-  const run = await runCommand(Read, [linked, '--count'])
+  const run = await runCommand(Read, [linked, '--count', '--skip-damaged'])
   expect(run).toMatchObject({
     stdout: '30\n',
     stderr: expect.stringContaining('orders-0 is left out') as string,
