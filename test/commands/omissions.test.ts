@@ -110,6 +110,24 @@ test.each(['a-1', `a-0/${logFileName(0n)}`])(
   },
 )
 
+describe.each(['readRecords', 'openLog'])('a loop over %s that is left early', (name) => {
+  async function readUpTo(last: bigint): Promise<void> {
+    const dir = copyFixture('broker-4.1.0/orders-none-0')
+    rmSync(join(dir, logFileName(450n)))
+    await using log = await openLog(dir, { readOnly: true })
+    for await (const { offset } of name === 'openLog' ? log.read() : readRecords(dir))
+      if (offset >= last) break
+  }
+
+  test('rejects if it has passed lost offsets', async () => {
+    await expect(readUpTo(450n)).rejects.toThrow('450 to 899 are lost')
+  })
+
+  test('does not if they come later', async () => {
+    await expect(readUpTo(449n)).resolves.toBeUndefined()
+  })
+})
+
 describe('a freely named log', () => {
   async function logsIn(...names: string[]): Promise<string> {
     const dir = temporaryFolder()

@@ -88,7 +88,7 @@ export async function sourceOfCall(call: Call): Promise<OpenedSource> {
 
 /**
  * Closes the source of a call, and throws its first omission unless `onError` takes them.
- * @param isDone false if the call ends with another error, or if its reader has left early
+ * @param isDone false if the call ends with another error
  */
 export function closeSource(source: OpenedSource, { onError }: Call, isDone: boolean): void {
   const errors = source.close(!isDone).map((each) => source.shownError(errorOf(each)))
