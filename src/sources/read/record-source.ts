@@ -110,6 +110,7 @@ function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): RecordSource[
       held,
       segment,
       joined: joined && { reader: readerOf(joined.log), file: joined.file },
+      isPartReported: () => source.omissions.has('elsewhere'),
       replicaHint: (error) => source.replicaHint(error),
       findCluster: () => (segment === undefined ? source.choosingCluster(partition) : undefined),
     }),

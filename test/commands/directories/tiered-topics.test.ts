@@ -38,6 +38,7 @@ describe('reading a tiered partition without its bucket', () => {
       const { stdout, stderr, exitStatus } = await runCommand(Read, [ORDERS, ...flags])
       expect([exitStatus, stdout]).toEqual([2, part.stdout])
       expect(stderr).toContain(`Error: the source is incomplete: ${REMOTE}`)
+      expect(stderr.split(REMOTE)).toHaveLength(2)
     },
   )
 
