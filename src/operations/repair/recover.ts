@@ -20,6 +20,7 @@ import {
 } from '../../sources/locate/losses/absence.ts'
 import type { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
 import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
+import type { Finding } from '../../sources/finding.ts'
 import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import { type RepairFinding, type RepairResult, type RepairTarget, shownPath } from './result.ts'
@@ -28,7 +29,7 @@ import { notLoaded } from '../../sources/start-checks/not-loaded.ts'
 import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { isRoutine } from './routine.ts'
-import { remainingDamage, withRemainingDamage, withUnmendedDamage } from './remaining-damage.ts'
+import { firstError, remainingDamage, withUnmendedDamage } from './remaining-damage.ts'
 import type { SideRepairKind } from './side-plan.ts'
 import { needsThreads, RepairThreads } from './threads.ts'
 import { ValidFiles } from './valid-files.ts'
@@ -83,18 +84,23 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
           'as in a broker, recovery can change the outcome of a transaction whose marker is lost; --from and --salvage keep it',
       })
     }
-    const work = { ...recoveryWork(target, options, verifiedLogs), losses }
-    const result = runRepair(target, options, work)
+    const work = recoveryWork(target, options, verifiedLogs)
+    let kept: Finding | undefined
+    const plan: RepairWork['plan'] = (trial) => {
+      const outcome = work.plan(trial)
+      // The log is checked in memory, so that a dry run tells the same.
+      if (verifiedLogs.hasDoubtfulBatch) kept = firstError(target, { ...options, fs: trial.fs })
+      return outcome
+    }
+    const result = runRepair(target, options, { ...work, losses, plan })
     const left = trustedDamage(log, losses.missing, uncheckedBelow, result)
-    const whole: RepairResult = {
+    if (left.length === 0 && kept !== undefined) left.push(remainingDamage(target.shown, kept))
+    return {
       ...result,
       findings: [...result.findings, ...findings, ...left],
       ...(left.length > 0 && { isStillDamaged: true }),
       ...(uncheckedBelow !== undefined && { uncheckedBelow }),
     }
-    return verifiedLogs.hasDoubtfulBatch && left.length === 0
-      ? withRemainingDamage(whole, target, options)
-      : whole
   } finally {
     threads.close()
   }

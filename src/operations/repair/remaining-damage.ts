@@ -74,7 +74,8 @@ function hasTransactions(fs: FileSystem, dir: string): boolean {
   )
 }
 
-function firstError(target: RepairTarget, options: RepairOptions): Finding | undefined {
+/** The first error that `verify` finds in a partition. */
+export function firstError(target: RepairTarget, options: RepairOptions): Finding | undefined {
   const { fs } = options
   const { shown: dir, node } = target
   let error: Finding | undefined
