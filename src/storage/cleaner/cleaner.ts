@@ -359,8 +359,10 @@ export class Cleaner {
 
   /** Another thread waits for the disk, if the caller can wait for that. */
   *#sync(file: OpenFile): Steps<void> {
-    // The second sync throws the failure of the first.
-    if (this.#params.codecs !== undefined) yield file.syncAhead?.().catch(() => undefined)
+    let failure: unknown
+    if (this.#params.codecs !== undefined)
+      yield file.syncAhead?.().catch((error: unknown) => void (failure = error))
+    if (failure !== undefined) throw failure as Error
     file.sync()
   }
 
