@@ -1,4 +1,12 @@
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Diff from '../../src/commands/diff.ts'
@@ -26,6 +34,8 @@ import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
 const PARTITION = 'payments-0'
+/** A read refuses a directory that has only some partitions of a topic. */
+const KEYED = readdirSync(join(FIXTURES, 'broker-4.1.0')).filter((name) => /^keyed-\d+$/.test(name))
 const ROOT_FILES = [
   'meta.properties',
   'recovery-point-offset-checkpoint',
@@ -37,7 +47,7 @@ const ROOT_FILES = [
 function copyRoot(): string {
   const root = join(temporaryFolder(), 'root')
   mkdirSync(root)
-  for (const name of [PARTITION, 'keyed-0', '__cluster_metadata-0', ...ROOT_FILES]) {
+  for (const name of [PARTITION, ...KEYED, '__cluster_metadata-0', ...ROOT_FILES]) {
     cpSync(join(FIXTURES, 'broker-4.1.0', name), join(root, name), { recursive: true })
   }
   // Their lines would prove that the other partitions are lost.
@@ -149,7 +159,7 @@ describe('serve --read-only', () => {
       const before = folderState(root)
       {
         await using broker = await startBroker({ dir: root, readOnly: true })
-        expect([...broker.logs.logs.keys()].sort()).toEqual(['keyed-0', PARTITION])
+        expect([...broker.logs.logs.keys()].sort()).toEqual([...KEYED, PARTITION])
         expect(broker.services.metadata.image.topics.get('payments')?.partitions.length).toBe(1)
         expect(broker.notes.join('\n')).toContain(path)
       }

@@ -131,9 +131,9 @@ const LINES: readonly (readonly [line: string, kinds: string, status?: number])[
   ['copy % @/copy', FILES],
   ['copy % @/copy --compression=gzip', FILES],
   ['copy % @/copy --skip-damaged', FILES],
+  ['copy % @/copy --topic=t --partitions=2', FILES],
+  ['copy % TARGET --topic=t', FILES],
   // An append counts the damage as input that it refuses.
-  ['copy % @/copy --topic=t --partitions=2', FILES, 1],
-  ['copy % TARGET --topic=t', FILES, 1],
   ['append @/t-0 % --input=batches --as=follower', 'segment stream', 1],
   ['restore % TARGET', NAMED],
   ['mirror @/mirror % --once --keep=0', 'cluster'],
