@@ -11,12 +11,13 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, type SchemaFormat, SchemaLog } from '../support/schema-log.ts'
 
-test('--latest-per-key notes two schemas of keys once, also in different partitions', async () => {
+test('--latest-per-key refuses a key under two schemas once, also in different partitions', async () => {
   const root = temporaryFolder()
   for (const [name, id] of Object.entries({ 'a-0': 1, 'a-1': 2, 'a-2': 3, 'b-0': 4 }))
     await appendHex(join(root, name), `000000000${id}02:61`)
-  const { stderr } = await runCommand(Read, [root, '--latest-per-key'])
-  expect(stderr.match(/the keys of \w+/g)).toEqual(['the keys of a'])
+  const { stderr, exitStatus } = await runCommand(Read, [root, '--latest-per-key'])
+  expect(stderr.match(/two keys of \w+ differ/g)).toEqual(['two keys of a differ'])
+  expect(exitStatus).toBe(1)
 })
 
 describe('--latest-per-key with keys of two schemas', () => {
