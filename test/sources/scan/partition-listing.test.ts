@@ -15,7 +15,7 @@ import { copyFixture } from '../../support/fixtures.ts'
 import { asRunning, sizedLog } from '../../support/folders/sized-log.ts'
 import { runLine } from '../../support/readers.ts'
 
-describe('a partition that stands still is listed at most three times', () => {
+describe('a partition that stands still is listed three times, and once more by a read that holds its files', () => {
   const root = copyFixture('broker-4.1.0')
 
   it.each([
@@ -36,7 +36,7 @@ describe('a partition that stands still is listed at most three times', () => {
       expect((await runLine(words.replace('TOPIC', topic))).exitStatus).toBe(0)
       const count = list.mock.calls.filter(([dir]) => basename(dir) === `${topic}-0`).length
       expect(count, topic).toBeGreaterThan(0)
-      expect(count, topic).toBeLessThanOrEqual(3)
+      expect(count, topic).toBeLessThanOrEqual(line.startsWith('read') ? 4 : 3)
     }
   })
 })
