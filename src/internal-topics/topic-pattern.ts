@@ -1,51 +1,11 @@
-import { RE2JS, RE2JSSyntaxException } from 're2js'
-import { InvalidArgumentError } from '../base/errors.ts'
-import { isTooLarge } from '../base/text/pattern-size.ts'
-import { shellQuoted } from '../base/text/shell-quoted.ts'
+import { NamePattern } from '../base/text/name-pattern.ts'
 import { byTopic, isKafkasOwn } from './internal-topics.ts'
 import { namesText } from './placement/notes.ts'
 
-/** The characters of a topic's name, and the wildcards of a shell. */
-const SHELL_PATTERN = /^(?:[\w.*?-]|\[[!^]?[\w.-]+\])+$/
-/** The wildcards that an expression reads in another way. `.*` is not among them. */
-const SHELL_WILDCARD = /(?<!\.)\*|\?|\[!/
-/** A bare dot would leave a valid topic name, which is no expression. */
-const SHELL_MARKS: Readonly<Record<string, string>> = { '.': '\\.', '?': '.{1}' }
-
-/** A name, or an RE2 expression for whole names, as every command reads it. */
-export class TopicPattern {
-  readonly #text: string
-  readonly #flag: string
-  readonly #pattern: RE2JS
-  /** The expression for what a shell or kcat would mean by the same text, if that may differ. */
-  readonly #meant: RE2JS | undefined
-
-  /**
-   * @param flag with which the user has given the text
-   * @throws InvalidArgumentError for an invalid expression
-   */
+/** A topic's name, or an expression for topics. */
+export class TopicPattern extends NamePattern {
   constructor(text: string, flag = '--topic') {
-    this.#text = text
-    this.#flag = flag
-    const spelling = meantSpelling(text)
-    const meant = spelling === undefined ? undefined : compiled(spelling)
-    this.#meant = typeof meant === 'string' ? undefined : meant
-    const pattern = compiled(text)
-    if (typeof pattern === 'string') {
-      throw new InvalidArgumentError(`${flag} "${text}" is not a regular expression: ${pattern}`, {
-        hint: this.#meant ? this.#hint(this.#meant) : "give a topic's name, or an RE2 expression",
-      })
-    }
-    this.#pattern = pattern
-  }
-
-  matches(topic: string): boolean {
-    return this.#pattern.matches(topic)
-  }
-
-  /** A topic of exactly this name goes before those that match it as an expression. */
-  among(topics: ReadonlySet<string>): readonly string[] {
-    return topics.has(this.#text) ? [this.#text] : [...topics].filter((it) => this.matches(it))
+    super(text, flag, 'topic')
   }
 
   /**
@@ -54,39 +14,7 @@ export class TopicPattern {
    * @param others the topics that no name or expression of the flag has chosen
    */
   refuseLeftOut(others: readonly string[]): void {
-    const meant = this.#meant
-    if (meant === undefined) return
-    const leftOut = others.filter((it) => !isKafkasOwn(it) && meant.matches(it)).sort(byTopic)
-    if (leftOut.length === 0) return
-    const reader = this.#text.startsWith('^') ? 'kcat' : 'a shell'
-    throw new InvalidArgumentError(
-      `${this.#flag} "${this.#text}" is a regular expression, and does not match ${namesText(leftOut)} as it would in ${reader}`,
-      { hint: `${this.#hint(meant)}; to choose fewer topics, name them` },
-    )
+    const leftOut = others.filter((it) => !isKafkasOwn(it) && this.mayMean(it)).sort(byTopic)
+    if (leftOut.length > 0) throw this.leftOutError(namesText(leftOut))
   }
-
-  #hint(meant: RE2JS): string {
-    return `an expression must match the whole name, and ".*" stands for any text: ${this.#flag} ${shellQuoted(meant.pattern())}`
-  }
-}
-
-/** The expression, or why the text is none. */
-function compiled(text: string): RE2JS | string {
-  if (isTooLarge(text)) return 'it is too large'
-  try {
-    return RE2JS.compile(text)
-  } catch (error) {
-    if (error instanceof RE2JSSyntaxException) return error.getDescription()
-    throw error
-  }
-}
-
-function meantSpelling(text: string): string | undefined {
-  // kcat takes a text that begins with ^ for an expression that need not reach the end of a name.
-  if (text.startsWith('^'))
-    return text.includes('|') ? `(${text.slice(1)}).*` : `${text.slice(1)}.*`
-  if (!SHELL_PATTERN.test(text) || !SHELL_WILDCARD.test(text)) return undefined
-  return text.replace(/\[.*?\]|\.?\*+|[.?]/g, (mark) =>
-    mark.startsWith('[') ? mark.replace('!', '^') : (SHELL_MARKS[mark] ?? '.*'),
-  )
 }

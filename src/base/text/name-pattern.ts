@@ -1,0 +1,92 @@
+import { RE2JS, RE2JSSyntaxException } from 're2js'
+import { InvalidArgumentError } from '../errors.ts'
+import { isTooLarge } from './pattern-size.ts'
+import { shellQuoted } from './shell-quoted.ts'
+
+/** The characters of a topic's name, and the wildcards of a shell. */
+const SHELL_PATTERN = /^(?:[\w.*?-]|\[[!^]?[\w.-]+\])+$/
+/** The wildcards that an expression reads in another way. `.*` is not among them. */
+const SHELL_WILDCARD = /(?<!\.)\*|\?|\[!/
+/** A bare dot would leave a valid topic name, which is no expression. */
+const SHELL_MARKS: Readonly<Record<string, string>> = { '.': '\\.', '?': '.{1}' }
+
+/** A name, or an RE2 expression for whole names, as every command reads it. */
+export class NamePattern {
+  readonly #text: string
+  readonly #flag: string
+  readonly #noun: string
+  readonly #pattern: RE2JS
+  /** The expression for what a shell or kcat would mean by the same text, if that may differ. */
+  readonly #meant: RE2JS | undefined
+
+  /**
+   * @param flag with which the user has given the text
+   * @param noun says what has the names, such as `topic`
+   * @throws InvalidArgumentError for an invalid expression
+   */
+  constructor(text: string, flag: string, noun: string) {
+    this.#text = text
+    this.#flag = flag
+    this.#noun = noun
+    const spelling = meantSpelling(text)
+    const meant = spelling === undefined ? undefined : compiled(spelling)
+    this.#meant = typeof meant === 'string' ? undefined : meant
+    const pattern = compiled(text)
+    if (typeof pattern === 'string') {
+      throw new InvalidArgumentError(`${flag} "${text}" is not a regular expression: ${pattern}`, {
+        hint: this.#meant ? this.#hint(this.#meant) : `give a ${noun}'s name, or an RE2 expression`,
+      })
+    }
+    this.#pattern = pattern
+  }
+
+  matches(name: string): boolean {
+    return this.#pattern.matches(name)
+  }
+
+  /** Exactly this name goes before those that match it as an expression. */
+  among(names: ReadonlySet<string>): readonly string[] {
+    return names.has(this.#text) ? [this.#text] : [...names].filter((it) => this.matches(it))
+  }
+
+  /** Whether a shell or kcat would choose a name by the same text. */
+  mayMean(name: string): boolean {
+    return this.#meant?.matches(name) === true
+  }
+
+  /** The refusal of names that the expression does not match, although it {@link mayMean} them. */
+  leftOutError(names: string): InvalidArgumentError {
+    const reader = this.#text.startsWith('^') ? 'kcat' : 'a shell'
+    return new InvalidArgumentError(
+      `${this.#flag} "${this.#text}" is a regular expression, and does not match ${names} as it would in ${reader}`,
+      {
+        hint: `${this.#hint(this.#meant ?? this.#pattern)}; to choose fewer ${this.#noun}s, name them`,
+      },
+    )
+  }
+
+  #hint(meant: RE2JS): string {
+    return `an expression must match the whole name, and ".*" stands for any text: ${this.#flag} ${shellQuoted(meant.pattern())}`
+  }
+}
+
+/** The expression, or why the text is none. */
+function compiled(text: string): RE2JS | string {
+  if (isTooLarge(text)) return 'it is too large'
+  try {
+    return RE2JS.compile(text)
+  } catch (error) {
+    if (error instanceof RE2JSSyntaxException) return error.getDescription()
+    throw error
+  }
+}
+
+function meantSpelling(text: string): string | undefined {
+  // kcat takes a text that begins with ^ for an expression that need not reach the end of a name.
+  if (text.startsWith('^'))
+    return text.includes('|') ? `(${text.slice(1)}).*` : `${text.slice(1)}.*`
+  if (!SHELL_PATTERN.test(text) || !SHELL_WILDCARD.test(text)) return undefined
+  return text.replace(/\[.*?\]|\.?\*+|[.?]/g, (mark) =>
+    mark.startsWith('[') ? mark.replace('!', '^') : (SHELL_MARKS[mark] ?? '.*'),
+  )
+}
