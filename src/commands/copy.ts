@@ -36,7 +36,7 @@ and group offsets.
 
 --from-topic chooses the topic to read, in SOURCE or else in the cluster. Without it, of several topics only the one with the \
 name of --topic is copied. The filters and ranges of "kafkats read" choose records. Decoders serve the filter only, and the bytes are \
-copied as they are. The copy ends where the source ended when it began, so a topic can be replayed into itself; its records then \
+copied as they are. --new-timestamps and --drop-header make the records fresh for their consumers. The copy ends where the source ended when it began, so a topic can be replayed into itself; its records then \
 keep their partitions.
 
 A copy into a directory is all or nothing. If a copy into a cluster ends early, it says up to which offset each source partition was sent, and prints \

@@ -128,6 +128,23 @@ describe.each(['a cluster', 'a directory', 'the directory of a running broker'])
       },
     )
 
+    test.each([
+      [[]],
+      [['--throughput', '1e9']],
+      [['--value-decoder', 'json', '--where', 'id >= 0']],
+    ])('a fresh replay has new times and fewer headers, with %j', async (flags) => {
+      const { copy, records } = await prepare(kind)
+      const now = String(START + 5000)
+      const fresh = ['--new-timestamps', '--now', now, '--drop-header', 'att.*']
+      const old = ['--header', 'attempt', '--until-timestamp', String(START + 20)]
+      const run = await copy(...REPLAY, ...fresh, ...old, ...flags)
+      expect(run).toMatchObject({ exitStatus: 0, stderr: '' })
+      const wanted = (await records('dlq', ...old)).map((line) =>
+        line.replace(/ \d+ attempt=\d+,/, ` ${now} `),
+      )
+      expect(byKey(await records('orders'))).toEqual(byKey(wanted))
+    })
+
     test('a list of offsets chooses partitions', async () => {
       const { copy, records } = await prepare(kind)
       await copy(...REPLAY, '--offset', '2:earliest, 0:9', '--until-offset', '2:1')
@@ -251,6 +268,54 @@ test.each([[[]], [['--header-decoder', 'h=string']], [['--timestamp', '0']]])(
   },
 )
 
+describe('--drop-header', () => {
+  const NAMES = ['trace.id', 'trace-id', 'dlt-topic', 'größe', 'dlt-topic', 'a+b', 'x-dlt-topic']
+  const namesAfter = async (...texts: string[]) => {
+    const root = temporaryFolder()
+    const headers = NAMES.flatMap((name, at) => ['--header', at % 2 ? name : `${name}=${name}`])
+    await succeeds(Append, join(root, 't-0'), '--value', 'x', '--value', 'y', ...headers)
+    const flags = texts.flatMap((text) => ['--drop-header', text])
+    const to = ['--topic', 'u', '--partitions', '1']
+    const run = await runCommand(Copy, [join(root, 't-0'), root, ...to, ...flags])
+    if (run.exitStatus !== 0) return { ...run, isCreated: existsSync(join(root, 'u-0')) }
+    const { stdout } = await runCommand(Read, [join(root, 'u-0'), '--template', '%h\\n'])
+    const [first = '', second] = stdout.split('\n')
+    expect(second).toBe(first)
+    return first.match(/[^,=]+(?==)/g) ?? []
+  }
+
+  test.each([
+    [['trace.id'], ['trace.id']],
+    [['dlt-.*'], ['dlt-topic']],
+    [
+      ['größe', 'a+b', 'absent'],
+      ['größe', 'a+b'],
+    ],
+    [['.*'], NAMES],
+  ])('%j leaves out only %j', async (texts, dropped) => {
+    expect(await namesAfter(...texts)).toEqual(NAMES.filter((name) => !dropped.includes(name)))
+  })
+
+  test('refuses the wildcard of a shell that would keep a header', async () => {
+    expect(await namesAfter('dlt-*')).toMatchObject({
+      exitStatus: 2,
+      stderr: expect.stringContaining("'dlt-.*'") as string,
+      isCreated: false,
+    })
+  })
+})
+
+test('--new-timestamps lets old records into a topic that would delete them', async () => {
+  const config = { 'retention.ms': '60000' }
+  const target = await newTarget({ topics: { dlq: { partitions: 3 }, orders: { config } } })
+  await target.broker.seed('dlq', failedOrders(6, 3))
+  const copy = (...flags: string[]) => runCommand(Copy, [...target.flags, ...REPLAY, ...flags])
+  expect((await copy()).exitStatus).toBe(2)
+  expect(await copy('--new-timestamps')).toMatchObject({ exitStatus: 0, stderr: '' })
+  expect(await target.values('orders')).toHaveLength(6)
+  expect(await target.configs('orders')).toEqual(config)
+})
+
 test('only committed records are replayed, unless --isolation says otherwise', async () => {
   const log = writtenLog()
   log.batch({ committed: START }, { producerId: 1n })
@@ -274,6 +339,10 @@ test.each([
   '--offset 1',
   '--throughput 5',
   '--dry-run',
+  '--new-timestamps',
+  '--drop-header a',
+  '--topic u --drop-header (',
+  '--topic u --drop-header=',
   '--topic u --value-decoder json',
   '--topic u --encoding hex',
   '--topic u --ignore-case',

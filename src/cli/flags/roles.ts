@@ -10,12 +10,14 @@ import { parseS3Url, refuseStore } from '../../sources/mount/store-paths.ts'
  *   directory   a directory that the command changes or writes to     is refused
  *   output      a file that the command writes                        is refused
  *   pattern     a regular expression that selects what is removed     is refused
+ *   header      the name of headers that are left out                 is refused
  *   secret      what keeps others from testing guesses of contents    is refused
  *   source      logs that are only read                               is refused
  *   input       other files that are only read                        is refused
  *   text        data, a name or a setting                             is left to the command
  */
-export type Role = 'directory' | 'output' | 'pattern' | 'secret' | 'source' | 'input' | 'text'
+export type Role =
+  'directory' | 'output' | 'pattern' | 'header' | 'secret' | 'source' | 'input' | 'text'
 
 /** What oclif has parsed. */
 export interface CommandLine {
@@ -35,6 +37,7 @@ interface NamedValue {
 const ROLES: readonly (readonly [role: Role, commands: string, names: string])[] = [
   ['directory', 'redact', '--output'],
   ['pattern', 'erase', '--key-regex --value-regex'],
+  ['header', '*', '--drop-header'],
   ['secret', '*', '--secret'],
   // The first arguments are sources instead, as far as the command's `sourceCount` says so.
   ['directory', '*', 'BACKUP DESTINATION DIR PATH ROOT SOURCE A B'],
@@ -69,6 +72,7 @@ const REFUSALS = {
   source: ['does not name a log', 'name the log, or write "." if you mean the current directory'],
   input: ['does not name a file', 'name the file to read'],
   pattern: ['would match every text', '".*" does that on purpose'],
+  header: ['does not name a header', "give a header's name, or an expression"],
   secret: [
     'would let anybody test guesses of the contents',
     'without --secret, a random one is taken',

@@ -6,6 +6,7 @@ import type { RecordTable } from '../../records/record-table.ts'
 import { encodeNullable, type LogRecord, sizeOfNullable } from '../../records/record.ts'
 import { decodeVarint } from '../../base/bytes/varint.ts'
 import type { RecordWindow } from '../../sources/read/record-window.ts'
+import type { DroppedHeaders } from './dropped-headers.ts'
 
 /** The int32 fields of a record. A null has the length -1. */
 const KEY_START = 0
@@ -17,6 +18,13 @@ const HEADERS_START = 5
 const HEADERS_LENGTH = 6
 const FIELD_COUNT = 7
 const ROW_BYTES = FIELD_COUNT * Int32Array.BYTES_PER_ELEMENT + 2 * Float64Array.BYTES_PER_ELEMENT
+
+/** How the records of a copy differ from those of its source. */
+export interface RecordChanges {
+  /** The records lose their timestamps, and get the time at which they are written. */
+  readonly newTime?: (() => bigint) | undefined
+  readonly droppedHeaders?: DroppedHeaders | undefined
+}
 
 /** Copies of the next records of a partition, so that its files can be closed while they wait for their turn. */
 export class RecordQueue {
@@ -126,7 +134,7 @@ export class RecordQueue {
   }
 
   /** Makes the first record the next row of a table, without copying its bytes. */
-  moveTo(table: InputTable, partition: string): void {
+  moveTo(table: InputTable, partition: string, { newTime, droppedHeaders }: RecordChanges): void {
     const { count: row } = table
     const source = this.#source
     const fields = this.#fields
@@ -141,8 +149,12 @@ export class RecordQueue {
     const headerCount = fields[at + HEADER_COUNT] ?? 0
     if (headerCount > 0) {
       const start = fields[at + HEADERS_START] ?? 0
-      table.setEncodedHeaders(row, headerCount, source, start, fields[at + HEADERS_LENGTH] ?? 0)
+      const length = fields[at + HEADERS_LENGTH] ?? 0
+      const kept = droppedHeaders?.removeFrom(source.bytes, start, length)
+      const count = kept?.count ?? headerCount
+      if (count > 0) table.setEncodedHeaders(row, count, source, start, kept?.length ?? length)
     }
+    if (newTime !== undefined) return table.endRow(undefined, partition)
     const last = this.#lastTime
     if (time !== last.number) {
       last.number = time

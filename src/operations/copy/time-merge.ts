@@ -1,7 +1,8 @@
+import { NO_TIMESTAMP } from '../../records/batch.ts'
 import { InputTable } from '../../records/input-table.ts'
 import type { RecordSink } from '../append/sink.ts'
 import type { LogReader } from './log-reader.ts'
-import type { RecordQueue } from './record-queue.ts'
+import type { RecordChanges, RecordQueue } from './record-queue.ts'
 
 /**
  * Takes the earliest record of several queues again and again. It is a tree of losers, in which
@@ -15,6 +16,7 @@ export class TimeMerge {
   /** The reader that has lost at each node. Reader i is the leaf `#readers.length + i`. */
   readonly #losers: Int32Array
   readonly #onTake: ((reader: number, queue: RecordQueue) => void) | undefined
+  readonly #changes: RecordChanges
   #winner: number
   #left: number
 
@@ -25,10 +27,12 @@ export class TimeMerge {
   constructor(
     readers: readonly LogReader[],
     maxRecords: number,
+    changes: RecordChanges,
     onTake?: (reader: number, queue: RecordQueue) => void,
   ) {
     const { length } = readers
     this.#left = maxRecords
+    this.#changes = changes
     this.#onTake = onTake
     this.#readers = readers
     this.#times = Float64Array.from(readers, timeOf)
@@ -53,8 +57,9 @@ export class TimeMerge {
       if (reader === undefined || reader.queue.isEmpty) return undefined
       const { queue } = reader
       this.#onTake?.(this.#winner, queue)
-      queue.moveTo(table, reader.source.name)
+      queue.moveTo(table, reader.source.name, this.#changes)
       if (--this.#left === 0 || queue.isEmpty || table.isFull) {
+        table.defaultTimestamp = this.#changes.newTime?.() ?? NO_TIMESTAMP
         sink.add({ table, start: 0, end: table.count })
         table.clear()
       }

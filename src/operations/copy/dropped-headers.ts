@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict'
+import { decodeVarint } from '../../base/bytes/varint.ts'
+import { NamePattern } from '../../base/text/name-pattern.ts'
+
+/** Such a text is only a name, so that `trace.id` does not take `trace-id` too. */
+const PLAIN_NAME = /^[\w.-]*$/
+/** A topic has few names of headers, unless its producers put data into them. */
+const MAX_KNOWN_NAMES = 4096
+
+/** The headers that a copy leaves out. */
+export class DroppedHeaders {
+  readonly #names: ReadonlySet<string>
+  readonly #patterns: readonly NamePattern[]
+  readonly #known = new Map<string, boolean>()
+
+  /**
+   * @param texts names, or expressions for whole names
+   * @throws InvalidArgumentError for an invalid expression
+   */
+  constructor(texts: readonly string[]) {
+    this.#names = new Set(texts)
+    this.#patterns = texts
+      .filter((text) => !PLAIN_NAME.test(text))
+      .map((text) => new NamePattern(text, '--drop-header', 'header'))
+  }
+
+  /**
+   * Removes them in place from headers in the layout of a record, and returns how many remain, and their size.
+   * @throws InvalidArgumentError for a header that would stay only because a wildcard of a shell is no expression
+   */
+  removeFrom(bytes: Buffer, start: number, length: number): { count: number; length: number } {
+    const end = start + length
+    const fieldAt = (at: number): { readonly value: number; readonly next: number } =>
+      decodeVarint(bytes, at, end) ?? assert.fail(`a header at ${at} is cut off at ${end}`)
+    let [count, keptEnd] = [0, start]
+    for (let at = start; at < end;) {
+      const name = fieldAt(at)
+      const value = fieldAt(name.next + name.value)
+      const next = value.next + Math.max(0, value.value)
+      if (!this.#has(bytes.toString('utf8', name.next, name.next + name.value))) {
+        if (keptEnd < at) bytes.copyWithin(keptEnd, at, next)
+        keptEnd += next - at
+        count++
+      }
+      at = next
+    }
+    return { count, length: keptEnd - start }
+  }
+
+  #has(name: string): boolean {
+    const known = this.#known.get(name)
+    if (known !== undefined) return known
+    const isDropped = this.#names.has(name) || this.#patterns.some((it) => it.matches(name))
+    const mistaken = isDropped ? undefined : this.#patterns.find((it) => it.mayMean(name))
+    if (mistaken !== undefined) throw mistaken.leftOutError(name)
+    if (this.#known.size === MAX_KNOWN_NAMES) this.#known.clear()
+    this.#known.set(name, isDropped)
+    return isDropped
+  }
+}
