@@ -268,6 +268,33 @@ test.each([[[]], [['--header-decoder', 'h=string']], [['--timestamp', '0']]])(
   },
 )
 
+describe.each(['a cluster', 'the directory of a running broker'])('--partition from %s', (kind) => {
+  test.each(['--offset 2 -n 1', '--until-offset 1', '--last 1', '-n 1'])(
+    'is refused beside %s, and the hint sends what read shows',
+    async (range) => {
+      const { copy, records } = await prepare(kind)
+      const flags = range.split(' ')
+      const refused = await copy(...REPLAY, '--partition', '1', ...flags)
+      expect([refused.exitStatus, await records('orders')]).toEqual([2, []])
+      const [, list = ''] = /"--offset\s+(\S+)"/.exec(refused.stderr) ?? []
+      const others = flags[0] === '--offset' ? flags.slice(2) : flags
+      expect((await copy(...REPLAY, '--offset', list, ...others)).exitStatus).toBe(0)
+      const shown = await records('dlq', '--partition', '1', ...flags)
+      expect([shown.length, await records('orders')]).toEqual([1, shown])
+    },
+  )
+
+  test.each([
+    [3, '--offset earliest', 30],
+    [3, '--offset 0:2,2:2 -n 1', 2],
+    [1, '--offset 2 -n 1', 1],
+  ])('takes of %d partitions with %s', async (partitions, range, count) => {
+    const { copy, records } = await prepare(kind, { partitions })
+    await copy(...REPLAY, '--partition', '1', ...range.split(' '))
+    expect(await records('orders', '--partition', '1')).toHaveLength(count)
+  })
+})
+
 describe('--drop-header', () => {
   const NAMES = ['trace.id', 'trace-id', 'dlt-topic', 'größe', 'dlt-topic', 'a+b', 'x-dlt-topic']
   const namesAfter = async (...texts: string[]) => {
