@@ -1,4 +1,4 @@
-/** A selection that takes every record is often a slip, but a script may mean it. */
+/** A selection that takes every record is often a mistake, but a script may mean it. */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   isAboutNull,
@@ -15,7 +15,7 @@ import type {
 } from '../../sources/read/where/condition-syntax.ts'
 import type { RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
-import { filterOf } from '../../sources/read/slips/look-ahead.ts'
+import { filterOf } from '../../sources/read/mistaken-conditions/look-ahead.ts'
 import { type EraseSelection, hasMatch, needsSearch } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
 

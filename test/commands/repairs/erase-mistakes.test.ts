@@ -63,11 +63,11 @@ it.each([
   ['status != PAID AND n > 1', '?status != PAID AND n > 1', 'a'],
   ['status != paidd AND n > 1', '?status != paidd AND n > 1', 'a'],
   ['status NOT IN (paid, opem)', '?status NOT IN (paid, opem)', 'c'],
-])('refuses %s, and takes %s from its hint', async (slip, meant, left) => {
+])('refuses %s, and takes %s from its hint', async (mistake, meant, left) => {
   const dirs = await topic()
   const before = dirs.map((dir) => folderState(dir))
   for (const flag of ['--yes', '--dry-run']) {
-    const run = await runCommand(Erase, [...dirs, '--where', slip, flag])
+    const run = await runCommand(Erase, [...dirs, '--where', mistake, flag])
     expect(run.exitStatus).toBe(2)
     expect(run.stderr).toContain(`--where ${shellQuoted(meant)}`)
   }
@@ -127,13 +127,13 @@ it('repeats an erasure that has removed each record with its word', async () => 
 
 it.each(['Paid? != yes', 'shipped < order date'])(
   'refuses %s on the columns of a spreadsheet',
-  async (slip) => {
+  async (mistake) => {
     const dir = join(temporaryFolder(), 't-0')
     await runCommand(Append, [dir], {
       stdin: '{"Paid?":"yes","shipped":"2026-01-03","order date":"2026-01-02"}',
     })
     const before = folderState(dir)
-    expect((await runCommand(Erase, [dir, '--where', slip])).exitStatus).toBe(2)
+    expect((await runCommand(Erase, [dir, '--where', mistake])).exitStatus).toBe(2)
     expect(folderState(dir)).toEqual(before)
   },
 )

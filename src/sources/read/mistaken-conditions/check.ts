@@ -16,7 +16,7 @@ import { filterOf, type LookAhead, type Search } from './look-ahead.ts'
 import { findMismatches } from './mismatches.ts'
 import { type MistakenWord, mistakenWords } from './words.ts'
 
-/** What `erase` has found with the filter. It takes a condition that selects everything for a slip sooner than a read does. */
+/** What `erase` has found with the filter. It takes a condition that selects everything for a mistake sooner than a read does. */
 export interface Erasing {
   readonly selects: 'none' | 'some' | 'all'
   /** Searches the offsets and times that are to be erased. */
@@ -29,7 +29,7 @@ export interface Erasing {
  *
  * @returns what the records that it has read show
  */
-export async function refuseSlips(
+export async function refuseMistakes(
   filter: RecordFilter,
   records: LookAhead,
   erasing?: Erasing,
@@ -48,27 +48,27 @@ export async function refuseSlips(
   const onPurpose = conditions
     .map((it) => `--where ${shellQuoted(spelledOnPurpose(it, marked, words.get(it) ?? []))}`)
     .join(' ')
-  const slip = (cause: string, remedy: string): InvalidArgumentError =>
+  const mistake = (cause: string, remedy: string): InvalidArgumentError =>
     new InvalidArgumentError(erasing ? `${cause}, so nothing was changed` : cause, {
       hint: `${remedy}, give ${onPurpose}`,
     })
 
   if (await differs(absent)) {
-    throw slip(
+    throw mistake(
       `--where selects records that lack the field ${pathsText(absent)}, but all of them lack it`,
       `correct the path, which begins inside the value${probe.findings?.exampleNames() ?? ''}; if no record needs to have it`,
     )
   }
   const [word] = [...words.values()].flat()
-  if (word !== undefined) throw slip(word.cause, `${word.remedy}if the text is meant`)
+  if (word !== undefined) throw mistake(word.cause, `${word.remedy}if the text is meant`)
   const mismatch = certain[0] ?? ((await differs(meant)) ? doubtful[0] : undefined)
   if (mismatch !== undefined) {
     const remedy = mismatchRemedy(mismatch) ?? 'correct the value'
-    throw slip(mismatchCause(mismatch), `${remedy}; if no record needs to have its kind`)
+    throw mistake(mismatchCause(mismatch), `${remedy}; if no record needs to have its kind`)
   }
   if (excluding.size > 0 && (await differs(new Map([...absent, ...excluding])))) {
     const what = erasing?.selects === 'all' ? 'every record' : 'records with a similar value'
-    throw slip(
+    throw mistake(
       `--where excludes a value that ${pathsText(excluding)} has in no record, and selects ${what}`,
       'correct the value; if no record needs to have it',
     )
@@ -77,7 +77,7 @@ export async function refuseSlips(
 }
 
 /** Records that are yet to come may prove a condition right, so a reader that follows gets only notes. */
-export async function noteSlips(
+export async function noteMistakes(
   { options: { conditions } }: RecordFilter,
   records: LookAhead,
   onNote: (text: string) => void,

@@ -17,9 +17,9 @@ import { filterOf, type LookAhead } from './look-ahead.ts'
 const NEVER: Expression = { kind: 'or', parts: [] }
 
 export interface Mismatches {
-  /** Those that are slips whatever they select. */
+  /** Those that are mistakes whatever they select. */
   readonly certain: readonly Mismatch[]
-  /** Beside these, the conditions name a value of the right kind. They are slips if {@link meant} selects other records. */
+  /** Beside these, the conditions name a value of the right kind. They are mistakes if {@link meant} selects other records. */
   readonly doubtful: readonly Mismatch[]
   readonly meant: Corrections
   /** A filter that has seen records. */

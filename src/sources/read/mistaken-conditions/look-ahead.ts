@@ -6,7 +6,7 @@ import type { RecordSource, SourceSelection } from '../record-source.ts'
 import type { Expression } from '../where/condition-syntax.ts'
 import { REPORTED_ELSEWHERE } from '../../omission.ts'
 
-/** Most signs of a slip are looked for in so many records or bytes, so that a right condition costs no second search. */
+/** Most signs of a mistake are looked for in so many records or bytes, so that a right condition costs no second search. */
 const EARLY_RECORDS = 1000n
 const EARLY_BYTES = 1024 * 1024
 

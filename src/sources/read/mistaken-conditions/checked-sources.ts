@@ -2,7 +2,7 @@ import type { Decoding } from '../decoding.ts'
 import type { RecordFilter } from '../filter.ts'
 import type { ReadEvent } from '../record-pass.ts'
 import { derivedSource, type RecordSource, type SourceSelection } from '../record-source.ts'
-import { noteSlips, refuseSlips } from './check.ts'
+import { noteMistakes, refuseMistakes } from './check.ts'
 import { lookAhead } from './look-ahead.ts'
 import { mismatchesOf } from './mismatches.ts'
 import { hasUnread, refuseUnparsed } from './unparsed.ts'
@@ -15,7 +15,7 @@ export interface CheckOptions {
 }
 
 /**
- * The same sources, which throw InvalidArgumentError for a slip in the conditions when the first of them is opened. A search for a
+ * The same sources, which throw InvalidArgumentError for a mistake in the conditions when the first of them is opened. A search for a
  * rare field is not done twice, so if only that search meets the field, and with another kind, its end throws.
  *
  * @param decoded the stored partitions as the filter sees them
@@ -37,10 +37,10 @@ export function checkedSources(
   }
   const records = lookAhead(decoded, range, signal)
   const checkValues = once(() => refuseUnparsed(filter, records, decoding))
-  const checkKinds = once(() => refuseSlips(filter, { ...records, early: records.all }))
+  const checkKinds = once(() => refuseMistakes(filter, { ...records, early: records.all }))
   const checkFirst = once(async () => {
-    if (follow === true) return noteSlips(filter, records, (text) => onNote(text))
-    if (hasUnread(await refuseSlips(filter, records))) await checkValues()
+    if (follow === true) return noteMistakes(filter, records, (text) => onNote(text))
+    if (hasUnread(await refuseMistakes(filter, records))) await checkValues()
   })
   const checkEnd = async (): Promise<undefined> => {
     if (hasUnread(filter.findings)) await checkValues()
