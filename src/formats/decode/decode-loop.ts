@@ -1,6 +1,6 @@
 import { findLoops, type Loops } from '../../base/platform/loops.ts'
 import { type ByteWindow, findJsonLoop, type JsonLoop } from '../../base/text/json-loop.ts'
-import { jsonTextOf } from './json-text.ts'
+import { isNullAt, jsonTextOf } from './json-text.ts'
 import { KINDS, LABELS, type PlanNode } from './plan.ts'
 import { shortestFloat } from './shortest-float.ts'
 
@@ -73,6 +73,8 @@ export class DecodeLoop {
         ? this.#calls.decodeCopy(from, end - start, to)
         : this.#calls.decodeValue(address, from, end - start, to)
     if (after === 0) return DECLINED
+    // Only the decoders mark a record whose key or value is a decoded `null`.
+    if (plan !== undefined && after > 0 && isNullAt(this.#memory, to, after)) return DECLINED
     this.length = Math.abs(after) - this.#output
     return plan === undefined ? STORED : after < 0 ? TEXT : JSON_FORM
   }

@@ -1,10 +1,13 @@
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { RecordView, type ViewedRecord } from '../../sources/read/record-view.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
-import { decodedBytesOf, findJsonRange, type JsonValue } from './json-text.ts'
+import { decodedBytesOf, findJsonRange, isNullAt, type JsonValue } from './json-text.ts'
 import { schemaIdJson } from './schema-ids.ts'
 
 type LoopPart = JsonValue | TypedValue | undefined
+
+/** In JSON a decoded `null` looks like a missing key or value, so its record gets one of these members. */
+const NULL_MEMBERS = { key: ',"hasKey":true', value: ',"isTombstone":false' }
 
 /** A record with decoded parts. The formats take its view, so bigints and buffers are made only for a caller that asks. */
 export class DecodedRecord implements ViewedRecord {
@@ -39,6 +42,8 @@ export class DecodedRecord implements ViewedRecord {
       this.typesJson = `${this.typesJson ?? ''},"${part}Type":${decoded.typeNames}`
     const idJson = schemaIdJson(part, schemaId)
     if (idJson !== undefined) this.typesJson = (this.typesJson ?? '') + idJson
+    if (json !== 'text' && isNullAt(json, 0, json.length))
+      this.typesJson = (this.typesJson ?? '') + NULL_MEMBERS[part]
   }
 
   /** Takes the parts of a row that the loop has decoded. The view has their texts already. */

@@ -2,6 +2,7 @@ import { isAscii, isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
 import type { ByteWindow } from '../../base/text/json-loop.ts'
+import { LETTER_N, QUOTE } from '../../base/text/json-scan.ts'
 import { LARGE_BYTES } from '../../base/text/text-pieces.ts'
 import { type ColumnType, TypedValue, typeOfValue } from './column-type.ts'
 import { LongNumber, parseJsonLossless } from './long-numbers.ts'
@@ -67,7 +68,10 @@ export function findJsonRange(decoded: unknown): JsonValue | undefined {
       : undefined
 }
 
-const QUOTE = 0x22
+/** Whether a range of checked JSON is `null`. */
+export function isNullAt(json: Buffer, start: number, end: number): boolean {
+  return end - start === 'null'.length && json[start] === LETTER_N
+}
 
 /** A {@link JsonValue}, or the text that the JSON is. Throws SyntaxError. */
 export function decodeJson(bytes: Buffer): JsonValue | string {

@@ -27,8 +27,8 @@ export const COLUMNS = [
 export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
 
 /**
- * Only CSV with a column for each field has it, where empty cells do not tell a null from an object without those fields. An import
- * knows such a table by it.
+ * CSV with a column for each field has it, where empty cells do not tell a null from an object without those fields. A row of JSON
+ * has it only if its value is a decoded `null`.
  */
 export const TOMBSTONE_COLUMN = 'isTombstone'
 

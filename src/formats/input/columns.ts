@@ -19,7 +19,7 @@ const OF_EXPORTS: ReadonlySet<string> = new Set(
   [...FIELDS, ...COLUMNS].map((name) => name.toLowerCase()),
 )
 const OF_KCAT = /^(?:tstype|broker|(?:key|value)_schema_id)$/
-const SCHEMA_ID = /^(?:key|value)SchemaId$/
+const OF_DECODED_ROWS = /^(?:(?:key|value)SchemaId|hasKey|isTombstone)$/
 const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp: 'ts' }
 
 /** What the user says about the columns of a table. Names match in any letter case. */
@@ -52,6 +52,9 @@ export interface Layout extends Readonly<Record<Field, number>> {
   /** The columns with the ids of the schemas that keys and values were decoded from. */
   readonly keySchemaId: number
   readonly valueSchemaId: number
+  /** The columns that tell a decoded `null` from a missing key or value. */
+  readonly hasKey: number
+  readonly isTombstone: number
   /** `read` or `export` has written the table. */
   readonly isPrinted: boolean
   /** That, or another tool has printed its rows from a log. */
@@ -82,6 +85,8 @@ const WHOLE_ROW = {
   valueType: -1,
   keySchemaId: -1,
   valueSchemaId: -1,
+  hasKey: -1,
+  isTombstone: -1,
   isPrinted: false,
   isFromLog: false,
   isWholeRow: true,
@@ -144,7 +149,7 @@ export function layoutOf(
   const has = (...all: string[]): boolean => all.every((name) => lowerNames.includes(name))
   const isPrinted = has('timestamptype')
   const unused = namesOf((column) => !used.has(column)).filter(
-    (name) => !(isPrinted && SCHEMA_ID.test(name)),
+    (name) => !(isPrinted && OF_DECODED_ROWS.test(name)),
   )
   const foreign = unused.filter(
     (name) => !OF_EXPORTS.has(name.toLowerCase()) && !(isKcat && OF_KCAT.test(name)),
@@ -173,7 +178,10 @@ export function layoutOf(
         (foreign.some((name) => isField(name) && !isType(name)) || (areFields && has('timestamp'))))
   // An export with a column for each field has lost the bytes of its records, even if one of its columns is `value`.
   const hasFieldColumns =
-    isPrinted && names.includes(TOMBSTONE_COLUMN) && !has('keyencoding', 'valueencoding')
+    isPrinted &&
+    names.includes(TOMBSTONE_COLUMN) &&
+    has('controltype') &&
+    !has('keyencoding', 'valueencoding')
   const isCertain =
     choice !== undefined &&
     (choice.isWholeRow === true || fillsFields || (hasFieldColumns && choice.value === undefined))
@@ -195,8 +203,8 @@ export function layoutOf(
   const typeOf = (part: 'key' | 'value'): number =>
     schemas?.[part] === true && !plainJson.includes(part) ? names.indexOf(`${part}Type`) : -1
   const [keyType, valueType] = [typeOf('key'), typeOf('value')]
-  const idOf = (part: 'key' | 'value'): number =>
-    isPrinted && !plainJson.includes(part) ? names.indexOf(`${part}SchemaId`) : -1
+  const about = (part: 'key' | 'value', name: string): number =>
+    isPrinted && names[columns[part]] === part ? names.indexOf(name) : -1
   const dropped = [...new Set([...foreign, ...[...unused, ...lostTopic].filter(isLost)])].filter(
     (name) => name !== names[keyType] && name !== names[valueType],
   )
@@ -207,8 +215,10 @@ export function layoutOf(
     ...columns,
     keyType,
     valueType,
-    keySchemaId: idOf('key'),
-    valueSchemaId: idOf('value'),
+    keySchemaId: about('key', 'keySchemaId'),
+    valueSchemaId: about('value', 'valueSchemaId'),
+    hasKey: about('key', 'hasKey'),
+    isTombstone: about('value', TOMBSTONE_COLUMN),
     isPrinted,
     isFromLog,
     isWholeRow: false,

@@ -42,6 +42,7 @@ export interface TableOptions extends OriginOptions {
 
 /** The fields that hold a name or a word are not read beyond this. */
 const MAX_WORD_BYTES = 1024
+const JSON_NULL = Buffer.from('null')
 
 /**
  * Makes records of the rows of one table. It decides which columns become the key, the value and
@@ -158,8 +159,9 @@ export class Table {
 
   #noteOrigin(row: Row, line: number, table: TableOrigin, to: InputTable): void {
     const { key, value, isWholeRow } = this.#layout
-    const keyForm = formOf(row, key, table)
-    const valueForm = isWholeRow ? 'row' : formOf(row, value, table)
+    const keyForm = this.#isDecodedNull(row, 'key') ? 'json' : formOf(row, key, table)
+    const ownForm = this.#isDecodedNull(row, 'value') ? 'json' : formOf(row, value, table)
+    const valueForm = isWholeRow ? 'row' : ownForm
     const keyType = typeNamesOf(row, this.#layout.keyType)
     const valueType = typeNamesOf(row, this.#layout.valueType)
     noteOrigin(to, {
@@ -201,6 +203,7 @@ export class Table {
   ): Uint8Array | null {
     const kind = column === -1 ? 'null' : row.kindOf(column)
     if (kind === 'null') {
+      if (this.#isDecodedNull(row, field)) return JSON_NULL
       const undecoded = field === 'key' ? this.#layout.undecodedKey : this.#layout.undecodedValue
       return undecoded === -1 || undecoded === column
         ? null
@@ -216,6 +219,19 @@ export class Table {
     if (exact !== undefined) return exact
     if (this.#layout.takesJson) return row.jsonOf?.(column) ?? bytes
     throw notBytes(bytes, field, this.#options.columns !== undefined)
+  }
+
+  /** Whether a key or value is there although its cell is null. JSON says so in a field, and a typed column has it as undecoded. */
+  #isDecodedNull(row: Row, part: 'key' | 'value'): boolean {
+    const { key, value, undecodedKey, undecodedValue, hasKey, isTombstone } = this.#layout
+    const column = part === 'key' ? key : value
+    const undecoded = part === 'key' ? undecodedKey : undecodedValue
+    if (column === -1 || row.kindOf(column) !== 'null') return false
+    if (undecoded !== -1)
+      return row.kindOf(undecoded) !== 'null' && isSame(row.bytesOf(undecoded), JSON_NULL)
+    return part === 'key'
+      ? this.#wordOf(row, hasKey) === 'true'
+      : this.#wordOf(row, isTombstone) === 'false'
   }
 
   #encodingOf(row: Row, column: number, field: 'key' | 'value'): CellEncoding {
