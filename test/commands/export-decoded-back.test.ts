@@ -6,7 +6,7 @@ import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
-import { appendHex, SchemaLog } from '../support/schema-log.ts'
+import { appendHex, avroRecord, SchemaLog } from '../support/schema-log.ts'
 
 async function stored(dir: string): Promise<unknown[]> {
   const { stdout } = await runCommand(Read, [dir, '--format=ndjson', '--encoding=hex'])
@@ -54,5 +54,66 @@ describe('a decoded null', () => {
     const run = await copy.import(await exported(log.dir, format, ...log.decoding))
     expect(run).toMatchObject({ exitStatus: 0 })
     expect(await stored(copy.dir)).toEqual(await stored(log.dir))
+  })
+})
+
+describe('an import of what a decoder has changed', () => {
+  const SCHEMAS = [
+    ['avro', avroRecord({ id: 'int' })],
+    ['protobuf', 'syntax = "proto3"; message Order { int32 id = 1; }'],
+    ['json-schema', { type: 'object', properties: { id: { type: 'integer' } } }],
+  ] as const
+
+  test.each(SCHEMAS)('needs the schema of %s, or the column', async (format, schema) => {
+    const log = new SchemaLog(format, schema)
+    await log.appendValues('{"id":1}', 'null')
+    const before = await stored(log.dir)
+    const files = [
+      await exported(log.dir, 'parquet', ...log.decoding),
+      await exported(log.dir, 'parquet', ...log.decoding, '--value-as=json'),
+      await exported(log.dir, 'ndjson', ...log.decoding),
+    ]
+    for (const file of files) {
+      const refused = await runCommand(Import, [log.dir, file])
+      expect(refused.exitStatus).toBe(1)
+      expect(refused.stderr).toMatch(/--value-subject NAME.*--value-column\s+value/s)
+      const [encoded, plain] = [new SchemaLog(format, schema), newPartition()]
+      await encoded.import(file)
+      expect(await stored(encoded.dir)).toEqual(before)
+      const run = await runCommand(Import, [plain, file, '--value-column=value'])
+      expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+      expect((await runCommand(Read, [plain, '--template=%s', '-n1'])).stdout).toBe('{"id":1}')
+    }
+    expect(await stored(log.dir)).toEqual(before)
+  })
+
+  test.each(['parquet', 'ndjson'])('refuses the keys of Avro in %s', async (format) => {
+    const log = new SchemaLog('avro', 'string')
+    await appendHex(log.dir, '00000000070261:62')
+    const file = await exported(log.dir, format, '--key-decoder=avro', '--key-schema', log.schema)
+    const refused = await runCommand(Import, [log.dir, file])
+    expect([refused.exitStatus, refused.stderr]).toEqual([1, expect.stringMatching(/--key-sub/)])
+    const copy = newPartition()
+    await runCommand(Import, [copy, file, '--key-schema', log.schema])
+    expect(await stored(copy)).toEqual(await stored(log.dir))
+  })
+
+  test('refuses numbers, unless all of them are null', async () => {
+    const [numbers, keyless] = [newPartition(), newPartition()]
+    await appendHex(numbers, '00000005:62')
+    await runCommand(Append, [keyless, '--value=b'])
+    const statusOf = async (dir: string): Promise<unknown> => {
+      const file = await exported(dir, 'parquet', '--key-decoder=int')
+      return (await runCommand(Import, [newPartition(), file])).exitStatus
+    }
+    expect([await statusOf(numbers), await statusOf(keyless)]).toEqual([1, 0])
+  })
+
+  test('takes JSON that had no id of a schema', async () => {
+    const [dir, copy] = [newPartition(), newPartition()]
+    await runCommand(Append, [dir, '--value={"id":1}'])
+    const file = await exported(dir, 'parquet', '--value-decoder=json-schema')
+    expect(await runCommand(Import, [copy, file])).toMatchObject({ stderr: '', exitStatus: 0 })
+    expect(await stored(copy)).toEqual(await stored(dir))
   })
 })

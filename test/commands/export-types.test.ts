@@ -349,7 +349,7 @@ describe('a number that a double cannot hold', () => {
     const dir = await partition(values.map((value) => `k:${value}\n`).join(''))
     const [file, copy] = [join(temporaryFolder(), 'x.parquet'), join(temporaryFolder(), 'copy-0')]
     await runCommand(Export, [dir, '--value-as=decoded', ...flags, '--output', file])
-    await runCommand(Import, [copy, file])
+    await runCommand(Import, [copy, file, '--value-column=value'])
     return (await runCommand(Read, [copy, '--template', '%s '])).stdout.trim().split(' ')
   }
 

@@ -16,6 +16,8 @@ export interface PartDescription {
   /** As `--key-as` or `--value-as`. */
   readonly as: string
   readonly decoder?: string | undefined
+  /** Whether a record named a schema. Only the decoder `json-schema` has this, which also reads plain JSON. */
+  readonly hasSchemaIds?: boolean | undefined
   /** The paths in the schema of the strings that hold JSON. */
   readonly jsonColumns?: readonly Path[] | undefined
   /** The paths of the fields in which a null means that the object had no such field. */
@@ -31,6 +33,7 @@ export function writeDescription(
   options: Readonly<Record<Part, string>> &
     Readonly<Partial<Record<`${Part}Decoder`, string | undefined>>>,
   typed: Readonly<Partial<Record<Part, TypedColumn>>>,
+  withSchemaIds: ReadonlySet<Part>,
 ): KeyValue[] {
   const describe = (part: Part): PartDescription => {
     const as = options[part]
@@ -38,7 +41,14 @@ export function writeDescription(
     // The directory of a decoder module is of no use to whoever gets the file.
     const decoder = given === undefined ? undefined : basename(given).toLowerCase()
     const column = typed[part]
-    return { as, decoder, jsonColumns: column?.jsonColumns, absentFields: column?.absentFields() }
+    const hasSchemaIds = /^json.?schema$/.test(decoder ?? '') ? withSchemaIds.has(part) : undefined
+    return {
+      as,
+      decoder,
+      hasSchemaIds,
+      jsonColumns: column?.jsonColumns,
+      absentFields: column?.absentFields(),
+    }
   }
   const description: Description = { key: describe('key'), value: describe('value') }
   return [{ key: METADATA_KEY, value: JSON.stringify(description) }]

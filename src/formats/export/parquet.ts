@@ -6,6 +6,7 @@ import { ByteRange, type RecordContext, type RecordView } from '../../sources/re
 import { type DecodedTypes, isUndecoded, NO_TYPES, otherTypeError } from './decoded-types.ts'
 import { writeDescription } from './description.ts'
 import { timestampElement } from './leaf-types.ts'
+import { NamedSchemas } from './named-schemas.ts'
 import type { LeafColumn } from './parquet-column.ts'
 import type * as Library from './parquet-file.ts'
 import { endsGroup, fillOf, GROUP_BYTES, GROUP_ROWS, GroupPieces } from './parquet-groups.ts'
@@ -43,6 +44,8 @@ interface ParquetFacts {
   readonly fill: number
   /** For each typed column. */
   readonly nulls: readonly FieldNulls[][]
+  /** The parts of which some record named a schema. */
+  readonly withSchemaIds: ReadonlySet<Part>
 }
 
 /** The levels of lists take memory too, and so bound a row group. */
@@ -114,6 +117,7 @@ export async function parquetWriter(
     return fill
   }
   const sizing = new GroupPieces()
+  const schemas = new NamedSchemas()
   const typed = Object.values(table.typed)
   const job: ParquetJob = { format: 'parquet', options, types }
   const writeGroup = (): Uint8Array => {
@@ -133,6 +137,7 @@ export async function parquetWriter(
     add: (view, from) => {
       ofBatch.add(view, from)
       for (const column of ofRecord) column.add(view, from)
+      schemas.add(view)
       rows++
       size += 64 + view.key.length + view.value.length
       const levels = (table.typed.key?.listLevels ?? 0) + (table.typed.value?.listLevels ?? 0)
@@ -155,20 +160,22 @@ export async function parquetWriter(
         groups: file.takeGroups(),
         fill: takeFill(),
         nulls: typed.map((column) => column.takeNulls()),
+        withSchemaIds: schemas.parts,
       }),
       accepts: (facts, isLast) => {
         const { fill } = facts as ParquetFacts
         return isLast || fill === 0 || endsGroup(fill)
       },
       join: ({ facts, sizeInBytes }) => {
-        const { groups, fill, nulls } = facts as ParquetFacts
+        const { groups, fill, nulls, withSchemaIds } = facts as ParquetFacts
         sizing.addRows(fill)
         file.join(groups, sizeInBytes)
+        for (const part of withSchemaIds) schemas.parts.add(part)
         typed.forEach((column, index) => column.addNulls(nulls[index] ?? []))
       },
     },
     end: () => {
-      file.finish(writeDescription(options, table.typed))
+      file.finish(writeDescription(options, table.typed, schemas.parts))
       return file.take()
     },
   }

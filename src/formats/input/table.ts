@@ -6,6 +6,7 @@ import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
 import { type ColumnChoice, type Layout, layoutOf } from './columns.ts'
 import { YearLastDates } from './dates.ts'
+import { decodedError, type Decoders } from './decoded-parts.ts'
 import type { ImportDecisions } from './decisions.ts'
 import { type CellEncoding, decodeCell, ESCAPED_TOPIC } from '../encoding.ts'
 import { exactBytesOf, parseHeaders } from './json/record-fields.ts'
@@ -36,6 +37,8 @@ export interface TableOptions extends OriginOptions {
   readonly pathColumns?: readonly PathColumn[] | undefined
   /** Rows of text may be as large as those of an export. */
   readonly hasLargeRows?: boolean | undefined
+  /** What the file says about the decoders that have changed its keys and values. */
+  readonly decoders?: Decoders | undefined
   readonly onNote: (text: string) => void
   readonly onDecided?: ((decisions: ImportDecisions) => void) | undefined
 }
@@ -55,6 +58,8 @@ export class Table {
   readonly #names: readonly (string | undefined)[]
   readonly #withPathColumns: ((row: Row) => Row) | undefined
   readonly #origin: TableOrigin | undefined
+  /** The parts that may be decoded, although neither a schema nor a flag says what becomes of them. */
+  readonly #mayBeDecoded: readonly ('key' | 'value')[]
   #isAnnounced = false
   #hasHadHeaders = false
   readonly #times: TimeColumn
@@ -87,6 +92,13 @@ export class Table {
       isTyped: options.isTyped,
     }
     this.#options = options
+    this.#mayBeDecoded = (['key', 'value'] as const).filter(
+      (part) =>
+        (options.decoders?.[part] !== undefined || this.#layout[`${part}SchemaId`] !== -1) &&
+        options.schemas?.[part] !== true &&
+        options.columns?.[part] === undefined &&
+        this.#layout[part] !== -1,
+    )
     this.#headerEncoding = headerEncoding
   }
 
@@ -146,6 +158,7 @@ export class Table {
     const layout = this.#layout
     if (layout.isControl !== -1) this.#refuseControl(row)
     if (layout.offset !== -1) this.#refuseOtherOffset(row)
+    if (this.#mayBeDecoded.length > 0) this.#refuseDecoded(row)
     const timestamp = this.#times.read(row, line, layout, this.#names, this.dates)
     this.#place(row, layout.key, layout.keyEncoding, 'key', to)
     if (!layout.isWholeRow) this.#place(row, layout.value, layout.valueEncoding, 'value', to)
@@ -271,6 +284,18 @@ export class Table {
       this.#options.onDecided?.({ headersColumn: undefined })
       this.#layout = { ...this.#layout, headers: -1 }
       return NO_HEADERS
+    }
+  }
+
+  #refuseDecoded(row: Row): void {
+    const { decoders, columns } = this.#options
+    for (const part of this.#mayBeDecoded) {
+      const decoder = decoders?.[part]
+      const isDecoded =
+        decoder === undefined
+          ? row.kindOf(this.#layout[`${part}SchemaId`]) !== 'null'
+          : row.kindOf(this.#layout[part]) !== 'null' || this.#isDecodedNull(row, part)
+      if (isDecoded) throw decodedError(part, decoder, columns !== undefined)
     }
   }
 

@@ -1,5 +1,6 @@
 import type { FileMetaData, SchemaTree } from 'hyparquet'
 import { readDescription } from '../../export/description.ts'
+import { keepsBytes } from '../decoded-parts.ts'
 import type { TableOptions } from '../table.ts'
 import { isText } from './values.ts'
 
@@ -11,15 +12,22 @@ export interface Exported {
   readonly quoted: Set<SchemaTree>
   /** Fields that are left out of their object if they are null. */
   readonly absent: Set<SchemaTree | undefined>
+  /** The decoders that have changed the bytes of keys and values. */
+  readonly decoders: { key?: string; value?: string }
 }
 
 /** Reads what a file of `export` says about itself, and gives its columns of JSON text that type in the schema. */
 export function applyDescription(
   metadata: FileMetaData,
   schema: SchemaTree,
-  { onNote, schemas }: TableOptions,
+  { onNote }: TableOptions,
 ): Exported {
-  const exported: Exported = { decoded: new Set(), quoted: new Set(), absent: new Set() }
+  const exported: Exported = {
+    decoded: new Set(),
+    quoted: new Set(),
+    absent: new Set(),
+    decoders: {},
+  }
   const description = readDescription(metadata.key_value_metadata)
   for (const part of ['key', 'value'] as const) {
     const column = findNode(schema, [part])
@@ -33,10 +41,7 @@ export function applyDescription(
       )
     if (description === undefined || column === undefined) continue
     const { as, decoder = 'json', jsonColumns = [], absentFields = [] } = description[part]
-    if (schemas?.[part] !== true && decoder !== 'json' && (decoder !== 'string' || as === 'json'))
-      onNote(
-        `the ${part}s were exported with the decoder ${decoder}, so they are imported as text or JSON, and not as their original bytes`,
-      )
+    if (!keepsBytes(description[part])) exported.decoders[part] = decoder
     if (as !== 'decoded') continue
     for (const path of jsonColumns) {
       const element = findNode(schema, path)?.element

@@ -139,7 +139,11 @@ class ParquetRows implements Row {
       const isPlain = (column: number): boolean =>
         (elements[column]?.type ?? 'BYTE_ARRAY') !== 'BYTE_ARRAY' &&
         elements[column]?.logical_type?.type !== 'NULL'
-      this.#table = new Table(names, { ...withValueColumn(options, names, isPlain), isTyped: true })
+      this.#table = new Table(names, {
+        ...withValueColumn(options, names, isPlain),
+        isTyped: true,
+        decoders: this.#exported.decoders,
+      })
       this.#table.announce()
     } catch (error) {
       throw atLine(error, 1)
