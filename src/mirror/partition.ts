@@ -159,7 +159,7 @@ export class MirrorCopy extends PartitionCopy {
     if (first === undefined || first.magic < 2) return 0
     if (first.baseOffset >= log.logEndOffset || first.lastOffset < log.logEndOffset) return 0
     first.ensureValid()
-    log.appendAsFollower(batchFrom(first, log.logEndOffset).buffer)
+    log.appendEachAsFollower(batchFrom(first, log.logEndOffset).buffer)
     return first.sizeInBytes
   }
 

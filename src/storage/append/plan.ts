@@ -22,6 +22,8 @@ export interface AppendPlan {
   /** The base offset of a new segment. */
   readonly rollOffset: bigint
   readonly origin: AppendOrigin
+  /** A batch above `segment.bytes` gets a segment of its own, and is not refused. */
+  readonly ignoresSegmentBytes?: boolean | undefined
   /** See `LogAppend.requireVerified`. */
   readonly requireVerified?: boolean | VerificationGuard | undefined
   /** See `LogAppend.transactionVersion`. */
@@ -127,6 +129,7 @@ export function planFollowerAppend(
     readonly leaderEpoch: number
     readonly logEndOffset: bigint
     readonly rollsAtLogEnd?: boolean | undefined
+    readonly ignoresSegmentBytes?: boolean | undefined
   },
 ): AppendPlan | undefined {
   const { leaderEpoch, logEndOffset } = params
@@ -165,5 +168,6 @@ export function planFollowerAppend(
         ? logEndOffset
         : (firstOffset ?? lastOffset - BigInt(MAX_OFFSET_DELTA)),
     origin: 'replication',
+    ignoresSegmentBytes: params.ignoresSegmentBytes,
   }
 }

@@ -130,7 +130,7 @@ class GatheredAppends {
     }
     state.flusher?.settleTopicId()
     assignEpochs(state, batches)
-    ensureFitsSegment(state, plan)
+    if (plan.ignoresSegmentBytes !== true) ensureFitsSegment(state, plan)
     const rolled = this.#maybeRoll(plan)
     const checked = checkProducers(this.#knownProducers(), batches, plan, state.context.rules)
     const info = {
