@@ -41,6 +41,11 @@ export function isTransientFailure(error: unknown): boolean {
   return error instanceof StorageIoError || isMachineFailure(error)
 }
 
+/** Whether an error concerns only the log that raised it, so that work on other logs may continue. */
+export function isOfOneLog(error: unknown): error is KafkatsError {
+  return error instanceof KafkatsError && !isTransientFailure(error)
+}
+
 /** Whether kafkats has raised an error about the data or its file, so that a caller may report that and continue. */
 export function isDataError(error: unknown): error is KafkatsError {
   return error instanceof KafkatsError && !isMachineFailure(error)

@@ -5,7 +5,7 @@ import type { Batch } from '../records/batch.ts'
 import { batchesIn } from '../records/batches.ts'
 import { AbortedFilter } from '../storage/index.ts'
 import { type CheckedBatch, ConsumerPosition } from './consumer-position.ts'
-import { refusal } from './refusal.ts'
+import { noRecordsReturned, refusal } from './refusal.ts'
 import type { LeaderRange } from './replica-fetcher/partition-copy.ts'
 import { divergingEpochOf } from './replica-fetcher/replica-fetch.ts'
 import type { Fetched, TopicFetcher } from './topic-fetcher.ts'
@@ -218,7 +218,7 @@ export class BatchFetcher {
     if (batches.length === 0 && mayBeCut) return []
     if (records.length === 0) {
       if (this.#isFollowing) this.#waitsUntil = 0n
-      else if (++this.#empty === EMPTY_RESPONSES) throw this.#nothing()
+      else if (++this.#empty === EMPTY_RESPONSES) throw noRecordsReturned(this.name, asked)
       return []
     }
     this.#empty = 0
@@ -289,15 +289,6 @@ export class BatchFetcher {
         offset,
       },
     ]
-  }
-
-  #nothing(): Error {
-    const { offset } = this.#position
-    return refusal(
-      'OFFSET_NOT_AVAILABLE',
-      `${this.name} has records from offset ${offset}, but the broker returns none`,
-      { offset },
-    )
   }
 }
 

@@ -74,3 +74,12 @@ export function clusterError(error: unknown): KafkatsError {
 export function noBrokers(bootstrap: string): BrokerRefusedError {
   return refusal('LEADER_NOT_AVAILABLE', `${bootstrap} does not describe its cluster`)
 }
+
+/** The error for responses without records below the log end, as from a broker whose tiered storage is down. */
+export function noRecordsReturned(partition: string, offset: bigint): BrokerRefusedError {
+  return refusal(
+    'OFFSET_NOT_AVAILABLE',
+    `${partition} has records from offset ${offset}, but the broker returns none`,
+    { offset },
+  )
+}

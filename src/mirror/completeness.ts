@@ -98,7 +98,7 @@ export class Completeness {
   }
 
   /** Records why a topic of the mirror is not copied. */
-  leave(topic: string, records: Exclude<Records, 'complete' | 'behind'>): void {
+  leave(topic: string, records: Exclude<Records, 'complete'>): void {
     const before = this.recordsOf(topic)
     // The ACLs of a deleted topic are often deleted too.
     if (before === 'deleted' && records !== 'held') return
@@ -149,7 +149,8 @@ export class Completeness {
   record({ copies, isBehind, listedMs, unreadGroups = this.#state.unreadGroups }: Progress): void {
     this.#folder.flush()
     let completeMs = listedMs ?? -Infinity
-    for (const [topic, own] of Map.groupBy(copies, (copy) => copy.topic)) {
+    const byTopic = Map.groupBy(copies, (copy) => copy.topic)
+    for (const [topic, own] of byTopic) {
       const ms = own.reduce((min, copy) => Math.min(min, copy.completeMs ?? -Infinity), Infinity)
       completeMs = Math.min(completeMs, ms)
       this.#change(topic, {
@@ -158,7 +159,8 @@ export class Completeness {
       })
     }
     const has = (records: Records): boolean => this.topicsThatAre(records).length > 0
-    const wasComplete = completeMs > -Infinity && !has('refused') && !has('held')
+    const isFailing = this.topicsThatAre('behind').some((topic) => !byTopic.has(topic))
+    const wasComplete = completeMs > -Infinity && !has('refused') && !has('held') && !isFailing
     this.#state = {
       ...this.#state,
       isComplete: wasComplete && !has('behind'),

@@ -84,13 +84,15 @@ export class FollowedTopics {
 
     // A restore takes its hold before it changes the cluster, so the holds are read after the cluster has answered.
     this.heedHolds()
+    const { failures } = this.#folder
+    const sound = listed.filter(({ name }) => !failures.has(name))
     this.#holds.release((refill) => {
-      const topic = listed.find(({ name }) => name === refill.targetName)
+      const topic = sound.find(({ name }) => name === refill.targetName)
       if (topic?.topicId === refill.topicId && this.#options.deletions.areKept)
         this.#earlier.setAsideRefilled(refill, isDeleted)
       return topic !== undefined
     })
-    const free = listed.filter((topic) => !this.#mustWait(topic))
+    const free = sound.filter((topic) => !this.#mustWait(topic))
     this.#follow(free.map((topic) => ({ ...topic, settings: settings.get(topic.name) })))
     this.#leaveOthers({ listed, unlisted }, isFirst)
   }
@@ -146,6 +148,7 @@ export class FollowedTopics {
     const others = new Set(this.#copies.keys())
     for (const topic of topics) {
       this.completeness.follow(topic, added.has(topic))
+      if (folder.failures.has(topic.name)) continue
       for (const [partition, { leader, leaderEpoch }] of topic.partitions.entries()) {
         const copy = this.#copyOf(topic, partition)
         others.delete(copy.name)
@@ -212,8 +215,10 @@ export class FollowedTopics {
   #leaveOthers({ listed, unlisted }: SelectedTopics, isFirst: boolean): void {
     const followed = new Set(this.copies.map(({ topic }) => topic))
     const chosen = new Set(listed.map(({ name }) => name))
+    const { failures } = this.#folder
     for (const topic of this.#mirrored.filter((name) => !followed.has(name))) {
-      const why = chosen.has(topic) ? 'held' : (unlisted.get(topic) ?? 'left-out')
+      const ifChosen = failures.has(topic) ? 'behind' : 'held'
+      const why = chosen.has(topic) ? ifChosen : (unlisted.get(topic) ?? 'left-out')
       const isNews =
         this.completeness.recordsOf(topic) !== why ||
         (isFirst && this.#options.selection.names(topic))
@@ -242,7 +247,9 @@ export class FollowedTopics {
   leftTopics(): KafkatsError[] {
     const refused = this.completeness.topicsThatAre('refused')
     const held = this.completeness.topicsThatAre('held')
-    const errors: KafkatsError[] = []
+    const errors = [...this.#folder.failures]
+      .filter(([topic]) => this.completeness.recordsOf(topic) !== 'left-out')
+      .map(([, error]) => error)
     if (refused.length > 0) {
       errors.push(
         refusal('TOPIC_AUTHORIZATION_FAILED', `the mirror no longer copies ${namesText(refused)}`, {

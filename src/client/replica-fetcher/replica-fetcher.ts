@@ -1,9 +1,10 @@
 import { performance } from '../../base/platform/timers.ts'
 import type { Pause } from '../node-connection.ts'
 import type { Brokers } from '../cluster.ts'
-import { isOfCluster, refusal } from '../refusal.ts'
+import { isOfCluster, noRecordsReturned, refusal } from '../refusal.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
+import { isOfOneLog } from '../../base/machine-failure.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
 import { Condition } from '../../base/concurrency/condition.ts'
@@ -57,6 +58,8 @@ interface Followed {
   isDone: boolean
   /** The log is being truncated, or is queued for that. */
   isTruncating: boolean
+  /** The last response to a consumer had no records, although the copy ends below the high watermark. */
+  isWithheld: boolean
   /** The partition is not fetched before this time. */
   pausedUntil: number
   retryMs: number
@@ -140,6 +143,7 @@ export class ReplicaFetcher {
       target: undefined,
       isDone: false,
       isTruncating: false,
+      isWithheld: false,
       pausedUntil: 0,
       retryMs: this.#firstRetryMs,
       failingSince: undefined,
@@ -245,6 +249,7 @@ export class ReplicaFetcher {
   ): Promise<number> {
     const { cluster, bytesPerSecond = MAX_BYTES, replica } = this.#options
     const ends = due.map(({ copy }) => copy.end)
+    for (const followed of due) followed.isWithheld = false
     const maxBytes = Math.min(MAX_BYTES, bytesPerSecond)
     const limits = {
       maxWaitMs,
@@ -291,6 +296,11 @@ export class ReplicaFetcher {
       const truncation = truncationFor(followed.copy, response, rangeOf)
       if (truncation === undefined) bytes += await this.#takeInPieces(followed, response, end)
       else this.#truncateInBackground(followed, end, truncation)
+    }
+    // A response with records of other partitions may have had no room for more.
+    for (const followed of bytes === 0 ? due : []) {
+      const { copy, isWithheld } = followed
+      if (isWithheld) this.#failed(followed, noRecordsReturned(copy.name, copy.log.logEndOffset))
     }
     // Short truncations are waited for. Otherwise their partitions would miss the next fetch, which may wait long
     // for records.
@@ -341,7 +351,7 @@ export class ReplicaFetcher {
       if (!isWanted()) return 0
       bytes = copy.take(response)
     } catch (error) {
-      if (!isOfFetch(error)) throw error
+      if (!this.#isOfPartition(error)) throw error
       this.#failed(followed, error)
       return 0
     }
@@ -355,6 +365,13 @@ export class ReplicaFetcher {
     // After an unclean election the high watermark may be lower than at first.
     if (response.highWatermark < followed.target) followed.target = response.highWatermark
     if (this.#options.once && log.logEndOffset >= followed.target) this.#done(followed)
+    // A leader also returns nothing to a replica that it throttles.
+    followed.isWithheld =
+      !this.#options.replica &&
+      bytes === 0 &&
+      log.logEndOffset < response.highWatermark &&
+      !followed.isDone
+    if (followed.isWithheld) return 0
     followed.failingSince = undefined
     followed.problem = undefined
     followed.retryMs = this.#firstRetryMs
@@ -369,7 +386,7 @@ export class ReplicaFetcher {
       try {
         await this.#truncate(followed, requested, truncation)
       } catch (error) {
-        if (isOfFetch(error)) this.#failed(followed, error)
+        if (this.#isOfPartition(error)) this.#failed(followed, error)
         else this.#giveUp(error)
       }
       followed.isTruncating = false
@@ -392,6 +409,11 @@ export class ReplicaFetcher {
       const at = `offset ${fetchOffset} of leader epoch ${lastFetchedEpoch}`
       throw refusal('OFFSET_OUT_OF_RANGE', `the leader of ${copy.name} has no ${at}`)
     }
+  }
+
+  /** A consumer goes on with the other partitions unless its disk or its machine fails. A broker judges its own logs. */
+  #isOfPartition(error: unknown): error is KafkatsError {
+    return isOfFetch(error) || (this.#options.replica === undefined && isOfOneLog(error))
   }
 
   #failed(followed: Followed, problem: KafkatsError): void {
@@ -459,7 +481,7 @@ function pieceOf(response: PartitionData, takenBytes: number): PartitionData | u
   return takenBytes === 0 ? response : { ...response, records }
 }
 
-/** The errors with which one partition can fail while the others go on. */
+/** The errors of a leader and of its records. */
 function isOfFetch(error: unknown): error is KafkatsError {
   return isOfCluster(error) || error instanceof CorruptBatchError
 }
