@@ -1,5 +1,5 @@
 import { freeBuffer } from '../../base/bytes/free-buffer.ts'
-import { HashTable, TABLE_COUNT } from './hash-table.ts'
+import { HashTable, TABLE_COUNT } from '../../base/collections/hash-table.ts'
 import { HASH_WORDS, type KeyHashes } from './latest-offsets.ts'
 
 /**
