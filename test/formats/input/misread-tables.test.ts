@@ -67,18 +67,36 @@ describe('a first row of data', () => {
 })
 
 describe('a row of totals', () => {
-  const TABLE = 'id,shop,amount\n1,north,10\n'
+  const TABLE = 'id,shop,amount\n1,north,10\n2,south,32\n'
 
-  test.each(['Total,,42', ',SUM,"1,042.50"', 'Grand Total:,2,$42', 'Subtotal,,42'])(
-    '%s is refused',
-    async (row) => {
-      await expect(read(`${TABLE}${row}\n`)).rejects.toThrow(/^line 3: .* row of totals/)
-      await expect(read(`${TABLE}${'2,south,5\n'.repeat(2000)}${row}`)).rejects.toThrow('line 2003')
-    },
-  )
+  test.each([
+    `${TABLE}Total,,42`,
+    `${TABLE}Grand Total:,,$42\r\n,,\r\n\r\n`,
+    `${TABLE}3,east,n/a\n4,west,"1,000.50"\n,SUM,"1,042.50"\n`,
+    `${TABLE}3,east,(2)\n4,west,-0.004\nTotal,,40.00\n`,
+    'shop;n;amount\nnorth;1;1.250,50 €\nsouth;2;0,25 €\nTotal;3;1.250,75 €\n',
+    `${TABLE}${'3,east,0.1\n'.repeat(30_000)}Total,,3042\n`,
+  ])('is refused if it is last and has the sums (%#)', async (text) => {
+    const rows = text.split('\n').filter((row) => /\w/.test(row)).length - 1
+    await expect(read(text)).rejects.toThrow(new RegExp(`^line ${rows + 1}: .* row of totals`))
+    expect(await read(text, { columns: { isWholeRow: true } })).toHaveLength(rows)
+  })
 
-  test.each(['"Total",,42', 'Total,,', 'Totality,,42', 'Summer,,42'])('%s is data', async (row) => {
-    expect(await read(`${TABLE}${row}\n`)).toHaveLength(2)
+  test.each([
+    ...['Total,,14', 'Total,,42.01', 'Total,1,42', 'Total,,42\n3,east,1'],
+    ...['"Total",,42', 'Total,,', 'Totality,,42', 'Summer,,42', 'Total,west,42'],
+  ])('is not %j', async (rows) => {
+    expect(await read(`${TABLE}${rows}\n`)).toHaveLength(2 + rows.split('\n').length)
+  })
+
+  test('is not the only row', async () => {
+    expect(await read('term,searches\ntotal,0\n')).toHaveLength(1)
+  })
+
+  test('is not one that only ends a chunk', async () => {
+    const start = `${TABLE}${'3,east,0\n'.repeat(30_000)}Total,,42\n`
+    const { records } = await readText(`${start}4,west,1\n`, 'csv', { chunkBytes: start.length })
+    expect(records).toHaveLength(30_004)
   })
 })
 

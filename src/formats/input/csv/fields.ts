@@ -119,6 +119,15 @@ export class CsvFields {
     )
   }
 
+  /** The bytes that {@link startOf} counts in. */
+  get written(): Buffer {
+    return this.#views.bytes
+  }
+
+  startOf(field: number): number {
+    return this.#get(field, START)
+  }
+
   /** How many bytes a field has as it is written. */
   lengthOf(field: number): number {
     return this.#get(field, END) - this.#get(field, START)

@@ -20,8 +20,9 @@ import {
 import { CsvFields, INCOMPLETE } from './fields.ts'
 import { beginsWithUnits, findDataInHeader, hasData, hasWanted } from './header.ts'
 import { type CsvLoop, DECLINED, findCsvLoop } from './loop.ts'
-import { findTotalLabel, repeatsHeader, withoutLineEnd } from './other-rows.ts'
+import { repeatsHeader, withoutLineEnd } from './repeated-header.ts'
 import type { SampleRow } from './sample.ts'
+import { ColumnSums } from './totals.ts'
 
 const BLANK = 0x20
 
@@ -48,7 +49,7 @@ export class CsvReader implements TextReader {
       rows.clear()
       while (this.position < bytes.length && !to.isFull) {
         const next = rows.scan(window, this.position, isLast)
-        if (next === INCOMPLETE) return
+        if (next === INCOMPLETE || rows.mayBeTotals(this.line, bytes, next, isLast)) return
         rows.add(this.line, bytes, this.position, next, to)
         this.position = next
         this.line += rows.fields.lines
@@ -98,6 +99,8 @@ class CsvRows implements Row {
   readonly #json = new RowBuffer()
   #columns: Columns | undefined
   #loop: CsvLoop | undefined
+  /** Undefined unless the rows become values, and the user has not said that each one does. */
+  #sums: ColumnSums | undefined
   /** Where the JSON of the row lies; they are equal until it is written. */
   #jsonStart = 0
   #jsonEnd = 0
@@ -128,6 +131,24 @@ class CsvRows implements Row {
     return next
   }
 
+  /**
+   * Whether more of the input must show if the scanned row is the last one. Throws if it is, and holds the totals of the others.
+   * @param end where the row ends
+   */
+  mayBeTotals(line: number, bytes: Buffer, end: number, isLast: boolean): boolean {
+    const label = this.#sums?.findTotalLabel(this.fields)
+    if (label === undefined) return false
+    const { delimiter } = this.#dialect.syntax
+    if (bytes.subarray(end).some((byte) => byte > BLANK && byte !== delimiter)) return false
+    if (!isLast) return true
+    throw new InvalidArgumentError(
+      `the last row has ${quoted(label)} and the sums of the columns, so it is a row of totals`,
+      {
+        hint: `"head -n ${line - 1} FILE | kafkats import …" leaves it out, and --whole-row takes it for data`,
+      },
+    )
+  }
+
   /** Adds the record of the row between `start` and `end`, unless it is the header, repeats it, or is blank. */
   add(line: number, bytes: Buffer, start: number, end: number, to: InputTable): void {
     const { fields } = this
@@ -141,6 +162,8 @@ class CsvRows implements Row {
         table.layout.isWholeRow ? members : [],
         this.#json,
       )
+      if (table.layout.isWholeRow && this.#options.columns?.isWholeRow !== true)
+        this.#sums = new ColumnSums(this.#columns.count)
       if (this.#columns.header !== undefined) return
     }
     const { table, count, empty, header } = this.#columns
@@ -157,13 +180,7 @@ class CsvRows implements Row {
         hint: 'give it a name in the header',
       })
     }
-    const total = table.layout.isWholeRow ? findTotalLabel(fields) : undefined
-    if (total !== undefined) {
-      throw new InvalidArgumentError(
-        `it has ${quoted(total)} and only numbers, so it looks like a row of totals`,
-        { hint: `delete that row, or write ${quoted(total)} with the quotes if it is data` },
-      )
-    }
+    this.#sums?.add(fields)
     table.add(this, line, to)
   }
 
