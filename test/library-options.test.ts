@@ -160,7 +160,7 @@ const ENTRY_POINTS: Readonly<Record<string, EntryPoint>> = {
   readRecords: {
     prepare: operation('readRecords'),
     misspelt: each({ limit: 1, startOffset: 1n, readCommitted: true }),
-    wrongTypes: each({ offset: 1, key: 42, where: () => true, latestPerKey: 'true', topic: /a/ }),
+    wrongTypes: each({ offset: '1', key: 42, where: () => true, latestPerKey: 'true', topic: /a/ }),
   },
   exportRecords: {
     prepare: operation('exportRecords'),

@@ -13,6 +13,7 @@ import {
   InvalidArgumentError,
   LossNotAcceptedError,
   NotAPartitionError,
+  openLog,
 } from '../../src/index.ts'
 import {
   exportRecords,
@@ -231,6 +232,26 @@ describe('readRecords', () => {
     expect(onNote).toHaveBeenCalledWith(expect.stringContaining('skipped'))
   })
 
+  test('takes the numbers and Dates that `read` of `openLog` takes, as exportRecords does', async () => {
+    const dir = join(temporaryFolder(), 't-0')
+    await using log = await openLog(dir)
+    await log.append([0, 1, 2, 3].map((n) => ({ value: 'v', timestamp: 1000 * n })))
+    for (const range of [
+      { offset: 1, untilOffset: 3 },
+      { timestamp: 1000, untilTimestamp: 3000 },
+      { timestamp: new Date(1000), untilTimestamp: new Date(3000) },
+    ]) {
+      for (const records of [readRecords(dir, range), log.read(range)]) {
+        const read = await all<{ offset: bigint }>(records)
+        expect(read.map(({ offset }) => offset)).toEqual([1n, 2n])
+      }
+      const output = outputFile('part.csv')
+      expect(await exportRecords(dir, { ...range, output, force: true })).toMatchObject({
+        records: 2,
+      })
+    }
+  })
+
   test('closes its files when the loop is left', async () => {
     needLinux()
     const openFiles = (): number => readdirSync('/proc/self/fd').length
@@ -240,7 +261,8 @@ describe('readRecords', () => {
   })
 
   test.each([
-    { offset: 3 as unknown as bigint },
+    { offset: 3.5 },
+    { timestamp: new Date(Number.NaN) },
     { partition: 0 },
     { where: '=' },
     { isolation: 'read-committed' as 'read_committed' },

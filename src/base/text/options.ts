@@ -1,5 +1,5 @@
 /** Checks the arguments of the library's entry points, because a program may have no compiler. */
-import { inspect } from 'node:util'
+import { inspect, types as nodeTypes } from 'node:util'
 import { InvalidArgumentError } from '../errors.ts'
 import { editDistance } from './edit-distance.ts'
 import { nameLike } from './name-like.ts'
@@ -35,6 +35,19 @@ export const OBJECT: OptionType = { expected: 'an object', accepts: isPlain }
 export const WHOLE_NUMBER: OptionType = {
   expected: 'a whole number from 0 on',
   accepts: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
+}
+/** Its checked value is a bigint. */
+export const INTEGER: OptionType = {
+  expected: 'a bigint or a safe integer',
+  accepts: (value) => typeof value === 'bigint' || Number.isSafeInteger(value),
+  checked: (value) => BigInt(value as bigint | number),
+}
+/** Its checked value is a bigint of milliseconds. */
+export const TIME: OptionType = {
+  expected: `a valid Date, ${INTEGER.expected}`,
+  accepts: (value) => INTEGER.accepts(nodeTypes.isDate(value) ? value.getTime() : value),
+  checked: (value) =>
+    BigInt(nodeTypes.isDate(value) ? value.getTime() : (value as bigint | number)),
 }
 export const PATH: OptionType = {
   expected: 'a path',

@@ -7,13 +7,14 @@ import {
   checkArgument,
   checkedOptions,
   FUNCTION,
+  INTEGER,
   isPlain,
   OBJECT,
   oneOf,
-  type OptionType,
   type OptionTypes,
   PATH,
   SIGNAL,
+  TIME,
   wrongArgument,
 } from '../../base/text/options.ts'
 import { COMPRESSION_TYPES } from '../../records/compression.ts'
@@ -60,15 +61,6 @@ const OPEN_TYPES: OptionTypes<OpenLogOptions> = {
   readOnly: BOOLEAN,
   acceptLoss: BOOLEAN,
   onNote: FUNCTION,
-}
-
-const INTEGER: OptionType = {
-  expected: 'a bigint or a safe integer',
-  accepts: (value) => typeof value === 'bigint' || Number.isSafeInteger(value),
-}
-const TIME: OptionType = {
-  expected: `a valid Date, ${INTEGER.expected}`,
-  accepts: (value) => INTEGER.accepts(types.isDate(value) ? value.getTime() : value),
 }
 
 const APPEND_TYPES: OptionTypes<AppendLogOptions> = { expectedOffset: INTEGER }
@@ -238,11 +230,9 @@ function bytesOf(field: unknown, what: string): Uint8Array | null {
 }
 
 export function timeOf(value: unknown, what: string): bigint {
-  checkArgument(value, what, TIME)
-  return BigInt(types.isDate(value) ? value.getTime() : (value as bigint | number))
+  return checkArgument(value, what, TIME) as bigint
 }
 
 export function integerOf(value: unknown, what: string): bigint {
-  checkArgument(value, what, INTEGER)
-  return BigInt(value as bigint | number)
+  return checkArgument(value, what, INTEGER) as bigint
 }
