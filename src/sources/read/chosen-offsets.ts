@@ -1,6 +1,6 @@
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
-import { indexFrom, offsetAt, type OffsetList, runOf } from './offset-list.ts'
+import { indexFrom, offsetAt, type OffsetList, runOf } from '../../base/collections/offset-list.ts'
 
 /** The offsets of the only records that a pass selects. */
 export class ChosenOffsets {

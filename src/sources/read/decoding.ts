@@ -1,6 +1,6 @@
 import type { LogRecord } from '../../records/record.ts'
 import type { HintFor } from './hinted-source.ts'
-import type { OffsetList } from './offset-list.ts'
+import type { OffsetList } from '../../base/collections/offset-list.ts'
 import type { RecordSource, SourceSelection, SourcesWrapper } from './record-source.ts'
 import type { RecordView } from './record-view.ts'
 

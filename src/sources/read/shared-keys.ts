@@ -1,6 +1,6 @@
 import { freeBuffer } from '../../base/bytes/free-buffer.ts'
 import { HashTable, TABLE_COUNT } from '../../base/collections/hash-table.ts'
-import { HASH_WORDS, type KeyHashes } from './latest-offsets.ts'
+import { HASH_WORDS, type KeyHashes } from '../../base/collections/latest-offsets.ts'
 
 /**
  * The low bits of a slot's third word have the place of the partition, and below it whether the key is deleted there.

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { LatestOffsets } from '../../../src/sources/read/latest-offsets.ts'
-import { offsetAt } from '../../../src/sources/read/offset-list.ts'
+import { LatestOffsets } from '../../../src/base/collections/latest-offsets.ts'
+import { offsetAt } from '../../../src/base/collections/offset-list.ts'
 
 test.each([0n, 2n ** 32n - 9000n, 2n ** 62n])(
   'keeps the last offset of each key while it grows, from %d',

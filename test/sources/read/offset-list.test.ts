@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ChosenOffsets } from '../../../src/sources/read/chosen-offsets.ts'
-import { indexFrom, offsetAt, offsetListOf } from '../../../src/sources/read/offset-list.ts'
+import { indexFrom, offsetAt, offsetListOf } from '../../../src/base/collections/offset-list.ts'
 
 const steps = fc.array(fc.constantFrom(1n, 2n, 65_534n, 65_535n, 65_536n, 2n ** 53n))
 const first = fc.constantFrom(0n, 2n ** 53n - 70_000n, 2n ** 62n)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type KeyHashes, LatestOffsets } from '../../../src/sources/read/latest-offsets.ts'
+import { type KeyHashes, LatestOffsets } from '../../../src/base/collections/latest-offsets.ts'
 import { SharedKeys } from '../../../src/sources/read/shared-keys.ts'
 
 function hashesOf(from: number, count: number, { keyBytes = 0, offset = 0 } = {}): KeyHashes {

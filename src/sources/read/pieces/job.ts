@@ -3,7 +3,7 @@ import type { LogPosition } from '../../scan/walked-range.ts'
 import type { DecodingMessage } from '../decoding.ts'
 import type { FilterMessage, RecordFilter } from '../filter.ts'
 import type { InternalForm } from '../filtered-source.ts'
-import type { OffsetList } from '../offset-list.ts'
+import type { OffsetList } from '../../../base/collections/offset-list.ts'
 import type { PartitionName, Selection } from '../record-pass.ts'
 import type { OutputJob, ReadRange } from './cut.ts'
 

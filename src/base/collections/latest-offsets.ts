@@ -1,6 +1,6 @@
 import { createHash, hash } from 'node:crypto'
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
-import { HashTable, TABLE_COUNT } from '../../base/collections/hash-table.ts'
+import { freeBuffer } from '../bytes/free-buffer.ts'
+import { HashTable, TABLE_COUNT } from './hash-table.ts'
 import { type OffsetList, offsetListOf } from './offset-list.ts'
 
 /** A slot has three words of the key's hash, of which the first is never 0, and two of the offset. */

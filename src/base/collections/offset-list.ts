@@ -1,4 +1,4 @@
-import { countWhile } from '../../base/collections/count-while.ts'
+import { countWhile } from './count-while.ts'
 
 const MAX_DELTA = 0xffffn
 
