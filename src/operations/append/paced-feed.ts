@@ -1,5 +1,4 @@
-import { TableFiller } from '../../formats/input/table-filler.ts'
-import type { InputRecord, InputRows } from '../../records/input-table.ts'
+import { HoldingSink } from './holding-sink.ts'
 import type { RecordFeed, RecordSink } from './sink.ts'
 import type { ThroughputLimit } from './throughput.ts'
 
@@ -14,45 +13,31 @@ export function pacedFeed(
   limit: ThroughputLimit | undefined,
   now: () => bigint,
 ): RecordFeed {
-  return limit === undefined ? feed : (sink) => feed(new PacedSink(sink, limit, now))
+  return limit === undefined ? feed : (sink) => feed(pacedSink(sink, limit, now))
 }
 
-class PacedSink implements RecordSink {
-  readonly #sink: RecordSink
-  readonly #limit: ThroughputLimit
-  readonly #now: () => bigint
-  readonly #filler = new TableFiller()
-  readonly #held: InputRecord[] = []
-
-  constructor(sink: RecordSink, limit: ThroughputLimit, now: () => bigint) {
-    this.#sink = sink
-    this.#limit = limit
-    this.#now = now
+function pacedSink(sink: RecordSink, limit: ThroughputLimit, now: () => bigint): RecordSink {
+  let dueCount = 0
+  // A record that is due does not wait for its batch to become full.
+  const flush = (): void | Promise<void> => (sink.hasPending ? sink.flush() : undefined)
+  const eager: RecordSink = {
+    get hasPending() {
+      return sink.hasPending
+    },
+    add: (rows) => sink.add(rows),
+    appendReady: flush,
+    flush,
   }
-
-  get hasPending(): boolean {
-    return this.#held.length > 0 || this.#sink.hasPending
-  }
-
-  add({ table, start, end }: InputRows): void {
-    for (let row = start; row < end; row++)
-      this.#held.push({ ...table.recordAt(row), place: table.placeOf(row) })
-  }
-
-  appendReady(): Promise<void> {
-    return this.flush()
-  }
-
-  async flush(): Promise<void> {
-    const held = this.#held.splice(0)
-    for (let at = 0; at < held.length;) {
-      const count = await this.#limit.take(1, held.length - at)
-      for (const rows of this.#filler.rowsOf(held.slice(at, (at += count)))) {
-        rows.table.defaultTimestamp = this.#now()
-        this.#sink.add(rows)
-      }
-      await this.#sink.flush()
-    }
-    if (this.#sink.hasPending) await this.#sink.flush()
-  }
+  return new HoldingSink(eager, {
+    firstWaiting: ({ table, start }) => {
+      if (dueCount > 0) table.defaultTimestamp = now()
+      const end = start + dueCount
+      dueCount = 0
+      return end
+    },
+    wait: async ({ start, end }) => {
+      await flush()
+      dueCount = await limit.take(1, end - start)
+    },
+  })
 }

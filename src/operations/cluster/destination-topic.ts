@@ -19,6 +19,7 @@ import {
 import type { CompressionType } from '../../records/compression.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
+import { HoldingSink } from '../append/holding-sink.ts'
 import type { RecordSink } from '../append/sink.ts'
 import {
   changeNotes,
@@ -29,7 +30,6 @@ import {
   setConfigs,
 } from './configure-topic.ts'
 import { extentOf, type InputSurvey } from './input-survey.ts'
-import { PausingSink } from './pausing-sink.ts'
 import { type Excess, RetentionLimits } from './retention-limits.ts'
 import type { SourceCompaction } from './source-compaction.ts'
 
@@ -150,9 +150,9 @@ export class DestinationTopic {
   /** The sink through which the records go. It throws InvalidArgumentError for an old record that no survey has shown. */
   guard(sink: RecordSink): RecordSink {
     let check = this.#arrivalCheck()
-    return new PausingSink(sink, {
-      mustWait: (rows) => check(rows),
-      prepare: async () => {
+    return new HoldingSink(sink, {
+      firstWaiting: (rows) => (check(rows) ? rows.start : rows.end),
+      wait: async () => {
         await this.#turnOff()
         check = this.#arrivalCheck()
       },
