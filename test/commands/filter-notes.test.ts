@@ -53,7 +53,7 @@ test('only the searched records count for the notes', async () => {
   expect(await succeeds(Read, ...dirs, '--where=n = 2', '--offset=1')).toBe('')
   expect(await succeeds(Read, ...dirs, '--where=m = 2', '--key=other')).toBe('')
   const { stderr } = await runCommand(Read, [...dirs, '--where=n = 2', '--until-offset=1'])
-  expect(stderr).toContain('no value is JSON')
+  expect(stderr).toContain('no value of t is JSON')
 })
 
 test('large values are selected and noted like small ones', async () => {

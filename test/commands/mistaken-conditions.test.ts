@@ -179,6 +179,20 @@ describe('values that are not JSON', () => {
     expect(await exportOf([JSON_HEX, AVRO], '--until-offset=1')).toEqual([0, ['a.csv']])
   })
 
+  test('get the same words and status from erase and read', async () => {
+    for (const [values, exitStatus] of [
+      [[JSON_HEX, AVRO], 1],
+      [['61', '62'], 2],
+    ] as const) {
+      const dir = join(temporaryFolder(), 't-0')
+      await runCommand(Append, [dir, '--encoding=hex'], { stdin: values.join('\n') })
+      const read = await runCommand(Read, [dir, '--where=n = 2'])
+      const erase = await runCommand(Erase, [dir, '--where=n = 2'])
+      expect([read.exitStatus, erase.exitStatus]).toEqual([exitStatus, exitStatus])
+      expect(erase.stderr.replace(', so nothing was changed', '')).toBe(read.stderr)
+    }
+  })
+
   test('are refused if there are no others, and are otherwise left out', async () => {
     expect(await exportOf(['61', '62'])).toEqual([2, []])
     expect(await exportOf(['61', '0000000000000001', JSON_HEX])).toEqual([0, ['a.csv']])

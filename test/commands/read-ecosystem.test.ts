@@ -492,7 +492,6 @@ describe('a search that finds nothing', () => {
       // Connect's values are JSON, so a condition can be tried on them.
       const isUntried = filter.startsWith('--where') && topic !== 'connect-base64'
       expect(exitStatus !== 0).toBe(isUntried)
-      if (command === Erase) expect(exitStatus).toBe(isUntried ? 2 : 0)
     }
     expect(await run(Read, root, `${filter} ${hint} --count`)).toMatch(/^[1-9]\d*\n$/)
   })

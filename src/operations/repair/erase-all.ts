@@ -1,6 +1,7 @@
 /** A selection that takes every record is often a mistake, but a script may mean it. */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
+  ALWAYS,
   isAboutNull,
   nestedRemedy,
   selectsAbsence,
@@ -13,14 +14,10 @@ import type {
   Condition,
   Expression,
 } from '../../sources/read/where/condition-syntax.ts'
-import type { RecordFilter } from '../../sources/read/filter.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
-import { filterOf } from '../../sources/read/mistaken-conditions/look-ahead.ts'
-import { type EraseSelection, hasMatch, needsSearch } from './erase-search.ts'
+import { filterOf, type Search } from '../../sources/read/mistaken-conditions/look-ahead.ts'
+import { type EraseSelection, needsSearch, searchOf } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
-
-/** It holds for every value that is JSON. */
-const ANY_JSON: Expression = { kind: 'and', parts: [] }
 
 /**
  * A note if the filters select every record that they can be tried on; undefined otherwise.
@@ -34,27 +31,22 @@ export async function checkSelectingAll(
 ): Promise<string | undefined> {
   if (!needsSearch(selection)) return undefined
   const conditions = selection.filter?.options.conditions ?? []
-  const sources = [...selected.keys()]
-  const isSelected = (source: RecordSource, offset: bigint): boolean =>
-    selected.get(source)?.covers(offset, offset) === true
-  const leaves = (filter: RecordFilter | undefined): Promise<boolean> =>
-    hasMatch(sources, { offsets: [], filter }, isSelected)
-  const leavesAny = await leaves(undefined)
-  if (leavesAny && (conditions.length === 0 || (await leaves(filterOf([ANY_JSON])))))
-    return undefined
-  await refuseNestedFields(sources, conditions)
+  const search = searchOf([...selected.keys()], { offsets: [] })
+  const findLeft = (parts: readonly Expression[]): ReturnType<Search> =>
+    search(filterOf(parts), {
+      accepts: ({ source, record: { offset } }) =>
+        selected.get(source)?.covers(offset, offset) !== true,
+    })
+  const leavesAny = (await findLeft([])) !== undefined
+  if (leavesAny && (conditions.length === 0 || (await findLeft([ALWAYS])))) return undefined
+  await refuseNestedFields(search, conditions)
   const subject = conditions.length === 0 ? 'the filters select' : '--where selects'
   return leavesAny
     ? `${subject} every record whose value is JSON, so only the others are left`
     : `${subject} every record, so none is left`
 }
 
-async function refuseNestedFields(
-  sources: readonly RecordSource[],
-  conditions: readonly Condition[],
-): Promise<void> {
-  const holds = (filter: RecordFilter): Promise<boolean> =>
-    hasMatch(sources, { offsets: [], filter })
+async function refuseNestedFields(search: Search, conditions: readonly Condition[]): Promise<void> {
   // No single value equals a list, so these terms are true of one, as they are of an absent field.
   const terms = conditions
     .flatMap(({ expression }) => termsOf(expression))
@@ -65,7 +57,7 @@ async function refuseNestedFields(
   for (const { expression, ignoreCase } of conditions) {
     const spared = not(withComparisons(expression, (each) => withoutNested.get(each) ?? each))
     for (const { comparison } of terms) {
-      if (!(await holds(filterOf([spared, isNested(comparison)], ignoreCase)))) continue
+      if (!(await search(filterOf([spared, isNested(comparison)], ignoreCase)))) continue
       const path = comparison.path.text
       throw new InvalidArgumentError(
         `--where selects every record, so nothing was changed: ${path} is a list or an object, and --where does not look inside it`,

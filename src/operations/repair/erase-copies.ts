@@ -3,6 +3,8 @@ import { join, resolve } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import { repairCommand } from '../../sources/hints.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import type { Decoding } from '../../sources/read/decoding.ts'
+import { findEncoded } from '../../sources/read/mistaken-conditions/unparsed.ts'
 import type { SourcesWrapper } from '../../sources/read/record-source.ts'
 import {
   BACKUP_FOLDER_PREFIX,
@@ -12,8 +14,7 @@ import {
   topicIdIn,
 } from '../../storage/index.ts'
 import { copySource } from './erase-copy-source.ts'
-import { countMatches, type EraseSelection } from './erase-search.ts'
-import { triedValues } from './erase-unparsed.ts'
+import { countMatches, type EraseSelection, searchOf } from './erase-search.ts'
 import { OffsetSet } from './offset-set.ts'
 
 /** A segment under any of its names, or the tail of one in a backup. */
@@ -34,6 +35,7 @@ export interface RemainingCopy {
 
 interface CopySearch {
   readonly selection: EraseSelection
+  readonly decoding: Decoding
   /** Gives sources the decoders of the search. */
   readonly decoded: SourcesWrapper
   /** The search of the log has met damage, which only a recovery removes. */
@@ -45,7 +47,7 @@ interface CopySearch {
 /** Searches the files of a partition whose batches are no part of its log. */
 export async function findRemaining(
   target: PartitionPath,
-  { selection, decoded, isDamaged, setAside }: CopySearch,
+  { selection, decoding, decoded, isDamaged, setAside }: CopySearch,
 ): Promise<RemainingCopy[]> {
   const offsets = OffsetSet.of(selection.offsets)
   // The offsets of a copy are not those of the log, so the whole file is read.
@@ -56,7 +58,11 @@ export async function findRemaining(
     const path = resolve(copy.directory ?? target.dir, copy.backup ?? '', copy.file)
     for (const source of decoded([copySource(target, path, offsets)])) {
       const { records, hasDamage } = await countMatches(source, whole, offsets)
-      const hasUnsearched = hasDamage || (await triedValues(source, whole)).encodedAt !== undefined
+      const { filter } = selection
+      const hasUnsearched =
+        hasDamage ||
+        (filter?.hasUnparsed === true &&
+          (await findEncoded(filter, searchOf([source], whole), decoding)) !== undefined)
       if (records > 0 || hasUnsearched) remaining.push({ ...copy, records, hasUnsearched })
     }
   }

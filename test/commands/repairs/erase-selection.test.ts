@@ -71,7 +71,7 @@ it('refuses a condition if some values name a schema, until they are decoded', a
   const schema = join(temporaryFolder(), 'person.avsc')
   writeFileSync(schema, '{"type":"record","name":"P","fields":[{"name":"name","type":"string"}]}')
   const { exitStatus, stderr } = await runCommand(Erase, [dir, '--where=name = ada'])
-  expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('offset 1 of t-0')])
+  expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('offset 1 of t-0')])
   await succeeds(Erase, dir, '--where=name = eve', '--key=c')
   expect(await succeeds(Read, dir, '--template=%k')).toBe('ab')
   await succeeds(Erase, dir, '--where=name = ada', '--value-decoder=avro', '--value-schema', schema)

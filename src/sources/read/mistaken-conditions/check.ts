@@ -37,7 +37,8 @@ export async function refuseMistakes(
   const { conditions } = filter.options
   await refuseBrokenGrammar(conditions, records)
   const differs = async (corrections: Corrections): Promise<boolean> =>
-    corrections.size > 0 && (erasing?.search ?? records.all)(differenceOf(filter, corrections))
+    corrections.size > 0 &&
+    (await (erasing?.search ?? records.all)(differenceOf(filter, corrections))) !== undefined
   const absent = await absenceCorrections(conditions, records, erasing !== undefined)
   const words = await wordsOf(conditions, records, erasing?.selects === 'none')
   const { certain, doubtful, meant, probe } = await findMismatches(conditions, records)

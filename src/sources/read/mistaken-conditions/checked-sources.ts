@@ -36,7 +36,9 @@ export function checkedSources(
     corrects: true,
   }
   const records = lookAhead(decoded, range, signal)
-  const checkValues = once(() => refuseUnparsed(filter, records, decoding))
+  const checkValues = once(() =>
+    refuseUnparsed(filter, { selected: records.all, all: records.all, decoding }),
+  )
   const checkKinds = once(() => refuseMistakes(filter, { ...records, early: records.all }))
   const checkFirst = once(async () => {
     if (follow === true) return noteMistakes(filter, records, (text) => onNote(text))

@@ -27,7 +27,8 @@ export async function exclusionCorrections(
 ): Promise<Corrections> {
   const corrections = new Map<Comparison, Expression>()
   for (const { expression, ignoreCase } of conditions) {
-    const occurs = (it: Expression): Promise<boolean> => records.all(filterOf([it], ignoreCase))
+    const occurs = async (it: Expression): Promise<boolean> =>
+      (await records.all(filterOf([it], ignoreCase))) !== undefined
     for (const term of termsOf(expression).filter(selectsAbsence)) {
       const { comparison } = term
       const { path } = comparison

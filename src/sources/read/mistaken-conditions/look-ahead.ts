@@ -10,15 +10,20 @@ import { REPORTED_ELSEWHERE } from '../../omission.ts'
 const EARLY_RECORDS = 1000n
 const EARLY_BYTES = 1024 * 1024
 
+export interface Found {
+  readonly record: LogRecord
+  readonly source: RecordSource
+}
+
 export interface Wanted {
   /** Only the selected records that it accepts count. */
-  readonly accepts?: (record: LogRecord) => boolean
+  readonly accepts?: (found: Found) => boolean
   /** Ends the search without a record. */
   readonly isDone?: () => boolean
 }
 
-/** Whether a filter selects any of certain records. */
-export type Search = (filter: RecordFilter, wanted?: Wanted) => Promise<boolean>
+/** Finds the first of certain records that a filter selects. Its bytes may be reused by the next search. */
+export type Search = (filter: RecordFilter, wanted?: Wanted) => Promise<Found | undefined>
 
 /** The records that can prove a name, a word or a kind right, whatever the other filters select. */
 export interface LookAhead {
@@ -47,9 +52,14 @@ export function lookAhead(
   }
 }
 
-export function filterOf(parts: readonly Expression[], ignoreCase = false): RecordFilter {
+/** @param others the filter whose conditions are replaced */
+export function filterOf(
+  parts: readonly Expression[],
+  ignoreCase = false,
+  others = NO_FILTER,
+): RecordFilter {
   const conditions = parts.map((expression) => ({ expression, ignoreCase }))
-  return new RecordFilter({ ...NO_FILTER, conditions })
+  return new RecordFilter({ ...others, conditions })
 }
 
 async function search(
@@ -57,8 +67,8 @@ async function search(
   filter: RecordFilter,
   { accepts = () => true, isDone = () => false }: Wanted = {},
   signal?: AbortSignal,
-): Promise<boolean> {
-  let isFound = false
+): Promise<Found | undefined> {
+  let found: Found | undefined
   for (const { source, range } of parts) {
     await walk(
       { source, range: { ...range, filter } },
@@ -66,14 +76,18 @@ async function search(
         signal,
         onPassed: () => !isDone(),
         take: ({ records }) => {
-          for (const record of records()) if ((isFound = accepts(record))) return false
+          for (const record of records()) {
+            if (!accepts({ record, source })) continue
+            found = { record, source }
+            return false
+          }
           return !isDone()
         },
       },
     )
-    if (isFound || isDone()) break
+    if (found !== undefined || isDone()) break
   }
-  return isFound
+  return found
 }
 
 async function firstOf(parts: readonly Part[], signal?: AbortSignal): Promise<Part[]> {

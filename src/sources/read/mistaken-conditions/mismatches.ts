@@ -6,6 +6,7 @@ import { counterpartsOf } from '../where/condition-mismatch.ts'
 import type { Comparison, Condition, Expression } from '../where/condition-syntax.ts'
 import {
   type Corrections,
+  NEVER,
   pathsBeside,
   presence,
   selectsAbsence,
@@ -13,8 +14,6 @@ import {
   termsOf,
 } from '../where/condition-terms.ts'
 import { filterOf, type LookAhead } from './look-ahead.ts'
-
-const NEVER: Expression = { kind: 'or', parts: [] }
 
 export interface Mismatches {
   /** Those that are mistakes whatever they select. */
@@ -99,5 +98,7 @@ async function isQuotedName(
 ): Promise<boolean> {
   if (!isOrder(comparison) || operand?.isQuoted !== true) return false
   if (terms.some((it) => it.comparison === comparison && it.isNegated)) return false
-  return early(filterOf([presence(pathsBeside(comparison.path, [operand.text]))]))
+  return (
+    (await early(filterOf([presence(pathsBeside(comparison.path, [operand.text]))]))) !== undefined
+  )
 }

@@ -1,14 +1,26 @@
 /** A condition selects only JSON, so it misses records in Avro or Protobuf that no decoder has read. */
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import type { LogRecord } from '../../../records/record.ts'
+import { JsonField } from '../../../base/text/json-fields.ts'
+import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
 import type { Decoding } from '../decoding.ts'
-import { RecordFilter } from '../filter.ts'
+import type { RecordFilter } from '../filter.ts'
 import type { ConditionFindings } from '../where/condition-findings.ts'
+import { ALWAYS } from '../where/condition-terms.ts'
 import { WrongRecordsError } from '../wrong-records-error.ts'
-import { filterOf, type LookAhead } from './look-ahead.ts'
+import { filterOf, type Found, type Search } from './look-ahead.ts'
 
 const HINT =
   'for Avro or Protobuf, give --value-decoder and the schema; --value-regex searches text'
+
+interface UnparsedOptions {
+  /** Searches the selected offsets and times. */
+  readonly selected: Search
+  /** Searches the whole logs. */
+  readonly all: Search
+  readonly decoding: Decoding
+  /** It ends the message of an error. */
+  readonly outcome?: string
+}
 
 /** Whether the values that a search has met call for {@link refuseUnparsed}. */
 export function hasUnread(findings: ConditionFindings | undefined): boolean {
@@ -18,33 +30,58 @@ export function hasUnread(findings: ConditionFindings | undefined): boolean {
 }
 
 /**
- * Throws WrongRecordsError for a value that names a schema and has no decoder, and InvalidArgumentError if no value is JSON. Other
- * values that are not JSON are no reason, because a topic of JSON may have a few.
+ * Throws WrongRecordsError for a selected value that names a schema and has no decoder, and InvalidArgumentError if no
+ * value of the logs is JSON. Other values that are not JSON are no reason, because a topic of JSON may have a few.
  */
 export async function refuseUnparsed(
-  { options }: RecordFilter,
-  records: LookAhead,
-  { needsValueDecoder, hintFor }: Decoding,
+  filter: RecordFilter,
+  { selected, all, decoding, outcome = '' }: UnparsedOptions,
 ): Promise<void> {
-  // A decoder reports the values that it cannot read.
-  if (needsValueDecoder === undefined) return
-  let found: LogRecord | undefined
-  const others = new RecordFilter({ ...options, conditions: [] })
-  const findFirst = (test: (record: LogRecord) => boolean): Promise<boolean> =>
-    records.all(others, { accepts: (record) => test((found = record)) })
-  const hint = (): string => {
-    const fitting = found && hintFor(found, options)
+  const hintFor = ({ record }: Found): string => {
+    const fitting = decoding.hintFor(record, filter.options)
     return fitting === undefined ? HINT : `the topic ${fitting}`
   }
-  if (await findFirst(needsValueDecoder)) {
+  const encoded = await findEncoded(filter, selected, decoding)
+  if (encoded !== undefined) {
     throw new WrongRecordsError(
-      `--where cannot judge the value at offset ${found?.offset}, which is not JSON and names a schema`,
-      { hint: hint() },
+      `--where cannot judge the value at offset ${encoded.record.offset} of ${encoded.source.name}, which is not JSON and names a schema${outcome}`,
+      { hint: hintFor(encoded) },
     )
   }
-  if (await records.all(filterOf([{ kind: 'and', parts: [] }]))) return
-  if (!(await findFirst(({ value }) => value !== null))) return
-  throw new InvalidArgumentError('--where could not be tried, because no value is JSON', {
-    hint: hint(),
+  const untried = await findUntried(filter, selected)
+  if (untried === undefined) return
+  const hint = hintFor(untried)
+  if (await all(filterOf([ALWAYS]))) return
+  throw new InvalidArgumentError(
+    `--where could not be tried, because no value of ${untried.source.topic} is JSON${outcome}`,
+    { hint },
+  )
+}
+
+/** The first value that the other filters leave to the conditions, and that is still encoded with the schema it names. */
+export async function findEncoded(
+  { options }: RecordFilter,
+  search: Search,
+  { needsValueDecoder }: Decoding,
+): Promise<Found | undefined> {
+  // A decoder reports the values that it cannot read.
+  if (needsValueDecoder === undefined) return undefined
+  const json = new JsonField()
+  return search(filterOf([], false, options), {
+    accepts: ({ record, source }) =>
+      record.value !== null &&
+      needsValueDecoder(record) &&
+      // Conditions see the values of an internal topic decoded, and a header can name the schema of plain JSON.
+      !isKafkasOwn(source.topic) &&
+      !json.read(record.value, 0, record.value.length),
   })
+}
+
+/** The first value that the other filters leave to the conditions, unless one of them is JSON. */
+export async function findUntried(
+  { options }: RecordFilter,
+  search: Search,
+): Promise<Found | undefined> {
+  if (await search(filterOf([ALWAYS], false, options))) return undefined
+  return search(filterOf([], false, options), { accepts: ({ record }) => record.value !== null })
 }

@@ -78,16 +78,17 @@ async function namesField(
   if (/^\$[.[]/.test(word.text)) return true
   const { path } = term.comparison
   const paths = pathsBeside(path, word.names)
-  if (!isEquality(term)) return early(filterOf([presence(paths)]))
+  if (!isEquality(term)) return (await early(filterOf([presence(paths)]))) !== undefined
   // `status = paid` rightly selects nothing beside a field `paid`, unless a record has the same value in both.
   const root = new JsonField()
   const field = root.fieldAt(path.names)
   const others = paths.map((names) => root.fieldAt(names)).filter((it) => it !== field)
-  return early(filterOf([presence(paths)]), {
-    accepts: ({ value }) =>
+  const found = await early(filterOf([presence(paths)]), {
+    accepts: ({ record: { value } }) =>
       value !== null &&
       root.read(value, 0, value.length) &&
       (field.kind === 'string' || field.kind === 'number') &&
       others.some((it) => it.kind === field.kind && it.text() === field.text()),
   })
+  return found !== undefined
 }

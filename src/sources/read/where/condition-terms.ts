@@ -3,6 +3,10 @@ import type { Comparison, Expression } from './condition-syntax.ts'
 /** Each word that is looked for slows a search, and a list may have thousands. */
 export const MAX_WORDS = 8
 
+/** It holds for every value that is JSON. */
+export const ALWAYS: Expression = { kind: 'and', parts: [] }
+export const NEVER: Expression = { kind: 'or', parts: [] }
+
 /** A comparison with its part in the whole condition. */
 export interface Term {
   readonly comparison: Comparison
