@@ -70,7 +70,7 @@ test('each field has a column, and a list stays JSON', async () => {
     stderr: '',
     text: `\
 offset,timestamp,timestampType,key,value.customer.id,value.customer.name,value.tags,value.paid,headers,\
-partitionLeaderEpoch,producerId,producerEpoch,sequence,isTransactional,isControl,controlType,isTombstone,keyEncoding
+partitionLeaderEpoch,producerId,producerEpoch,sequence,isTransactional,isControl,controlType,isTombstone,"keyEncoding"
 0,2026-01-01T00:00:00.123Z,CreateTime,k,7,"Ada, B","[""a"",{""b"":1}]",true,"[[""h"",""1""]]",0,,,,,false,,false,utf8
 1,2026-01-01T00:00:00.123Z,CreateTime,,,,,,[],0,,,,,false,,false,utf8
 `,
@@ -405,4 +405,15 @@ describe('such a file is for reading', () => {
       { 'value.b': '1' },
     ])
   })
+})
+
+test.each([
+  ['csv', [], ',"valueEncoding"'],
+  ['tsv', [], '\t"valueEncoding"'],
+  ['csv', ['--value-as=decoded'], ',"keyEncoding"'],
+])('the header of %s with %j shows DuckDB the quote', async (format, flags, end) => {
+  const dir = join(temporaryFolder(), 'orders-0')
+  await runCommand(Append, [dir, '--value={"sku":"A"}'])
+  const { stdout } = await runCommand(Export, [dir, '--format', format, ...flags])
+  expect(stdout.split('\n')[0]?.slice(-end.length)).toBe(end)
 })

@@ -5,7 +5,7 @@ import type { ColumnKinds } from './column-kinds.ts'
 import { CsvCells, type Delimiter } from './csv-cells.ts'
 import { CsvFields } from './csv-fields.ts'
 import { TimeFormat } from './csv-times.ts'
-import { CommonColumns, type CsvOptions } from './csv.ts'
+import { CommonColumns, type CsvOptions, headerLine } from './csv.ts'
 import { type DecodedTypes, isUndecoded, type Part } from './decoded-types.ts'
 import {
   columnsOf,
@@ -74,12 +74,12 @@ class CsvTable {
       ...PARTS.flatMap((part) => (this.#fields[part] === undefined ? `${part}Encoding` : [])),
       ...types.undecoded.flatMap((part) => [UNDECODED[part], `${UNDECODED[part]}Encoding`]),
     ]
-    const out = new TextBuffer()
-    for (const name of names) {
-      if (out.length > 0) out.ascii(delimiter)
+    const cellOf = (name: string): string => {
+      const out = new TextBuffer()
       this.#cells.write(out, ByteRange.of(Buffer.from(name)))
+      return out.toString()
     }
-    return `${out.toString()}\n`
+    return headerLine(names.map(cellOf), delimiter)
   }
 
   write(out: TextBuffer, view: RecordView, from: PartitionColumns | undefined): void {

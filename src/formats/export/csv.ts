@@ -25,7 +25,12 @@ const ENCODING_COLUMNS = ['keyEncoding', 'valueEncoding']
 
 /** The first line of a file. */
 export function csvHeader(hasLabel: boolean, delimiter: Delimiter): Buffer {
-  return Buffer.from(`${[...columnsOf(hasLabel), ...ENCODING_COLUMNS].join(delimiter)}\n`)
+  return Buffer.from(headerLine([...columnsOf(hasLabel), ...ENCODING_COLUMNS], delimiter))
+}
+
+/** The last name has quotes, because DuckDB takes all quotes for text if the first 20,480 lines of a file have none. */
+export function headerLine(cells: readonly string[], delimiter: Delimiter): string {
+  return `${cells.with(-1, `"${cells.at(-1)}"`).join(delimiter)}\n`
 }
 
 export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWriter {

@@ -69,8 +69,12 @@ export class ExportedRows {
 
   #labelPattern(): RegExp {
     const { delimiter, isLabelled } = this.#layout
-    const header = delimiter === undefined ? Buffer.from('{"') : csvHeader(isLabelled, delimiter)
-    const begin = this.#file.bytesAt(0, header.length)
+    // Earlier releases wrote the header without quotes.
+    const plain = (bytes: Buffer): Buffer =>
+      delimiter === undefined ? bytes : Buffer.from(bytes.filter((byte) => byte !== QUOTE))
+    const written = delimiter === undefined ? Buffer.from('{"') : csvHeader(isLabelled, delimiter)
+    const header = plain(written)
+    const begin = plain(this.#file.bytesAt(0, written.length)).subarray(0, header.length)
     if (
       delimiter !== undefined &&
       isLabelled &&
