@@ -180,7 +180,7 @@ async function compile(
     if (schema.type === 'PROTOBUF') return await protobufSerializer(schema, message, onNote)
     if (message !== undefined) throw new Error(`only Protobuf has messages such as #${message}`)
     return schema.type === 'JSON'
-      ? await jsonSchemaSerializer(schema, onNote)
+      ? await jsonSchemaSerializer(schema)
       : await avroSerializer(schema)
   } catch (cause) {
     throwIfMachineFailure(cause)

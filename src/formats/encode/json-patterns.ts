@@ -6,12 +6,17 @@ export interface Pattern {
 
 /** Without the flag `u`, JavaScript takes these escapes of Java for letters. */
 const JAVA_ESCAPE = /^\\[pPAzZQhHR]$/
+/** A quantifier with the plus that makes it possessive, or else a part in which a plus means something else. */
+const POSSESSIVE =
+  /\\Q.*?(?:\\E|$)|\\[pPxu]\{[^}]*\}|\\.|\[(?:\\.|[^\]])*\]|([*+?]|\{\d+(?:,\d*)?\})\+/gsu
 
 /**
  * Compiles the pattern of a JSON Schema. Schemas are written for the validators of Java and Python
- * too, which accept more than JavaScript does. Undefined if no engine here understands it.
+ * too, which accept more than JavaScript does. A possessive quantifier is read as a plain one.
+ * Undefined if no engine here understands it.
  */
-export function findPattern(source: string): Pattern | undefined {
+export function findPattern(written: string): Pattern | undefined {
+  const source = written.replace(POSSESSIVE, (part, quantifier?: string) => quantifier ?? part)
   let hasJavaEscape = false
   // The flag `u` refuses a needless escape such as `\-`, and `\p{L}` needs that flag.
   const strict = source.replace(/\\(.)/gsu, (escape, letter: string) => {

@@ -9,17 +9,14 @@ import { NO_SUCH_FIELD, type Serializer } from './serializer.ts'
 import { lacksFormat, TIME_FORMATS, type TimeFormat } from './time-checks.ts'
 
 /** Validates JSON, and writes it unchanged. Loads the library, and throws for a schema that cannot be used. */
-export async function jsonSchemaSerializer(
-  schema: Schema,
-  onNote: (text: string) => void,
-): Promise<Serializer> {
-  const { root, documents, validate } = await compileJsonSchema(schema, onNote)
+export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> {
+  const { root, documents, validate } = await compileJsonSchema(schema)
   const hasTimes = /"format":"(?:date|time|date-time)"/.test(
     JSON.stringify([root, ...documents.values()]),
   )
   // A wrong format is no reason to refuse a value, so a second validator looks for it.
   const options = { validateFormats: true, formats: TIME_FORMATS }
-  const strict = hasTimes ? (await compileJsonSchema(schema, onNote, options)).validate : undefined
+  const strict = hasTimes ? (await compileJsonSchema(schema, options)).validate : undefined
   return {
     type: 'JSON',
     ...typesOfJsonSchema(root, documents),

@@ -6,6 +6,7 @@ import { parseSchema } from '../../schema-types/parsed-schema.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { quoted } from '../input/record.ts'
 import { findPattern, type Pattern } from './json-patterns.ts'
+import { Mismatch } from './mismatch.ts'
 import { parseDecimal, rescaled } from './numbers.ts'
 
 export interface CompiledJsonSchema {
@@ -18,16 +19,13 @@ export interface CompiledJsonSchema {
 /** Loads the library, and throws for a schema that neither it nor the registry's parser accepts. */
 export async function compileJsonSchema(
   schema: Schema,
-  onNote: (text: string) => void,
   options: Options = {},
 ): Promise<CompiledJsonSchema> {
   const draft = draftOf((JSON.parse(schema.text) as { $schema?: unknown } | null)?.$schema)
   const regExp = (source: string): Pattern & { toString(): string } => {
-    const pattern = findPattern(source)
-    if (pattern === undefined)
-      onNote(`the pattern ${quoted(source)} has an unknown syntax, so any text passes it`)
+    const pattern = findPattern(source) ?? unknownPattern(source)
     // The library tells patterns apart by their strings.
-    return { test: (text) => pattern?.test(text) ?? true, toString: () => source }
+    return { test: (text) => pattern.test(text), toString: () => source }
   }
   const create = async (): Promise<Ajv> => {
     const code = { regExp: Object.assign(regExp, { code: 'findPattern' }) }
@@ -47,6 +45,18 @@ export async function compileJsonSchema(
   } catch {
     const root = bundledSchema((await parseSchema(schema)).model as JsonNode) as AnySchema
     return { root, documents: new Map(), validate: (await create()).compile(root) }
+  }
+}
+
+/** Only a value that meets such a pattern is refused, because the rest of the schema can be checked. */
+function unknownPattern(source: string): Pattern {
+  return {
+    test: (text) => {
+      throw new Mismatch(
+        `${quoted(text)} cannot be checked, because the pattern ${quoted(source)} has an unknown syntax`,
+        'name a version of the schema whose pattern JavaScript or RE2 can read',
+      )
+    },
   }
 }
 

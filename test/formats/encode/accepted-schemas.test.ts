@@ -104,6 +104,10 @@ describe('JSON Schema', () => {
     [text('^\\d\\-\\_\\@$'), '1-_@', '1_@'],
     [text('^\\p{L}\\-\\\\p$'), 'é-\\p', 'p{L}-\\p'],
     [text('^[\\w-.]+{x}$'), 'a.-{x}', 'a'],
+    [text('^[A-Z]++$'), 'AB', 'bad 1'],
+    [text('^(?:a|b)*+c?+\\d{2}+$'), 'abc12', 'abc1212'],
+    [text('^\\p{L}+\\++[*+]{1,}+$'), 'éa++*+', 'éa*'],
+    [text('(?i)^\\Q*+\\Ea++$'), '*+Aa', '*a'],
     [text('(?i)^ab$'), 'AB', 'AC'],
     [text('\\A(?P<n>a)\\Z'), 'a', 'AaZ'],
     [{ patternProperties: { '^x\\-': { type: 'integer' } } }, { 'x-a': 1 }, { 'x-a': '' }],
@@ -119,9 +123,12 @@ describe('JSON Schema', () => {
     expect((await log.appendValues(JSON.stringify({ a: invalid }))).exitStatus).toBe(1)
   })
 
-  test('says that it cannot check a pattern', async () => {
-    const { exitStatus, stderr } = await new SchemaLog('json-schema', text('a++')).append('a')
-    expect([exitStatus, stderr]).toEqual([0, expect.stringContaining('any text passes it')])
+  test('refuses only a value that meets a pattern which it cannot read', async () => {
+    const log = new SchemaLog('json-schema', { properties: { a: text('^(?>a|ab)c$') } })
+    const { exitStatus, stderr } = await log.appendValues('{"a":"x"}')
+    expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('"x" cannot be checked')])
+    expect(await log.appendValues('{"b":1}')).toMatchObject({ stderr: '', exitStatus: 0 })
+    expect(await log.values()).toEqual(['{"b":1}'])
   })
 })
 
