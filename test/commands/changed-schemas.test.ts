@@ -8,7 +8,7 @@ import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { readRecords } from '../../src/operations/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { runCommand } from '../support/run-command.ts'
+import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, type SchemaFormat, SchemaLog } from '../support/schema-log.ts'
 
 test('--latest-per-key refuses a key under two schemas once, also in different partitions', async () => {
@@ -117,6 +117,32 @@ describe.each<[SchemaFormat, unknown, string]>([
       expect(stderr.match(/the schema ids 7 and 8.*?--value-schema DIR/gs)).toHaveLength(1)
       expect(exitStatus).toBe(format === 'avro' ? 1 : 0)
     }
+  })
+})
+
+describe('a .proto file that lacks a field of the records', () => {
+  const PROTO = 'syntax = "proto3"; message Order { int32 id = 1; Item item = 3; } message Item {}'
+  const [OLD, NEW, NESTED] = ['7000801', '800080212046d61696c', '80008021a020801']
+
+  async function read(...values: string[]): Promise<CommandRun> {
+    const { dir, decoding } = new SchemaLog('protobuf', PROTO)
+    await appendHex(dir, ...values.map((hex) => `61:000000000${hex}`))
+    return runCommand(Read, [dir, ...decoding])
+  }
+
+  test.each([
+    ['the later id has it', [OLD, OLD, NEW]],
+    ['the earlier id has it', [NEW, NEW, OLD]],
+    ['only a late record has it', [OLD, '8000801', OLD, '8000801', NEW]],
+    ['an inner message has it', [OLD, NESTED]],
+  ])('is refused if %s', async (_, values) => {
+    const { stderr, exitStatus } = await read(...values)
+    expect([exitStatus, stderr]).toEqual([1, expect.stringMatching(/Error: .*lacks\s+a\s+field/s)])
+  })
+
+  test('gets a note if all records have one id', async () => {
+    const { stderr, exitStatus } = await read(NEW, NEW)
+    expect([exitStatus, stderr]).toEqual([0, expect.stringContaining('the field number 2')])
   })
 })
 

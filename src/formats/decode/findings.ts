@@ -41,6 +41,10 @@ export class DecoderFindings {
     return value
   }
 
+  has(name: string): boolean {
+    return this.entries.has(this.#prefix + name)
+  }
+
   readonly note: NoteOnce = (text, kind = text) => {
     this.first(kind, () => {
       this.#onNote?.(text)

@@ -11,6 +11,7 @@ import { PlannedValue, type PlanNode } from './plan.ts'
 import { protobufPlan } from './protobuf-plan.ts'
 import { protobufColumnType } from './protobuf-type.ts'
 import { findUnknownField, protobufValue } from './protobuf-value.ts'
+import { UNKNOWN_FIELD } from './schema-ids.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
 export interface ProtobufDecoder {
@@ -71,7 +72,7 @@ export async function protobufDecoder(
       isUnknownNoted = true
       onNote?.(
         unknownFieldNote(unknown.type, library.Reader.create(unknown.bytes).uint32() >>> 3),
-        'unknown field',
+        UNKNOWN_FIELD,
       )
     }
     return new PlannedValue(protobufValue(type, parsed), planOf(type), bytes.length)

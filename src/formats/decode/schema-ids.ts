@@ -13,10 +13,14 @@ export function schemaIdJson(part: Part, id: string | undefined): string | undef
   return id === undefined ? undefined : `,"${part}SchemaId":${isGuid(id) ? `"${id}"` : id}`
 }
 
+/** The kind of the note on a field that a Protobuf schema lacks. */
+export const UNKNOWN_FIELD = 'unknown field'
+
 /**
- * Returns a function that takes the id of each key or value that one schema file is used for.
+ * Returns a function that takes the id of each key or value that one schema file has decoded.
  * Another version of an Avro schema can decode without an error and yet give other values, so the
- * function throws WrongRecordsError at a second id. Protobuf numbers its fields, and gets a note.
+ * function throws WrongRecordsError at a second id. Protobuf numbers its fields, so it throws only
+ * if a record also has a field that the file lacks, whichever of the two comes first.
  */
 export function secondIdCheck(
   format: 'avro' | 'protobuf',
@@ -25,16 +29,22 @@ export function secondIdCheck(
 ): (part: Part, id: string | undefined) => void {
   // One schema has both an id and a GUID, so each is compared only with its own kind.
   const firsts: { id?: string; guid?: string } = {}
-  let isNoted = false
+  let both = findings.first<string | undefined>('both ids', () => undefined)
   return (part, id) => {
-    if (isNoted || !isSchemaId(id)) return
-    const kind = isGuid(id) ? 'guid' : 'id'
-    const first = (firsts[kind] ??= findings.first(kind, () => id))
-    if (id === first) return
-    const text = `the ${part}s have the schema ids ${first} and ${id}, so some may come out wrong if all are decoded with ${file}`
+    if (both === undefined) {
+      if (!isSchemaId(id)) return
+      const kind = isGuid(id) ? 'guid' : 'id'
+      const first = (firsts[kind] ??= findings.first(kind, () => id))
+      if (id === first) return
+      both = findings.first('both ids', () => `the ${part}s have the schema ids ${first} and ${id}`)
+    }
+    const text = `${both}, so some may come out wrong if all are decoded with ${file}`
     const hint = `give --${part}-schema DIR with a file for each id, or --schema-registry URL instead`
     if (format === 'avro') throw new WrongRecordsError(text, { hint })
-    isNoted = true
+    if (findings.has(UNKNOWN_FIELD))
+      throw new WrongRecordsError(`${file} lacks a field of a record, and ${both}`, {
+        hint: `${hint}, or the file of the newest schema`,
+      })
     findings.note(`${text}; ${hint}`, 'second id')
   }
 }

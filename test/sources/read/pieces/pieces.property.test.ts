@@ -368,12 +368,15 @@ test('the pages of a large row group end alike, whichever thread fills them', as
 test.each([
   ['avro', '', 'has no schema with the id 3', 0],
   ['avro', '1.avsc', 'the schema ids 1 and 2', 1],
-  ['protobuf', 'a.proto', 'the schema ids 1 and 2', 2],
+  ['protobuf', 'a.proto', 'a.proto lacks a field', 2],
+  ['protobuf', 'b.proto', 'the schema ids 1 and 2', 3],
 ])('%s by "%s" tells of late records once', async (format, name, note, row) => {
   const dir = temporaryFolder()
   for (const id of [1, 2])
     writeFileSync(join(dir, `${id}.avsc`), JSON.stringify(avroRecord({ [`f${id}`]: 'int' })))
   writeFileSync(join(dir, 'a.proto'), 'syntax = "proto3"; message A { int32 f1 = 1; }')
+  const fields = [1, 2, 3, 4].map((n) => `int32 f${n} = ${n};`)
+  writeFileSync(join(dir, 'b.proto'), `syntax = "proto3"; message A { ${fields.join(' ')} }`)
   const valueAt = (n: number) => {
     const unknownField = n > 700 ? [16 + 8 * (n % 3), 1] : []
     const body = format === 'avro' ? [n % 100] : [0, 8, n % 100, ...unknownField]
@@ -383,10 +386,11 @@ test.each([
   for (const line of partOfRow(row, ['read --where f1>40', 'export -o OUT.parquet'], 2)) {
     const { stderr, passedBytes, exitStatus } = await expectSame(`${line} ${words}`, 16_000)
     expect(stderr.split(note)).toHaveLength(2)
-    const isRefused = name === '1.avsc' || (name === '' && line.includes('--where'))
+    const isEnded = name === '1.avsc' || name === 'a.proto'
+    const isRefused = isEnded || (name === '' && line.includes('--where'))
     expect(exitStatus).toBe(isRefused ? 1 : 0)
     // The sample of Parquet's types ends at the second id, before any piece is passed.
-    if (name !== '1.avsc') expect(passedBytes).toBeGreaterThan(20_000)
+    if (!isEnded) expect(passedBytes).toBeGreaterThan(20_000)
   }
 })
 
