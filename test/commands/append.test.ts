@@ -519,9 +519,7 @@ describe('a failure before anything is accepted', () => {
     const dir = newDir()
     const run = await append(dir, ['--input', 'ndjson'], '{"value":"a"}\n{"vlaue":"b"}\n')
     expect(run.exitStatus).toBe(1)
-    expect(run.stderr).toContain(
-      'line 2: "vlaue" is not a field of a record; did you mean "value"?',
-    )
+    expect(run.stderr).toContain('line 2: it has neither "key" nor "value"')
     expect(await values(dir)).toEqual(['a'])
   })
 })

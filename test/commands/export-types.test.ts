@@ -339,7 +339,10 @@ describe('any table', () => {
     const run = await runCommand(Import, argv, { stdin })
     expect(run.exitStatus).not.toBe(0)
     expect(JSON.parse(run.stdout)).toMatchObject({
-      error: { message: 'line 1: there is no column "nr"', hint: 'the columns are "id", "name"' },
+      error: {
+        message: 'line 1: there is no column "nr"',
+        hint: expect.stringContaining('the columns are "id", "name"') as string,
+      },
     })
   })
 })

@@ -391,18 +391,6 @@ describe('import', () => {
     expect(existsSync(dir)).toBe(false)
   })
 
-  it.each([
-    ['csv', 'key,vlaue\na,1\n'],
-    ['csv', '\ufeffkeys,value\na,1\n'],
-    ['ndjson', '{"key":"a","vlaue":"1"}\n'],
-  ] as const)('refuses a misspelt column of %s: %j', async (format, stdin) => {
-    const folder = temporaryFolder()
-    const run = await runCommand(Import, [join(folder, 'a-0'), '--format', format], { stdin })
-    expect(run.exitStatus).toBe(1)
-    expect(run.stderr).toMatch(/line 1: "\w+" is not a field of a record; did you mean "\w+"\?/)
-    expect(readdirSync(folder)).toEqual([])
-  })
-
   it('reads a table that begins with a byte order mark', async () => {
     const dir = join(temporaryFolder(), 'bom-0')
     const argv = [dir, '--format', 'csv', '--now', '5']

@@ -34,6 +34,15 @@ const columnData = [{ name: 'id', data: [1] }]
 const ONE_ROW = { values: ['{"id":1}'], stderr: '' }
 
 describe('a directory', () => {
+  test('needs a named field in only one of its files', async () => {
+    const files = { 'a.json': '{"n":1}', 'b.json': '{"n":2,"user":"ada"}', 'c.json': '{"n":3}' }
+    expect((await imported(files, { flags: ['--key-column', 'user'] })).values).toHaveLength(3)
+    expect(await imported(files, { flags: ['--key-column', 'usr'] })).toEqual({
+      values: [],
+      stderr: expect.stringContaining('a.json, line 1: there is no column "usr"') as string,
+    })
+  })
+
   test.each([
     ['parquet', new Uint8Array(parquetWriteBuffer({ columnData })), '1'],
     ['json', '{"id":1}', '1'],

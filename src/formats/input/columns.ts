@@ -12,7 +12,9 @@ const FIELDS = [
 type Field = (typeof FIELDS)[number]
 
 /** The fields that a flag can give another column. */
-const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
+export const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
+
+export type ChosenField = (typeof CHOSEN_FIELDS)[number]
 
 /** In lower case. They describe the log that a record was read from, and are of no use to another. */
 const OF_EXPORTS: ReadonlySet<string> = new Set(
@@ -30,8 +32,8 @@ export interface ColumnChoice {
   readonly timestamp?: string | undefined
   /** Every row becomes a JSON value, even if the table has a column `value`. */
   readonly isWholeRow?: boolean | undefined
-  /** Other rows of the input have values, so a row without one may be a record whose null was left out. */
-  readonly omitsNulls?: boolean | undefined
+  /** The table is one object of JSON, which leaves out a named column if that is null. */
+  readonly mayBeAbsent?: boolean | undefined
 }
 
 /** Which parts of the records have a schema. */
@@ -65,8 +67,6 @@ export interface Layout extends Readonly<Record<Field, number>> {
   readonly takesJson: boolean
   /** All values are null, and only the absence of other columns says that this is meant. */
   readonly hasKeysAlone: boolean
-  /** It has columns that records do not have. */
-  readonly hasOtherColumns: boolean
   /** The column `offset`, if it is what shows that rows without values are records. */
   readonly offset: number
   /** Fields in which `{"base64":"…"}` is JSON like any other, because their column is not named `key` or `value`. */
@@ -103,8 +103,7 @@ const WHOLE_ROW = {
  * record in each row. Of any other table the whole row becomes the value, and its other columns are data like the rest. So does the
  * row of a table that has data beside a column `value`, but no column `key`.
  *
- * Throws InvalidArgumentError for a chosen column that is missing, and for a field that is probably misspelt: a missing value is a
- * null, which deletes the key from a compacted topic.
+ * Throws InvalidArgumentError for a chosen column that is missing, and for a record whose data would be lost for want of a value.
  *
  * @param names undefined for an empty column
  * @param choice undefined where only records are accepted, and no other tables
@@ -130,11 +129,7 @@ export function layoutOf(
     const name = choice?.[field]
     if (name === undefined || (field === 'timestamp' && name === '')) continue
     const column = find(name)
-    if (column === -1) {
-      throw new InvalidArgumentError(`there is no column ${quoted(name)}`, {
-        hint: `the columns are ${listed(namesOf(() => true))}`,
-      })
-    }
+    if (column === -1 && choice?.mayBeAbsent !== true) throw absentColumn(name, names)
     if (field !== 'timestamp' && column !== columns[field]) {
       // The encodings of an export belong to its own columns of keys and values, whatever those are taken for.
       const own = (['key', 'value'] as const).find((each) => find(each) === column)
@@ -158,11 +153,10 @@ export function layoutOf(
   // Any table may have a column such as "offset" or "sequence". Only together do they show records that were read from a log.
   const isFromLog = has('timestamptype') || has('topic', 'partition', 'offset')
   const hasOffsets = !isFromLog && (has('offset', 'timestamp') || has('offset', 'partition'))
-  const hasOtherColumns = foreign.length > 0
-  const isOfRecords = isFromLog || hasOffsets || choice?.omitsNulls === true
+  const isOfRecords = isFromLog || hasOffsets
   const hasData =
-    hasOtherColumns || (!isOfRecords && (unused.length > 0 || has('topic') !== has('partition')))
-  const lacksValues = choice !== undefined && columns.value === -1
+    foreign.length > 0 || (!isOfRecords && (unused.length > 0 || has('topic') !== has('partition')))
+  const lacksValues = choice !== undefined && choice.value === undefined && columns.value === -1
   const plainJson = (['key', 'value'] as const).filter(
     (field) => !/^(?:key|value)$/i.test(choice?.[field] ?? field),
   )
@@ -182,11 +176,11 @@ export function layoutOf(
     names.includes(TOMBSTONE_COLUMN) &&
     has('controltype') &&
     !has('keyencoding', 'valueencoding')
+  const isNoRecord = columns.key === -1 && !isOfRecords
   const isCertain =
     choice !== undefined &&
     (choice.isWholeRow === true || fillsFields || (hasFieldColumns && choice.value === undefined))
-  if (isCertain || (lacksValues && (isChosen || hasData))) {
-    if (!isChosen && !isCertain && foreign.length === 1) refuseMisspelt(foreign, ['value'], true)
+  if (isCertain || (lacksValues && (isChosen || hasData || isNoRecord))) {
     const { key, timestamp, keyEncoding, undecodedKey } = columns
     const kept = {
       key,
@@ -194,7 +188,7 @@ export function layoutOf(
       undecodedKey: hasFieldColumns ? -1 : undecodedKey,
       ...(choice.timestamp !== undefined && { timestamp }),
     }
-    return { ...WHOLE_ROW, ...kept, plainJson, hasOtherColumns, isFromLog }
+    return { ...WHOLE_ROW, ...kept, plainJson, isFromLog }
   }
   if (!isChosen) refuseIncomplete(columns, foreign, choice !== undefined)
   const isExport = has('offset')
@@ -225,7 +219,6 @@ export function layoutOf(
     takesJson: isChosen || isKcat,
     hasKeysAlone: lacksValues && !isFromLog,
     offset: lacksValues && hasOffsets ? find('offset') : -1,
-    hasOtherColumns,
     plainJson,
     areHeadersGuessed: isChosen && !isKcat && !names.includes('headers'),
     dropped,
@@ -245,10 +238,6 @@ function refuseIncomplete(
   foreign: readonly string[],
   hasFlags: boolean,
 ): void {
-  const missing = (['key', 'value', 'timestamp', 'headers'] as const).filter(
-    (field) => columns[field] === -1,
-  )
-  refuseMisspelt(foreign, missing, hasFlags)
   if (columns.value !== -1) return
   const hint = hasFlags
     ? '--whole-row makes a JSON value of each row'
@@ -262,43 +251,13 @@ function refuseIncomplete(
   )
 }
 
-function refuseMisspelt(
-  names: readonly string[],
-  missing: readonly Field[],
-  hasFlags: boolean,
-): void {
-  for (const name of names) {
-    const meant = missing.find((field) => isNearly(name, field))
-    if (meant === undefined) continue
-    const flag =
-      meant === 'headers'
-        ? '--value-column value leaves it out'
-        : `--${meant}-column takes it as the ${meant}`
-    throw new InvalidArgumentError(
-      `${quoted(name)} is not a field of a record; did you mean "${meant}"?`,
-      {
-        hint: hasFlags ? `${flag}, and --whole-row makes a JSON value of each row` : undefined,
-      },
-    )
-  }
-}
-
-/** Equal but for case and punctuation, or for one letter that is missing, added, wrong, or swapped with the next. */
-function isNearly(name: string, known: string): boolean {
-  const [a, b] = [plain(name), plain(known)]
-  if (a === b) return true
-  if (Math.min(a.length, b.length) < 3 || Math.abs(a.length - b.length) > 1) return false
-  let start = 0
-  while (start < a.length && a[start] === b[start]) start++
-  const [restA, restB] = [a.slice(start), b.slice(start)]
-  return (
-    restA.slice(1) === restB ||
-    restA === restB.slice(1) ||
-    restA.slice(1) === restB.slice(1) ||
-    (restA.slice(2) === restB.slice(2) && restA[0] === restB[1] && restA[1] === restB[0])
-  )
-}
-
-function plain(name: string): string {
-  return name.toLowerCase().replace(/[^a-z]/g, '')
+/** @param more continues the hint */
+export function absentColumn(
+  name: string,
+  names: readonly (string | undefined)[],
+  more = '',
+): InvalidArgumentError {
+  return new InvalidArgumentError(`there is no column ${quoted(name)}`, {
+    hint: `the columns are ${listed(names.filter((each) => each !== undefined))}${more}`,
+  })
 }

@@ -4,6 +4,7 @@ import type { ImportFile } from './files.ts'
 import type { ImportFormat } from './format-names.ts'
 import { formatOf, type TextOptions, textRecords } from './formats.ts'
 import { Input, isStdin } from './input.ts'
+import { NamedFields } from './json/named-fields.ts'
 import type { ValueOptions } from './parquet/values.ts'
 import { namingErrors, type RecordGroups } from './record.ts'
 
@@ -24,6 +25,7 @@ export class FileRecords {
   decisions: ImportDecisions = {}
   readonly #files: readonly ImportFile[]
   readonly #options: FileOptions
+  readonly #namedFields = new NamedFields()
   #input: Input | undefined
   #earlierBytes = 0
   #parquetBytes: number | undefined
@@ -52,6 +54,7 @@ export class FileRecords {
       this.#earlierBytes = this.doneBytes
       this.#input = this.#parquetBytes = undefined
     }
+    this.#namedFields.end()
   }
 
   close(): void {
@@ -63,7 +66,8 @@ export class FileRecords {
     this.decisions = { format }
     const onDecided = (more: ImportDecisions): void => void Object.assign(this.decisions, more)
     const file = this.#options.namesFiles === true ? path : undefined
-    const options = { ...this.#options, file, pathColumns, onDecided }
+    const namedFields = sizeInBytes === undefined ? undefined : this.#namedFields
+    const options = { ...this.#options, file, pathColumns, namedFields, onDecided }
     if (format !== 'parquet') return yield* textRecords(input, format, options)
     if (sizeInBytes === undefined || isStdin(path)) throw parquetFromPipe()
     const { parquetRecords } = await import('./parquet/reader.ts')

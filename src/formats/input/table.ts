@@ -4,13 +4,20 @@ import { compactJson } from '../../base/text/compact-json.ts'
 import { type Headers, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
-import { type ColumnChoice, type Layout, layoutOf } from './columns.ts'
+import {
+  absentColumn,
+  type ChosenField,
+  type ColumnChoice,
+  type Layout,
+  layoutOf,
+} from './columns.ts'
 import { YearLastDates } from './dates.ts'
 import { decodedError, type Decoders } from './decoded-parts.ts'
 import type { ImportDecisions } from './decisions.ts'
 import { type CellEncoding, decodeCell, ESCAPED_TOPIC } from '../encoding.ts'
 import { exactBytesOf, parseHeaders } from './json/record-fields.ts'
 import { jsonKindOf } from './json/items.ts'
+import type { NamedFields } from './json/named-fields.ts'
 import {
   type Form,
   noteOrigin,
@@ -33,6 +40,8 @@ export interface TableOptions extends OriginOptions {
   readonly dates?: YearLastDates | undefined
   /** For an input of several tables, of which all or none have times. */
   readonly times?: TimeColumn | undefined
+  /** For files, whose records are taken back if their end shows that no object has a named field. */
+  readonly namedFields?: NamedFields | undefined
   /** They are added to each row, unless it has a column of that name. */
   readonly pathColumns?: readonly PathColumn[] | undefined
   /** Rows of text may be as large as those of an export. */
@@ -107,7 +116,13 @@ export class Table {
   }
 
   hasColumn(name: string): boolean {
-    return this.#names.includes(name)
+    return this.#names.some((each) => each?.toLowerCase() === name)
+  }
+
+  /** The error for a field that a flag names, and that no object has. */
+  absentError(field: ChosenField): InvalidArgumentError {
+    const more = field === 'key' ? '; without --key-column the keys are null' : ''
+    return absentColumn(this.#options.columns?.[field] ?? field, this.#names, more)
   }
 
   /**
@@ -118,7 +133,9 @@ export class Table {
     if (this.#isAnnounced) return
     if (this.#layout.dropsData) throw droppedData(this.#layout.dropped)
     const { isWholeRow, hasKeysAlone, key, value, timestamp, headers } = this.#layout
-    if (isFirst && isWholeRow && key === -1 && this.#options.schemas?.key === true) {
+    const named = this.#options.columns
+    const hasKeys = key !== -1 || named?.key !== undefined
+    if (isFirst && isWholeRow && !hasKeys && this.#options.schemas?.key === true) {
       throw new InvalidArgumentError('the keys have a schema, but no column', {
         hint: '--key-column NAME names their column; for null keys, give no schema of keys',
       })
@@ -132,8 +149,8 @@ export class Table {
     ].map((column) => this.#names[column])
     this.#options.onDecided?.({
       isWholeRow,
-      keyColumn,
-      valueColumn,
+      keyColumn: keyColumn ?? named?.key,
+      valueColumn: valueColumn ?? named?.value,
       timestampColumn,
       headersColumn,
     })

@@ -20,6 +20,7 @@ export function withValueColumn<Options extends TableOptions>(
   const { columns, schemas, encodings } = options
   if (columns === undefined || columns.value !== undefined || encodings.value !== 'utf8')
     return options
+  if (columns.isWholeRow === true) return options
   if (schemas?.findField?.('value') === undefined || !schemas.areValuesNested) return options
   const lowerNames = names.map((name) => name?.toLowerCase())
   const column = lowerNames.indexOf('value')

@@ -74,14 +74,8 @@ describe('a line', () => {
   test.each([
     ['{}', /neither "key" nor "value"/],
     ['{"timestamp":5}', /neither "key" nor "value"/],
-    ['{"key":"k","vlaue":"a"}', /did you mean "value"/],
-    ['{"key":"k","valu":"a"}', /did you mean "value"/],
-    ['{"key":"k","values":"a"}', /did you mean "value"/],
-    ['{"key":"k","value ":"a"}', /did you mean "value"/],
-    ['{"value":"a","header":[]}', /did you mean "headers"/],
-    ['{"value":"a","time_stamp":1}', /did you mean "timestamp"/],
     ['{"key":"k","payload":"a"}', /no "value" field, and "payload" is not a field.*"value":null/],
-  ])('refuses %s, in which a field is missing or misspelt', async (line, message) => {
+  ])('refuses %s, in which a field is missing', async (line, message) => {
     await expect(recordOf(line)).rejects.toThrow(message)
   })
 

@@ -65,14 +65,12 @@ test('a later row that may be the header gets a note', async () => {
 
 describe('a tombstone', () => {
   test.each(['"topic":"t"', '"offset":1', '"partition":0'])(
-    'comes from a record with %s whose null was left out',
+    'comes from a record with %s whose null was left out, if the values are named',
     async (field) => {
-      const lines = [`{"key":"a","value":"1",${field}}`, `{"key":"b",${field}}`]
-      expect(await valuesOf(lines.join('\n'), 'ndjson')).toEqual(['1', null])
-      expect(await valuesOf(lines.reverse().join('\n'), 'ndjson', { chunkBytes: 9 })).toEqual([
-        null,
-        '1',
-      ])
+      const text = `{"key":"b",${field}}\n{"key":"a","value":"1",${field}}`
+      await expect(readText(text, 'ndjson')).rejects.toThrow('line 2: its fields make it a record')
+      const options = { columns: { value: 'value' }, chunkBytes: 9 }
+      expect(await valuesOf(text, 'ndjson', options)).toEqual([null, '1'])
     },
   )
 
@@ -124,15 +122,70 @@ describe('a tombstone', () => {
     [['{"key":"a"}', '{"key":"b","values":[1]}']],
     [[...Array<string>(500).fill('{"key":"b"}'), '{"key":"a","owner":"x"}']],
   ])('does not come from an object that lacks an optional field (%#)', async (lines) => {
-    expect(await valuesOf(lines.join('\n'), 'ndjson', { chunkBytes: 100 })).toEqual(lines)
-    expect(await valuesOf(`[${lines.join()}]`, 'json')).toEqual(lines)
+    for (const text of [lines.join('\n'), `[${lines.join()}]`]) {
+      await expect(readText(text, 'json', { chunkBytes: 100 })).rejects.toThrow('a tombstone')
+      expect(await valuesOf(text, 'json', { columns: { isWholeRow: true } })).toEqual(lines)
+    }
   })
 
   test('is not appended before an object that does not fit the records', async () => {
     const text = '{"key":"a","value":"1"}\n{"key":"b"}\n{"key":"c","owner":"x"}'
-    await expect(readText(text, 'ndjson')).rejects.toThrow('line 2: it has no "value" field')
+    await expect(readText(text, 'ndjson')).rejects.toThrow('line 2: its fields make it a tombstone')
   })
 })
+
+test.each([
+  ['{"timestamp":5,"value":"on"}', '{"timestamp":5,"value":"on","by":"ada"}'],
+  ['{"key":"a","value":"1"}', '{"id":1}'],
+  ['{"value":"1"}', '{}'],
+])('%s and %s are refused in either order', async (...lines) => {
+  for (const text of [lines.join('\n'), lines.toReversed().join('\n')]) {
+    await expect(readText(text, 'ndjson')).rejects.toMatchObject({
+      lineNumber: 2,
+      hint: expect.stringMatching(/--whole-row .* --value-column value/) as string,
+    })
+  }
+})
+
+describe('a field that a flag names', () => {
+  const text = '{"n":1}\n{"n":2,"User":"ada"}\n{"n":3}\n'
+
+  test('is null where it is absent', async () => {
+    const { records } = await readText(text, 'ndjson', { columns: { key: 'user' }, chunkBytes: 3 })
+    expect(records.map(({ key }) => key && String(key))).toEqual([null, 'ada', null])
+    const values = await valuesOf(text, 'ndjson', { columns: { value: 'user' } })
+    expect(values).toEqual([null, 'ada', null])
+  })
+
+  test.each(['key', 'value', 'timestamp'])('as the %s must be in some object', async (field) => {
+    await expect(readText(text, 'ndjson', { columns: { [field]: 'usr' } })).rejects.toThrow(
+      'line 1: there is no column "usr"',
+    )
+  })
+
+  test('holds up a pipe only until an object has it', () => {
+    const reader = new JsonReader({
+      columns: { key: 'user' },
+      encodings: { key: 'utf8', value: 'utf8' },
+      onNote: () => undefined,
+    })
+    const table = new InputTable()
+    reader.read(new Views(Buffer.from('{"n":1}\n')), false, table)
+    expect(table.count).toBe(0)
+    reader.read(new Views(Buffer.from(text)), false, table)
+    expect(table.count).toBe(3)
+  })
+})
+
+test.each(['key,values', 'keys,value', 'time,valve', 'timestamp,headers'])(
+  'the columns %s are no misspelt fields of a record',
+  async (names) => {
+    const [first = '', second = ''] = names.split(',')
+    expect(await valuesOf(`${names}\na,1\n`, 'csv')).toEqual([
+      JSON.stringify({ [first]: 'a', [second]: '1' }),
+    ])
+  },
+)
 
 test('{"base64"} is bytes in the column of values, whether it is named or not', async () => {
   const text = '{"value":{"base64":"aGk="},"body":{"base64":"aGk="}}'

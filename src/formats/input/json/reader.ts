@@ -13,12 +13,12 @@ import { CLOSE_LIST, COMMA, OPEN_LIST, OPEN_OBJECT } from '../../../base/text/js
 import { INCOMPLETE, isBlank, JsonItems, NotJsonError, unexpectedAt } from './items.ts'
 import { DECLINED, findObjectLoop, type ObjectLoop } from './loop.ts'
 import { normalJson } from './normal.ts'
-import { JsonTables } from './tables.ts'
+import { type Ahead, JsonTables } from './tables.ts'
 
 /** What came last outside the objects. */
 type Place = 'start' | '[' | 'object' | ',' | ']'
 
-/** So much of the input is searched for other fields before a key alone becomes a tombstone. */
+/** So much of the input is searched for a field that an object lacks. */
 const LOOK_AHEAD_BYTES = 64 * 1024 * 1024
 /** Every object of an export has these fields within its first bytes. */
 const EXPORT_START = /"offset":\d+,"timestamp":-?\d+,"timestampType":/
@@ -137,39 +137,37 @@ export class JsonReader implements TextReader, Row {
   }
 
   #otherTable(names: readonly Buffer[], isLast: boolean): Table | undefined {
-    const list = `[${names.join()}]`
-    if (this.#last === undefined && this.#hasValueSchema) {
-      this.#tables.begin(
-        list,
-        (column) =>
-          this.kindOf(column) !== 'null' && isPlainCell(asBuffer(this.bytesOf(column)).toString()),
-      )
-    }
-    const table = this.#tables.next(list, (test, waits) => this.#someAhead(test, waits && !isLast))
+    const table = this.#tables.next(`[${names.join()}]`, {
+      line: this.line,
+      isPlain: (column) =>
+        this.kindOf(column) !== 'null' && isPlainCell(asBuffer(this.bytesOf(column)).toString()),
+      search: (test, waits) => this.#search(test, waits, isLast),
+    })
     this.#last = table && { table, names }
     return table
   }
 
-  /** Whether the names of a later object pass the test; undefined until enough of the input is there. */
-  #someAhead(test: (names: string) => boolean, waits: boolean): boolean | undefined {
+  /** Looks for a later object whose names pass the test; undefined until enough of the input is there. */
+  #search(test: (names: string) => boolean, waits: boolean, isLast: boolean): Ahead | undefined {
     const { bytes } = this.#views
-    if (waits && bytes.length - this.position < LOOK_AHEAD_BYTES) return undefined
     const items = new JsonItems(this.#buffer)
     let names: readonly Buffer[] = []
     try {
       for (let at = this.#end; ;) {
         while (at < bytes.length && bytes[at] !== OPEN_OBJECT) at++
         at = items.scan(this.#views, at)
-        if (at === INCOMPLETE) return false
+        if (at === INCOMPLETE) break
         if (hasNames(items, bytes, names)) continue
         names = namesOf(items, bytes)
-        if (test(`[${names.join()}]`)) return true
+        if (test(`[${names.join()}]`)) return 'found'
       }
     } catch (error) {
       // The import ends at that object, and reports it with its line.
-      if (error instanceof InvalidArgumentError) return false
+      if (error instanceof InvalidArgumentError) return 'unknown'
       throw error
     }
+    if (isLast) return 'absent'
+    return waits && bytes.length - this.position < LOOK_AHEAD_BYTES ? undefined : 'unknown'
   }
 
   kindOf(column: number): CellKind {

@@ -1,8 +1,10 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import type { ColumnChoice, Layout } from '../columns.ts'
+import { CHOSEN_FIELDS } from '../columns.ts'
+import { atLine, inInput } from '../record.ts'
 import { Table, type TableOptions } from '../table.ts'
 import { TimeColumn } from '../time-column.ts'
 import { withValueColumn } from '../value-column.ts'
+import { NamedFields } from './named-fields.ts'
 
 /** The tables of so many sets of names are kept, if their names are short. */
 const MAX_TABLES = 1000
@@ -10,97 +12,89 @@ const MAX_KEPT_NAMES_LENGTH = 4096
 /** Objects whose names are data could each have another column to note. */
 const MAX_NOTED_COLUMNS = 20
 
+/** The result of a search in the later objects. It is `unknown` if the search has ended before the input. */
+export type Ahead = 'found' | 'absent' | 'unknown'
+
+/** The object that a reader is at. */
+export interface CurrentObject {
+  readonly line: number
+  /** Whether a field is known to hold no object. */
+  readonly isPlain: (column: number) => boolean
+  /** Tests the names of the later objects. Returns undefined if it `waits` for more of the input. */
+  readonly search: (test: (names: string) => boolean, waits: boolean) => Ahead | undefined
+}
+
 /**
- * The tables of a JSON input, one for each set of names. Either all objects are records, or all become values as a whole, and the
- * first one decides. An object with nothing but a key could be either, so the objects after it are looked at too.
+ * The tables of a JSON input, one for each set of names. Its own names decide whether an object is a record or becomes a value as
+ * a whole, so a line gives the same record in every file. An input that has both kinds is refused.
  */
 export class JsonTables {
   #options: TableOptions
   readonly #tables = new Map<string, Table>()
   readonly #noted = new Set<string>()
+  readonly #named: NamedFields
   #last: Table | undefined
-  /** The objects become whole values for want of a field `value`, although the user has not asked for that. */
-  #isGuessed = false
   #takesKeysAlone = false
 
   constructor(options: TableOptions) {
-    this.#options = { ...options, times: new TimeColumn(options) }
-  }
-
-  /** Lets the first object show what its field `value` holds. */
-  begin(names: string, isPlain: (column: number) => boolean): void {
-    this.#options = withValueColumn(this.#options, JSON.parse(names) as string[], isPlain)
+    const columns = options.columns && { ...options.columns, mayBeAbsent: true }
+    this.#options = { ...options, columns, times: new TimeColumn(options) }
+    this.#named = options.namedFields ?? new NamedFields()
   }
 
   /**
    * The table of the next object; undefined if more of the input must be seen first. Throws InvalidArgumentError.
-   *
    * @param names as a list of JSON
-   * @param someAhead whether the names of a later object pass a test; undefined if it `waits` for more of the input
    */
-  next(
-    names: string,
-    someAhead: (test: (names: string) => boolean, waits: boolean) => boolean | undefined,
-  ): Table | undefined {
-    const isFirst = this.#last === undefined
-    // Only the first object waits, so that a tombstone does not hold up the records of a pipe.
-    const ahead = (test: (layout: Layout | undefined) => boolean): boolean | undefined =>
-      someAhead((later) => test(this.#layoutOf(later)), isFirst)
-    if (isFirst && this.#options.columns !== undefined) {
-      const { layout } = this.#tableOf(names)
-      const isOpen = !layout.hasOtherColumns && (layout.isWholeRow || layout.hasKeysAlone)
-      const { key, isWholeRow } = this.#options.columns
-      const omitsNulls =
-        isOpen && key === undefined && isWholeRow !== true ? ahead(hasValues) : hasValues(layout)
-      if (omitsNulls === undefined) return undefined
-      this.#choose({ omitsNulls })
+  next(names: string, object: CurrentObject): Table | undefined {
+    const last = this.#last
+    if (this.#options.schemas?.value === true && last?.layout.isWholeRow !== false) {
+      const options = withValueColumn(this.#options, JSON.parse(names) as string[], object.isPlain)
+      if (options !== this.#options) this.#tables.clear()
+      this.#options = options
     }
-    let table = this.#tableOf(names)
-    let { isWholeRow } = table.layout
+    const table = this.#tableOf(names)
+    if (!this.#checkNamedFields(table, object)) return undefined
+    if (last !== undefined && last.layout.isWholeRow !== table.layout.isWholeRow)
+      throw mixedKinds(table, last, 'an earlier')
     if (table.layout.hasKeysAlone && !this.#takesKeysAlone) {
-      const isData = ahead((later) => later === undefined || later.isWholeRow)
-      if (isData === undefined) return undefined
-      isWholeRow = isData
-      this.#takesKeysAlone = !isData
+      // A pipe cannot take a tombstone back. Only the first object waits, so that a later one does not hold up the records.
+      let later = table
+      const isWhole = (each: Table): boolean => (later = each).layout.isWholeRow
+      const ahead = this.#search(object, isWhole, last === undefined)
+      if (ahead === undefined) return undefined
+      if (ahead === 'found') throw mixedKinds(table, later, 'a later')
+      this.#takesKeysAlone = true
     }
-    if (isWholeRow && isFirst) table = this.#takeWholeRows(names)
-    else if (isWholeRow && this.#last?.layout.isWholeRow === false) {
-      const hasValue = table.hasColumn('value')
-      throw new InvalidArgumentError(
-        `it has ${hasValue ? 'other fields beside "value"' : 'no "value" field'}, but the objects before it were read as records`,
-        {
-          hint: `--whole-row makes a JSON value of every object; ${hasValue ? '--value-column value takes that field alone' : 'to append a null value, write "value":null'}`,
-        },
-      )
-    }
-    if (this.#isGuessed && table.hasColumn('value'))
-      this.#options.onNote(
-        'a later object has a field "value", but becomes a JSON value as a whole, like the first one',
-      )
     this.#announce(table)
     return (this.#last = table)
   }
 
-  /** Undefined for an object that would be refused as a record, such as one with the field `values`. */
-  #layoutOf(names: string): Layout | undefined {
-    try {
-      return this.#tableOf(names).layout
-    } catch (error) {
-      if (error instanceof InvalidArgumentError) return undefined
-      throw error
+  /** A field that a flag names is null where it is absent, unless no object has it. Returns false if more input must be seen. */
+  #checkNamedFields(table: Table, object: CurrentObject): boolean {
+    const { columns, file, namedFields } = this.#options
+    for (const field of CHOSEN_FIELDS) {
+      if (columns?.[field] === undefined || (field === 'timestamp' && columns[field] === ''))
+        continue
+      const has = ({ layout }: Table): boolean => layout[field] !== -1
+      if (has(table)) this.#named.markFound(field)
+      if (this.#named.isExpected(field)) continue
+      // Of several files, a later one may have the field.
+      const ahead = file === undefined ? this.#search(object, has, true) : 'unknown'
+      if (ahead === undefined) return false
+      const error = inInput(atLine(table.absentError(field), object.line), { file })
+      if (ahead === 'absent' || (ahead === 'unknown' && namedFields === undefined)) throw error
+      this.#named.expect(field, error)
     }
+    return true
   }
 
-  #takeWholeRows(names: string): Table {
-    this.#isGuessed =
-      this.#options.columns?.isWholeRow !== true && !this.#tableOf(names).hasColumn('value')
-    this.#choose({ isWholeRow: true })
-    return this.#tableOf(names)
-  }
-
-  #choose(choice: ColumnChoice): void {
-    this.#options = { ...this.#options, columns: { ...this.#options.columns, ...choice } }
-    this.#tables.clear()
+  #search(
+    object: CurrentObject,
+    test: (table: Table) => boolean,
+    waits: boolean,
+  ): Ahead | undefined {
+    return object.search((names) => test(this.#tableOf(names)), waits)
   }
 
   #tableOf(names: string): Table {
@@ -121,6 +115,14 @@ export class JsonTables {
   }
 }
 
-function hasValues(layout: Layout | undefined): boolean {
-  return layout !== undefined && layout.value !== -1
+function mixedKinds(table: Table, other: Table, which: string): InvalidArgumentError {
+  const kindOf = ({ layout }: Table): string =>
+    layout.isWholeRow ? 'a value as a whole' : layout.hasKeysAlone ? 'a tombstone' : 'a record'
+  const ofRecords = [table, other].some((each) => each.hasColumn('value'))
+    ? ', and --value-column value takes that field alone, as null where it is absent'
+    : ''
+  return new InvalidArgumentError(
+    `its fields make it ${kindOf(table)}, but ${which} object is ${kindOf(other)}`,
+    { hint: `--whole-row makes a JSON value of every object${ofRecords}` },
+  )
 }
