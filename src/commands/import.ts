@@ -37,7 +37,7 @@ export default class Import extends AppendCommand<ImportResult> {
   static override summary = 'Append the records of a Parquet, CSV, TSV or JSON file.'
   static override description = `Appends the records of a file to a partition. DIR is \
 created if it is missing. A file from "kafkats export" keeps its timestamps, keys, values and headers, but \
-gets new offsets. The output of "kcat -J", "rpk topic consume" and kafka-console-consumer is read too.
+gets new offsets. The output of "kcat -J", "rpk topic consume", "kcl consume -f json" and kafka-console-consumer is read too.
 
 For other tables, --key-column and --value-column name the keys and values. Without a column of values, each row \
 becomes a JSON value. Text is UTF-8 unless it has a byte order mark or --charset names another charset. The delimiter, \

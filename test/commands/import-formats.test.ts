@@ -141,6 +141,38 @@ describe('what other tools print', () => {
     })
   })
 
+  test.each([
+    ['import', Import, []],
+    ['import', Import, ['--value-column', 'value']],
+    ['append', Append, ['--input', 'ndjson']],
+  ] as const)('kcl, with bytes that are not text, for %s (%#)', async (_, command, flags) => {
+    const lines = [
+      { key: 'k', value_base64: '/wA=', headers: [{ key: 'a', value_base64: '/w==' }] },
+      { key_base64: '/w==', value: 'v' },
+      { key_base64: '/w==', value: null, delivery_count: 1 },
+      { key: null, key_base64: '/w==', value: null, value_base64: '/wA=' },
+    ].map((fields, offset) =>
+      JSON.stringify({
+        topic: 't',
+        partition: 0,
+        offset,
+        timestamp: 5,
+        leader_epoch: 0,
+        ...fields,
+      }),
+    )
+    const [short, long] = [{ base64: '/w==' }, { base64: '/wA=' }]
+    expect(await written(command, flags, lines.join('\n'))).toEqual({
+      records: [
+        [5, 'k', long, [['a', short]]],
+        [5, short, 'v', []],
+        [5, short, null, []],
+        [5, short, long, []],
+      ],
+      stderr: '',
+    })
+  })
+
   test('rpk topic consume, indented', async () => {
     const record = {
       topic: 't',

@@ -21,6 +21,7 @@ const OF_EXPORTS: ReadonlySet<string> = new Set(
   [...FIELDS, ...COLUMNS].map((name) => name.toLowerCase()),
 )
 const OF_KCAT = /^(?:tstype|broker|(?:key|value)_schema_id)$/
+const OF_KCL = /^(?:leader_epoch|delivery_count)$/
 const OF_DECODED_ROWS = /^(?:(?:key|value)SchemaId|hasKey|isTombstone)$/
 const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp: 'ts' }
 
@@ -54,6 +55,8 @@ export interface Layout extends Readonly<Record<Field, number>> {
   /** The columns with the ids of the schemas that keys and values were decoded from. */
   readonly keySchemaId: number
   readonly valueSchemaId: number
+  /** The columns in which kcl has the keys and values that are not UTF-8. */
+  readonly base64: readonly number[]
   /** The columns that tell a decoded `null` from a missing key or value. */
   readonly hasKey: number
   readonly isTombstone: number
@@ -85,6 +88,7 @@ const WHOLE_ROW = {
   valueType: -1,
   keySchemaId: -1,
   valueSchemaId: -1,
+  base64: [],
   hasKey: -1,
   isTombstone: -1,
   isPrinted: false,
@@ -121,9 +125,8 @@ export function layoutOf(
     const exact = names.lastIndexOf(name)
     return exact === -1 ? lowerNames.indexOf(name.trim().toLowerCase()) : exact
   }
-  const isKcat =
-    find('value') === -1 &&
-    ['topic', 'partition', 'offset', 'payload'].every((name) => names.includes(name))
+  const isDump = ['topic', 'partition', 'offset'].every((name) => names.includes(name))
+  const isKcat = isDump && find('value') === -1 && names.includes('payload')
   const columns = fieldsOf((field) => find((isKcat ? KCAT_NAMES[field] : undefined) ?? field))
   for (const field of CHOSEN_FIELDS) {
     const name = choice?.[field]
@@ -138,6 +141,12 @@ export function layoutOf(
     }
     columns[field] = column
   }
+  const base64 = (['key', 'value'] as const).flatMap((field) => {
+    const column = isDump && (choice?.[field] ?? field) === field ? find(`${field}_base64`) : -1
+    if (column === -1) return []
+    columns[columns[field] === -1 ? field : UNDECODED[field]] = column
+    return column
+  })
   const used = new Set(Object.values(columns))
   const takesTimes = choice?.timestamp !== ''
   if (!takesTimes) columns.timestamp = -1
@@ -147,7 +156,10 @@ export function layoutOf(
     (name) => !(isPrinted && OF_DECODED_ROWS.test(name)),
   )
   const foreign = unused.filter(
-    (name) => !OF_EXPORTS.has(name.toLowerCase()) && !(isKcat && OF_KCAT.test(name)),
+    (name) =>
+      !OF_EXPORTS.has(name.toLowerCase()) &&
+      !(isKcat && OF_KCAT.test(name)) &&
+      !(isDump && OF_KCL.test(name)),
   )
   const isChosen = choice?.key !== undefined || choice?.value !== undefined
   // Any table may have a column such as "offset" or "sequence". Only together do they show records that were read from a log.
@@ -188,7 +200,7 @@ export function layoutOf(
       undecodedKey: hasFieldColumns ? -1 : undecodedKey,
       ...(choice.timestamp !== undefined && { timestamp }),
     }
-    return { ...WHOLE_ROW, ...kept, plainJson, isFromLog }
+    return { ...WHOLE_ROW, ...kept, base64, plainJson, isFromLog }
   }
   if (!isChosen) refuseIncomplete(columns, foreign, choice !== undefined)
   const isExport = has('offset')
@@ -207,6 +219,7 @@ export function layoutOf(
     return layoutOf(names, { ...choice, isWholeRow: true }, schemas)
   return {
     ...columns,
+    base64,
     keyType,
     valueType,
     keySchemaId: about('key', 'keySchemaId'),

@@ -219,7 +219,7 @@ export class Table {
       row.placeText !== undefined &&
       column !== -1 &&
       row.kindOf(column) === 'text' &&
-      this.#encodingOf(row, encodingColumn, name) === 'utf8'
+      this.#encodingOf(row, column, encodingColumn, name) === 'utf8'
     )
       row.placeText(column, to, field)
     else to.setBytes(to.count, field, this.#bytesOf(row, column, encodingColumn, name))
@@ -241,7 +241,7 @@ export class Table {
     }
     const bytes = row.bytesOf(column)
     if (kind === 'text') {
-      const encoding = this.#encodingOf(row, encodingColumn, field)
+      const encoding = this.#encodingOf(row, column, encodingColumn, field)
       return decodeCell(bytes, encoding, field)
     }
     if (kind === 'bytes' || this.#options.schemas?.[field] === true) return bytes
@@ -264,8 +264,15 @@ export class Table {
       : this.#wordOf(row, isTombstone) === 'false'
   }
 
-  #encodingOf(row: Row, column: number, field: 'key' | 'value'): CellEncoding {
-    const word = this.#wordOf(row, column)
+  #encodingOf(
+    row: Row,
+    column: number,
+    encodingColumn: number,
+    field: 'key' | 'value',
+  ): CellEncoding {
+    const { base64 } = this.#layout
+    if (base64.length > 0 && base64.includes(column)) return 'base64'
+    const word = this.#wordOf(row, encodingColumn)
     if (word === undefined)
       return field === 'key' ? this.#options.encodings.key : this.#options.encodings.value
     if (word === 'utf8' || word === 'base64' || word === 'hex' || word === 'escaped') return word

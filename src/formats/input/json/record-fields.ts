@@ -17,7 +17,7 @@ const header = new JsonItems(buffer)
 const HEADERS_HINT =
   'give JSON such as [["key","value"]], [{"key":"key","value":"value"}] or {"key":"value"}'
 /** No name that is looked for is longer. */
-const MAX_NAME_BYTES = 8
+const MAX_NAME_BYTES = 16
 /** What stands before or after the text of `{"base64":"…"}` is shorter, even if it is indented. */
 const WRAPPER_BYTES = 256
 
@@ -39,7 +39,7 @@ export function exactBytesOf(json: Uint8Array, what: string): Uint8Array | undef
  * Headers in any of the shapes that programs write. They are valid until the next call. Throws InvalidArgumentError.
  *
  *   [["a","1"],["b",null]]        kafkats
- *   [{"key":"a","value":"1"}]     rpk, Parquet
+ *   [{"key":"a","value":"1"}]     rpk, Parquet, and kcl, which has "value_base64" for what is not UTF-8
  *   ["a","1","b",null]            kcat
  *   {"a":"1","b":null}            a map
  *
@@ -87,12 +87,13 @@ function headerAt(index: number, encoding: Encoding): Headers[number] {
     return { key: keyOf(header, 0, index), value: valueOf(header, 1, encoding, index) }
   if (first === OPEN_OBJECT) {
     const names = namesOf(header)
-    const [key, value] = [names.indexOf('key'), names.indexOf('value')]
+    const isBase64 = names.includes('value_base64')
+    const [key, value] = [names.indexOf('key'), names.indexOf(isBase64 ? 'value_base64' : 'value')]
     // rpk leaves out a value that is null.
     if (key !== -1 && names.length === (value === -1 ? 1 : 2)) {
       return {
         key: keyOf(header, key, index),
-        value: value === -1 ? null : valueOf(header, value, encoding, index),
+        value: value === -1 ? null : valueOf(header, value, isBase64 ? 'base64' : encoding, index),
       }
     }
   }
