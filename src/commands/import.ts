@@ -138,7 +138,8 @@ into a directory is killed, the directory is refused until the same command has 
     const { format, files } = input.decisions
     if (files === 1)
       this.noteUnused([format === 'parquet' ? 'charset' : 'time-of-day'], `on ${format}`)
-    if (files === 1 && format !== 'console') this.noteUnused(['tabs-in-values'], `on ${format}`)
+    if (files === 1)
+      this.noteUnused([format === 'console' ? 'timestamp-unit' : 'tabs-in-values'], `on ${format}`)
     const firstRecords: PreviewRecord[] = []
     const groups = flags['dry-run'] ? withPreview(input.groups, firstRecords) : input.groups
     const limit = flags['dry-run'] ? undefined : limitOf(flags.throughput, feeding.signal)

@@ -47,6 +47,11 @@ describe('Parquet', () => {
     })
   })
 
+  test.each(['ms', 'utc'])('has the unit of its own column of times %s', async (column) => {
+    const argv = [parquet('duckdb-v2'), '--timestamp-column', column, '--timestamp-unit', 's']
+    expect((await written(Import, argv)).records[0]?.[0]).toBe(1767323045678)
+  })
+
   test('has the values of a VARIANT, however it is shredded and whatever its fields are called', async () => {
     const { records, stderr } = await written(Import, [parquet('duckdb-variant-shapes')])
     expect([records.length, stderr]).toEqual([84, ''])

@@ -5,6 +5,7 @@ import { DATE_ORDERS } from '../../formats/input/dates.ts'
 import { IMPORT_FORMATS } from '../../formats/input/format-names.ts'
 import type { ImportOptions } from '../../formats/input/import.ts'
 import type { PartitionChoice } from '../../formats/input/partitions.ts'
+import { TIME_UNITS } from '../../formats/input/timestamp.ts'
 import { freelyNamed } from '../../sources/locate/destination.ts'
 import { commaList } from '../../base/text/comma-list.ts'
 import { charsetFlag, type Destination } from './append.ts'
@@ -34,6 +35,11 @@ export const importFlags = {
     helpGroup: 'FORMAT',
     helpValue: 'NAME',
   }),
+  'timestamp-unit': Flags.option({
+    summary: 'Read timestamps that are numbers in this unit since 1970 [default: ms].',
+    helpGroup: 'FORMAT',
+    options: TIME_UNITS,
+  })(),
   'date-order': Flags.option({
     summary:
       'Read a timestamp such as 01/02/2026 with the day or the month first [default: as other dates show].',
@@ -108,6 +114,7 @@ export function importOptionsOf(
     format: flags.format,
     charset: flags.charset,
     dateOrder: flags['date-order'],
+    timeUnit: flags['timestamp-unit'],
     timeOfDay: flags['time-of-day'],
     hasTabsInValues: flags['tabs-in-values'],
     encodings: encodingsOf(flags),

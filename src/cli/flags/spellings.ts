@@ -357,7 +357,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     "--key KEY --value '' -Z appends a tombstone, and --null-marker TEXT names the text of a null",
   ),
   hint(
-    `${FIELD_FLAGS} --key-column --value-column --timestamp-column`,
+    `${FIELD_FLAGS} --key-column --value-column --timestamp-column --timestamp-unit`,
     'append',
     '"kafkats import DIR FILE" takes fields of JSON or CSV with --key-column NAME, --value-column NAME and --timestamp-column NAME',
   ),

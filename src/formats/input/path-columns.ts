@@ -53,6 +53,7 @@ export function withPathColumns(count: number, columns: readonly PathColumn[]): 
     jsonOf: (column) =>
       (column < count ? own.jsonOf?.(column) : undefined) ?? longer.bytesOf(column),
     isJson: (column) => column < count && own.isJson?.(column) === true,
+    isTime: (column) => column < count && own.isTime?.(column) === true,
     timeOf: (column) => (column < count ? own.timeOf?.(column) : undefined),
     json: () => {
       buffer.length = 0

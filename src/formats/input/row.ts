@@ -29,4 +29,6 @@ export interface Row {
   placeJson?(to: InputTable): void
   /** Milliseconds since 1970, if the type of the cell tells that it is a time or an integer. */
   timeOf?(column: number): bigint | undefined
+  /** Whether the type of a column is a time, which has its own unit. */
+  isTime?(column: number): boolean
 }

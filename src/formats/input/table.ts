@@ -29,6 +29,7 @@ import { type PathColumn, withPathColumns } from './path-columns.ts'
 import { listed, NO_HEADERS, quoted } from './record.ts'
 import type { Row } from './row.ts'
 import { TimeColumn } from './time-column.ts'
+import type { TimeUnit } from './timestamp.ts'
 
 /** How rows become records, in every format. */
 export interface TableOptions extends OriginOptions {
@@ -38,6 +39,8 @@ export interface TableOptions extends OriginOptions {
   readonly encodings: Encodings
   /** It keeps the order of day and month for the whole input. */
   readonly dates?: YearLastDates | undefined
+  /** Of the timestamps that are numbers. */
+  readonly timeUnit?: TimeUnit | undefined
   /** For an input of several tables, of which all or none have times. */
   readonly times?: TimeColumn | undefined
   /** For files, whose records are taken back if their end shows that no object has a named field. */
@@ -138,6 +141,12 @@ export class Table {
     if (isFirst && isWholeRow && !hasKeys && this.#options.schemas?.key === true) {
       throw new InvalidArgumentError('the keys have a schema, but no column', {
         hint: '--key-column NAME names their column; for null keys, give no schema of keys',
+      })
+    }
+    const hasTimes = timestamp !== -1 || (named?.timestamp ?? '') !== ''
+    if (isFirst && !hasTimes && this.#options.timeUnit !== undefined) {
+      throw new InvalidArgumentError('the timestamps have a unit, but no column', {
+        hint: '--timestamp-column NAME names their column',
       })
     }
     this.#isAnnounced = true

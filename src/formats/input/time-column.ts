@@ -1,15 +1,19 @@
-import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ColumnChoice, Layout } from './columns.ts'
 import type { YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
 import { InvalidLineError, quoted } from './record.ts'
 import type { Row } from './row.ts'
-import { MAX_TIME_BYTES, timestampOf } from './timestamp.ts'
+import { timestampOf, timeTextOf, type TimeUnit } from './timestamp.ts'
 
 /** The milliseconds from 2001 to 2286, which no seconds and no date without separators can be. */
 const [MIN_PLAIN, MAX_PLAIN] = [10n ** 12n, 10n ** 13n]
-const SECONDS = /^\d{9,10}$/
+/** The times of our days in other units. As milliseconds they are in 1970, or in more than 30,000 years. */
+const OTHER_UNITS = [
+  [/^\d{9,10}$/, 'seconds', 's'],
+  [/^[1-3]\d{15}$/, 'microseconds', 'us'],
+  [/^[1-3]\d{18}$/, 'nanoseconds', 'ns'],
+] as const
 const COMPACT_DATE =
   /^((?:19|20)\d\d)(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(?:([01]\d|2[0-3])([0-5]\d)([0-5]\d)?)?$/
 const [MONTH, DAY] = ['(?:0[1-9]|1[0-2])', String.raw`(?:0[1-9]|[12]\d|3[01])`]
@@ -33,13 +37,14 @@ const NO_TIMES_HINT = `--timestamp-column '' gives all records the time of the i
 interface TimeOptions {
   /** Undefined for `append`, whose flag `--timestamp` is for the records that have no time. */
   readonly columns: ColumnChoice | undefined
+  readonly timeUnit?: TimeUnit | undefined
   readonly onNote: (text: string) => void
   readonly onDecided?: ((decisions: ImportDecisions) => void) | undefined
 }
 
 /**
- * Reads the times of one file. Either all of its rows have a time or none has, and no number is in another unit than milliseconds.
- * Rows that were printed from a log have what the log had, so neither rule holds for them.
+ * Reads the times of one file. Either all of its rows have a time or none has, and numbers are milliseconds unless the user
+ * names a unit. Rows that were printed from a log have what the log had, so they are not checked.
  */
 export class TimeColumn {
   readonly #options: TimeOptions
@@ -64,9 +69,10 @@ export class TimeColumn {
     names: readonly (string | undefined)[],
     dates: YearLastDates,
   ): bigint | undefined {
-    if (isFromLog) return column === -1 ? undefined : timestampOf(row, column, dates)
+    const { timeUnit } = this.#options
+    if (isFromLog) return column === -1 ? undefined : timestampOf(row, column, dates, timeUnit)
     const time = column === -1 ? undefined : this.#timeOf(row, column, dates)
-    if (time !== undefined && (time < MIN_PLAIN || time >= MAX_PLAIN))
+    if (time !== undefined && timeUnit === undefined && (time < MIN_PLAIN || time >= MAX_PLAIN))
       this.#refuseOtherUnit(row, column, time)
     if (time !== undefined) this.#firstWithTime ??= line
     if (this.#options.columns === undefined) return time
@@ -86,12 +92,12 @@ export class TimeColumn {
   /** A column that only its name has suggested may hold words instead of times. */
   #timeOf(row: Row, column: number, dates: YearLastDates): bigint | undefined {
     try {
-      return timestampOf(row, column, dates)
+      return timestampOf(row, column, dates, this.#options.timeUnit)
     } catch (error) {
       const { columns } = this.#options
       const isSuggested = columns !== undefined && columns.timestamp === undefined
       if (!(error instanceof InvalidArgumentError) || !isSuggested) throw error
-      if (this.#firstWithTime === undefined && !LIKE_TIME.test(textOf(row, column)))
+      if (this.#firstWithTime === undefined && !LIKE_TIME.test(timeTextOf(row, column)))
         return undefined
       const hint = `${error.hint}; ${NO_TIMES_HINT}`
       throw new InvalidArgumentError(error.message, { cause: error, hint })
@@ -108,34 +114,36 @@ export class TimeColumn {
   }
 
   #refuseOtherUnit(row: Row, column: number, time: bigint): void {
-    const text = textOf(row, column).trim()
+    const text = timeTextOf(row, column)
     // A date in January 1970 is as small, and means what it says.
-    if (Number.isNaN(Number(text))) return
+    if (Number.isNaN(Number(text)) || row.isTime?.(column) === true) return
     const digits = /^\d+$/.test(text) ? text : String(time)
-    const [unit, remedy] = this.#otherUnitOf(digits) ?? []
-    if (unit === undefined) return
+    const [, name, unit] = OTHER_UNITS.find(([form]) => form.test(digits)) ?? []
+    const kind = name === undefined ? this.#dateFormOf(digits) : `${name} since 1970`
+    if (kind === undefined) return
+    const flag = (each: string): string =>
+      this.#options.columns === undefined
+        ? `"kafkats import --timestamp-unit ${each}"`
+        : `--timestamp-unit ${each}`
+    const asItIs = `${flag('ms')} takes the numbers as they are`
+    const ofDates = this.#options.columns === undefined ? '' : `${NO_TIMES_HINT}, and `
     throw new InvalidArgumentError(
-      `timestamp ${digits} looks like ${unit}, but numbers are milliseconds`,
-      { hint: this.#options.columns === undefined ? remedy : `${remedy}; ${NO_TIMES_HINT}` },
+      `timestamp ${digits} looks like ${kind}, but numbers are milliseconds`,
+      {
+        hint:
+          unit === undefined
+            ? `save the dates as in 2026-01-31 12:00; otherwise ${ofDates}${asItIs}`
+            : `${flag(unit)} reads ${name}, and ${asItIs}`,
+      },
     )
   }
 
-  #otherUnitOf(digits: string): readonly [unit: string, remedy: string] | undefined {
-    if (SECONDS.test(digits))
-      return ['seconds since 1970', `multiply the times by 1000, as in ${digits}000`]
-    if (COMPACT_DATE.test(digits)) {
-      const date = digits.replace(COMPACT_DATE, '$1-$2-$3 $4:$5:$6').replace(/[ :]+$/, '')
-      return ['a date', `write it as ${date}`]
-    }
+  #dateFormOf(digits: string): string | undefined {
+    if (COMPACT_DATE.test(digits)) return 'a date'
     if (this.#firstWithTime !== undefined) return undefined
     const areAll = (form: RegExp): boolean =>
       [digits, ...this.#sample].every((cell) => cell === '' || form.test(cell))
-    if (areAll(DAY_NUMBER))
-      return ['the day number of a spreadsheet', 'format the column as dates before you save it']
-    return areAll(OTHER_DATE) ? ['a date', 'write dates as in 2026-01-31 12:00'] : undefined
+    if (areAll(DAY_NUMBER)) return 'the day number of a spreadsheet'
+    return areAll(OTHER_DATE) ? 'a date' : undefined
   }
-}
-
-function textOf(row: Row, column: number): string {
-  return asBuffer(row.bytesOf(column)).toString('utf8', 0, MAX_TIME_BYTES)
 }

@@ -5,26 +5,63 @@ import type { YearLastDates } from './dates.ts'
 import { quoted } from './record.ts'
 import type { Row } from './row.ts'
 
+export const TIME_UNITS = ['s', 'ms', 'us', 'ns'] as const
+
+export type TimeUnit = (typeof TIME_UNITS)[number]
+
+/** The power of ten that makes milliseconds of each unit. */
+const EXPONENTS: Readonly<Record<TimeUnit, number>> = { s: 3, ms: 0, us: -3, ns: -6 }
+const DECIMAL = /^(-?\d+)(?:[.,](\d+))?(?:e([-+]?\d\d?))?$/i
 const ZERO = 0x30
 /** A number of up to so many digits is exact as a double. */
 const EXACT_DIGITS = 15
 /** No time is longer. */
-export const MAX_TIME_BYTES = 100
+const MAX_TIME_BYTES = 100
 
-/** The milliseconds since 1970 that a cell holds, as a number or as a date; undefined if it is empty. Throws InvalidArgumentError. */
-export function timestampOf(row: Row, column: number, dates: YearLastDates): bigint | undefined {
+/**
+ * The milliseconds since 1970 that a cell holds, as a number or as a date; undefined if it is empty. Throws InvalidArgumentError.
+ * @param unit of a number; without it, a number must be whole milliseconds
+ */
+export function timestampOf(
+  row: Row,
+  column: number,
+  dates: YearLastDates,
+  unit?: TimeUnit,
+): bigint | undefined {
   const kind = row.kindOf(column)
   if (kind === 'null') return undefined
+  const scaled = unit === undefined ? undefined : scaledTimeOf(row, column, unit)
+  if (scaled !== undefined) return scaled
   const typed = row.timeOf?.(column)
   if (typed !== undefined) return typed
   const bytes = row.bytesOf(column)
   const ms = digitsOf(bytes, 0, bytes.length)
   if (ms !== undefined) return ms
-  const text = asBuffer(bytes).toString('utf8', 0, MAX_TIME_BYTES).trim()
+  const text = timeTextOf(row, column)
   // A spreadsheet rounds the numbers that it shows with an exponent, but JSON does not.
   if (kind === 'json' && /e/i.test(text) && Number.isSafeInteger(Number(text)))
     return BigInt(Number(text))
   return parseTimestamp(text, dates)
+}
+
+export function timeTextOf(row: Row, column: number): string {
+  return asBuffer(row.bytesOf(column)).toString('utf8', 0, MAX_TIME_BYTES).trim()
+}
+
+/** The milliseconds of a number in a unit, without what is finer; undefined for any other cell. A double would lose digits. */
+function scaledTimeOf(row: Row, column: number, unit: TimeUnit): bigint | undefined {
+  if (row.isTime?.(column) === true) return undefined
+  const text = timeTextOf(row, column)
+  const [, whole, fraction = '', exponent] = DECIMAL.exec(text) ?? []
+  if (whole === undefined) return undefined
+  // A spreadsheet writes a capital E, and has rounded the number.
+  if (exponent !== undefined && row.kindOf(column) !== 'json' && text.includes('E'))
+    return undefined
+  const digits = BigInt(whole + fraction)
+  const power = EXPONENTS[unit] + Number(exponent ?? 0) - fraction.length
+  const ms = power < 0 ? digits / 10n ** BigInt(-power) : digits * 10n ** BigInt(power)
+  if (BigInt.asIntN(64, ms) === ms) return ms
+  throw new InvalidArgumentError(`timestamp ${quoted(text)} is too large for the unit ${unit}`)
 }
 
 /** Neighbours often have the same time, and a bigint is slow to make. */
@@ -61,5 +98,7 @@ function hintFor(text: string): string {
     return 'a spreadsheet has rounded the number; format the column as text before you save it'
   if (/^4\d{4}[.,]\d+$/.test(text))
     return 'it looks like the day number of a spreadsheet; format the column as dates before you save it'
-  return /^\d{10}\.\d+$/.test(text) ? `it looks like seconds; give ${forms}` : `give ${forms}`
+  return /^\d{9,10}[.,]\d+$/.test(text)
+    ? 'it looks like seconds, which import reads with --timestamp-unit s'
+    : `give ${forms}`
 }

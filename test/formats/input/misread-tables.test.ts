@@ -153,6 +153,8 @@ describe('times', () => {
   test.each([
     [table('1767225600'), 'line 2: timestamp 1767225600 looks like seconds'],
     [table('1767225600000', '946684800.0'), 'line 3: timestamp 946684800 looks like seconds'],
+    [table('1767225600000000'), 'line 2: timestamp 1767225600000000 looks like microseconds'],
+    [table('1767225600000000000'), 'looks like nanoseconds'],
     [table('202601011200'), 'line 2: timestamp 202601011200 looks like a date'],
     [table('20260101120000'), 'line 2: timestamp 20260101120000 looks like a date'],
     [table('20260101'), 'line 2: timestamp 20260101 looks like a date'],
@@ -184,6 +186,25 @@ describe('times', () => {
       expect(await read(text)).toEqual(['now a 1', 'now a 1'])
     },
   )
+
+  test.each([
+    ['s', table('1767225600', '1767225600.1239', '"1767225600,5"'), [0, 123, 500]],
+    ['s', '{"key":"a","value":"1","timestamp":1.7672256001E9}', [100]],
+    ['s', table('2026-01-01 00:00:01'), [1000]],
+    ['ms', table('1767225600007.9'), [7]],
+    ['us', table('1767225600007999', '1.767225600007e+15'), [7, 7]],
+    ['ns', table('1767225600007999999'), [7]],
+  ] as const)('in the unit %s are read from %j', async (timeUnit, text, later) => {
+    expect(await read(text, { timeUnit })).toEqual(later.map((ms) => `${1767225600000 + ms} a 1`))
+  })
+
+  test.each([
+    [table('1.76723E+09'), 'is not a time'],
+    [table('9'.repeat(17)), 'too large for the unit s'],
+    ['id,timestamp\n7,1767225600\n', 'a unit, but no column'],
+  ])('in seconds are refused in %j', async (text, message) => {
+    await expect(read(text, { timeUnit: 's' })).rejects.toThrow(message)
+  })
 
   test('must be in a column that is named', async () => {
     await expect(read(table('soon'), { columns: { timestamp: 'timestamp' } })).rejects.toThrow(

@@ -20,7 +20,14 @@ import { type Field, fieldOf } from './fields.ts'
 import { type ReadBytes, readFooter, type RowGroup } from './footer.ts'
 import { markSparkVariants } from './spark.ts'
 import { FineTime } from './times.ts'
-import { isText, isVariant, type ValueOptions, writeJson, WrittenJson } from './values.ts'
+import {
+  isText,
+  isTimestamp,
+  isVariant,
+  type ValueOptions,
+  writeJson,
+  WrittenJson,
+} from './values.ts'
 
 const MAGIC = 'PAR1'
 /** After so many rows or bytes the batches are appended and signals are handled. */
@@ -111,6 +118,7 @@ class ParquetRows implements Row {
   readonly #table: Table
   readonly #members: readonly JsonMember[]
   readonly #isText: readonly boolean[]
+  readonly #isTime: readonly boolean[]
   readonly #buffer = new RowBuffer()
   readonly #values: unknown[] = []
   #fields: readonly Field['take'][] = []
@@ -134,6 +142,7 @@ class ParquetRows implements Row {
     )
     this.#members = jsonMembersOf(names)
     this.#isText = elements.map(isText)
+    this.#isTime = elements.map(isTimestamp)
     try {
       // Text may be the JSON of whole values, and a struct has no type of its own.
       const isPlain = (column: number): boolean =>
@@ -246,6 +255,10 @@ class ParquetRows implements Row {
     }
     buffer.ascii('}')
     return buffer.since(start)
+  }
+
+  isTime(column: number): boolean {
+    return this.#isTime[column] === true
   }
 
   timeOf(column: number): bigint | undefined {

@@ -122,6 +122,10 @@ export function isText({
   return converted === 'UTF8' || logical?.type === 'STRING'
 }
 
+export function isTimestamp(element: SchemaElement): boolean {
+  return unitOf('TIMESTAMP', element) !== undefined
+}
+
 function unitOf(type: 'TIME' | 'TIMESTAMP', element: SchemaElement): string | undefined {
   const { converted_type: converted, logical_type: logical } = element
   if (logical?.type === type) return logical.unit
