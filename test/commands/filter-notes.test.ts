@@ -24,10 +24,10 @@ async function partitionsOf(...lists: string[][]): Promise<string[]> {
 
 test('each command and function notes once what a condition could not see', async () => {
   const dirs = await partitionsOf(['{"n":1}'], ['{"n":2,"m":1}', '{"n":', 'text'])
-  const where = 'm = 7 OR value.n > 1'
+  const where = 'm = 7 OR body.n > 1'
   const expected = [
     '--where left out values that are not JSON, such as the one at offset 1 of t-1',
-    'no searched record has the field value.n; a path of --where begins inside the value, with a name such as "n", "m"',
+    'no searched record has the field body.n; a path of --where begins inside the value, with a name such as "n", "m"',
   ]
   const output = join(temporaryFolder(), 'out.parquet')
   for (const [command, ...flags] of [
@@ -52,8 +52,9 @@ test('only the searched records count for the notes', async () => {
   const dirs = await partitionsOf(['text', '{"n":1}'])
   expect(await succeeds(Read, ...dirs, '--where=n = 2', '--offset=1')).toBe('')
   expect(await succeeds(Read, ...dirs, '--where=m = 2', '--key=other')).toBe('')
-  const { stderr } = await runCommand(Read, [...dirs, '--where=n = 2', '--until-offset=1'])
-  expect(stderr).toContain('no value of t is JSON')
+  expect(await succeeds(Read, ...dirs, '--where=n = 2', '--until-offset=1')).toContain(
+    'no searched value is JSON',
+  )
 })
 
 test('large values are selected and noted like small ones', async () => {

@@ -1,14 +1,16 @@
+import { execFileSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import Append from '../../src/commands/append.ts'
+import Copy from '../../src/commands/copy.ts'
 import Erase from '../../src/commands/erase.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { exportRecords, readRecords } from '../../src/operations/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
+import { appendHex, avroRecord, SchemaLog } from '../support/schema-log.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 async function partitionOf(values: readonly unknown[]): Promise<string> {
@@ -58,6 +60,7 @@ const ORDERS = [
     shipped: '2026-02-15',
     url: '/',
     title: 'War and Peace',
+    total: 1250.5,
   },
   {
     status: 'open',
@@ -73,32 +76,85 @@ const ORDERS = [
   { status: 'returned', price: 8, cost: 2, active: 1, ordered: '2026-11-15', error: { code: 5 } },
 ]
 
+/** Runs `read` with the flags that a hint prints, as a shell would pass them. */
+async function offsetsByHint(dir: string, said: string): Promise<string> {
+  const [, flags = ''] = /^Hint: give (.*); to keep/m.exec(said) ?? []
+  const words = execFileSync('sh', ['-c', `printf '%s\\n' ${flags}`], { encoding: 'utf8' })
+  return succeeds(Read, dir, '--template=%o', ...words.trimEnd().split('\n'))
+}
+
+/** The condition with the question mark that a hint names. */
+function keptByHint(where: string, said: string): string {
+  const [, path = ''] = /to keep the condition as it is, write \?(.*)/.exec(said) ?? []
+  return where.replace(path, () => `?${path}`)
+}
+
 test.each([
-  ['stauts != open', 'all of them lack it', '?stauts != open', '012'],
-  ['NOT stauts ~ ^o', 'with a name such as "status"', 'NOT ?stauts ~ ^o', '012'],
-  ['status != piad AND price > 3', 'a similar value', '?status != piad AND price > 3', '02'],
-  ['active != true', 'compare it with 1', '?active != true', '012'],
-  ["price = '9'", 'compare it with 9, without quotes', "?price = '9'", ''],
-  ["price IN (3, '9')", 'compare it with 9', "?price IN (3, '9')", '1'],
-  ['tags = a', 'as in tags[0]', '?tags = a', ''],
-  ['price > cost', 'takes cost for a text', '?price > "cost"', ''],
-  ['status != cost AND price > 3', 'takes cost for', 'status != "cost" AND price > 3', '02'],
-  ['shipped = ordered', 'takes ordered for a text', 'shipped = "ordered"', ''],
-  ['$.status = $.cots', 'takes $.cots for a text', '$.status = "$.cots"', ''],
-  ['status = paid or open', 'for one text', 'status = "paid or open"', ''],
-  ['status = (paid, open)', 'for one text', 'status = "(paid, open)"', ''],
-  ['status = paid|open', 'IN (a, b) takes a list', 'status = "paid|open"', ''],
-  ['status = pa*', 'for one text', 'status = "pa*"', ''],
-  ['status = paid;', 'for one text', 'status = "paid;"', ''],
-  ['status ~ /PA/i', 'give --ignore-case', 'status ~ "/PA/i"', ''],
-  ['ordered > yesterday', 'ordered is a date', '?ordered > yesterday', ''],
-])('%s is refused, because %s, and its hint %s selects %j', async (where, cause, meant, wanted) => {
+  ['value.status = paid', 'is written status', '0', ''],
+  ['value.status != paid', 'is written status', '12', '012'],
+  ['$.value.error.code > 1', 'is written $.error.code', '2', ''],
+  ['value["status"] IN (open) OR value.price = 8', 'is written ["status"]', '12', undefined],
+  ['active = true', 'active is a number', '02', ''],
+  ['active != true AND price < 9', 'active is a number', '1', '12'],
+  ["price = '9' AND active = true", 'price is a number', '0', undefined],
+  ["price IN (3, '9')", 'price is a number', '01', '1'],
+  ["price >= '8'", 'price is a number', '02', ''],
+  ['paid = 0', 'paid is true or false', '1', ''],
+  ['status = paid or open', 'for one text', '01', ''],
+  ['status != paid or open', 'for one text', '2', '012'],
+  ["status = ['paid', 'open']", 'for one text', '01', ''],
+  ['NOT status = (paid, open)', 'for one text', '2', '012'],
+  ['status = paid|open AND price > 3', 'for one text', '0', ''],
+  ['price = 3,8', 'for one text', '12', ''],
+  ['total = 1,250.50', 'for one text', '0', ''],
+  ['status = pa*', 'for one text', '0', ''],
+  ['status = %turn%', 'for one text', '2', ''],
+  ['status = paid;', 'for one text', '0', ''],
+  ['status ~ /PA/i', 'the slashes of', '0', ''],
+])('%s is refused, because %s, and its hint selects %j', async (where, cause, wanted, literal) => {
   const dir = await partitionOf(ORDERS)
   const said = await refusal(dir, where)
   expect(said).toContain(cause)
-  expect(said).toContain(`--where ${shellQuoted(meant)}`)
-  expect(await offsets(dir, meant)).toBe(wanted)
+  expect(await offsetsByHint(dir, said)).toBe(wanted)
+  if (literal === undefined) return
+  expect(await offsets(dir, keptByHint(where, said))).toBe(literal)
 })
+
+test('a hint corrects all conditions of a command', async () => {
+  const dir = await partitionOf(ORDERS)
+  const run = await runCommand(Read, [dir, '--where=value.price > 3', '--where=value.cost < 5'])
+  expect(await offsetsByHint(dir, run.stderr)).toBe('2')
+})
+
+test.each<[string, unknown[], string]>([
+  ['value = 5', [4, 5], '1'],
+  ['f = true', [{ f: '0' }, { f: '1' }], '1'],
+  ['f = 1', [{ f: 'False' }, { f: 'true' }], '1'],
+  ["f != 'true'", [{ f: true }, { f: false }], '1'],
+])('the hint for %s on %j selects %j', async (where, values, wanted) => {
+  const dir = await partitionOf(values)
+  expect(await offsetsByHint(dir, await refusal(dir, where))).toBe(wanted)
+})
+
+test.each([
+  ['stauts != open', 'all of them lack it', '012'],
+  ['NOT stauts ~ ^o', 'with a name such as "status"', '012'],
+  ['tags = a', 'as in tags[0]', ''],
+  ['paid = no', 'paid is true or false', ''],
+  ['price > cost', 'takes cost for a text', ''],
+  ['shipped = ordered', 'takes ordered for a text', ''],
+  ['shipped != $.ordered', 'takes $.ordered for a text', '012'],
+  ['ordered > yesterday', 'ordered is a date', ''],
+])(
+  '%s is refused, because %s, and selects %j with the mark of its hint',
+  async (where, cause, wanted) => {
+    const dir = await partitionOf(ORDERS)
+    const said = await refusal(dir, where)
+    expect(said).toContain(cause)
+    expect(said).not.toContain('give --where')
+    expect(await offsets(dir, keptByHint(where, said))).toBe(wanted)
+  },
+)
 
 test('a pattern whose slashes surround an anchor is refused', async () => {
   expect(await refusal(await partitionOf(ORDERS), 'status ~ /^pa/')).toContain('the slashes of')
@@ -128,17 +184,67 @@ test.each([
   ['tags != null AND tags[0] = a', '1'],
   ["ordered < '2026-03-01'", '0'],
   ["ordered >= '2026-03'", '12'],
-  ["shipped < 'ordered'", '01'],
+  ['status != piad', '012'],
+  ['status != cost', '012'],
+  ['title = Pride and Prejudice', ''],
+  ['title != [draft]', '012'],
+  ['url ~ /ap/', ''],
+  ['price = none', ''],
+  ['status = 5', ''],
+  ["price != '7'", '012'],
+  ['price = 7 AND tags = a', ''],
+  ['value > 5', ''],
+  ['value.warning = 5', ''],
+  ['?value.status = paid', ''],
   ['price > 3 AND NOT cost >= 5', '2'],
 ])('%s is right, and selects %j', async (where, wanted) => {
   expect(await offsets(await partitionOf(ORDERS), where)).toBe(wanted)
 })
 
-test('only the selected range can prove a condition right', async () => {
-  const dir = await partitionOf(ORDERS)
-  expect(await offsets(dir, 'error.code != 7', '--offset=1')).toBe('12')
-  const run = await runCommand(Read, [dir, '--where=error.code != 7', '--until-offset=2'])
-  expect(run).toMatchObject({ stdout: '', exitStatus: 2 })
+test('a field named value is compared', async () => {
+  const dir = await partitionOf([{ status: 'paid' }, { value: { status: 'paid' } }])
+  expect(await offsets(dir, 'value.status = paid')).toBe('1')
+  expect(await offsets(dir, 'value.status = paid', '--until-offset=1')).toBe('')
+})
+
+describe('outside the selected range', () => {
+  test('a record proves a condition right, for each reader', async () => {
+    const dir = await partitionOf(ORDERS)
+    const [where, folder] = ['error.code != 7', temporaryFolder()]
+    expect(await offsets(dir, where, '--until-offset=2')).toBe('01')
+    const output = join(folder, 'a.csv')
+    expect(await exportRecords(dir, { where, output, untilOffset: 2 })).toMatchObject({
+      records: 2,
+    })
+    await succeeds(
+      Copy,
+      dir,
+      folder,
+      '--topic=u',
+      '--partitions=1',
+      '--where',
+      where,
+      '--until-offset=2',
+    )
+    expect(await succeeds(Read, folder, '--topic=u', '--count')).toBe('2\n')
+  })
+
+  test('a mistake stays one', async () => {
+    const run = await runCommand(Read, [
+      await partitionOf(ORDERS),
+      '--where=eror != 7',
+      '--offset=1',
+    ])
+    expect(run).toMatchObject({ stdout: '', exitStatus: 2 })
+  })
+
+  test('nothing is read for a condition that is not about to be refused', async () => {
+    const log = new SchemaLog('avro', avroRecord({ id: 'int' }))
+    // One file cannot decode two schema ids, so a look at the first record would end the read.
+    await appendHex(log.dir, '61:000000000702', '61:000000000802')
+    for (const where of ['id != 5', 'id = 5 AND test != true', 'id = a or b'])
+      await succeeds(Read, log.dir, ...log.decoding, '--offset=1', '--where', where)
+  })
 })
 
 describe('beyond the first records', () => {
@@ -203,7 +309,7 @@ test('a reader that follows gets a note, because a later record may have the tex
   const flags = ['--follow', '--until-offset=3', '--template=%o']
   const dir = await partitionOf(ORDERS)
   for (const [where, stdout, note] of [
-    ['status != cost', '012', 'takes cost for a text'],
+    ['shipped != ordered', '012', 'takes ordered for a text'],
     ['stauts != open', '012', 'no searched record has the field stauts'],
     ['active = true', '', 'active is a number'],
   ] as const) {
@@ -217,17 +323,16 @@ describe('a field of another kind than its value', () => {
   const DECIMALS = 'decimal.handling.mode'
 
   test.each<[string, unknown[], string | undefined]>([
-    ['f != true', [null, 1, 0], 'compare it with 1'],
+    ['f != true', [null, 1, 0], "--where 'f != 1'"],
     ['f = true', ['True'], 'a text such as "True"'],
-    ['f = 0', [true], 'compare it with false'],
+    ['f = 0', [true, false], "--where 'f = false'"],
     ['f >= true', [true], 'no order'],
-    ["f IN (4, '5')", [5], 'compare it with 5, without quotes'],
-    ['f = paid', [null, 5], 'f is a number'],
+    ["f IN (4, '5')", [5], "--where 'f IN (4, 5)'"],
+    ['f > paid', [null, 5], 'f is a number'],
     ['f > 10', ['96Ty', 'AQOT', '12/4'], DECIMALS],
     ['f = 19.99', ['1234', 'B88=', '1e10'], DECIMALS],
     ['f > 1', [{ scale: 2, value: 'B88=' }], DECIMALS],
     ['f > 1767225600000', ['2026-01-01T00:00:00Z'], 'f is a text'],
-    ['f = 2026', ['2026-01-01'], 'f is a text'],
     ['f < 2026-01-01', ['12/31/2026'], 'compared with a date'],
     ['f < 08:30', ['2026-01-01T00:00:00Z'], 'compared with a time of day'],
     ["f >= '2026-01-01 12:00:00 CET'", ['2026-01-01T01:00:00Z'], 'f is a timestamp'],
@@ -252,6 +357,8 @@ describe('a field of another kind than its value', () => {
     ['f != never', ['2026-01-01'], undefined],
     ['f = paid', [5, 'open'], undefined],
     ['f = 5', [null], undefined],
+    ['f > 5', ['', 'n/a', 'NaN'], undefined],
+    ['f = true', ['', null], undefined],
     ['f = 5', ['NULL', '1234'], undefined],
     ['f = 5', ['1234', 'B88=', '9.50'], undefined],
     ['f IN (null, 5)', [6], undefined],
@@ -270,6 +377,8 @@ describe('a field of another kind than its value', () => {
   })
 
   test.each([
+    ['f = paid', [null, 5], 'f is a number'],
+    ['f = 2026', ['2026-01-01'], 'f is a text'],
     ['?f = true', [1, 'Y'], 'f is a number such as 1 or a text such as "Y"'],
     ['f < 2026-01-01', ['2025-01-01', 5], 'in some searched records f is a number'],
   ])('%s on %j has the note %j', async (where, fields, note) => {

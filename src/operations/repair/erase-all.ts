@@ -55,7 +55,9 @@ async function refuseNestedFields(search: Search, conditions: readonly Condition
     terms.map((term) => [term.comparison, sparing(term, isNested(term.comparison))]),
   )
   for (const { expression, ignoreCase } of conditions) {
-    const spared = not(withComparisons(expression, (each) => withoutNested.get(each) ?? each))
+    const spared = not(
+      withComparisons(expression, (it) => withoutNested.get(it.comparison) ?? it.comparison),
+    )
     for (const { comparison } of terms) {
       if (!(await search(filterOf([spared, isNested(comparison)], ignoreCase)))) continue
       const path = comparison.path.text

@@ -52,14 +52,14 @@ export function parsePattern(text: string, { ignoreCase }: MatchOptions = {}): R
   return lenient
 }
 
-/** What a pattern such as `/paid/i` would match in a program; undefined if it is not written so. */
-export function patternInSlashes(text: string, { ignoreCase }: MatchOptions): RegExp | undefined {
+/** The pattern that `/paid/i` stands for in a program; undefined if the text is not written so. */
+export function patternInSlashes(text: string): string | undefined {
   const [, inner, flags = ''] = IN_SLASHES.exec(text) ?? []
-  const pattern = inner && compiled(inner, ignoreCase === true || flags.includes('i') ? 'i' : '')
-  return pattern instanceof RegExp ? pattern : undefined
+  if (inner === undefined || !(compiled(inner, '') instanceof RegExp)) return undefined
+  return flags.includes('i') ? `(?i:${inner})` : inner
 }
 
-export function slashesText(text: string): string {
+function slashesText(text: string): string {
   const flag = /i\w*$/.test(text) ? ', and give --ignore-case' : ''
   return `the slashes of ${text} are searched for too; write a regular expression without them${flag}`
 }

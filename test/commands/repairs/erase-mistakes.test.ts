@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import Append from '../../../src/commands/append.ts'
 import Erase from '../../../src/commands/erase.ts'
 import Read from '../../../src/commands/read.ts'
@@ -24,7 +23,7 @@ async function topic(): Promise<string[]> {
 const keysOf = (dirs: string[]): Promise<string> => succeeds(Read, ...dirs, '--template=%k')
 
 it.each([
-  ['stauts != paid', '?stauts != "paid"', ''],
+  ['stauts != paid', '?stauts != paid', ''],
   ['stauts <> open', '?stauts <> open', ''],
   ['stay.too != null', '?stay.too != null', ''],
   ['["a b"] IS NULL', '?["a b"] IS NULL', ''],
@@ -32,14 +31,14 @@ it.each([
   ['n = 1 and hold != true', 'n = 1 and ?hold != true', 'bc'],
   ['NOT (x ~ a OR y > 1)', 'NOT (?x ~ a OR ?y > 1)', ''],
   ['x != 1 OR x IS NULL', '?x != 1 OR ?x IS NULL', ''],
-  ['shipped < ordered', '?shipped < "ordered"', 'a'],
-  ['shipped > ordered', '?shipped > "ordered"', 'abc'],
-  [' ( shipped <= ordered ) AND n = 2', '( ?shipped <= "ordered" ) AND n = 2', 'ac'],
-  ['NOT shipped = ordered', 'NOT ?shipped = "ordered"', ''],
-  ['shipped NOT IN (x, ordered )', '?shipped NOT IN (x, "ordered" )', ''],
-  ['stay.to < stay.from', 'stay.to < "stay.from"', 'ac'],
-  ['stay.to < from', 'stay.to < "from"', 'ac'],
-  ['$.shipped > $.orderd', '?$.shipped > "$.orderd"', 'a'],
+  ['shipped < ordered', '?shipped < ordered', 'a'],
+  ['shipped > ordered', '?shipped > ordered', 'abc'],
+  [' ( shipped <= ordered ) AND n = 2', '( ?shipped <= ordered ) AND n = 2', 'ac'],
+  ['NOT shipped = ordered', 'NOT ?shipped = ordered', ''],
+  ['shipped NOT IN (x, ordered )', '?shipped NOT IN (x, ordered )', ''],
+  ['stay.to < stay.from', '?stay.to < stay.from', 'ac'],
+  ['stay.to < from', '?stay.to < from', 'ac'],
+  ['$.shipped > $.orderd', '?$.shipped > $.orderd', 'a'],
   ['n != true', '?n != true', ''],
   ['n = true', '?n = true', 'abc'],
   ['n = 1 OR status > 5', 'n = 1 OR ?status > 5', 'bc'],
@@ -50,7 +49,7 @@ it.each([
   ['NOT n < 2026-01-01', 'NOT ?n < 2026-01-01', ''],
   ['shipped > 1767225600000', '?shipped > 1767225600000', 'a'],
   ['stay != 5 AND n = 2', '?stay != 5 AND n = 2', 'ac'],
-  ['n != paid', '?n != "paid"', ''],
+  ['n != paid', '?n != paid', ''],
   ['n != true OR hold != true', '?n != true OR ?hold != true', ''],
   ['status != piad', '?status != piad', ''],
   ["status <> 'sent'", "?status <> 'sent'", ''],
@@ -59,17 +58,13 @@ it.each([
   ['NOT status ~ ^x', 'NOT ?status ~ ^x', ''],
   ['n = 1 OR n != 7', 'n = 1 OR ?n != 7', ''],
   ['gone != true', '?gone != true', ''],
-  ['status != piad AND n > 1', '?status != piad AND n > 1', 'a'],
-  ['status != PAID AND n > 1', '?status != PAID AND n > 1', 'a'],
-  ['status != paidd AND n > 1', '?status != paidd AND n > 1', 'a'],
-  ['status NOT IN (paid, opem)', '?status NOT IN (paid, opem)', 'c'],
-])('refuses %s, and takes %s from its hint', async (mistake, meant, left) => {
+])('refuses %s, and takes %s with the marks that its hint names', async (mistake, meant, left) => {
   const dirs = await topic()
   const before = dirs.map((dir) => folderState(dir))
   for (const flag of ['--yes', '--dry-run']) {
     const run = await runCommand(Erase, [...dirs, '--where', mistake, flag])
     expect(run.exitStatus).toBe(2)
-    expect(run.stderr).toContain(`--where ${shellQuoted(meant)}`)
+    expect(meant).toContain(/write (\?.*)/.exec(run.stderr)?.[1])
   }
   expect(dirs.map((dir) => folderState(dir))).toEqual(before)
   await succeeds(Erase, ...dirs, '--where', meant)
@@ -98,7 +93,8 @@ it.each([
   [['stay.to = 5'], 'ac'],
   [['stay.to != 5'], 'b'],
   [['shipped > 2025'], 'a'],
-  [["shipped < 'ordered'"], 'a'],
+  [['status != piad AND n > 1'], 'a'],
+  [['status NOT IN (paid, opem)'], 'c'],
   [['shipped < 2026/01/04'], 'ac'],
   [['n NOT IN (1, true, none)'], 'a'],
   [['n != true', '--where=n != 1'], 'a'],

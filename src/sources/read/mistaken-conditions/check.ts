@@ -1,79 +1,44 @@
+/**
+ * A condition is refused only if no record of the logs bears it out, and if the selection depends on that. So a
+ * condition that is right for a log is right for each part of it.
+ */
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
-import { RecordFilter } from '../filter.ts'
+import type { RecordFilter } from '../filter.ts'
 import type { ConditionFindings } from '../where/condition-findings.ts'
-import { mismatchCause, mismatchRemedy } from '../where/condition-mismatch.ts'
-import type { Comparison, Condition, Expression, Written } from '../where/condition-syntax.ts'
-import {
-  type Corrections,
-  presence,
-  selectsAbsence,
-  termsOf,
-  withComparisons,
-} from '../where/condition-terms.ts'
-import { exclusionCorrections } from './exclusions.ts'
-import { filterOf, type LookAhead, type Search } from './look-ahead.ts'
+import { type Condition, type Expression, parseCondition } from '../where/condition-syntax.ts'
+import { ALWAYS, NEVER, type Term, termsOf, withComparisons } from '../where/condition-terms.ts'
+import { findAbsentField, findAbsentValue, findColumnName } from './absences.ts'
+import { filterOf, type LookAhead } from './look-ahead.ts'
 import { findMismatches } from './mismatches.ts'
-import { type MistakenWord, mistakenWords } from './words.ts'
+import type { Suspect } from './suspect.ts'
+import { findOtherMeaning, findSecondField } from './words.ts'
 
-/** What `erase` has found with the filter. It takes a condition that selects everything for a mistake sooner than a read does. */
+/** What `erase` has found with the filter. */
 export interface Erasing {
-  readonly selects: 'none' | 'some' | 'all'
-  /** Searches the offsets and times that are to be erased. */
-  readonly search: Search
+  readonly selectsAll: boolean
 }
 
 /**
- * Throws InvalidArgumentError for conditions such as `stauts != paid`, `status != piad`, `shipped < ordered` and `id = '5'` on
- * numbers, which select what nobody meant. Its hint has the spelling that means them.
+ * Throws InvalidArgumentError for conditions such as `stauts != paid`, `shipped < ordered` and `id = '5'` on numbers.
+ * It reads outside the selected range only where it would otherwise throw.
  *
- * @returns what the records that it has read show
+ * @returns what the records that it has read in that range show
  */
 export async function refuseMistakes(
   filter: RecordFilter,
   records: LookAhead,
   erasing?: Erasing,
 ): Promise<ConditionFindings | undefined> {
+  const { all, selected } = records
   const { conditions } = filter.options
-  await refuseBrokenGrammar(conditions, records)
-  const differs = async (corrections: Corrections): Promise<boolean> =>
-    corrections.size > 0 &&
-    (await (erasing?.search ?? records.all)(differenceOf(filter, corrections))) !== undefined
-  const absent = await absenceCorrections(conditions, records, erasing !== undefined)
-  const words = await wordsOf(conditions, records, erasing?.selects === 'none')
-  const { certain, doubtful, meant, probe } = await findMismatches(conditions, records)
-  const excluding = await exclusionCorrections(conditions, records, erasing?.selects === 'all')
-
-  const marked = new Set([...absent.keys(), ...excluding.keys()])
-  for (const { comparison } of [...certain, ...doubtful]) marked.add(comparison)
-  const onPurpose = conditions
-    .map((it) => `--where ${shellQuoted(spelledOnPurpose(it, marked, words.get(it) ?? []))}`)
-    .join(' ')
-  const mistake = (cause: string, remedy: string): InvalidArgumentError =>
-    new InvalidArgumentError(erasing ? `${cause}, so nothing was changed` : cause, {
-      hint: `${remedy}, give ${onPurpose}`,
-    })
-
-  if (await differs(absent)) {
-    throw mistake(
-      `--where selects records that lack the field ${pathsText(absent)}, but all of them lack it`,
-      `correct the path, which begins inside the value${probe.findings?.exampleNames() ?? ''}; if no record needs to have it`,
-    )
-  }
-  const [word] = [...words.values()].flat()
-  if (word !== undefined) throw mistake(word.cause, `${word.remedy}if the text is meant`)
-  const mismatch = certain[0] ?? ((await differs(meant)) ? doubtful[0] : undefined)
-  if (mismatch !== undefined) {
-    const remedy = mismatchRemedy(mismatch) ?? 'correct the value'
-    throw mistake(mismatchCause(mismatch), `${remedy}; if no record needs to have its kind`)
-  }
-  if (excluding.size > 0 && (await differs(new Map([...absent, ...excluding])))) {
-    const what = erasing?.selects === 'all' ? 'every record' : 'records with a similar value'
-    throw mistake(
-      `--where excludes a value that ${pathsText(excluding)} has in no record, and selects ${what}`,
-      'correct the value; if no record needs to have it',
-    )
-  }
+  // A search that selects nothing sees all records.
+  const parts = [...conditions.map(({ expression }) => expression), NEVER]
+  const newProbe = (): RecordFilter => filterOf(parts, ignoresCase(conditions))
+  const probe = newProbe()
+  let error = await findMistake(filter, probe, { ...records, all: selected }, erasing)
+  if (error && all !== selected) error = await findMistake(filter, newProbe(), records, erasing)
+  if (error) throw error
   return probe.findings
 }
 
@@ -83,84 +48,126 @@ export async function noteMistakes(
   records: LookAhead,
   onNote: (text: string) => void,
 ): Promise<void> {
-  await refuseBrokenGrammar(conditions, records)
-  for (const { cause } of [...(await wordsOf(conditions, records, false)).values()].flat())
+  const error = await findBrokenGrammar(conditions, records)
+  if (error) throw error
+  for (const { cause } of await findWords(conditions, records))
     onNote(`${cause}; put it in quotes if the text is meant`)
 }
 
-async function refuseBrokenGrammar(
+async function findMistake(
+  { options }: RecordFilter,
+  probe: RecordFilter,
+  records: LookAhead,
+  erasing: Erasing | undefined,
+): Promise<InvalidArgumentError | undefined> {
+  const { conditions } = options
+  const broken = await findBrokenGrammar(conditions, records)
+  if (broken) return broken
+  const suspects = await findSuspects(conditions, probe, records, erasing)
+  const ignoreCase = ignoresCase(conditions)
+  const differ = async (one: Expression, other: Expression): Promise<boolean> => {
+    const parts = [both(one, { kind: 'not', part: other }), both(other, { kind: 'not', part: one })]
+    return (
+      (await records.selected(filterOf([{ kind: 'or', parts }], ignoreCase, options))) !== undefined
+    )
+  }
+  const written = both(...conditions.map(({ expression }) => expression))
+
+  const respelled = suspects.filter(({ isRespelled }) => isRespelled)
+  if (respelled[0] !== undefined) {
+    const meant = edited(conditions, respelled).map((it) => parseCondition(it, { ignoreCase }))
+    if (await differ(written, both(...meant.map(({ expression }) => expression))))
+      return errorOf(respelled[0], edited(conditions, respelled), erasing)
+  }
+  const others = suspects.filter(({ isRespelled }) => !isRespelled)
+  if (others[0] === undefined) return undefined
+  const assuming = (holds: boolean): Expression =>
+    withComparisons(written, ({ comparison, isNegated }) => {
+      if (!others.some((it) => it.comparison === comparison)) return comparison
+      return holds === isNegated ? NEVER : ALWAYS
+    })
+  if (!(await differ(assuming(true), assuming(false)))) return undefined
+  return errorOf(others[0], edited(conditions, others), erasing)
+}
+
+async function findBrokenGrammar(
   conditions: readonly Condition[],
   records: LookAhead,
-): Promise<void> {
+): Promise<InvalidArgumentError | undefined> {
   for (const { doubt, ignoreCase } of conditions)
-    if (doubt && !(await records.all(filterOf([doubt.proof], ignoreCase)))) throw doubt.error
+    if (doubt && !(await records.all(filterOf([doubt.proof], ignoreCase)))) return doubt.error
+  return undefined
 }
 
-/** The comparisons that select records without their field, which no record has. Each is true of every record, so its opposite is false. */
-async function absenceCorrections(
+/** The suspects come in the order in which their causes explain most. */
+async function findSuspects(
   conditions: readonly Condition[],
+  probe: RecordFilter,
   records: LookAhead,
-  isErasing: boolean,
-): Promise<Corrections> {
-  const corrections = new Map<Comparison, Expression>()
-  for (const term of conditions.flatMap(({ expression }) => termsOf(expression))) {
-    const { comparison } = term
-    const { names, isOptional } = comparison.path
-    // `error IS NULL` asks for the absence, and is right to read everything if there were no errors.
-    if (isOptional || !selectsAbsence(term) || (comparison.kind === 'null' && !isErasing)) continue
-    if (!(await records.all(filterOf([presence([names])]))))
-      corrections.set(comparison, { kind: 'not', part: comparison })
+  erasing: Erasing | undefined,
+): Promise<Suspect[]> {
+  const terms = checkedTerms(conditions)
+  const mismatches = await findMismatches(terms, probe, records)
+  const facts = {
+    isErasing: erasing !== undefined,
+    exampleNames: probe.findings?.exampleNames() ?? '',
   }
-  return corrections
+  const all: (Suspect | undefined)[] = []
+  for (const term of terms) all.push(await findColumnName(term, records))
+  for (const term of terms) all.push(await findAbsentField(term, records, facts))
+  all.push(...(await findWords(conditions, records)), ...mismatches)
+  if (erasing?.selectsAll === true)
+    for (const term of terms)
+      all.push(await findAbsentValue(term, ignoresCase(conditions), records))
+  return all.filter((it) => it !== undefined)
 }
 
-async function wordsOf(
-  conditions: readonly Condition[],
-  records: LookAhead,
-  mayRepeat: boolean,
-): Promise<ReadonlyMap<Condition, MistakenWord[]>> {
-  const all = new Map<Condition, MistakenWord[]>()
-  for (const condition of conditions) {
-    const words = []
-    for (const term of termsOf(condition.expression))
-      words.push(...(await mistakenWords(term, condition.ignoreCase, records, mayRepeat)))
-    all.set(condition, words)
+async function findWords(conditions: readonly Condition[], records: LookAhead): Promise<Suspect[]> {
+  const ignoreCase = ignoresCase(conditions)
+  const words: Suspect[] = []
+  for (const { comparison } of checkedTerms(conditions)) {
+    const word =
+      (await findOtherMeaning(comparison, ignoreCase, records)) ??
+      (await findSecondField(comparison, ignoreCase, records))
+    if (word !== undefined) words.push(word)
   }
-  return all
+  return words
 }
 
-/** Selects the records that the filter selects either with the corrections or without them. */
-function differenceOf({ options }: RecordFilter, corrections: Corrections): RecordFilter {
-  const parts = options.conditions.map(({ expression }) => expression)
-  const written: Expression = { kind: 'and', parts }
-  const corrected = withComparisons(written, (it) => corrections.get(it) ?? it)
-  const only = (one: Expression, other: Expression): Expression => ({
-    kind: 'and',
-    parts: [one, { kind: 'not', part: other }],
+function errorOf(
+  { comparison, cause, remedy }: Suspect,
+  texts: readonly string[],
+  erasing: Erasing | undefined,
+): InvalidArgumentError {
+  const flags = texts.map((text) => `--where ${shellQuoted(text)}`).join(' ')
+  return new InvalidArgumentError(erasing ? `${cause}, so nothing was changed` : cause, {
+    hint: `${typeof remedy === 'string' ? remedy : `give ${flags}`}; to keep the condition as it is, write ?${comparison.path.text}`,
   })
-  const condition: Condition = {
-    expression: { kind: 'or', parts: [only(written, corrected), only(corrected, written)] },
-    ignoreCase: options.conditions.some(({ ignoreCase }) => ignoreCase),
-  }
-  return new RecordFilter({ ...options, conditions: [condition] })
 }
 
-function pathsText(corrections: Corrections): string {
-  return [...new Set([...corrections.keys()].map(({ path }) => path.text))].join(' or ')
+/** The texts of the conditions with the edits of these suspects. */
+function edited(conditions: readonly Condition[], suspects: readonly Suspect[]): string[] {
+  return conditions.map(({ text = '', expression }) => {
+    const own = new Set(termsOf(expression).map(({ comparison }) => comparison))
+    return suspects
+      .flatMap(({ comparison, remedy }) =>
+        own.has(comparison) && typeof remedy !== 'string' ? remedy : [],
+      )
+      .sort((a, b) => b.start - a.start)
+      .reduce((all, { start, end, meant }) => all.slice(0, start) + meant + all.slice(end), text)
+  })
 }
 
-/** The text of the condition with a question mark before each marked comparison, and with each word in quotes. */
-function spelledOnPurpose(
-  { text = '', expression }: Condition,
-  marked: ReadonlySet<Comparison>,
-  words: readonly Written[],
-): string {
-  const paths = termsOf(expression).flatMap(({ comparison: it }) => (marked.has(it) ? it.path : []))
-  const edits = [
-    ...paths.map((path) => ({ ...path, meant: `?${path.text}` })),
-    ...words.map((word) => ({ ...word, meant: JSON.stringify(word.text) })),
-  ]
-  return edits
-    .sort((a, b) => b.end - a.end)
-    .reduce((all, it) => all.slice(0, it.end - it.text.length) + it.meant + all.slice(it.end), text)
+function checkedTerms(conditions: readonly Condition[]): Term[] {
+  return conditions
+    .flatMap(({ expression }) => termsOf(expression))
+    .filter(({ comparison }) => !comparison.path.isOptional)
+}
+
+function ignoresCase(conditions: readonly Condition[]): boolean {
+  return conditions.some(({ ignoreCase }) => ignoreCase)
+}
+
+function both(...parts: Expression[]): Expression {
+  return { kind: 'and', parts }
 }

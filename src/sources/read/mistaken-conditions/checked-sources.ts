@@ -19,27 +19,32 @@ export interface CheckOptions {
  * rare field is not done twice, so if only that search meets the field, and with another kind, its end throws.
  *
  * @param decoded the stored partitions as the filter sees them
+ * @param logs the same, without the bounds that the caller may have given each
  */
 export function checkedSources(
   sources: readonly RecordSource[],
-  decoded: readonly RecordSource[],
+  { decoded, logs }: Readonly<Record<'decoded' | 'logs', readonly RecordSource[]>>,
   filter: RecordFilter,
   { selection, decoding, signal, onNote }: CheckOptions,
 ): RecordSource[] {
   const { follow, startAt, startsInFile, endOffset, startTimestamp, endTimestamp } = selection
-  const range: SourceSelection = {
-    // A reader that follows often begins at the end.
-    ...(follow !== true && { startAt, startsInFile, endOffset, startTimestamp, endTimestamp }),
+  const whole: SourceSelection = {
     maxDecompressedBytes: selection.maxDecompressedBytes,
     isolation: 'read_uncommitted',
     // The search itself reports a value that it cannot decode, if it comes to it.
     corrects: true,
   }
-  const records = lookAhead(decoded, range, signal)
-  const checkValues = once(() =>
-    refuseUnparsed(filter, { selected: records.all, all: records.all, decoding }),
-  )
-  const checkKinds = once(() => refuseMistakes(filter, { ...records, early: records.all }))
+  // A reader that follows often begins at the end.
+  const range =
+    follow === true ? {} : { startAt, startsInFile, endOffset, startTimestamp, endTimestamp }
+  const { selected, early } = lookAhead(decoded, { ...whole, ...range }, signal)
+  const bounds = [startAt, endOffset, startTimestamp, endTimestamp]
+  const isWhole =
+    logs === decoded && (follow === true || bounds.every((it) => (it ?? 'earliest') === 'earliest'))
+  const all = isWhole ? selected : lookAhead(logs, whole, signal).selected
+  const records = { all, selected, early }
+  const checkValues = once(() => refuseUnparsed(filter, { ...records, decoding }))
+  const checkKinds = once(() => refuseMistakes(filter, { ...records, early: selected }))
   const checkFirst = once(async () => {
     if (follow === true) return noteMistakes(filter, records, (text) => onNote(text))
     if (hasUnread(await refuseMistakes(filter, records))) await checkValues()

@@ -27,8 +27,11 @@ export type Search = (filter: RecordFilter, wanted?: Wanted) => Promise<Found | 
 
 /** The records that can prove a name, a word or a kind right, whatever the other filters select. */
 export interface LookAhead {
+  /** Searches the whole logs. It is the same function as `selected` if no range is selected. */
   readonly all: Search
-  /** The first of them. */
+  /** Searches the selected offsets and times. */
+  readonly selected: Search
+  /** Searches the first of those. */
   readonly early: Search
 }
 
@@ -42,11 +45,11 @@ export function lookAhead(
   sources: readonly RecordSource[],
   range: SourceSelection,
   signal?: AbortSignal,
-): LookAhead {
+): Omit<LookAhead, 'all'> {
   const parts = sources.map((source) => ({ source, range }))
   let first: Promise<Part[]> | undefined
   return {
-    all: (filter, wanted) => search(parts, filter, wanted, signal),
+    selected: (filter, wanted) => search(parts, filter, wanted, signal),
     early: async (filter, wanted) =>
       search(await (first ??= firstOf(parts, signal)), filter, wanted, signal),
   }

@@ -1,94 +1,107 @@
-/** A value without quotes is a text, although it may have been meant as a second field, a list or a pattern in slashes. */
+/** A value without quotes is a text, although it may have been meant as a second field, a number, a list or a pattern. */
 import { JsonField } from '../../../base/text/json-fields.ts'
-import { slashesText } from '../pattern.ts'
+import { patternInSlashes } from '../pattern.ts'
 import { isOnlyText, operandsOf } from '../where/comparison.ts'
-import type { Comparison, Expression, Written } from '../where/condition-syntax.ts'
-import {
-  equalityOf,
-  isEquality,
-  MAX_WORDS,
-  pathsBeside,
-  presence,
-  type Term,
-} from '../where/condition-terms.ts'
+import { isOrder } from '../where/condition-kinds.ts'
+import { type Comparison, parseCondition } from '../where/condition-syntax.ts'
+import { equalityOf, presence } from '../where/condition-terms.ts'
+import { readingsOf } from '../where/formatted-number.ts'
 import { filterOf, type LookAhead } from './look-ahead.ts'
+import type { Suspect } from './suspect.ts'
 
-/** A text that was probably meant as something else. */
-export interface MistakenWord extends Written {
-  readonly cause: string
-  /** The beginning of the hint. */
-  readonly remedy: string
-}
+/** Each word that is looked for slows a search, and a list may have thousands. */
+const MAX_WORDS = 8
+const LIST = /^[([{]|;$|\s(?:and|or|&&?|\|\|?)\s|[\p{L}\d][|,][\p{L}\d]/iu
+const LIST_SEPARATOR = /\s+(?:and|or)\s+|\s*[,|&]+\s*/i
+const WILDCARD = /^[*%]\p{L}{2}|\p{L}{2}[*%]$/u
 
-/**
- * The words of a term that look like something else, and that its field has in no record.
- * @param mayRepeat an erasure has found nothing, as it does after a first run that removed each record with the word
- */
-export async function mistakenWords(
-  term: Term,
+/** A text that its field has in no record, whereas another meaning of it does match a selected record. */
+export async function findOtherMeaning(
+  comparison: Comparison,
   ignoreCase: boolean,
-  records: LookAhead,
-  mayRepeat: boolean,
-): Promise<MistakenWord[]> {
-  const { comparison } = term
-  const isAbsent = async (it: Expression): Promise<boolean> =>
-    !(await records.all(filterOf([it], ignoreCase)))
-  if (comparison.kind === '~') {
-    const { inSlashes, path } = comparison
-    if (inSlashes === undefined) return []
-    const meant = filterOf([{ kind: '~', path, pattern: inSlashes.pattern }])
-    const isMistaken = (await isAbsent(comparison)) && (await records.all(meant))
-    return isMistaken ? [{ ...inSlashes, cause: slashesText(inSlashes.text), remedy: '' }] : []
-  }
-  const words: MistakenWord[] = []
-  const mayBeGone = mayRepeat && !isEquality(term) && !sparesItsValue(term)
-  for (const operand of operandsOf(comparison).slice(0, MAX_WORDS)) {
-    const { text, doubtful, asPath } = operand
-    if (doubtful && (await isAbsent({ kind: '=', path: comparison.path, operand }))) {
-      const cause = `--where takes "${text}" for one text, which ${comparison.path.text} has in no record`
-      words.push({
-        ...doubtful,
-        cause,
-        remedy: 'IN (a, b) takes a list, and ~ a regular expression; ',
-      })
-    } else if (
-      asPath &&
-      !mayBeGone &&
-      isOnlyText(operand) &&
-      (await namesField(term, asPath, records))
-    ) {
-      const cause = `--where takes ${text} for a text and not for a field, because it cannot compare two fields`
-      if (await isAbsent(equalityOf(comparison))) words.push({ ...asPath, cause, remedy: '' })
+  { all, selected }: LookAhead,
+): Promise<Suspect | undefined> {
+  const { kind, path } = comparison
+  const written =
+    'operand' in comparison ? comparison.operand.written : kind === '~' && comparison.written
+  if (!written || isOrder(comparison) || /^["']/.test(written.text)) return undefined
+  const meanings = kind === '~' ? patternsOf(written.text) : meaningsOf(written.text)
+  if (meanings.length === 0) return undefined
+  // Where the field has slashes, as a URL does, those of `/admin/` may well be meant.
+  const proof: Comparison = kind === '~' ? { kind, path, pattern: /\// } : equalityOf(comparison)
+  if (await all(filterOf([proof], ignoreCase))) return undefined
+  for (const meaning of meanings) {
+    const meant = `${path.text} ${meaning}`
+    const { expression } = parseCondition(meant, { ignoreCase })
+    if (!(await selected(filterOf([expression], ignoreCase)))) continue
+    return {
+      comparison,
+      cause:
+        kind === '~'
+          ? `the slashes of ${written.text} are searched for too, and ${path.text} has none in any record`
+          : `--where takes "${written.text}" for one text, which ${path.text} has in no record`,
+      remedy: [
+        { start: path.start, end: written.end, meant: kind === '!=' ? `NOT ${meant}` : meant },
+      ],
+      isRespelled: true,
     }
   }
-  return words
+  return undefined
 }
 
-/** Whether the condition selects no record whose field equals the value of this term. */
-function sparesItsValue({ comparison: { kind }, isNegated, isRequired }: Term): boolean {
-  return isRequired && isNegated !== (kind === '!=' || kind === '<' || kind === '>')
+function patternsOf(text: string): string[] {
+  const pattern = patternInSlashes(text)
+  return pattern === undefined ? [] : [`~ ${JSON.stringify(pattern)}`]
 }
 
-async function namesField(
-  term: Term,
-  word: Comparison['path'],
-  { early }: LookAhead,
-): Promise<boolean> {
-  // `$.cost` is a path even if it is mistyped.
-  if (/^\$[.[]/.test(word.text)) return true
-  const { path } = term.comparison
-  const paths = pathsBeside(path, word.names)
-  if (!isEquality(term)) return (await early(filterOf([presence(paths)]))) !== undefined
-  // `status = paid` rightly selects nothing beside a field `paid`, unless a record has the same value in both.
-  const root = new JsonField()
-  const field = root.fieldAt(path.names)
-  const others = paths.map((names) => root.fieldAt(names)).filter((it) => it !== field)
-  const found = await early(filterOf([presence(paths)]), {
-    accepts: ({ record: { value } }) =>
-      value !== null &&
-      root.read(value, 0, value.length) &&
-      (field.kind === 'string' || field.kind === 'number') &&
-      others.some((it) => it.kind === field.kind && it.text() === field.text()),
-  })
-  return found !== undefined
+/** What else may follow the path in the place of `= text`. */
+function meaningsOf(text: string): string[] {
+  const meanings = readingsOf(text).map((number) => `= ${number}`)
+  const items = text
+    .replaceAll(/^[([{]|[)\]}]?;?$/g, '')
+    .split(LIST_SEPARATOR)
+    .map((item) => item.trim())
+    .map((item) =>
+      /^[\p{L}\d._-]+$/u.test(item) ? item : JSON.stringify(item.replace(/^(["'])(.*)\1$/, '$2')),
+    )
+  if (LIST.test(text)) meanings.push(`IN (${items.join(', ')})`)
+  if (WILDCARD.test(text)) {
+    const pattern = `^${text.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&').replaceAll(/[*%]+/g, '.*')}$`
+    meanings.push(`~ ${JSON.stringify(pattern.replaceAll(/^\^\.\*|\.\*\$$/g, ''))}`)
+  }
+  return meanings
+}
+
+/** A word that its field has in no record, and that names a field with which a record could compare it. */
+export async function findSecondField(
+  comparison: Comparison,
+  ignoreCase: boolean,
+  { all, early }: LookAhead,
+): Promise<Suspect | undefined> {
+  for (const operand of operandsOf(comparison).slice(0, MAX_WORDS)) {
+    const { text, asPath } = operand
+    if (asPath === undefined || !isOnlyText(operand)) continue
+    // The second path may begin at the top of the value, or in the object that has the first field.
+    const paths = [asPath, [...comparison.path.names.slice(0, -1), ...asPath]]
+    const root = new JsonField()
+    const field = root.fieldAt(comparison.path.names)
+    const others = paths.map((names) => root.fieldAt(names)).filter((it) => it !== field)
+    // If the two fields are never equal, then `status != paid` selects the same records with either meaning.
+    const isComparable = (other: JsonField): boolean =>
+      other.kind === field.kind && (isOrder(comparison) || other.text() === field.text())
+    const found = await early(filterOf([presence(paths)]), {
+      accepts: ({ record: { value } }) =>
+        value !== null &&
+        root.read(value, 0, value.length) &&
+        (field.kind === 'string' || field.kind === 'number') &&
+        others.some(isComparable),
+    })
+    if (found === undefined || (await all(filterOf([equalityOf(comparison)], ignoreCase)))) continue
+    return {
+      comparison,
+      cause: `--where takes ${text} for a text and not for a field, because it cannot compare two fields`,
+      remedy: 'export the records, and compare the fields with a tool such as jq or DuckDB',
+    }
+  }
+  return undefined
 }

@@ -46,6 +46,8 @@ const VERSION = /^\d+\.\d+[.-]/
 const YEAR_FIRST = /^(?:[+-]\d{4,}-|\d{4}(?!\d)|\d{8}T|-?infinity$)/i
 const INFINITY = /infinity$/i
 const HOUR_FIRST = /^\d\d?:/
+/** Files write these for a null, so they say nothing about the kind of a field. */
+const NO_VALUE = /^\s*(?:#?n\/?a|null|none|nan|\\N|-)?\s*$/i
 const BOOLEAN_SPELLINGS = [
   ['true', 'false'],
   ['True', 'False'],
@@ -103,7 +105,7 @@ export function kindChecksOf(compared: ComparedField): KindCheck[] {
 }
 
 /**
- * Watches whether a field ever has the kind of the values that it is compared with. Null counts as
+ * Watches whether a field ever has the kind of the values that it is compared with. Null and "n/a" count as
  * no kind, and each kind in a list of `IN` counts by itself. These fields have the kind of a value:
  *
  * - A number: numbers, and strings with a number or a version. For `<` and `>`, also dates that
@@ -179,7 +181,11 @@ export class KindCheck {
   #place(): number {
     const kind = this.#kind
     const held = this.#field.kind
-    if (held === 'string') return this.#placeOfString()
+    if (held === 'string') {
+      const place = this.#placeOfString()
+      const isFirstText = place === HELD.text && this.seen[place] === 0
+      return isFirstText && NO_VALUE.test(this.#field.text()) ? NOTHING_NEW : place
+    }
     if (held === 'missing' || held === 'null') return NOTHING_NEW
     if (held === 'true' || held === 'false')
       return kind === 'pattern' || (kind === 'boolean' && !this.#isOrder) ? FITS : HELD.boolean

@@ -2,6 +2,7 @@ import { parseDecimal } from '../../../base/text/decimal-order.ts'
 import {
   type HeldKind,
   isBase64,
+  isOrder,
   isOtherLayout,
   kindOfOperand,
   type Mismatch,
@@ -34,6 +35,10 @@ const TIME_EXAMPLES: Readonly<Partial<Record<HeldKind, string>>> = {
 const WORD = /^[B-Za-z][a-z]+$/
 const VARIABLE_DECIMAL = /^\{\s*"scale"\s*:\s*-?\d+\s*,\s*"value"\s*:\s*"/
 const MAX_SHOWN_LENGTH = 40
+const PAIRS = [
+  ['true', '1'],
+  ['false', '0'],
+]
 
 /** Says what the field holds. */
 export function mismatchCause(mismatch: Mismatch): string {
@@ -73,8 +78,8 @@ export function mismatchRemedy(mismatch: Mismatch): string | undefined {
   if (time !== undefined) return `write one such as '${time}'`
   if (held.includes('number') && (kind === 'date' || kind === 'time'))
     return 'no schema gives its unit, so compare it with a number'
-  const [meant] = operands.flatMap((it) => counterpartsOf(it, held))
-  return meant && `compare it with ${meant.text}${kind === 'text' ? ', without quotes' : ''}`
+  const [meant] = operands.flatMap((it) => findCounterpart(it, mismatch) ?? [])
+  return meant && `compare it with ${meant}${kind === 'text' ? ', without quotes' : ''}`
 }
 
 function mayBeDecimal({ held, examples: { text = '', nested = '' } }: Mismatch): boolean {
@@ -83,13 +88,18 @@ function mayBeDecimal({ held, examples: { text = '', nested = '' } }: Mismatch):
   )
 }
 
-/** The values of the held kinds that an operand probably stands for, such as 1 for true, or 5 for '5'. */
-export function counterpartsOf({ text }: Operand, held: readonly HeldKind[]): Operand[] {
-  const same = [
-    ['true', '1'],
-    ['false', '0'],
-  ].find((pair) => pair.includes(text.toLowerCase()))
-  return (same ?? (parseDecimal(text) ? [text] : []))
-    .map((it): Operand => ({ text: it, isQuoted: false }))
-    .filter((it) => held.some((kind) => kind === kindOfOperand(it)))
+/** The same value in a kind that the field has, such as 1 for true, or 5 for '5'. */
+export function findCounterpart(
+  { text }: Operand,
+  { comparison, kind, held, examples }: Mismatch,
+): string | undefined {
+  const kindOf = (it: string): ValueKind | undefined => kindOfOperand({ text: it, isQuoted: false })
+  // A string also has the kind of what it spells.
+  const kinds = [...held, kindOf(examples.text ?? '')].filter(
+    (it) => it === 'number' || it === 'boolean',
+  )
+  const pair = isOrder(comparison) ? undefined : PAIRS.find((it) => it.includes(text.toLowerCase()))
+  return (pair ?? (parseDecimal(text) ? [text.trim()] : [])).find(
+    (it) => kindOf(it) !== kind && kinds.some((each) => each === kindOf(it)),
+  )
 }

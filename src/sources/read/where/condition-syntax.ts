@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import { type MatchOptions, parsePattern, patternInSlashes } from '../pattern.ts'
+import { type MatchOptions, parsePattern } from '../pattern.ts'
 
 /**
  * The grammar of `--where`. docs/reference/conditions.md explains it to users.
@@ -15,16 +15,20 @@ import { type MatchOptions, parsePattern, patternInSlashes } from '../pattern.ts
 
 type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | '~'
 
-/** A part of a condition, as it was written. */
-export interface Written {
-  readonly text: string
-  /** Where it ends in the text of the condition. */
+/** Where a part lies in the text of its condition. The end is not included. */
+export interface Span {
+  readonly start: number
   readonly end: number
+}
+
+/** A part of a condition, as it was written. */
+interface Written extends Span {
+  readonly text: string
 }
 
 interface Path extends Written {
   readonly names: readonly string[]
-  /** A question mark before it says that no record needs to have the field, its value, or the kind of that. After it, that could be a name such as `Paid?`. */
+  /** A question mark before it turns off the checks of its comparison. After it, that could be a name such as `Paid?`. */
   readonly isOptional: boolean
 }
 
@@ -33,17 +37,15 @@ export interface Operand {
   readonly text: string
   /** A value in quotes is always a text, never a number or `true`. */
   readonly isQuoted: boolean
-  /** Present if a value without quotes can also be read as a path. */
-  readonly asPath?: Path | undefined
-  /** Present if a value without quotes looks like a list or a second condition. */
-  readonly doubtful?: Written | undefined
-  /** Present if a value without quotes looks like a regular expression of a program, with what that would match. */
-  readonly inSlashes?: (Written & { readonly pattern: RegExp }) | undefined
+  /** The value with its quotes. It is absent if kafkats made the operand. */
+  readonly written?: Written | undefined
+  /** The names of the path, if a value without quotes can also be read as one. */
+  readonly asPath?: readonly string[] | undefined
 }
 
 export type Comparison = { readonly path: Path } & (
   | { readonly kind: Exclude<Operator, '~'>; readonly operand: Operand }
-  | { readonly kind: '~'; readonly pattern: RegExp; readonly inSlashes?: Operand['inSlashes'] }
+  | { readonly kind: '~'; readonly pattern: RegExp; readonly written?: Operand['written'] }
   | { readonly kind: 'in'; readonly operands: readonly Operand[] }
   | { readonly kind: 'null' }
 )
@@ -111,9 +113,6 @@ const TOKENS = {
 const SECOND_COMPARISON = new RegExp(String.raw`(?:^|\s)(?:${OPERATOR})\s|[,;]\s${COMPARISON}`, 'u')
 /** A number with separators, or with more words after it. */
 const ALMOST_A_NUMBER = /^[+-]?\d[\d.]*(?:[,_' ]\d[\d.,_' ]*$|;$|\s+\D)/
-/** A text without quotes that was probably meant as something else, such as a list, a pattern or a second condition. */
-const DOUBTFUL_TEXT =
-  /^[([{]|;$|\s(?:and|or|&&?|\|\|?)(?:\s|$)|^[+-]?\d+,\d[\d.,]*$|\p{L}[|,]\p{L}|^[*%]\p{L}|\p{L}[*%]$/iu
 
 /** A value that begins with a name. It is too short to break the limit of a path. */
 const MAY_BE_PATH = /^(?:(?:\$?\.|\$)?[\p{L}_@]|\$?\[["'][^"'\\]{0,500}["']\]).{0,500}$/u
@@ -215,8 +214,8 @@ class ConditionParser {
 
   #compared(path: Path, kind: Operator, operand: Operand): Comparison {
     if (kind !== '~') return { kind, path, operand }
-    const { text, inSlashes } = operand
-    return { kind, path, pattern: parsePattern(text, this.#options), inSlashes }
+    const { text, written } = operand
+    return { kind, path, pattern: parsePattern(text, this.#options), written }
   }
 
   #list(): Operand[] {
@@ -231,7 +230,8 @@ class ConditionParser {
 
   #quoted(token: RegExp): Operand | undefined {
     const [quoted] = this.#take(token) ?? []
-    return quoted === undefined ? undefined : { text: unquoted(quoted), isQuoted: true }
+    if (quoted === undefined) return undefined
+    return { text: unquoted(quoted), isQuoted: true, written: writtenUpTo(this.#at, quoted) }
   }
 
   #path(): Path {
@@ -246,8 +246,8 @@ class ConditionParser {
     }
     if (path.length === 0 && !hasRoot) throw this.#expected('the name of a field')
     if (path.length > MAX_PATH_NAMES) throw this.#invalid(`a path has over ${MAX_PATH_NAMES} names`)
-    const end = this.#at
-    return { names: path, text: this.#text.slice(start, end).trim(), end, isOptional }
+    const written = writtenUpTo(this.#at, this.#text.slice(start, this.#at).trim())
+    return { ...written, names: path, isOptional }
   }
 
   #bareValue(operator: Operator): Operand {
@@ -271,17 +271,13 @@ class ConditionParser {
       throw this.#invalid(`${value} has other quotes than ' or "`, 'type straight quotes')
     }
     const end = this.#at - (written.length - written.trimEnd().length)
-    if (operator === '~') {
-      const pattern = patternInSlashes(value, this.#options)
-      return { text: value, isQuoted: false, inSlashes: pattern && { text: value, end, pattern } }
-    }
+    const operand = { text: value, isQuoted: false, written: writtenUpTo(end, value) }
+    if (operator === '~') return operand
     this.#checkBareValue(value, operator)
-    if (DOUBTFUL_TEXT.test(value))
-      return { text: value, isQuoted: false, doubtful: { text: value, end } }
-    const path = MAY_BE_PATH.test(value) ? new ConditionParser(value, {}).#path() : undefined
+    if (!MAY_BE_PATH.test(value)) return operand
+    const path = new ConditionParser(value, {}).#path()
     // A name may have blanks, as the columns of a spreadsheet do.
-    const names = path?.text === value ? path.names : [value]
-    return { text: value, isQuoted: false, asPath: path && { ...path, names, text: value, end } }
+    return { ...operand, asPath: path.text === value ? path.names : [value] }
   }
 
   #checkBareValue(value: string, operator: Operator): void {
@@ -318,6 +314,10 @@ class ConditionParser {
   #invalid(cause: string, hint = GENERAL_HINT): InvalidArgumentError {
     return new InvalidArgumentError(`"${this.#text}" is not a condition: ${cause}`, { hint })
   }
+}
+
+function writtenUpTo(end: number, text: string): Written {
+  return { text, start: end - text.length, end }
 }
 
 function operatorOf(written: string): Operator {

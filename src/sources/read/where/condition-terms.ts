@@ -1,8 +1,5 @@
 import type { Comparison, Expression } from './condition-syntax.ts'
 
-/** Each word that is looked for slows a search, and a list may have thousands. */
-export const MAX_WORDS = 8
-
 /** It holds for every value that is JSON. */
 export const ALWAYS: Expression = { kind: 'and', parts: [] }
 export const NEVER: Expression = { kind: 'or', parts: [] }
@@ -16,9 +13,6 @@ export interface Term {
   readonly isRequired: boolean
 }
 
-/** Comparisons, each with the expression that was probably meant. */
-export type Corrections = ReadonlyMap<Comparison, Expression>
-
 export function termsOf(expression: Expression, isNegated = false, isRequired = true): Term[] {
   if ('path' in expression) return [{ comparison: expression, isNegated, isRequired }]
   if (expression.kind === 'not') return termsOf(expression.part, !isNegated, isRequired)
@@ -29,12 +23,16 @@ export function termsOf(expression: Expression, isNegated = false, isRequired = 
 /** The expression with something else in the place of each comparison. */
 export function withComparisons(
   expression: Expression,
-  replace: (comparison: Comparison) => Expression,
+  replace: (term: Pick<Term, 'comparison' | 'isNegated'>) => Expression,
+  isNegated = false,
 ): Expression {
-  if ('path' in expression) return replace(expression)
+  if ('path' in expression) return replace({ comparison: expression, isNegated })
   return 'part' in expression
-    ? { ...expression, part: withComparisons(expression.part, replace) }
-    : { ...expression, parts: expression.parts.map((part) => withComparisons(part, replace)) }
+    ? { ...expression, part: withComparisons(expression.part, replace, !isNegated) }
+    : {
+        ...expression,
+        parts: expression.parts.map((part) => withComparisons(part, replace, isNegated)),
+      }
 }
 
 /** What takes the place of the comparison, so that the term is false for each value that meets `spared`. */
@@ -64,19 +62,10 @@ export function equalityOf(comparison: Comparison): Comparison {
   return 'operand' in comparison ? { ...comparison, kind: '=' } : comparison
 }
 
-/** The paths that a second field may have: from the top of the value, or from the object that has the first. */
-export function pathsBeside(
-  first: Comparison['path'],
-  names: readonly string[],
-): (readonly string[])[] {
-  const parent = first.names.slice(0, -1)
-  return parent.length === 0 ? [names] : [names, [...parent, ...names]]
-}
-
 /** The expression that is true if a value has one of these fields, even as null. */
 export function presence(paths: readonly (readonly string[])[]): Expression {
   const parts = paths.flatMap((names): Expression[] => {
-    const path = { names, text: '', end: 0, isOptional: true }
+    const path = { names, text: '', start: 0, end: 0, isOptional: true }
     return [
       { kind: 'not', part: { kind: 'null', path } },
       { kind: '=', path, operand: { text: 'null', isQuoted: false } },
