@@ -69,7 +69,7 @@ into a directory is killed, the directory is refused until the same command has 
     {
       description: 'Show the records that would be appended.',
       command:
-        "printf 'key,value\\na,1\\nb,2\\n' | <%= config.bin %> import new/orders-0 --format csv --dry-run",
+        "printf 'key,value\\na,1\\nb,2\\n' | <%= config.bin %> import new/orders-0 --dry-run",
     },
     {
       description: 'Import a table without a header, each row as a JSON value.',
@@ -79,7 +79,7 @@ into a directory is killed, the directory is refused until the same command has 
     {
       description: 'Copy a partition by way of CSV.',
       command:
-        '<%= config.bin %> export data/orders-0 --format csv | <%= config.bin %> import new/copy-0 --format csv --compression zstd',
+        '<%= config.bin %> export data/orders-0 --format csv | <%= config.bin %> import new/copy-0 --compression zstd',
     },
   ]
   static override args = {

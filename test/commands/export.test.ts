@@ -367,7 +367,7 @@ describe('import', () => {
     ['csv', 'a,b\n1,"2\n3"\n4,5,6\n', 'line 4: it has 3 fields, but the table has 2 columns'],
     ['csv', 'value,timestamp\n"1\n2",3\n4,soon\n', 'line 4: timestamp'],
     ['tsv', 'a\tb\n1\t"2\n', 'line 2: a field begins with a quote that is never closed'],
-    [undefined, 'a,b\n1,2\n', 'line 1: this is not JSON'],
+    [undefined, '[INFO] a,b\n1,2\n', 'line 1: this is not JSON'],
   ])('names the line that is wrong, as %s: %j', async (format, stdin, message) => {
     const dir = join(temporaryFolder(), 'wrong-0')
     const flags = format === undefined ? [] : ['--format', format]

@@ -10,10 +10,10 @@ const TABLE = ['id,name,amount', '1,Ada,12.5', '2,"Bo, jr.",3']
 const SHOWN = '{"id":"1","name":"Ada","amount":"12.5"}\n{"id":"2","name":"Bo, jr.","amount":"3"}\n'
 
 async function importOf(
-  stdin: string,
+  stdin: string | Buffer,
 ): Promise<{ readonly stderr: string; readonly values: string }> {
   const dir = join(temporaryFolder(), 'table-0')
-  const { stderr, exitStatus } = await runCommand(Import, [dir, '--format', 'csv'], { stdin })
+  const { stderr, exitStatus } = await runCommand(Import, [dir], { stdin })
   if (exitStatus !== 0) return { stderr, values: '' }
   const { stdout } = await runCommand(Read, [dir, '--template', '%s\\n'])
   return { stderr, values: stdout }
@@ -34,11 +34,32 @@ describe('a table is read as spreadsheets and scripts write it', () => {
     ['a declared separator after a byte order mark', `\ufeffsep=;\r\n${separatedBy(';')}`],
     ['lines that end with a carriage return', TABLE.join('\r')],
     ['lines that end with both', `${TABLE.join('\r\n')}\r\n`],
+    ['Unicode text', Buffer.from(`\ufeff${separatedBy('\t')}`, 'utf16le')],
     ['empty lines', `${TABLE.join('\n\n')}\n\n\n`],
     ['rows without a field', `${TABLE.join('\n,,\n')}\n,,\n`],
     ['spaces around the names', TABLE.join('\n').replace('id,name', 'id , name')],
   ])('%s', async (_, table) => {
     expect(await importOf(table)).toEqual({ stderr: '', values: SHOWN })
+  })
+})
+
+test.each([
+  ['value\na\n', 'a\n'],
+  ['id\n', ''],
+  ['amount\n5\n', '{"amount":"5"}\n'],
+])('the single column of %j is evidently a table', async (text, values) => {
+  expect(await importOf(text)).toEqual({ stderr: '', values })
+})
+
+test.each([
+  'hello\nworld\n',
+  'Dear Ada,\nthank you\nfor the tea\n',
+  'id,name\n1,Ada\n2,Bo, jr.\n',
+  'd":1,"n":2}\n{"id":2,"n":3}\n',
+])('%j is no table unless the user says so', async (text) => {
+  expect(await importOf(text)).toEqual({
+    stderr: expect.stringContaining('this is neither JSON nor a table') as string,
+    values: '',
   })
 })
 

@@ -14,7 +14,7 @@ import { encodingFlags, encodingsOf } from './common.ts'
 /** How `import` reads its input; spread them into `flags`. */
 export const importFlags = {
   format: Flags.option({
-    summary: 'Read FILE in this format [default: by its start or name, else ndjson].',
+    summary: 'Read FILE in this format [default: by its start or name].',
     helpGroup: 'FORMAT',
     options: IMPORT_FORMATS,
   })(),

@@ -62,12 +62,12 @@ export class FileRecords {
   }
 
   async *#groupsOf({ path, sizeInBytes, pathColumns }: ImportFile, input: Input): RecordGroups {
-    const format = await formatOf(input, this.#options.format, this.#options.csv)
+    const { format, isGuessed } = await formatOf(input, this.#options.format, this.#options.csv)
     this.decisions = { format }
     const onDecided = (more: ImportDecisions): void => void Object.assign(this.decisions, more)
     const file = this.#options.namesFiles === true ? path : undefined
     const namedFields = sizeInBytes === undefined ? undefined : this.#namedFields
-    const options = { ...this.#options, file, pathColumns, namedFields, onDecided }
+    const options = { ...this.#options, file, pathColumns, namedFields, isGuessed, onDecided }
     if (format !== 'parquet') return yield* textRecords(input, format, options)
     if (sizeInBytes === undefined || isStdin(path)) throw parquetFromPipe()
     const { parquetRecords } = await import('./parquet/reader.ts')

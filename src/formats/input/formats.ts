@@ -26,6 +26,8 @@ export interface TextOptions extends TableOptions {
   /** In the output of kafka-console-consumer, no header and no key has a tab. */
   readonly hasTabsInValues?: boolean | undefined
   readonly csv?: CsvOptions | undefined
+  /** Neither a flag nor the name of the file gives the format. */
+  readonly isGuessed?: boolean | undefined
 }
 
 /** So many bytes at the start of an input show its format. */
@@ -45,7 +47,8 @@ const OTHER_FILES = [
 const KCAT = /^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"(?:tstype|broker)"/
 
 /**
- * The format of an input, by what was given, by how it begins, or by its name. JSON is the format of all else.
+ * The format of an input, by what was given, by how it begins, or by its name. Any other text is a table, unless it
+ * begins like JSON.
  *
  * Throws InvalidInputError for a kind of file that is not read, and InvalidArgumentError for options of another format.
  */
@@ -53,7 +56,7 @@ export async function formatOf(
   input: Input,
   given: ImportFormat | undefined,
   csv: CsvOptions = {},
-): Promise<ImportFormat> {
+): Promise<{ readonly format: ImportFormat; readonly isGuessed: boolean }> {
   const start = (await input.start(FORMAT_BYTES)).subarray(0, FORMAT_BYTES)
   const [, kind, hint] =
     OTHER_FILES.find(([magic]) => start.toString('latin1').startsWith(magic)) ?? []
@@ -72,8 +75,11 @@ export async function formatOf(
       `the flags for delimiters, quotes and the header are for CSV and TSV, and this is ${format}`,
     )
   }
-  if (hasCsvOptions || (format !== undefined && !isTable)) return format ?? 'csv'
-  return isConsoleOutput(asciiOf(start)) ? 'console' : (format ?? 'ndjson')
+  const isGuessed = format === undefined
+  if (!isGuessed && (hasCsvOptions || !isTable)) return { format, isGuessed }
+  const text = asciiOf(start)
+  if (isConsoleOutput(text)) return { format: 'console', isGuessed }
+  return { format: format ?? (/^\s*(?:[{[]|$)/.test(String(text)) ? 'ndjson' : 'csv'), isGuessed }
 }
 
 /** The characters of ASCII in a text of any charset, without a byte order mark and the NULs of UTF-16. */

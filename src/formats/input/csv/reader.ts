@@ -18,7 +18,14 @@ import {
   dialectOf,
 } from './dialect.ts'
 import { CsvFields, INCOMPLETE } from './fields.ts'
-import { beginsWithUnits, findDataInHeader, hasData, hasWanted } from './header.ts'
+import {
+  beginsWithUnits,
+  findDataInHeader,
+  fits,
+  hasData,
+  hasWanted,
+  isEvidentHeader,
+} from './header.ts'
 import { type CsvLoop, DECLINED, findCsvLoop } from './loop.ts'
 import { repeatsHeader, withoutLineEnd } from './repeated-header.ts'
 import type { SampleRow } from './sample.ts'
@@ -26,17 +33,22 @@ import { ColumnSums } from './totals.ts'
 
 const BLANK = 0x20
 
+interface ReadingOptions extends CsvOptions, TableOptions {
+  /** Nothing says that the text is a table, so its first rows must show it. */
+  readonly isGuessed?: boolean | undefined
+}
+
 /** Reads a table of text: CSV or TSV. */
 export class CsvReader implements TextReader {
   position = 0
   line = 1
   maxRowBytes: number | undefined
   readonly longRowHint = 'a quote may be left open; --quoting none takes all quotes for text'
-  readonly #options: CsvOptions & TableOptions
+  readonly #options: ReadingOptions
   readonly #usualDelimiter: string
   #rows: CsvRows | undefined
 
-  constructor(usualDelimiter: string, options: CsvOptions & TableOptions) {
+  constructor(usualDelimiter: string, options: ReadingOptions) {
     this.#usualDelimiter = usualDelimiter
     this.#options = options
   }
@@ -63,6 +75,7 @@ export class CsvReader implements TextReader {
   #begin(bytes: Buffer, isLast: boolean): CsvRows | undefined {
     const dialect = dialectOf(bytes, isLast, this.#usualDelimiter, this.#options)
     if (dialect === undefined) return undefined
+    if (this.#options.isGuessed === true) refuseOtherText(dialect, this.#options)
     const { position, line } = dialect.rows[0] ?? dialect.start
     this.position = position
     this.line = line
@@ -76,6 +89,26 @@ export class CsvReader implements TextReader {
     }
     return new CsvRows(dialect, this.#options)
   }
+}
+
+/** Any lines are a table of one column, and the first of them would be lost as its name. */
+function refuseOtherText({ rows, titles, start }: CsvDialect, options: ReadingOptions): void {
+  const [header] = rows
+  const hasNames =
+    header !== undefined &&
+    !header.cells.some((name) => name.includes('":')) &&
+    (header.extent > 1 ||
+      /^(?:key|value)$/i.test(header.cells[0] ?? '') ||
+      isEvidentHeader(rows, titles, chosenNamesOf(options.columns)))
+  const misfit = hasNames ? rows.find((row) => !fits(header, row)) : (header ?? start)
+  if (misfit === undefined) return
+  const reason = hasNames ? `another number of fields than line ${header.line}` : 'no evident names'
+  throw new InvalidLineError(
+    misfit.line,
+    `this is neither JSON nor a table: it has ${reason}`,
+    undefined,
+    '"kafkats append" makes a record of each line, and --format csv reads a table',
+  )
 }
 
 /** The columns of a table. */
@@ -94,7 +127,7 @@ interface Columns {
 class CsvRows implements Row {
   readonly fields: CsvFields
   readonly #dialect: CsvDialect
-  readonly #options: CsvOptions & TableOptions
+  readonly #options: ReadingOptions
   readonly #unescaped = new RowBuffer()
   readonly #json = new RowBuffer()
   #columns: Columns | undefined
@@ -106,7 +139,7 @@ class CsvRows implements Row {
   #jsonEnd = 0
   #isRepeatNoted = false
 
-  constructor(dialect: CsvDialect, options: CsvOptions & TableOptions) {
+  constructor(dialect: CsvDialect, options: ReadingOptions) {
     this.fields = new CsvFields(dialect.syntax, this.#unescaped)
     this.#dialect = dialect
     this.#options = options
