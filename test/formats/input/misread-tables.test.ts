@@ -24,6 +24,7 @@ test.each([
     'user,role\nada,admin\nuser,guest\n',
     ['now null {"user":"ada","role":"admin"}', 'now null {"user":"user","role":"guest"}'],
   ],
+  ['user,role\nuser,guest\n', ['now null {"user":"user","role":"guest"}']],
   ['Sales 2026\n\nteam;town\nred;Bonn\n', ['now null {"team":"red","town":"Bonn"}']],
   ['firm,kind,n\nTotal,Oil,5\n', ['now null {"firm":"Total","kind":"Oil","n":"5"}']],
   ['key,value\nTotal,5\nsum,\n', ['now Total 5', 'now sum null']],
@@ -54,7 +55,7 @@ describe('a first row of data', () => {
     '2001,Ada\n2002,Bob\n',
     'ada@example.org,Ada\nbob@example.org,Bob\n',
     'ada,{"n":1}\nbob,{"n":2}\n',
-    'Ada,paid\nBob,paid\n',
+    'Ada,paid\nBob,paid\nCy,paid\n',
   ])('is refused in %j, and both flags of the hint work', async (text) => {
     await expect(read(text)).rejects.toMatchObject({
       lineNumber: 1,
@@ -104,7 +105,7 @@ test('a row of units is refused, but not one of missing numbers', async () => {
   const table = (row: string): string => `shop,weight,price\n${row}\nnorth,1,2\nsouth,3,4\n`
   await expect(read(table(',kg,$'))).rejects.toThrow('line 2: it looks like a row of units')
   expect(await read(table(',kg,$'), { csv: { skipLines: 0 } })).toHaveLength(3)
-  for (const row of [',n/a,', 'east,unknown,unknown'])
+  for (const row of [',n/a,', ',failed,failed', 'east,unknown,unknown'])
     expect(await read(table(row))).toHaveLength(3)
 })
 

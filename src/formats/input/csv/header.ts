@@ -19,6 +19,7 @@ const NUMBER = /^[-+(]?\p{Sc}? ?-?[.,]?\d[\d.,'\s]*(?:e[-+]?\d+)?\s?[\p{Sc}%)]?$
 /** Dates and times of day. */
 const DATE =
   /^(?:\d{1,4}(?:[-/:]\d\d?\b|[-/]\d\d?T|[- ][a-z]{3,9}[- ]\d\d)|\d\d?\. ?\d\d?\. ?\d{4}|\d{8}T|[a-z]{3,9} \d\d?, \d{4})/i
+const UNIT = /^(?:\(.+\)|\[.+\]|[\p{Sc}%°].?|[kcm]?[glmst]|min|h|kWh?|lbs?|pcs|EUR|USD|GBP|CHF)$/u
 const YEAR = /^(?:19|20)\d\d\b(?![-./])/
 
 /**
@@ -107,7 +108,7 @@ export function findDataInHeader(
     if (kind !== 'word')
       return below.length === 0 || areMost((cell) => kindOf(cell) === kind) ? 'data' : undefined
     const repeats = cells.filter((cell) => cell === name).length
-    if (repeats * 4 > below.length && (repeats > 1 || below.length === 1)) return 'data'
+    if (repeats * 4 > below.length && repeats > 1) return 'data'
     return areMost((cell) => kindOf(cell) !== 'word') ? 'name' : undefined
   })
   const count = (verdict: string): number => verdicts.filter((each) => each === verdict).length
@@ -115,13 +116,11 @@ export function findDataInHeader(
   return areNames ? undefined : names[verdicts.indexOf('data')]
 }
 
-/** Whether the first of these rows gives units: it has nothing but words above columns of numbers. */
+/** Whether the first of these rows gives units: it has nothing but units above columns of numbers. */
 export function beginsWithUnits([first, ...below]: readonly SampleRow[]): boolean {
   const isUnit = (unit: string, column: number): boolean => {
     const cells = below.map((row) => row.cells[column]?.trim() ?? '').filter((cell) => cell !== '')
-    return (
-      kindOf(unit) === 'word' && !MISSING.test(unit) && cells.length > 1 && cells.every(isNumber)
-    )
+    return UNIT.test(unit) && !isNumber(unit) && cells.length > 1 && cells.every(isNumber)
   }
   const cells = first?.cells.map((cell) => cell.trim()) ?? []
   return cells.length > 1 && cells.every((cell, column) => cell === '' || isUnit(cell, column))

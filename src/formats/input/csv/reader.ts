@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
+import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { type Field, type InputTable, VALUE } from '../../../records/input-table.ts'
 import { MAX_LARGE_ROW_BYTES } from '../limits.ts'
 import { distinctNames } from '../names.ts'
@@ -210,7 +211,7 @@ class CsvRows implements Row {
     for (const column of empty) {
       if (fields.isNull(column) || fields.bytesOf(column).every((byte) => byte <= BLANK)) continue
       throw new InvalidArgumentError(`column ${column + 1} has a field, but no name`, {
-        hint: 'give it a name in the header',
+        hint: `--skip-lines ${this.#dialect.rows[0]?.line ?? 1} --columns NAME,… names all columns`,
       })
     }
     this.#sums?.add(fields)
@@ -227,7 +228,8 @@ class CsvRows implements Row {
   #checkHeader(line: number, header: SampleRow, below: readonly SampleRow[]): void {
     const cell = findDataInHeader(header, below, chosenNamesOf(this.#options.columns))
     if (cell === undefined && below[0] !== undefined && beginsWithUnits(below)) {
-      const hint = `delete that row; --skip-lines ${line - 1} takes it for data`
+      const names = shellQuoted(header.cells.map((name) => name.trim()).join())
+      const hint = `--skip-lines ${below[0].line} --columns ${names} leaves it out, and --skip-lines ${line - 1} takes it for data`
       throw new InvalidLineError(below[0].line, 'it looks like a row of units', undefined, hint)
     }
     if (cell === undefined) return
