@@ -4,7 +4,11 @@ import { decodeText } from '../formats/encoding.ts'
 import { lineRecords, textRecords, unitOf } from '../formats/input/formats.ts'
 import { type Input, isStdin } from '../formats/input/input.ts'
 import { InputFiles } from '../formats/input/input-files.ts'
-import { otherReaderNote, refuseOtherThanLines } from '../formats/input/not-lines.ts'
+import {
+  otherReaderNote,
+  refuseOtherThanLines,
+  refuseWithoutKeys,
+} from '../formats/input/not-lines.ts'
 import type { InputSchemas } from '../formats/input/columns.ts'
 import { namingErrors, type RecordGroups, withFirst } from '../formats/input/record.ts'
 import { type FieldNotation, resolvingFields } from '../formats/input/written-fields.ts'
@@ -53,10 +57,11 @@ export async function openAppendInput(
   const isWhole = flags.input === 'whole' || isKcatFile
   const areSeveral = paths.length > 1
   const { 'key-separator': separator, delimiter, charset } = flags
-  const checkStart =
-    flags.input === undefined && !isWhole
-      ? (input: Input) => refuseOtherThanLines(input, { separator, delimiter, charset })
-      : undefined
+  const checksLines = flags.input === undefined && !isWhole
+  const checkStart = async (input: Input): Promise<void> => {
+    if (checksLines) await refuseOtherThanLines(input, { separator, delimiter, charset })
+    if (!tools.has('-P')) await refuseWithoutKeys(input, { separator, delimiter, charset })
+  }
   const files = await InputFiles.open(paths, { isWhole, checkStart })
   if (isWhole) {
     let isDue = flags['empty-as-null'] === true
@@ -84,8 +89,8 @@ export async function openAppendInput(
       const onNote = (text: string): void =>
         options.onNote(file === undefined ? text : `${file}: ${text}`)
       // A pipe could not be checked earlier.
-      await checkStart?.(input)
-      const note = checkStart && delimiter === undefined ? await otherReaderNote(input) : undefined
+      await checkStart(input)
+      const note = checksLines && delimiter === undefined ? await otherReaderNote(input) : undefined
       if (note !== undefined) onNote(note)
       const records = recordsOf(input, flags, tools, { ...reading, file, onNote })
       yield* namingErrors(records, { file, unit: unitOf(flags.delimiter) })

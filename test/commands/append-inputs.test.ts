@@ -162,10 +162,10 @@ describe('several files', () => {
     expect((await append(['-', '-'], 'b')).exitStatus).toBe(2)
   })
 
-  it('are named in notes and errors', async () => {
-    const files = [fileOf('61:61'), fileOf('62', 'second'), fileOf('63:63\nzz', 'third')]
+  it('are named in errors', async () => {
+    const files = [fileOf('61:61'), fileOf('62:62', 'second'), fileOf('63:63\nzz', 'third')]
     const { said } = await append([...files, '--encoding=hex', '-K:'])
-    expect(said).toMatch(/second: no line has the key .*third, line 2: the value is not/)
+    expect(said).toMatch(/third, line 2: the value is not/)
   })
 
   it('must not include the active segment', async () => {

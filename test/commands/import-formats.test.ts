@@ -323,10 +323,35 @@ describe('lines', () => {
     })
   })
 
-  test('without the separator get a note', async () => {
-    expect((await written(Append, ['-K', ':'], 'a\nb\n')).stderr).toContain(
-      'no line has the key separator ":"',
-    )
+  test.each([[[]], [['--input', 'text']], [['--input', 'lines']]])(
+    'are refused if none has the separator, with %j',
+    async (flags) => {
+      expect(await written(Append, ['-K', ':', ...flags], 'a\t1\nb\t2\n')).toEqual({
+        records: [],
+        stderr: expect.stringContaining('no line of stdin has the key separator ":"') as string,
+      })
+    },
+  )
+
+  test('of no file are appended if a later one lacks the separator', async () => {
+    const files = ['a:1\n', 'b\t2\n'].map((text, index) => {
+      const path = join(temporaryFolder(), `${index}.txt`)
+      writeFileSync(path, text)
+      return path
+    })
+    const { records, stderr } = await written(Append, ['-K', ':', ...files])
+    expect([records, stderr]).toEqual([[], expect.stringContaining('1.txt has the key separator')])
+  })
+
+  test.each([
+    [[], 'a\nb::2\n', [null, 'b']],
+    [[], Buffer.from('\ufeffa\nb::2\n', 'utf16le'), [null, 'b']],
+    [[], ' \n\n', []],
+    [['-P'], 'a\nb\n', [null, null]],
+  ])('may lack the separator with %j in %j', async (flags, stdin, keys) => {
+    const { records, stderr } = await written(Append, ['-K', '::', ...flags], stdin)
+    expect(records.map(([, key]) => key)).toEqual(keys)
+    expect(stderr).not.toContain('Error')
   })
 })
 

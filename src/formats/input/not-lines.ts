@@ -1,14 +1,20 @@
+import { getBOMEncoding, TextDecoder } from '@exodus/bytes/encoding-lite.js'
 import { InvalidInputError } from '../../base/errors.ts'
 import { countIntactBatches, findFirstBatchSize } from '../../sources/scan/first-batches.ts'
 import { isConsoleOutput } from './console-consumer.ts'
 import { formatOfName } from './format-names.ts'
 import { asciiOf } from './formats.ts'
 import type { Input } from './input.ts'
+import { parseSeparator } from './lines.ts'
+import { quoted } from './record.ts'
 
 /** A chunk of this size may end inside the first batch, whose header then has to do. */
 const MIN_CUT_BATCH_BYTES = 4096
 /** So much of an input is searched for the end of its first line. */
 const START_BYTES = 16 * 1024
+
+/** So much of an input is searched for the key separator. */
+const KEYLESS_BYTES = 256 * 1024
 
 const JSON_EXPORT =
   /^\{(?:"topic":"[^"]*",)?(?:"partition":[^,]*,)?"offset":\d+,"timestamp":-?\d+,"timestampType":/
@@ -60,6 +66,33 @@ export async function refuseOtherThanLines(input: Input, flags: LineFlags): Prom
       'save it as UTF-8, or name its charset, such as --charset utf-16le',
     )
   }
+}
+
+/**
+ * Throws InvalidInputError if the input begins with nothing but lines that lack the key separator. A pipe is held up only until a
+ * line has it.
+ */
+export async function refuseWithoutKeys(input: Input, flags: LineFlags): Promise<void> {
+  if (flags.separator === undefined) return
+  const separator = parseSeparator(flags.separator)
+  let start: Buffer = Buffer.alloc(0)
+  let text = start
+  while (start.length < KEYLESS_BYTES) {
+    const longer = await input.start(start.length + 1)
+    if (longer.length === start.length) break
+    start = longer.subarray(0, KEYLESS_BYTES)
+    const charset = getBOMEncoding(start) ?? flags.charset
+    text = charset === undefined ? start : Buffer.from(new TextDecoder(charset).decode(start))
+    if (text.includes(separator) || start.includes(separator)) return
+  }
+  const delimiter = parseSeparator(flags.delimiter ?? '\n').toString('latin1')
+  if (/^[ \t\r\n]*$/.test(text.toString('latin1').replaceAll(delimiter, ''))) return
+  const where = start.length < KEYLESS_BYTES ? '' : `the first ${KEYLESS_BYTES / 1024} KiB of `
+  const hint = text.includes('\t') ? String.raw`-K '\t' splits at a tab` : '-K names another one'
+  throw new InvalidInputError(
+    `no line of ${where}${input.name} has the key separator ${quoted(String(separator))}`,
+    { file: input.name, hint: `${hint}; without -K, each line is a value with a null key` },
+  )
 }
 
 async function isSegment(input: Input): Promise<boolean> {
