@@ -22,6 +22,8 @@ const OF_EXPORTS: ReadonlySet<string> = new Set(
 )
 const OF_KCAT = /^(?:tstype|broker|(?:key|value)_schema_id)$/
 const OF_KCL = /^(?:leader_epoch|delivery_count)$/
+/** The names that pandas gives an index without a name, in CSV and in Parquet. */
+const OF_INDEX = /^(?:__index_level_0__)?$/
 const OF_DECODED_ROWS = /^(?:(?:key|value)SchemaId|hasKey|isTombstone)$/
 const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp: 'ts' }
 
@@ -72,6 +74,8 @@ export interface Layout extends Readonly<Record<Field, number>> {
   readonly hasKeysAlone: boolean
   /** The column `offset`, if it is what shows that rows without values are records. */
   readonly offset: number
+  /** The column of an index of pandas, which is left out as long as it only numbers the rows. */
+  readonly index: number
   /** Fields in which `{"base64":"…"}` is JSON like any other, because their column is not named `key` or `value`. */
   readonly plainJson: readonly Field[]
   /** The column of headers is named in other letters, in a table of the user's own. It may mean something else. */
@@ -97,6 +101,7 @@ const WHOLE_ROW = {
   takesJson: true,
   hasKeysAlone: false,
   offset: -1,
+  index: -1,
   areHeadersGuessed: false,
   dropped: [],
   dropsData: false,
@@ -217,6 +222,7 @@ export function layoutOf(
   const keepsAll = choice !== undefined && choice.value === undefined && !lacksValues && !isFromLog
   if (keepsAll && dropped.length > 0 && find('key') === -1)
     return layoutOf(names, { ...choice, isWholeRow: true }, schemas)
+  const index = keepsAll ? dropped.find((name) => OF_INDEX.test(name)) : undefined
   return {
     ...columns,
     base64,
@@ -229,13 +235,14 @@ export function layoutOf(
     isPrinted,
     isFromLog,
     isWholeRow: false,
-    takesJson: isChosen || isKcat,
+    takesJson: isChosen || isKcat || (choice !== undefined && !isOfRecords),
     hasKeysAlone: lacksValues && !isFromLog,
     offset: lacksValues && hasOffsets ? find('offset') : -1,
+    index: index === undefined ? -1 : names.indexOf(index),
     plainJson,
     areHeadersGuessed: isChosen && !isKcat && !names.includes('headers'),
     dropped,
-    dropsData: keepsAll && dropped.some((name) => !lostTopic.includes(name)),
+    dropsData: keepsAll && dropped.some((name) => name !== index && !lostTopic.includes(name)),
   }
 }
 

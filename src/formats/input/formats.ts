@@ -4,6 +4,7 @@ import type { CsvOptions } from './csv/dialect.ts'
 import { CsvReader } from './csv/reader.ts'
 import { formatOfName, type ImportFormat } from './format-names.ts'
 import type { Input } from './input.ts'
+import { asRowObjects, mayBeColumnObject } from './json/column-object.ts'
 import { JsonReader } from './json/reader.ts'
 import { type LineForm, LineReader, parseSeparator } from './lines.ts'
 import { isEmptyLine, type RecordGroups, takenRows } from './record.ts'
@@ -97,8 +98,10 @@ export async function* textRecords(
   // These two tools print the bytes of a record as they are, even if they are not text.
   const isBytes =
     format === 'console' ? isConsoleOutput(start) : KCAT.test(start.toString('latin1'))
-  const chunks =
+  let chunks =
     isBytes && options.charset === undefined ? input.chunks() : asUtf8(input, options.charset)
+  const isAnyJson = format === 'json' || (format === 'ndjson' && options.isGuessed === true)
+  if (isAnyJson && mayBeColumnObject(start)) chunks = asRowObjects(chunks)
   const filler = new TableFiller(options.onNote, { file: input.name, unit: 'line' })
   yield* recordsIn(chunks, readerOf(format, { ...options, onNote: filler.onNote }), filler)
 }

@@ -183,6 +183,8 @@ export class Table {
     const row = this.#withPathColumns?.(own) ?? own
     const layout = this.#layout
     if (layout.isControl !== -1) this.#refuseControl(row)
+    if (layout.index !== -1 && !/^\d*$/.test(this.#wordOf(row, layout.index) ?? ''))
+      throw droppedData(layout.dropped)
     if (layout.offset !== -1) this.#refuseOtherOffset(row)
     if (this.#mayBeDecoded.length > 0) this.#refuseDecoded(row)
     const timestamp = this.#times.read(row, line, layout, this.#names, this.dates)

@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest'
+import { readText } from '../../support/input.ts'
+
+async function read(...input: Parameters<typeof readText>): Promise<string[]> {
+  const { records } = await readText(...input)
+  return records.map(({ key, value }) => `${String(key)}=${String(value)}`)
+}
+
+test.each([
+  ['csv', ',key,value\n0,a,1\n7,b,2\n', ['a=1', 'b=2']],
+  ['ndjson', '{"key":1,"value":1.5}\n{"key":2,"value":{"n":[1]}}', ['1=1.5', '2={"n":[1]}']],
+  ['json', '{"key":{"0":"a","1":null},"value":{"0":{"n":"ä"},"1":2}}', ['a={"n":"ä"}', 'null=2']],
+  ['json', '{"key":{"7":"a"},"value":{"7":"x"}}\n', ['a=x']],
+  ['json', '{"n":{"0":1,"1":2}}', ['null={"n":1}', 'null={"n":2}']],
+  ['json', '{"n":{"104":1,"107":2}}', ['null={"":"104","n":1}', 'null={"":"107","n":2}']],
+  ['json', '{"id":{},"name":{}}', []],
+] as const)('the %s %j is a table of a data frame', async (format, text, records) => {
+  expect(await read(text, format)).toEqual(records)
+})
+
+test('such an object may take many chunks', async () => {
+  const cells = Array.from({ length: 30_000 }, (_, row) => `"${row}":"v${row}"`).join()
+  const records = await read(`{"key":{${cells}},"value":{${cells}}}`, 'json')
+  expect([records.length, records.at(-1)]).toEqual([30_000, 'v29999=v29999'])
+})
+
+test.each([
+  '{"a":{"0":1},"b":{"1":2}}',
+  '{"a":{"0":1},"b":2}',
+  '{"a":{"0":1,"x":2}}',
+  '{"a":{"0":1, "1":2}}',
+  '{"a":{"0":1}, "b":2}',
+  '{"a":{"0":1}}\n{"a":{"0":2}}',
+])('%j is no table of columns', async (text) => {
+  const lines = text.replaceAll(' ', '').split('\n')
+  expect(await read(text, 'json')).toEqual(lines.map((line) => `null=${line}`))
+})
+
+test('a line of NDJSON is never a table of columns', async () => {
+  expect(await read('{"n":{"0":1}}', 'ndjson')).toEqual(['null={"n":{"0":1}}'])
+})
+
+test('an index that holds more than numbers is not left out', async () => {
+  await expect(read(',key,value\nnorth,a,1\n', 'csv')).rejects.toThrow('no place for the column ""')
+})
+
+test('a decoded value of an export is no JSON of the user', async () => {
+  const text = '{"offset":0,"timestamp":5,"timestampType":"CreateTime","key":null,"value":{"n":1}}'
+  await expect(read(text, 'ndjson')).rejects.toThrow('value is an object')
+})
