@@ -33,6 +33,29 @@ async function imported(
 const columnData = [{ name: 'id', data: [1] }]
 const ONE_ROW = { values: ['{"id":1}'], stderr: '' }
 
+test.each([
+  ['"id"', '101, "stop": 104, "step": 1', ['101', '102', '103']],
+  [
+    '"id"',
+    '9007199254740999, "stop": 9007199254740994, "step": -2',
+    ['9007199254740999', '9007199254740997', '9007199254740995'],
+  ],
+  ['null', '0, "stop": 3, "step": 1', undefined],
+  ['"n"', '1, "stop": 4, "step": 1', undefined],
+  ['"id"', '101, "stop": 110, "step": 1', undefined],
+])('the index %s of pandas from %s has the ids %j', async (name, range, ids) => {
+  const value = `{"index_columns": [{"kind": "range", "name": ${name}, "start": ${range}}], "attributes": {"a": NaN}}`
+  const file = parquetWriteBuffer({
+    columnData: [{ name: 'n', data: [1, 2, 3] }],
+    kvMetadata: [{ key: 'pandas', value }],
+    rowGroupSize: 2,
+  })
+  expect(await imported({ 'a.parquet': new Uint8Array(file) })).toEqual({
+    values: [0, 1, 2].map((row) => `{"n":${row + 1}${ids ? `,"id":${ids[row]}` : ''}}`),
+    stderr: '',
+  })
+})
+
 describe('a directory', () => {
   test('needs a named field in only one of its files', async () => {
     const files = { 'a.json': '{"n":1}', 'b.json': '{"n":2,"user":"ada"}', 'c.json': '{"n":3}' }

@@ -18,6 +18,7 @@ import { ColumnCursor } from './column.ts'
 import { applyDescription, type Exported } from './exported.ts'
 import { type Field, fieldOf } from './fields.ts'
 import { type ReadBytes, readFooter, type RowGroup } from './footer.ts'
+import { findRangeIndex, type RangeIndex } from './pandas.ts'
 import { markSparkVariants } from './spark.ts'
 import { FineTime } from './times.ts'
 import {
@@ -113,6 +114,8 @@ class ParquetRows implements Row {
   readonly #schema: SchemaTree
   readonly #options: TableOptions & ValueOptions
   readonly #exported: Exported
+  /** It becomes a column after those of the file. */
+  readonly #index: RangeIndex | undefined
   /** For each column, what a cell is that is neither text nor bytes. */
   readonly #otherKinds: readonly CellKind[]
   readonly #table: Table
@@ -140,6 +143,9 @@ class ParquetRows implements Row {
       elements.map(({ name }) => name),
       options.onNote,
     )
+    const index = findRangeIndex(metadata)
+    this.#index = index !== undefined && !names.includes(index.name) ? index : undefined
+    if (this.#index !== undefined) names.push(this.#index.name)
     this.#members = jsonMembersOf(names)
     this.#isText = elements.map(isText)
     this.#isTime = elements.map(isTimestamp)
@@ -214,6 +220,9 @@ class ParquetRows implements Row {
     try {
       for (let column = 0; column < fields.length; column++)
         this.#values[column] = fields[column]?.()
+      const index = this.#index
+      if (index !== undefined)
+        this.#values[fields.length] = index.start + index.step * BigInt(this.#count - 1)
       this.#table.add(this, this.#count, to)
     } catch (error) {
       throw unreadable(this.#path, atLine(error, this.#count))

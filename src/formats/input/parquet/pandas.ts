@@ -1,0 +1,32 @@
+/**
+ * pandas stores no column for an index whose integers are evenly spaced. It only describes their range in the footer, as JSON:
+ *
+ *   {"index_columns":[{"kind":"range","name":"id","start":101,"stop":104,"step":1}]}
+ */
+import type { FileMetaData } from 'hyparquet'
+import { isRecord } from '../../../schema-types/is-record.ts'
+
+export interface RangeIndex {
+  readonly name: string
+  readonly start: bigint
+  readonly step: bigint
+}
+
+/** Undefined if the file has no such index with a name. Throws if its description cannot be read. */
+export function findRangeIndex(metadata: FileMetaData): RangeIndex | undefined {
+  const text = metadata.key_value_metadata?.find(({ key }) => key === 'pandas')?.value
+  if (text?.includes('"range"') !== true) return undefined
+  // Python writes NaN into JSON, so only the list of indexes is parsed. Its integers may be too large for a double.
+  const list = /"index_columns":\s*(\[\s*\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\}\s*\])/.exec(text)?.[1]
+  const [index] = JSON.parse(list ?? '[]', (_, value: unknown, context?: { source?: string }) =>
+    Number.isInteger(value) ? BigInt(context?.source ?? '') : value,
+  ) as unknown[]
+  if (!isRecord(index) || index['kind'] !== 'range') return undefined
+  const { name, start, stop, step } = index
+  if (typeof name !== 'string' && typeof name !== 'bigint') return undefined
+  if (typeof start !== 'bigint' || typeof stop !== 'bigint' || typeof step !== 'bigint' || !step)
+    throw new Error('the range of its index of pandas is not valid')
+  // A part of a table keeps the description of the whole, and pandas does not believe it either.
+  const count = (stop - start + step - (step > 0n ? 1n : -1n)) / step
+  return count === metadata.num_rows ? { name: String(name), start, step } : undefined
+}
