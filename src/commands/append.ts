@@ -161,12 +161,13 @@ arguments are files. Old records and --config are then treated as by "kafkats im
     const mayWait = files?.sizeInBytes === undefined || limit !== undefined
     const options = { text: 'Appending', totalBytes: files?.sizeInBytes, isHidden }
     const now = (): bigint => nowOf(flags.now)
+    const newTimestamps = flags['new-timestamps']
     const readAgain: RecordFeed = async (sink) => {
       const quiet = { onNote: (): void => undefined, onProgress: (): void => undefined }
       const again = await openAppendInput(paths, flags, this.otherTools, { ...reading, ...quiet })
       try {
         const { signal } = this.interruption
-        const records = await recordFeed(again.groups, { now, signal, ...quiet })
+        const records = await recordFeed(again.groups, { now, newTimestamps, signal, ...quiet })
         await records(sink)
       } catch (error) {
         // The append itself ends at that record, and keeps those before it.
@@ -187,6 +188,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         encoding: bySchema,
         signal: this.interruption.signal,
         now: () => flags.timestamp ?? nowOf(flags.now),
+        newTimestamps,
         lingerMs: mayWait ? flags['linger-ms'] : undefined,
         limit,
         onProgress: () => onProgress(files?.doneBytes ?? 0),

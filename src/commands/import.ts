@@ -59,8 +59,8 @@ names its topic and partition. Otherwise it becomes one log.
 
 With --bootstrap-server and --topic, the records are sent to a running cluster, and DIR is left out. --config \
 then sets configs of the topic, and is refused if it could remove records that the topic has. If retention would soon \
-delete the records, it is turned off for a topic that the command creates, and any other topic is refused unless \
---config gives its retention.ms.
+delete the records, a topic that the command creates has it turned off. In any other topic, an old record must follow \
+a recent one, unless you give --new-timestamps, or --config with the topic's retention.ms.
 
 If a record of a file is invalid or is rejected, nothing is appended, and the exit status is 1. If the import of a file \
 into a directory is killed, the directory is refused until the same command has run again, or until \
@@ -97,6 +97,7 @@ into a directory is killed, the directory is refused until the same command has 
     ...importFlags,
     ...schemaFlags,
     ...batchFlags,
+    'new-timestamps': appendFlags['new-timestamps'],
     throughput: appendFlags.throughput,
     ...writeFlags,
     'dry-run': Flags.boolean({
@@ -132,6 +133,7 @@ into a directory is killed, the directory is refused until the same command has 
       encoding: bySchema,
       signal: this.interruption.signal,
       now: () => nowOf(flags.now),
+      newTimestamps: flags['new-timestamps'],
     }
     const isFile = input.sizeInBytes !== undefined
     const preview = isFile ? previewOf(paths, reading, feeding) : undefined
@@ -178,7 +180,10 @@ into a directory is killed, the directory is refused until the same command has 
       }
       return copyToCluster(target.cluster, topicOptions, this.interruptible(feed))
     }).finally(input.close)
-    const found = { layout: input.decisions, firstRecords }
+    const shown = firstRecords.map((it) =>
+      feeding.newTimestamps ? { ...it, timestamp: null } : it,
+    )
+    const found = { layout: input.decisions, firstRecords: shown }
     if (typeof outcome === 'number')
       return this.#reportDryRun({ dryRun: true, records: outcome, ...found })
     if (!flags['dry-run']) return this.report(outcome)

@@ -233,6 +233,11 @@ export class InputTable {
     return this.#timestamps[row]
   }
 
+  /** The rows from `start` up to `end`, which is excluded, get {@link defaultTimestamp}. */
+  dropTimestamps(start: number, end: number): void {
+    this.#timestamps.fill(undefined, start, end)
+  }
+
   partitionOf(row: number): string | undefined {
     return this.#partitions[row]
   }

@@ -141,6 +141,11 @@ export const appendFlags = {
   }),
   timestamp: timeFlag({
     summary: 'Give records without a timestamp this one [default: now].',
+    exclusive: ['new-timestamps'],
+    helpGroup: 'FORMAT',
+  }),
+  'new-timestamps': Flags.boolean<boolean>({
+    summary: 'Give the records the time at which they are written.',
     helpGroup: 'FORMAT',
   }),
   'linger-ms': Flags.integer({
@@ -307,6 +312,7 @@ const OF_RECORDS = [
   'null-marker',
   'header',
   'timestamp',
+  'new-timestamps',
   'batch-size',
   'producer-id',
   'key-subject',

@@ -21,6 +21,8 @@ const MAX_SECONDS = 10n ** 10n
 export interface FeedOptions {
   /** The time of records that have none. */
   readonly now: () => bigint
+  /** The records lose their own timestamps. */
+  readonly newTimestamps?: boolean | undefined
   /** For every record, after its own. */
   readonly headers?: Headers | undefined
   /** The key of records that have none. */
@@ -130,10 +132,12 @@ function completing({
   headers = [],
   key,
   emptyAsNull = false,
+  newTimestamps = false,
 }: FeedOptions): (rows: InputRows) => void {
   const given = key && { source: padded(key), length: key.length }
   return ({ table, start, end }) => {
     table.setCommonHeaders(headers)
+    if (newTimestamps) table.dropTimestamps(start, end)
     if (given === undefined && !emptyAsNull) return
     for (let row = start; row < end; row++) {
       if (emptyAsNull && table.lengthOf(row, KEY) === 0) table.setBytes(row, KEY, null)
