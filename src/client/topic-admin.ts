@@ -1,6 +1,7 @@
 import { Retries } from '../base/concurrency/retries.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import { BrokerRefusedError } from '../base/errors.ts'
+import { RESOURCE_TYPES } from '../internal-topics/metadata/state.ts'
 import type { CreatableTopicConfigs } from '../protocol/messages/create-topics-response.ts'
 import type { ConfigProperties } from '../storage/index.ts'
 import { TOPIC_CONFIG, TOPIC_RESOURCE, topicConfigsRequest } from './catalog.ts'
@@ -11,7 +12,7 @@ import {
   INCREMENTAL_ALTER_CONFIGS,
   METADATA,
 } from './exchanges.ts'
-import { clusterError, refusal } from './refusal.ts'
+import { clusterError, refusal, unlessRefused } from './refusal.ts'
 
 export interface NewTopic {
   readonly name: string
@@ -116,6 +117,27 @@ export function canAlterConfigs(cluster: Cluster): Promise<boolean> {
     const { controllerId = -1 } = await cluster.sendToAny(METADATA, metadataRequest([]))
     return (await cluster.reach(controllerId, INCREMENTAL_ALTER_CONFIGS)) >= 0
   })
+}
+
+/** Whether `auto.create.topics.enable` is on; undefined if the cluster does not tell. */
+export async function createsForProducers(cluster: Cluster): Promise<boolean | undefined> {
+  const name = 'auto.create.topics.enable'
+  const ask = async (): Promise<string | undefined> => {
+    const { controllerId = -1 } = await cluster.sendToAny(METADATA, metadataRequest([]))
+    const { results } = await cluster.send(controllerId, DESCRIBE_CONFIGS, {
+      ...topicConfigsRequest([]),
+      resources: [
+        {
+          resourceType: RESOURCE_TYPES.broker,
+          resourceName: String(controllerId),
+          configurationKeys: [name],
+        },
+      ],
+    })
+    return configsIn(results[0]?.configs ?? []).effective[name]
+  }
+  const value = await unlessRefused(cluster.retrying(ask))
+  return value === undefined ? undefined : value !== 'false'
 }
 
 /** Asks any broker. Throws BrokerRefusedError. */

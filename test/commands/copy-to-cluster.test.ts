@@ -125,21 +125,22 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   })
 
   test('refuses old records for any other topic, and each flag of the hint works', async () => {
-    for (const index of [0, 1]) {
-      const broker = await served({ topics: { orders: {} } })
-      const { exitStatus, stderr } = await send(broker, one, [], WEEK_LATER)
-      expect([exitStatus, await valuesIn(broker), configsIn(broker)]).toEqual([2, '', {}])
-      const flags = stderr.match(/--config\s\S+/g)?.[index]?.split(/\s/)
+    const broker = await served({ topics: { orders: {} } })
+    const { exitStatus, stderr } = await send(broker, one, [], WEEK_LATER)
+    expect([exitStatus, await valuesIn(broker)]).toEqual([2, ''])
+    const hinted = stderr.match(/--[a-z-]+(\s\S+=\S+)?/g)?.map((flag) => flag.split(/\s/)) ?? []
+    expect(hinted).toEqual([['--new-timestamps'], ['--config', 'retention.ms=604800000']])
+    for (const flags of hinted)
       expect((await send(broker, one, flags, WEEK_LATER)).exitStatus).toBe(0)
-      expect(configsIn(broker)).toEqual(index === 0 ? { 'retention.ms': '-1' } : {})
-    }
+    const times = (await broker.records('orders')).map(({ timestamp }) => Number(timestamp))
+    expect([times, configsIn(broker)]).toEqual([[WEEK_LATER, WRITTEN].map(Date.parse), {}])
   })
 
   test('refuses a raised retention that is still too short', async () => {
     const broker = await served({ topics: { orders: { config: { 'retention.ms': '1000' } } } })
     const run = await send(broker, one, ['--config', 'retention.ms=2000'], WEEK_LATER)
     expect([run.exitStatus, await valuesIn(broker)]).toEqual([2, ''])
-    const flags = run.stderr.match(/--config\s\S+/g)?.[1]?.split(/\s/)
+    const flags = run.stderr.match(/--config\s\S+/g)?.[0]?.split(/\s/)
     expect((await send(broker, one, flags, WEEK_LATER)).exitStatus).toBe(0)
   })
 
@@ -149,15 +150,8 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     expect((await send(forbidding, one, [], WEEK_LATER)).exitStatus).toBe(2)
     rewriteConfigs({ 'retention.ms=-1': '1000' })
     expect((await send(capping, one, [], WEEK_LATER)).exitStatus).toBe(2)
-    expect([await valuesIn(forbidding), await valuesIn(capping)]).toEqual(['', ''])
-  })
-
-  test('refuses nothing if it may not read the configs', async () => {
-    const broker = await served({ topics: { orders: {} } })
-    broker.intercept('DescribeConfigs', () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
-    const { exitStatus, stderr } = await send(broker, one, [], WEEK_LATER)
-    expect([exitStatus, await valuesIn(broker)]).toEqual([0, '1'])
-    expect(stderr).toContain('may have the default retention.ms')
+    for (const { services } of [forbidding, capping])
+      expect(services.metadata.image.topics.size).toBe(0)
   })
 
   test('sends more than retention.bytes only into its own topic, or from a pipe', async () => {
@@ -205,9 +199,10 @@ test.each(['append', 'import', 'copy'])('%s finds an old record at the end', asy
       ? runCommand(Copy, [dir, ...argv])
       : runCommand(Import, [file, ...argv])
   }
-  const [existing, created] = [await served({ topics: { orders: {} } }), await served()]
+  const config = { 'cleanup.policy': 'compact,delete' }
+  const [existing, created] = [await served({ topics: { orders: { config } } }), await served()]
   const { exitStatus } = await send(existing, '--config', 'segment.ms=5000')
-  expect([exitStatus, await valuesIn(existing), configsIn(existing)]).toEqual([2, '', {}])
+  expect([exitStatus, await valuesIn(existing), configsIn(existing)]).toEqual([2, '', config])
   await send(created)
   expect(configsIn(created)).toEqual({ 'retention.ms': '-1' })
   const template = ['--template', '%k %s %h %T\n']
@@ -221,6 +216,7 @@ test('a file of old records that is too large for its new topic goes in by the h
   writeFileSync(file, `value,timestamp\n${'v'.repeat(2_000_000)},${WRITTEN}\n`)
   const argv = [file, ...to(broker), '--compression=none']
   expect((await runCommand(Import, argv)).exitStatus).toBe(1)
+  expect(broker.services.metadata.image.topics.size).toBe(0)
   expect(
     (await runCommand(Import, [...argv, '--config=max.message.bytes=3000000'])).exitStatus,
   ).toBe(0)
@@ -306,13 +302,3 @@ test.each([{}, { orders: {} }])(
     expect(configsIn(broker)).toEqual({ 'retention.ms': '-1', 'flush.ms': '100' })
   },
 )
-
-test('--config is no obstacle for a user who may only write, and cannot tell what the topic has', async () => {
-  const broker = await served({ topics: { orders: {} } })
-  for (const api of ['DescribeConfigs', 'IncrementalAlterConfigs'] as const)
-    broker.intercept(api, () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
-  const root = await directoryOf({ 'orders-0': 'a:1' })
-  const run = await runCommand(Copy, [root, ...to(broker), '--config', 'retention.ms=-1'])
-  expect(run.stderr).toContain('--config has no effect')
-  expect([run.exitStatus, await valuesIn(broker)]).toEqual([0, '1'])
-})

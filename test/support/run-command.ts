@@ -38,7 +38,8 @@ export async function runCommand(
   commandClass: abstract new (...args: never[]) => Command,
   argv: readonly string[] = [],
   options: {
-    readonly stdin?: string | Uint8Array
+    /** An iterable gives the input in pieces, as a pipe does. */
+    readonly stdin?: string | Uint8Array | AsyncIterable<Buffer>
     /** Standard input and standard error are a terminal, where a command may ask. */
     readonly terminal?: boolean
     /** Width to lay out for. Only for tests of the layout itself. */
@@ -65,7 +66,7 @@ export async function runCommand(
   const releaseStdin = replaceProperty(
     process,
     'stdin',
-    Object.assign(Readable.from(options.stdin === undefined ? [] : [Buffer.from(options.stdin)]), {
+    Object.assign(Readable.from(piecesOf(options.stdin)), {
       isTTY,
     }),
   )
@@ -142,4 +143,11 @@ export function replaceProperty(object: object, name: string, value: unknown): (
 /** The words of a command line as a shell takes them, if no word has a quote in it. */
 export function shellWords(line: string): readonly string[] {
   return (line.match(/'[^']*'|\S+/g) ?? []).map((word) => word.replace(/^'(.*)'$/, '$1'))
+}
+
+function piecesOf(
+  input: string | Uint8Array | AsyncIterable<Buffer> | undefined,
+): Iterable<Buffer> | AsyncIterable<Buffer> {
+  if (typeof input === 'string' || input instanceof Uint8Array) return [Buffer.from(input)]
+  return input ?? []
 }

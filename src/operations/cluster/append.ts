@@ -7,10 +7,16 @@ import {
   type FeedPreview,
   type PartitionTotals,
   type RecordFeed,
+  type RecordSink,
   walkFeed,
 } from '../append/sink.ts'
-import { type DestinationOptions, DestinationTopic } from './destination-topic.ts'
-import { checkInput } from './input-check.ts'
+import { deferredSink } from './deferred-sink.ts'
+import {
+  type CheckedDestination,
+  type DestinationOptions,
+  DestinationTopic,
+} from './destination-topic.ts'
+import { checkInput, placeInput } from './input-check.ts'
 import { InputSurvey } from './input-survey.ts'
 import { MovedRecords } from './moved-records.ts'
 import { TopicAppender, type TopicAppenderOptions } from './topic-appender.ts'
@@ -19,7 +25,7 @@ type TopicTarget = ClusterOptions & { readonly topic: string }
 type Outcome = AppendOutcome<readonly PartitionTotals[]>
 
 export interface ClusterCopyOptions
-  extends TopicAppenderOptions, Omit<DestinationOptions, 'survey' | 'check'> {
+  extends TopicAppenderOptions, Omit<DestinationOptions, 'survey' | 'check' | 'place'> {
   /** The user chose no codec, so a record that is too large for the topic may be compressed. */
   readonly mayCompress: boolean
   /** Undefined for a pipe. */
@@ -36,12 +42,18 @@ export function appendToTopic(
   options: TopicAppenderOptions,
   feed: RecordFeed,
 ): Promise<Outcome> {
-  return withCluster(target, (cluster) => append(cluster, target.topic, options, feed))
+  return withCluster(target, async (cluster) => {
+    const appender = await TopicAppender.open(cluster, target.topic, options)
+    return outcomeOf(
+      () => feed(appender),
+      () => appender.totals,
+    )
+  })
 }
 
 /**
  * {@link appendToTopic} for records that were stored before, into a topic that keeps them. Throws as
- * {@link DestinationTopic.prepare}.
+ * {@link DestinationTopic.check}.
  */
 export function copyToCluster(
   target: TopicTarget,
@@ -49,56 +61,51 @@ export function copyToCluster(
   feed: RecordFeed,
 ): Promise<Outcome> {
   const { topic } = target
-  const { preview, keepsEarlier = false } = options
+  const { preview, keepsEarlier = false, onNote } = options
   return withCluster(target, async (cluster) => {
-    const input = preview && { preview, survey: new InputSurvey() }
+    const survey = new InputSurvey()
     try {
-      if (input !== undefined) await walkFeed(await input.preview(), input.survey.add)
+      if (preview !== undefined) await walkFeed(await preview(), survey.add)
     } catch (failure) {
       if (!(keepsEarlier && failure instanceof InvalidInputError)) return { totals: [], failure }
     }
     const moved = new MovedRecords()
-    let watched: TopicAppenderOptions = {
-      ...options,
-      onRecord: (from, to) => {
-        if (options.isReplay !== true) moved.add(from, to)
-        options.onRecord?.(from, to)
-      },
+    const onRecord: TopicAppenderOptions['onRecord'] = (from, to) => {
+      if (options.isReplay !== true) moved.add(from, to)
+      options.onRecord?.(from, to)
     }
-    let rejection: unknown
-    const check: DestinationOptions['check'] = async (configs, plannedPartitions) => {
-      watched = await checkInput(
-        cluster,
-        {
-          topic,
-          configs,
-          plannedPartitions,
-          nowMs: options.now(),
-          input: keepsEarlier ? undefined : input,
-        },
-        { ...watched, compressAboveBytes: compressAboveBytes(options, configs) },
-      ).catch((error: unknown) => {
-        if (!isOfCluster(error)) rejection = error
-        throw error
-      })
+    const checks = new CopyChecks(cluster, topic, { ...options, onRecord }, survey)
+    let destination: DestinationTopic | undefined
+    let appender: TopicAppender | undefined
+    const open = async (checked: CheckedDestination): Promise<RecordSink> => {
+      destination = await checked.open()
+      const { admit } = destination
+      appender = await TopicAppender.open(cluster, topic, { ...checks.accepted, admit })
+      return destination.guard(appender)
     }
-    let destination: DestinationTopic
+    let send: () => Promise<void>
     try {
-      destination = await DestinationTopic.prepare(cluster, topic, {
-        ...options,
-        survey: input?.survey,
-        check,
-      })
+      const checked = await checks.run()
+      if (checked.isMissing && preview === undefined) {
+        // The first records of a pipe show whether the topic must be created with retention off.
+        send = async () => {
+          await feed(deferredSink(survey.add, async () => open(await checks.run())))
+          if (appender === undefined) await open(checked)
+        }
+      } else {
+        const sink = await open(checked)
+        send = () => feed(sink)
+      }
     } catch (failure) {
-      if (failure === rejection) return { totals: [], failure }
+      if (failure === checks.rejection) return { totals: [], failure }
       throw failure
     }
-    const outcome = await append(cluster, topic, watched, (sink) => feed(destination.guard(sink)))
+    const outcome = await outcomeOf(send, () => appender?.totals ?? [])
     const { totals } = outcome
-    if (totals.length > 0 && moved.note !== undefined) options.onNote(moved.note)
-    const retention = destination.formerRetention
+    if (totals.length > 0 && moved.note !== undefined) onNote(moved.note)
+    const retention = destination?.formerRetention
     if (retention === undefined) return outcome
-    if (totals.length === 0) options.onNote(`${topic} was created with retention turned off`)
+    if (totals.length === 0) onNote(`${topic} was created with retention turned off`)
     return { ...outcome, totals: totals.map((each) => ({ ...each, retention })) }
   })
 }
@@ -110,24 +117,75 @@ export function rehearseCopy(
   feed: RecordFeed,
 ): Promise<number | Outcome> {
   const { topic } = target
-  const input = { preview: options.preview, survey: new InputSurvey() }
+  const survey = new InputSurvey()
   return withCluster(target, async (cluster) => {
-    const check: DestinationOptions['check'] = async (configs, plannedPartitions) => {
-      const given = { ...options, compressAboveBytes: compressAboveBytes(options, configs) }
-      await checkInput(
-        cluster,
-        { topic, configs, plannedPartitions, nowMs: options.now(), input },
-        given,
-      )
-    }
     try {
-      await walkFeed(feed, input.survey.add)
-      await DestinationTopic.rehearse(cluster, topic, { ...options, survey: input.survey, check })
-      return input.survey.count
+      await walkFeed(feed, survey.add)
+      const { isMissing } = await new CopyChecks(cluster, topic, options, survey).run()
+      if (isMissing) {
+        options.onNote(
+          options.partitions === undefined
+            ? `${topic} does not exist, and the cluster may not create it for a producer; --partitions N creates it`
+            : `${topic} does not exist, and would be created`,
+        )
+      }
+      return survey.count
     } catch (failure) {
       return { totals: [], failure }
     }
   })
+}
+
+/** Joins the checks of the destination with those of the input. */
+class CopyChecks {
+  /** The options with which the topic accepts the input, as the latest check has found them. */
+  accepted: TopicAppenderOptions
+  /** The error of a record that the topic would reject. */
+  rejection: unknown
+  readonly #cluster: Cluster
+  readonly #topic: string
+  readonly #options: ClusterCopyOptions
+  readonly #survey: InputSurvey
+
+  constructor(cluster: Cluster, topic: string, options: ClusterCopyOptions, survey: InputSurvey) {
+    this.#cluster = cluster
+    this.#topic = topic
+    this.#options = this.accepted = options
+    this.#survey = survey
+  }
+
+  /** Throws as {@link DestinationTopic.check}. */
+  run(): Promise<CheckedDestination> {
+    const [topic, { preview }] = [this.#topic, this.#options]
+    return DestinationTopic.check(this.#cluster, topic, {
+      ...this.#options,
+      survey: this.#survey,
+      check: (configs, plannedPartitions) => this.#checkInput(configs, plannedPartitions),
+      place:
+        preview &&
+        ((partitions, onPlaced) =>
+          placeInput(preview, this.accepted, { topic, partitions }, onPlaced)),
+    })
+  }
+
+  async #checkInput(
+    configs: ConfigProperties | undefined,
+    plannedPartitions: number | undefined,
+  ): Promise<void> {
+    const options = this.#options
+    const { preview, keepsEarlier = false } = options
+    const input = keepsEarlier ? undefined : preview && { preview, survey: this.#survey }
+    try {
+      this.accepted = await checkInput(
+        this.#cluster,
+        { topic: this.#topic, configs, plannedPartitions, nowMs: options.now(), input },
+        { ...options, compressAboveBytes: compressAboveBytes(options, configs) },
+      )
+    } catch (error) {
+      if (!isOfCluster(error)) this.rejection = error
+      throw error
+    }
+  }
 }
 
 function compressAboveBytes(
@@ -137,19 +195,16 @@ function compressAboveBytes(
   return Number((mayCompress ? configs?.['max.message.bytes'] : undefined) ?? Infinity)
 }
 
-async function append(
-  cluster: Cluster,
-  topic: string,
-  options: TopicAppenderOptions,
-  feed: RecordFeed,
+async function outcomeOf(
+  send: () => Promise<void>,
+  totals: () => Outcome['totals'],
 ): Promise<Outcome> {
-  const appender = await TopicAppender.open(cluster, topic, options)
   try {
-    await feed(appender)
+    await send()
   } catch (failure) {
-    return { totals: appender.totals, failure: withSizeHint(failure) }
+    return { totals: totals(), failure: withSizeHint(failure) }
   }
-  return { totals: appender.totals }
+  return { totals: totals() }
 }
 
 function withSizeHint(error: unknown): unknown {

@@ -1,92 +1,252 @@
-import { type Cluster, isRetriable } from '../../client/cluster.ts'
 import { HIGH_WATERMARK, listOffsets, LOG_START } from '../../client/list-offsets.ts'
+import { type Cluster, isRetriable } from '../../client/cluster.ts'
+import { refusal, unlessRefused } from '../../client/refusal.ts'
 import {
   alterTopicConfigs,
   awaitTopicConfigs,
-  configsIfDescribed,
-  type CreatedTopic,
+  createsForProducers,
   createTopic,
+  describeTopicConfigs,
   isSameConfig,
-  type NewTopic,
   type TopicConfigs,
 } from '../../client/topic-admin.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
-import { BrokerRefusedError } from '../../base/errors.ts'
-import { findRemovingChange } from '../../internal-topics/placement/destination-configs.ts'
+import { BrokerRefusedError, InvalidArgumentError } from '../../base/errors.ts'
+import {
+  findRemovingChange,
+  type FormerRetention,
+  formerRetention,
+  POLICY,
+  RETENTION,
+  retentionOff,
+} from '../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { acceptedConfigs, objectionTo } from './accepted-configs.ts'
+import type { InputSurvey } from './input-survey.ts'
+import { RetentionLimits } from './retention-limits.ts'
+import type { SourceCompaction } from './source-compaction.ts'
 
-type OnNote = (text: string) => void
-
-/**
- * Creates a missing topic: with `--partitions` and the configs of `--config`, or else as a producer does, which the cluster may forbid. Notes say
- * what the cluster changes.
- * @returns false if it existed
- * @throws BrokerRefusedError for a config that is invalid or forbidden, and if the cluster keeps failing
- */
-export async function createIfMissing(
-  cluster: Cluster,
-  topic: NewTopic,
-  onNote: OnNote,
-): Promise<boolean> {
-  if (!(await isMissing(cluster, topic.name))) return false
-  if (isDescribed(topic) && !(await create(cluster, topic, onNote))) return false
-  await cluster.leadersOf(topic.name, { create: true })
-  return true
+export interface TopicOptions {
+  /** The only partition that is written to. */
+  readonly partition?: number | undefined
+  /** A missing topic gets so many, and an existing one must have them. */
+  readonly partitions?: number | undefined
+  /** Those of `--config`. */
+  readonly configs: ConfigProperties
+  readonly sourceCompaction?: SourceCompaction | undefined
+  /** It has seen the whole input, or what has arrived of a pipe. */
+  readonly survey: InputSurvey
+  readonly now: () => bigint
+  readonly onNote: (text: string) => void
 }
 
-/** What {@link createIfMissing} would make of a missing topic, if the cluster tells. It throws alike, and changes nothing. */
-export async function planCreation(
+/** A topic as it is, or as it will be. */
+export interface TopicState {
+  /** The command creates the topic. */
+  readonly isNew: boolean
+  /** How many partitions are written to; undefined if the cluster does not tell that before it has created the topic. */
+  readonly partitions: number | undefined
+  /** Undefined if the user may not see the configs. */
+  readonly described: TopicConfigs | undefined
+  /** The configs that the command sets. */
+  readonly changes: ConfigProperties
+  /** The configs that an existing topic still has, while the changes are only planned. */
+  readonly before?: ConfigProperties | undefined
+  /** The limits of retention with which the user has accepted that records are deleted. */
+  readonly accepted: ConfigProperties
+  /** Present if the command turns retention off. */
+  readonly formerRetention?: FormerRetention | undefined
+  /** Why the retention of a new topic stays on. */
+  readonly objection?: string | undefined
+}
+
+/** What a command would make of a topic. Only {@link apply} changes the cluster. */
+export interface TopicPlan extends TopicState {
+  /** @returns undefined if another client has created the topic meanwhile */
+  readonly apply: () => Promise<TopicState | undefined>
+}
+
+/** A user who may not see the defaults of a cluster must expect the shortest retention that `log.retention.hours` can set. */
+const SHORTEST_RETENTION = { 'retention.ms': '3600000' }
+
+/** The configs of a topic, as far as they are known. */
+export function knownConfigs({ described, changes }: TopicState): ConfigProperties {
+  return described?.effective ?? changes
+}
+
+/**
+ * @throws BrokerRefusedError for a config that is invalid or forbidden, and if the cluster keeps failing; InvalidArgumentError if
+ * the options do not fit the topic, or could remove records that it has
+ */
+export async function planTopic(
   cluster: Cluster,
-  topic: NewTopic,
-): Promise<CreatedTopic | undefined> {
-  await requireCreatable(cluster, topic)
-  try {
-    return await createTopic(cluster, topic, { validateOnly: true })
-  } catch (error) {
+  name: string,
+  options: TopicOptions,
+): Promise<TopicPlan> {
+  const plan = (await isMissing(cluster, name)) ? planCreation : planChanges
+  return plan(cluster, name, options)
+}
+
+/** A new topic gets all its configs with its creation, because the ACLs of a producer allow no later change. */
+async function planCreation(
+  cluster: Cluster,
+  name: string,
+  options: TopicOptions,
+): Promise<TopicPlan> {
+  const { partition, partitions, configs: given, sourceCompaction, survey, now, onNote } = options
+  const validate = (configs: ConfigProperties): ReturnType<typeof createTopic> =>
+    createTopic(cluster, { name, partitions, configs }, { validateOnly: true })
+  const isAskedFor = partitions !== undefined || Object.keys(given).length > 0
+  await requireAllowed(given, validate)
+  let planned = await validate(given).catch((error: unknown) => {
     // A cluster may create a topic for a producer, and still refuse this request.
-    if (isDescribed(topic) || !isForbidden(error)) throw error
-    return undefined
+    if (isAskedFor || !isForbidden(error)) throw error
+  })
+  let changes = given
+  /** @returns why the cluster does not take the configs */
+  const add = async (more: ConfigProperties): Promise<string | undefined> => {
+    const all = { ...more, ...changes }
+    const objection = await objectionTo(validate(all).then((result) => (planned = result)))
+    if (objection === undefined) changes = all
+    return objection?.message
   }
-}
+  const describedNow = (): TopicConfigs | undefined =>
+    planned && Object.keys(planned.effective).length > 0 ? planned : undefined
 
-function isDescribed({ partitions, configs }: NewTopic): boolean {
-  return partitions !== undefined || Object.keys(configs).length > 0
-}
+  const compaction = given[POLICY] === undefined ? sourceCompaction : undefined
+  // A topic that was made compacted later may have records without a key, which it would not take now.
+  const mayCompact = compaction?.isGuess === false && !survey.hasKeyless
+  const isCompacted = mayCompact && (await add(compaction.configs)) === undefined
 
-/**
- * Those configs of `--config` that an existing topic lacks. It changes nothing.
- * @param before undefined if the user may not see the configs
- * @throws InvalidArgumentError if one of them could remove records that the topic has, and as {@link createIfMissing}
- */
-export async function planChanges(
-  cluster: Cluster,
-  topic: string,
-  configs: ConfigProperties,
-  before: ConfigProperties | undefined,
-  onNote: OnNote,
-): Promise<ConfigProperties> {
-  const changes = Object.fromEntries(
-    Object.entries(configs).filter(([name, value]) => !isSameConfig(value, before?.[name])),
-  )
-  try {
-    await requireAllowed(changes, (each) =>
-      alterTopicConfigs(cluster, topic, each, { validateOnly: true }),
+  const expected = describedNow()?.effective ?? { ...SHORTEST_RETENTION, ...changes }
+  const accepted = acceptedLimits(given, expected)
+  const off = retentionOff(expected, given)
+  const expires = new RetentionLimits(expected, accepted, 1, now).findExcess(survey) !== undefined
+  const turnsOff =
+    Object.keys(off).length > 0 && (expires || (compaction !== undefined && !isCompacted))
+  const objection = turnsOff ? await add(off) : undefined
+
+  const isByProducer = !isAskedFor && changes === given
+  if (!isAskedFor && !isByProducer && (await createsForProducers(cluster)) === false)
+    throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${name}`)
+  const count = planned?.partitions ?? partitions
+  if (partition !== undefined && partition >= (count ?? Infinity))
+    throw new InvalidArgumentError(
+      `${name} does not exist, and would have no partition ${partition}`,
     )
-  } catch (error) {
-    const lacksAcl = isForbidden(error) && error.kafkaError === 'TOPIC_AUTHORIZATION_FAILED'
-    // A user who may only write cannot tell whether the topic has these configs already.
-    if (!lacksAcl || before !== undefined) throw error
-    onNote(`--config has no effect, because ${error.message}`)
-    return {}
+  const plan = {
+    isNew: true,
+    partitions: partition === undefined ? count : 1,
+    described: describedNow(),
+    changes,
+    accepted,
+    objection,
   }
-  const removing = findRemovingChange(topic, changes, before ?? {})
-  if (removing !== undefined && (await hasRecords(cluster, topic))) throw removing
-  return changes
+  const withRetention = (state: TopicState): TopicState =>
+    turnsOff && objection === undefined ? afterTurningOff(state, off, {}) : state
+  return {
+    ...withRetention(plan),
+    apply: async () => {
+      const topic = { name, partitions, configs: changes }
+      if (!isByProducer && (await createTopic(cluster, topic)) === undefined) return undefined
+      const { length } = await partitionsOfTopic(cluster, name, { partition, create: true })
+      const described = await unlessRefused(describeTopicConfigs(cluster, name))
+      for (const config of Object.entries(given)) {
+        const text = deviationText(config, described)
+        if (text !== undefined) onNote(text)
+      }
+      return withRetention({ ...plan, partitions: length, described })
+    },
+  }
+}
+
+async function planChanges(
+  cluster: Cluster,
+  name: string,
+  { partition, partitions, configs: given, onNote }: TopicOptions,
+): Promise<TopicPlan> {
+  const { length } = await partitionsOfTopic(cluster, name, { partition })
+  if (length !== (partitions ?? length)) {
+    throw new InvalidArgumentError(
+      `${name} has ${length === 1 ? '1 partition' : `${length} partitions`}, and in a cluster --partitions only creates a missing topic`,
+      { hint: 'leave it out, or name a new topic' },
+    )
+  }
+  const current = await unlessRefused(describeTopicConfigs(cluster, name))
+  const before = current?.effective
+  const changes = Object.fromEntries(
+    Object.entries(given).filter(([key, value]) => !isSameConfig(value, before?.[key])),
+  )
+  await requireAllowed(changes, (each) =>
+    alterTopicConfigs(cluster, name, each, { validateOnly: true }),
+  )
+  const removing = findRemovingChange(name, changes, before ?? {})
+  if (removing !== undefined && (await hasRecords(cluster, name))) throw removing
+  const plan = {
+    isNew: false,
+    partitions: length,
+    described: current && { ...current, effective: { ...before, ...changes } },
+    changes,
+    // Whoever changes a limit of an existing topic may well want the records kept.
+    accepted: acceptedLimits(given, before ?? {}),
+  }
+  return {
+    ...plan,
+    before,
+    apply: async () => {
+      const described = await setConfigs(cluster, name, changes, current)
+      for (const [key, value] of Object.entries(changes)) {
+        const was = before?.[key] === undefined ? '' : `; it was ${before[key]}`
+        onNote(
+          deviationText([key, value], described) ??
+            `${key} of the existing topic ${name} is now ${value}${was}`,
+        )
+      }
+      return { ...plan, described }
+    },
+  }
+}
+
+/** Turns off the retention of a new topic for a record of a pipe that has come later. The result may have an objection. */
+export async function turnRetentionOff(
+  cluster: Cluster,
+  name: string,
+  topic: TopicState,
+): Promise<TopicState> {
+  const off = retentionOff(knownConfigs(topic), topic.accepted)
+  try {
+    const described = await setConfigs(cluster, name, off, topic.described)
+    const changed = { ...topic, described, changes: { ...topic.changes, ...off } }
+    return afterTurningOff(changed, off, topic.described?.own ?? {})
+  } catch (error) {
+    if (!(error instanceof BrokerRefusedError) || isRetriable(error)) throw error
+    return { ...topic, objection: error.message }
+  }
+}
+
+/** Some services accept a config, and then cap or ignore it. */
+function afterTurningOff(
+  topic: TopicState,
+  off: ConfigProperties,
+  own: ConfigProperties,
+): TopicState {
+  const configs = knownConfigs(topic)
+  return Object.keys(off).every((name) => (configs[name] ?? '-1') === '-1')
+    ? { ...topic, formerRetention: formerRetention(off, own) }
+    : { ...topic, objection: 'the cluster has kept a limit' }
+}
+
+/** Those limits of `--config` that are not known to differ from the topic's. */
+function acceptedLimits(given: ConfigProperties, configs: ConfigProperties): ConfigProperties {
+  return Object.fromEntries(
+    Object.entries(given).filter(
+      ([name, value]) => RETENTION.includes(name) && isSameConfig(value, configs[name] ?? value),
+    ),
+  )
 }
 
 /** Changes configs, and waits until the leaders know that. @returns what they then describe; undefined if `before` is */
-export async function setConfigs(
+async function setConfigs(
   cluster: Cluster,
   topic: string,
   changes: ConfigProperties,
@@ -95,21 +255,6 @@ export async function setConfigs(
   if (Object.keys(changes).length === 0) return before
   await alterTopicConfigs(cluster, topic, changes)
   return before && awaitTopicConfigs(cluster, topic, before, changes)
-}
-
-/** One sentence for each config of `--config` that was set on an existing topic. */
-export function changeNotes(
-  topic: string,
-  changes: ConfigProperties,
-  { before, after }: Readonly<Record<'before' | 'after', TopicConfigs | undefined>>,
-): string[] {
-  return Object.entries(changes).map(([name, value]) => {
-    const was = before?.effective[name]
-    return (
-      deviationText([name, value], after) ??
-      `${name} of the existing topic ${topic} is now ${value}${was === undefined ? '' : `; it was ${was}`}`
-    )
-  })
 }
 
 /** Whether ACLs or a policy stand against a request that is valid. */
@@ -130,24 +275,6 @@ export async function isMissing(cluster: Cluster, topic: string): Promise<boolea
       return true
     throw error
   }
-}
-
-/** @returns false if the topic exists already */
-async function create(cluster: Cluster, topic: NewTopic, onNote: OnNote): Promise<boolean> {
-  await requireCreatable(cluster, topic)
-  if ((await createTopic(cluster, topic)) === undefined) return false
-  const described = await configsIfDescribed(cluster, topic.name)
-  for (const config of Object.entries(topic.configs)) {
-    const text = deviationText(config, described)
-    if (text !== undefined) onNote(text)
-  }
-  return true
-}
-
-function requireCreatable(cluster: Cluster, topic: NewTopic): Promise<void> {
-  return requireAllowed(topic.configs, (configs) =>
-    createTopic(cluster, { ...topic, configs }, { validateOnly: true }),
-  )
 }
 
 /** Throws BrokerRefusedError for configs that are invalid, or that a policy forbids. */

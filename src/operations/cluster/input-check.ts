@@ -15,6 +15,7 @@ import {
 } from '../../storage/index.ts'
 import { defaultPartitioner } from '../append/partitioner.ts'
 import { DEFAULT_BATCH_BYTES, type FeedPreview, walkFeed } from '../append/sink.ts'
+import type { OnPlaced } from './destination-topic.ts'
 import { type InputSurvey, keep, type KeptRecord } from './input-survey.ts'
 import { fitted, type TopicAppenderOptions } from './topic-appender.ts'
 
@@ -29,8 +30,7 @@ const LIMITS = [
 ]
 /** The header of a batch and the numbers before the key of its only record take at most so many bytes. */
 const BATCH_OVERHEAD_BYTES = RECORD_BATCH_OVERHEAD + 8
-const SIZE_HINT =
-  'the limit counts the bytes after compression: raise it with --config max.message.bytes=…, or try --compression zstd'
+const SIZE_HINT = 'max.message.bytes counts the bytes after compression: try --compression zstd'
 
 export interface InputCheck {
   readonly topic: string
@@ -91,6 +91,29 @@ export async function checkInput<Options extends TopicAppenderOptions>(
   return { ...options, batchBytes: Math.min(batchBytes, safeBytes) }
 }
 
+/** Reads an input, and tells where each record would go. */
+export async function placeInput(
+  preview: FeedPreview,
+  options: TopicAppenderOptions,
+  { topic, partitions }: { readonly topic: string; readonly partitions: number },
+  onPlaced: OnPlaced,
+): Promise<void> {
+  const { partitioner: create = defaultPartitioner, batchBytes = DEFAULT_BATCH_BYTES } = options
+  // Two partitioners that draw the first and the last partition agree only where chance has no part.
+  const [low, high] = [0, 1 - Number.EPSILON].map((drawn) =>
+    options.partition === undefined
+      ? create({ topic, partitions, batchBytes, random: () => drawn })
+      : undefined,
+  )
+  const hasRoom = (): boolean => true
+  await walkFeed(await preview(), ({ table, start, end }) => {
+    for (let row = start; row < end; row++) {
+      const to = low?.partitionFor(table, row, hasRoom) ?? 0
+      onPlaced(table, row, to === (high?.partitionFor(table, row, hasRoom) ?? 0) ? to : undefined)
+    }
+  })
+}
+
 /** Asks the checks of a leader about single records. */
 class TopicLimits {
   /** A batch that is no larger before compression is accepted. */
@@ -138,7 +161,11 @@ class TopicLimits {
       if (plan !== undefined) ensureFitsSegment({ config: this.#config }, plan)
     } catch (error) {
       const named = namingInput(error, record.place, 1)
-      throw named instanceof RecordTooLargeError ? Object.assign(named, { hint: SIZE_HINT }) : named
+      if (!(named instanceof RecordTooLargeError)) throw named
+      // The consumers of an existing topic may rely on its limit.
+      const topic = this.#check.plannedPartitions === undefined ? 'a new topic' : 'the topic'
+      const hint = `${SIZE_HINT}, or create ${topic} with --config max.message.bytes=…`
+      throw Object.assign(named, { hint })
     }
   }
 }

@@ -22,10 +22,17 @@ export class RetentionLimits {
   #bytesLeft: number
 
   /**
-   * @param configs those of the topic; Kafka's default stands in for an unknown one
+   * @param all the configs of the topic; Kafka's default stands in for an unknown one
+   * @param ignored the limits of these names are not judged
    * @param partitions how many partitions share the bytes; Infinity if their size is not judged
    */
-  constructor(configs: ConfigProperties, partitions: number, now: () => bigint) {
+  constructor(
+    all: ConfigProperties,
+    ignored: ConfigProperties,
+    partitions: number,
+    now: () => bigint,
+  ) {
+    const configs = { ...all, ...Object.fromEntries(Object.keys(ignored).map((it) => [it, '-1'])) }
     const deletes = hasPolicy(configs, 'delete')
     const keepsTimestamps = configs['message.timestamp.type'] !== 'LogAppendTime'
     const retentionMs = BigInt(configs['retention.ms'] ?? parseLogConfig({}).retentionMs)
@@ -38,21 +45,28 @@ export class RetentionLimits {
     this.#now = now
   }
 
+  /** A record is old if it has expired, or will within this time: a day, and at most a tenth of the limit. */
+  get marginMs(): bigint {
+    return this.#retentionMs / 10n < DAY_MS ? this.#retentionMs / 10n : DAY_MS
+  }
+
+  /** Earlier timestamps are old. It is not positive if retention ignores the age. */
+  get oldBefore(): bigint {
+    return this.#retentionMs < 0n ? 0n : this.#now() - this.#retentionMs + this.marginMs
+  }
+
   /** Takes each record once. */
   findExcess({ oldestTime, bytes }: Extent): Excess | undefined {
-    return this.#findOld(oldestTime) ?? this.#findTooMany(bytes)
+    return oldestTime < this.oldBefore ? this.excessOfOld(oldestTime) : this.findTooMany(bytes)
   }
 
-  /** A record is old if it has expired, or will within a day and a tenth of its time. */
-  #findOld(timestamp: bigint): Excess | undefined {
-    const retentionMs = this.#retentionMs
-    const marginMs = retentionMs / 10n < DAY_MS ? retentionMs / 10n : DAY_MS
-    if (retentionMs < 0n || timestamp >= this.#now() - retentionMs + marginMs) return undefined
+  excessOfOld(timestamp: bigint): Excess {
     const reason = `a record is from ${timestampText(timestamp)}`
-    return { name: 'retention.ms', value: String(retentionMs), reason }
+    return { name: 'retention.ms', value: String(this.#retentionMs), reason }
   }
 
-  #findTooMany(bytes: number): Excess | undefined {
+  /** Takes each record once. */
+  findTooMany(bytes: number): Excess | undefined {
     this.#bytesLeft -= bytes
     if (this.#bytesLeft >= 0) return undefined
     const value = String(this.#retentionBytes)

@@ -41,6 +41,8 @@ export interface TopicAppenderOptions {
   readonly compressAboveBytes?: number | undefined
   /** Called for each record, with the partition that the partitioner chose. */
   readonly onRecord?: (from: string | undefined, to: number | undefined) => void
+  /** May throw for a row, which is then not sent. With {@link partition}, the number is 0. */
+  readonly admit?: (table: InputTable, row: number, partition: number) => void
   /** Called when the next records of a partition are acknowledged. With {@link partition}, the number is 0. */
   readonly onAcknowledged?: (partition: number, count: number) => void
 }
@@ -162,7 +164,7 @@ export class TopicAppender implements RecordSink {
 
   add(rows: InputRows): void {
     const { table, start, end } = rows
-    const { partition, onRecord } = this.#options
+    const { partition, admit, onRecord } = this.#options
     const loop = findEncodeLoop(rows)
     const hasRoom: HasRoom = (each, row) => {
       const lane = this.#lane(each)
@@ -174,6 +176,7 @@ export class TopicAppender implements RecordSink {
       for (let row = start; row < end; row++) {
         const to =
           partition === undefined ? this.#partitioner.partitionFor(table, row, hasRoom) : undefined
+        admit?.(table, row, to ?? 0)
         onRecord?.(table.partitionOf(row), to)
         const lane = this.#lane(to ?? 0)
         if (lane.rows.push(row) === 1) chosen.push(lane)

@@ -1,0 +1,42 @@
+import type { InputRows } from '../../records/input-table.ts'
+import { HoldingSink } from '../append/holding-sink.ts'
+import type { RecordSink } from '../append/sink.ts'
+
+/**
+ * A sink that is opened when its first rows are to be appended, so that they can decide how.
+ * @param onEarly is shown the rows that arrive before that
+ */
+export function deferredSink(
+  onEarly: (rows: InputRows) => void,
+  open: () => Promise<RecordSink>,
+): RecordSink {
+  let opened: RecordSink | undefined
+  const holding = new HoldingSink(
+    passingTo(() => opened),
+    {
+      firstWaiting: ({ start, end }) => (opened === undefined ? start : end),
+      wait: async () => void (opened = await open()),
+    },
+  )
+  return passingTo(
+    () => holding,
+    (rows) => (opened === undefined ? onEarly(rows) : undefined),
+  )
+}
+
+function passingTo(
+  sink: () => RecordSink | undefined,
+  onRows?: (rows: InputRows) => void,
+): RecordSink {
+  return {
+    get hasPending() {
+      return sink()?.hasPending ?? false
+    },
+    add: (rows) => {
+      onRows?.(rows)
+      sink()?.add(rows)
+    },
+    appendReady: () => sink()?.appendReady(),
+    flush: () => sink()?.flush(),
+  }
+}

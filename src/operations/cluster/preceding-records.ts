@@ -1,0 +1,63 @@
+import type { Cluster } from '../../client/cluster.ts'
+import { listOffsets, LOG_START, nameOf, NEWEST, type Place } from '../../client/list-offsets.ts'
+import type { InputTable } from '../../records/input-table.ts'
+import type { RetentionLimits } from './retention-limits.ts'
+
+/**
+ * Knows in which partitions an old record would stay. A broker deletes segments from the start of a partition, and stops at the
+ * first one whose largest timestamp has not expired. So a record stays at least as long as each record before it.
+ *
+ * Kafka: storage/internals/log/UnifiedLog.java, deletableSegments and deleteRetentionMsBreachedSegments
+ */
+export class PrecedingRecords {
+  /** Earlier timestamps are old. */
+  readonly oldBefore: bigint
+  /** For each partition that is written to, whether it has a record that is not old. */
+  readonly keeps: readonly boolean[]
+
+  constructor(oldBefore: bigint, keeps: readonly boolean[]) {
+    this.oldBefore = oldBefore
+    this.keeps = keeps
+  }
+
+  /**
+   * Asks the leaders, which needs only the ACL DESCRIBE.
+   * @param isAssumed the user may not see the topic's retention, so the limits are Kafka's defaults
+   */
+  static async list(
+    cluster: Cluster,
+    places: readonly Place[],
+    limits: RetentionLimits,
+    isAssumed: boolean,
+  ): Promise<PrecedingRecords> {
+    const recent = { timestamp: limits.oldBefore }
+    const listed = await listOffsets(cluster, places, [
+      recent,
+      ...(isAssumed ? [NEWEST, LOG_START] : []),
+    ])
+    let oldBefore = recent.timestamp
+    const keeps = places.map((place) => {
+      const at = listed.get(nameOf(place))
+      if (typeof at !== 'function') return false
+      if (at(recent).offset >= 0n) return true
+      // Under the assumed limit, a broker would have emptied a partition whose newest record has expired.
+      const { offset, timestamp } = at(NEWEST)
+      const hasExpired = timestamp >= 0n && timestamp < recent.timestamp - limits.marginMs
+      if (!hasExpired || offset < at(LOG_START).offset) return false
+      if (timestamp < oldBefore) oldBefore = timestamp
+      return true
+    })
+    return new PrecedingRecords(oldBefore, keeps)
+  }
+
+  /** Only a record's own timestamp counts, and not the present or the time that the user has named. */
+  isOld(table: InputTable, row: number): boolean {
+    const time = table.timestampOf(row)
+    return time !== undefined && time >= 0n && time < this.oldBefore
+  }
+
+  /** Whether a row would keep the records that follow it in its partition. */
+  isRecent(table: InputTable, row: number): boolean {
+    return (table.timestampOf(row) ?? table.defaultTimestamp) >= this.oldBefore
+  }
+}
