@@ -7,12 +7,13 @@ import { parseStartOffset } from '../cli/flags/parse.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withProgress } from '../cli/progress.ts'
 import { ConnectionLostError, InvalidArgumentError } from '../base/errors.ts'
-import { planStream, streamTargetOf, tornTailOf } from '../operations/stream/plan.ts'
+import { cutOffsetOf, planStream, streamTargetOf, tornTailOf } from '../operations/stream/plan.ts'
 import { sendTo, type StreamResult } from '../operations/stream/send.ts'
 import { streamText } from '../render/stream-text.ts'
 import { TRANSFER_METHODS } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
 import { reportMissing } from '../sources/locate/losses/loss-report.ts'
+import { mirrorAround } from '../sources/locate/losses/mirror-gaps.ts'
 import { survey } from '../sources/locate/survey.ts'
 
 export default class Stream extends ReadingCommand<StreamResult | undefined> {
@@ -83,7 +84,6 @@ An incomplete last batch counts as damage unless it is being written.`
     }
     const source = await this.open(argv, flags, { skipsDamage: false })
     const { partition, segment } = streamTargetOf(source)
-    survey(source, 'batches')
     const plan = planStream(partition, {
       offset,
       maxBytes,
@@ -91,6 +91,8 @@ An incomplete last batch counts as damage unless it is being written.`
       onNote: (text) => this.note(text),
     })
     source.keep(() => plan)
+    const endOffset = mirrorAround(partition) && cutOffsetOf(plan)
+    survey(source, 'streamed', { range: { startAt: offset, endOffset }, otherwise: '' })
     if (segment === undefined && offset !== 'latest') {
       const range = { from: typeof offset === 'bigint' ? offset : undefined, to: plan.lastSegment }
       reportMissing(source.omissions, partition, (missing) => missing.within(range))

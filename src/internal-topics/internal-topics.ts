@@ -41,3 +41,8 @@ export function byTopicAndNumber(
 /** The only partition of the topic in which a registry keeps its schemas. */
 export const SCHEMAS_PARTITION = '_schemas-0'
 export const SCHEMAS_TOPIC = '_schemas'
+
+/** Whether a topic is one through which Kafka Streams repartitions records. It deletes them as soon as it has processed them. */
+export function isRepartitionTopic(topic: string): boolean {
+  return topic.endsWith('-repartition')
+}

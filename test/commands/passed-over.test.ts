@@ -461,11 +461,13 @@ describe('what a mirror has recorded', () => {
 
   test('is said once by each command that takes its records', async () => {
     const root = mirrorWithGaps()
+    const taking = ['read', 'export', 'copy', 'adopt', 'stream']
     const lines = [...linesOver(root, false), ['read', join(root, PARTITION)]]
     for (const line of lines.filter(([name]) => name !== 'groups' && name !== 'metadata')) {
       const { output } = await kafkats(line)
       const text = output.replaceAll('The mirror', 'the mirror')
-      for (const note of [GAP, LOSS]) expect(text.match(note), line.join(' ')).toHaveLength(1)
+      const notes = taking.includes(line[0] ?? '') ? [/offset 900000 is lost from/g] : [GAP, LOSS]
+      for (const note of notes) expect(text.match(note), line.join(' ')).toHaveLength(1)
     }
   })
 

@@ -56,10 +56,10 @@ function recreate(broker: Broker): void {
   broker.services.topics.create('orders', 2, CONFIGS)
 }
 
-async function offsetsIn(path: string): Promise<string> {
+async function offsetsIn(path: string, status = 0): Promise<string> {
   const flags = ['--topic', 'orders', '--isolation', 'read_committed', '--template', '%o ']
   const { stdout, exitStatus } = await runCommand(Read, [path, ...flags])
-  expect(exitStatus).toBe(0)
+  expect(exitStatus).toBe(status)
   return stdout.trim()
 }
 
@@ -176,7 +176,7 @@ describe('--keep', () => {
     await expectIntact(root)
     produce(broker, 'orders', 1)
     expect((await once(broker, root)).notes).toEqual([])
-    expect(await offsetsIn(root)).toBe(`0 1 2 3 4 5 ${rest} 13 14`)
+    expect(await offsetsIn(root, 3)).toBe(`0 1 2 3 4 5 ${rest} 13 14`)
     await expectIntact(root)
   })
 

@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from './notes.ts'
 import {
@@ -111,10 +110,4 @@ function strayNotes(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): str
       return `earlier records of ${names} are in ${where}, and are left out; "kafkats read ${shellQuoted(dirs[0] ?? '')}" reads ${which}, and ${command} restores them`
     })
   })
-}
-
-/** Whether a mirror wrote the batch for offsets that it has missed: an empty batch or an abort marker, without a timestamp. */
-export function isPlaceholder(batch: Batch): boolean {
-  if (batch.maxTimestamp !== NO_TIMESTAMP) return false
-  return batch.hasProducerId ? batch.isControl : batch.count === 0
 }

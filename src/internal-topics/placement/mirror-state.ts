@@ -92,6 +92,25 @@ export function keepsDeleted(fs: FileSystem, root: string, topic?: string): bool
   )
 }
 
+/** Whether the mirror began to copy a topic, and has never reached its end. Early releases have recorded neither. */
+export function isUnfinished({
+  startTimestamp,
+  lastCompleteTimestamp,
+}: MirroredTopicState): boolean {
+  return startTimestamp !== null && lastCompleteTimestamp === null
+}
+
+/** Whether a mirror would by its last run have removed the records of a topic that the cluster had deleted at a time. */
+export function isPastKeeping(
+  fs: FileSystem,
+  root: string,
+  { lastCompleteTimestamp }: MirroredTopicState,
+  deletedMs: number,
+): boolean {
+  const keepMs = readMirrorFile(fs, join(root, MIRROR_NAME))?.['keepMs']
+  return typeof keepMs === 'number' && (lastCompleteTimestamp ?? -Infinity) - deletedMs >= keepMs
+}
+
 function isReplacedTopic(root: string): boolean {
   return basename(dirname(dirname(resolve(root)))) === REPLACED_TOPICS_FOLDER
 }
@@ -116,6 +135,8 @@ function isState(found: Partial<MirrorState> | undefined): found is MirrorState 
   )
 }
 
+type IsLost = (topic: string, offsets: LostOffsets) => boolean
+
 export interface LackOptions {
   /** All by default. */
   readonly topics?: readonly string[] | undefined
@@ -123,8 +144,8 @@ export interface LackOptions {
   readonly groups?: boolean | undefined
   /** False leaves out the sentence on tombstones that may have been missed. */
   readonly tombstones?: boolean | undefined
-  /** Chooses among the recorded losses; all by default. */
-  readonly isLost?: ((topic: string, offsets: LostOffsets) => boolean) | undefined
+  /** Chooses among the recorded losses. Without it the sentences on lacking records are left out. */
+  readonly isLost?: IsLost | undefined
 }
 
 /** One sentence for each kind of thing that a mirror lacks or may lack; none if it is whole. */
@@ -145,10 +166,10 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
   )
   return [
     ...(state.isComplete || isExplained ? [] : ['the last run of the mirror has not finished']),
-    ...[...Map.groupBy(topics, ({ records }) => REASONS[records])].flatMap(([reason, own]) =>
-      reason === undefined ? [] : incompleteText(own, reason),
-    ),
-    ...missingRecordNotes(topics, options.isLost),
+    ...[
+      ...Map.groupBy(topics, (each) => (isUnfinished(each) ? undefined : REASONS[each.records])),
+    ].flatMap(([reason, own]) => (reason === undefined ? [] : incompleteText(own, reason))),
+    ...(options.isLost === undefined ? [] : missingRecordNotes(topics, options.isLost)),
     ...note(
       ({ configs }) => configs === 'unread',
       (names) => `the mirror could not read the configs of ${names}, so they are unknown`,
@@ -176,23 +197,29 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
 /** The sentences of {@link lackNotes} on records that the mirror is known to lack. */
 export function missingRecordNotes(
   topics: readonly MirroredTopicState[],
-  isLost: LackOptions['isLost'],
+  isLost: IsLost,
 ): string[] {
+  const unfinished = topics.filter(isUnfinished)
   const withGaps = topics.filter(
     ({ lastGapTimestamp: ms, lostOffsets = [] }) =>
       ms !== null && !lostOffsets.some(({ timestamp }) => timestamp === ms),
   )
   return [
-    // The state does not tell whether the mirror came too late, or has lost a whole partition.
-    ...(withGaps.length === 0
-      ? []
-      : [`the mirror lacks records of ${namesOf(withGaps)} that the cluster has deleted`]),
+    ...(unfinished.length === 0 ? [] : [unfinishedText(unfinished)]),
+    ...(withGaps.length === 0 ? [] : [gapText(withGaps)]),
     ...topics.flatMap(({ topic, lostOffsets = [] }) =>
-      lostOffsets
-        .filter((each) => isLost?.(topic, each) ?? true)
-        .map((each) => lostOffsetsText(topic, each)),
+      lostOffsets.filter((each) => isLost(topic, each)).map((each) => lostOffsetsText(topic, each)),
     ),
   ]
+}
+
+export function unfinishedText(topics: readonly MirroredTopicState[]): string {
+  return `no run of the mirror has reached the end of ${namesOf(topics)}`
+}
+
+/** The state does not tell whether the mirror came too late, or has lost a whole partition. */
+export function gapText(topics: readonly MirroredTopicState[]): string {
+  return `the mirror lacks records of ${namesOf(topics)} that the cluster has deleted`
 }
 
 const REASONS: Partial<Record<MirroredTopicState['records'], string>> = {

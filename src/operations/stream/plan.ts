@@ -9,6 +9,7 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 import type { NamedLog, Source } from '../../sources/locate/source.ts'
+import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
@@ -100,6 +101,18 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
       close,
     }
   }
+}
+
+/** The offset after the last whole batch of a stream that `maxBytes` ends; undefined for another. It follows the last range's headers. */
+export function cutOffsetOf({ fs, ranges, lastSegment }: StreamPlan): bigint | undefined {
+  const last = ranges.at(-1)
+  if (lastSegment === undefined || last === undefined) return lastSegment
+  let [endOffset, left] = [last.offset, last.length]
+  for (const batch of believedHeaders(fs, last.path, () => last.position)) {
+    if ((left -= batch.sizeInBytes) < 0) break
+    endOffset = batch.lastOffset + 1n
+  }
+  return endOffset
 }
 
 function planOnce(

@@ -42,7 +42,7 @@ export interface AdoptedPaths {
  * Throws NotAPartitionError for a file, and the first omission of the source.
  */
 export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths {
-  if (acceptLoss) source.omissions.excuse('elsewhere')
+  if (acceptLoss) source.omissions.excuse('elsewhere', 'lost')
   const roots = source.chosen.filter((found) => found.kind === 'data-root')
   const given = new Set(
     source.named.flatMap((found) => (found.kind === 'partition' ? found.dir : [])),

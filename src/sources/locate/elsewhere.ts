@@ -20,6 +20,7 @@ export interface ReadRange {
   readonly startAt?: bigint | 'earliest' | 'latest' | undefined
   readonly startTimestamp?: bigint | undefined
   readonly endOffset?: bigint | undefined
+  readonly endTimestamp?: bigint | undefined
 }
 
 /** What a command reads of its source. */

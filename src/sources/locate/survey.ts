@@ -25,7 +25,12 @@ import {
 } from './elsewhere.ts'
 import { lostLogs } from './losses/loss-report.ts'
 import type { PartitionFilter } from './losses/lost-partitions.ts'
-import { mirrorGapNotes } from './losses/mirror-gaps.ts'
+import {
+  gapOmissions,
+  mirrorLackNotes,
+  unfinishedTopics,
+  unplacedGapNotes,
+} from './mirror-lacks.ts'
 import type { NodePaths } from './nodes.ts'
 import type { TakingCommand } from './passed-over-note.ts'
 import type { PartitionPath } from './resolve-path.ts'
@@ -127,7 +132,18 @@ const remoteOffsets: Finder = (source, survey) => {
 const replacedTopics: Finder = ({ fs, paths }) =>
   paths.flatMap((shown) => replacedTopicNotes(fs, { dir: resolve(shown), shown }))
 
-const mirrorGaps: Finder = (source) => mirrorGapNotes(source.fs, source.wholePartitions())
+/** What mirrors have recorded of the records that they lack, for a command whose answer is about the files. */
+const mirrorFacts: Finder = (source) => mirrorLackNotes(source.wholePartitions())
+
+/** The topics of which a mirror has only a part. A pass over records finds the gaps in its own range. */
+const mirrorParts: Finder = (source, survey) => {
+  const read = survey.read ?? source.wholePartitions()
+  return [...unfinishedTopics(read, survey), ...unplacedGapNotes(read)]
+}
+
+/** The gaps of mirrors, for a command that has no such pass. */
+const mirrorGaps: Finder = (source, survey) =>
+  gapOmissions(survey.read ?? source.wholePartitions(), survey)
 
 /** A whole log that is gone is an omission of any answer about its offsets, also of one that describes files. */
 const goneLogs: Finder = (source) => source.lostLogs()
@@ -145,42 +161,48 @@ interface Use {
 const USES = {
   /** Records. */
   records: {
-    finders: [sideFiles, absentPartitions, neededOffsets, mirrorGaps, goneLogs],
+    finders: [sideFiles, absentPartitions, neededOffsets, mirrorParts, goneLogs],
     isWhole: true,
     needsAllFiles: true,
   },
   /** Partitions that are adopted. The adoption asks for consent to their losses. */
   adopted: {
-    finders: [sideFiles, absentPartitions, remoteOffsets, mirrorGaps],
+    finders: [sideFiles, absentPartitions, remoteOffsets, mirrorParts, mirrorGaps],
     isWhole: true,
     needsAllFiles: true,
   },
-  /** Partitions that are sent to a cluster. The restore tells all that a mirror lacks of its topics. */
-  restored: { finders: [absentPartitions, neededOffsets], isWhole: true, needsAllFiles: true },
+  /** Partitions that are sent to a cluster. */
+  restored: {
+    finders: [absentPartitions, neededOffsets, mirrorParts, mirrorGaps],
+    isWhole: true,
+    needsAllFiles: true,
+  },
   /** The partitions of a topic from which records are erased. */
-  erased: { finders: [absentPartitions, mirrorGaps], isWhole: true },
+  erased: { finders: [absentPartitions, mirrorFacts], isWhole: true },
   /** The offsets, epochs or producers of each partition that is there. */
-  offsets: { finders: [sideFiles, absentPartitions, mirrorGaps, goneLogs] },
+  offsets: { finders: [sideFiles, absentPartitions, mirrorFacts, goneLogs] },
   /** Segments as they lie on the disk. */
-  files: { finders: [absentPartitions, remoteOffsets, mirrorGaps, goneLogs] },
+  files: { finders: [absentPartitions, remoteOffsets, mirrorFacts, goneLogs] },
+  /** The batches of a log that are sent as they are. */
+  streamed: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorParts, mirrorGaps] },
   /** The batches of logs that the command has chosen by itself. */
-  batches: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorGaps] },
+  batches: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorFacts] },
   /** Replicas that are compared. The comparison tells which of them are absent. */
-  replicas: { finders: [sideFiles, remoteOffsets, mirrorGaps] },
+  replicas: { finders: [sideFiles, remoteOffsets, mirrorFacts] },
   /** What the metadata log and the coordinators say of a node. */
   metadata: { finders: [metadataFiles, sideFiles] },
   /** Partitions whose faults the command finds, repairs or lists by itself. */
-  partitions: { finders: [absentPartitions, mirrorGaps] },
+  partitions: { finders: [absentPartitions, mirrorFacts] },
   /** The partitions of a topic that are checked. */
-  checked: { finders: [absentPartitions, mirrorGaps], needsAllFiles: true, command: 'verify' },
+  checked: { finders: [absentPartitions, mirrorFacts], needsAllFiles: true, command: 'verify' },
   /** Whole log directories that are checked with all they hold. */
   directories: {
-    finders: [replacedTopics, gapsAlone, mirrorGaps],
+    finders: [replacedTopics, gapsAlone, mirrorFacts],
     needsAllFiles: true,
     command: 'verify',
   },
   /** Logs whose user says by itself where the partitions of a node are. */
-  logs: { finders: [mirrorGaps] },
+  logs: { finders: [mirrorFacts] },
 } as const satisfies Record<string, Use>
 
 /** Adds what a source does not hold for a use to its omissions, or notes it. */

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { isPlaceholder } from '../../internal-topics/placement/mirror-directory.ts'
+import { isPlaceholder } from '../../records/placeholder.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
 import { believedHeaders } from './believed-headers.ts'
 import { endOfSegmentAt } from './segment-end.ts'

@@ -27,9 +27,16 @@ export interface WalkedRange {
   readonly startOffset: bigint
   /** The `.log` files from the first to the last, as they were read. */
   readonly files: readonly WalkedFile[]
-  /** The offsets that are missing between those files. */
-  readonly gaps: readonly { readonly from: bigint; readonly to: bigint }[]
+  readonly gaps: readonly WalkedGap[]
   readonly sizeInBytes: number
+}
+
+/** The offsets between two files. */
+export interface WalkedGap {
+  readonly from: bigint
+  readonly to: bigint
+  /** They are those of a placeholder inside a file instead. */
+  readonly isFilled?: true
 }
 
 export interface WalkedFile {

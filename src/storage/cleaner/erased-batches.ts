@@ -1,6 +1,7 @@
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
+import { isPlaceholder } from '../../records/placeholder.ts'
 import type { ProducerState } from '../producers/state.ts'
 import { emptyBatch, filterBatch } from './batch-filter.ts'
 import type { LogRecord } from '../../records/record.ts'
@@ -41,7 +42,7 @@ export class ErasedBatches {
     const erasure = this.#erasure
     const { baseOffset, lastOffset, count } = batch
     const end = lastOffset + 1n
-    if (batch.isControl || (count !== 0 && !erasure.reaches(baseOffset, lastOffset))) {
+    if (alwaysStays(batch) || (count !== 0 && !erasure.reaches(baseOffset, lastOffset))) {
       return { losesRecords: false, keepsRecords: count !== 0, endOffset: end }
     }
     let losesRecords = count !== 0 && erasure.takesWhole(batch)
@@ -67,7 +68,7 @@ export class ErasedBatches {
     const { losesRecords, keepsRecords } = this.fateOf(batch)
     const rest = losesRecords
       ? this.#withoutErased(batch)
-      : keepsRecords || batch.isControl
+      : keepsRecords || alwaysStays(batch)
         ? batch
         : undefined
     if (rest !== undefined) yield rest
@@ -109,4 +110,9 @@ export class ErasedBatches {
     )
     return bytes && batchAt(bytes)
   }
+}
+
+/** A placeholder is all that shows where a mirror has a gap. */
+function alwaysStays(batch: Batch): boolean {
+  return batch.isControl || isPlaceholder(batch)
 }

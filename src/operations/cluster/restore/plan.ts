@@ -4,7 +4,6 @@ import { nameOf } from '../../../client/list-offsets.ts'
 import { mapInChunks } from '../../../base/concurrency/map-in-chunks.ts'
 import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
 import { lackNotes } from '../../../internal-topics/placement/mirror-state.ts'
-import { stillLostIn } from '../../../sources/locate/losses/mirror-gaps.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { Source } from '../../../sources/locate/source.ts'
 import type { OperationOptions } from '../../../sources/operation.ts'
@@ -74,7 +73,6 @@ export async function planRestore(
       topics: chosen.map(({ name }) => name),
       groups: options.restoresGroups,
       tombstones: options.skipDamaged,
-      isLost: stillLostIn(source.fs, around?.roots[0]?.dir ?? ''),
     })
   for (const text of lacks ?? []) onNote(text)
   const shared = await readTargetCluster(cluster)

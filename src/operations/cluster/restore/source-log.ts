@@ -1,4 +1,3 @@
-import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
 import { highest } from '../../../base/collections/highest.ts'
 import { NO_TIMESTAMP } from '../../../records/batch.ts'
@@ -137,18 +136,14 @@ export class SourceLog {
 
   #take(event: SelectedBatch): void {
     const { batch } = event
-    const { untilTimestamp, needs, onNote } = this.#options
+    const { untilTimestamp, needs } = this.#options
     try {
       const found = batch.isControl ? undefined : sourceBatchOf(event, untilTimestamp)
       if (found !== undefined) needs.add(found)
       for (const marker of this.#transactions.lostBefore(batch))
         this.#endByLost(marker, batch.maxTimestamp)
       const ended = this.#transactions.observe(batch)
-      const { baseOffset, lastOffset } = batch
-      this.endOffset = lastOffset + 1n
-      if (batch.count === 0 && isPlaceholder(batch)) {
-        onNote(`the mirror has missed offsets ${baseOffset} to ${lastOffset} of ${this.path.name}`)
-      }
+      this.endOffset = batch.lastOffset + 1n
       if (found !== undefined) {
         this.#head ??= headOf(found)
         this.#counts.add(found)

@@ -112,7 +112,11 @@ export function topicFilter(
 export function sourceTopics(
   source: Source,
   around: NodePaths | undefined,
-  selection: TopicSelection & { readonly restoresGroups: boolean },
+  selection: TopicSelection & {
+    readonly restoresGroups: boolean
+    readonly untilTimestamp: bigint | undefined
+    readonly skipDamaged: boolean
+  },
   isWanted: (topic: string) => boolean,
 ): SourceTopic[] {
   const mirror = mirrorStateOf(source, around)
@@ -161,13 +165,16 @@ export function sourceTopics(
   const read = topics.flatMap(({ partitions }) => partitions)
   survey(source, 'restored', {
     read,
+    range: { endTimestamp: selection.untilTimestamp },
     needs: [
       needOfTopics(source, around, topics, isWanted),
       ...(selection.restoresGroups && around !== undefined ? [NEED_OF_GROUPS] : []),
     ],
-    otherwise: `${SKIPPING}, and the older records cannot be added afterwards`,
+    otherwise: `${SKIPPING}, and the other records cannot be added afterwards`,
   })
-  source.omissions.refuse('elsewhere')
+  if (!selection.skipDamaged) source.omissions.refuse()
+  // The user sees them before the question whether to begin.
+  source.omissions.take('lost').forEach(source.omissions.onOmission)
   const outcome = `are left out, and cannot be added afterwards. ${REMOTE_HINT}`
   for (const text of remoteNotes(read, outcome)) source.note(text)
   const unknown = topics.filter(({ layout }) => layout === undefined).map(({ name }) => name)

@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path'
 import { countWhile } from '../../../base/collections/count-while.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
-import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
+import { isPlaceholder } from '../../../records/placeholder.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'
 import { SIZE_POSITION } from '../../../records/layout.ts'
 import {

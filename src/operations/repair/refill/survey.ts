@@ -1,5 +1,5 @@
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
-import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
+import { isPlaceholder } from '../../../records/placeholder.ts'
 import type { DamagedBytes, PlacedBatch, Replica } from './replica.ts'
 
 const MAX_DOUBTED_RUN = 16

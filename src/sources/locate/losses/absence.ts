@@ -11,13 +11,15 @@ export interface OffsetSpan {
 }
 
 /** Offsets that no segment of a log has, as `MissingOffsets` judges them. */
-export interface Absence extends OffsetSpan, Verdict {
+export interface Absence extends OffsetSpan, Omit<Verdict, 'evidence'> {
+  /** Only `LackedOffsets` gives `mirror`. */
+  readonly evidence: Verdict['evidence'] | 'mirror'
   readonly where: 'start' | 'between' | 'end'
   /** Its segment was gzipped in place: see {@link findGzipped}. */
   readonly gzipped?: string
 }
 
-const REASONS: Readonly<Record<Verdict['evidence'], string>> = {
+const REASONS: Readonly<Record<Absence['evidence'], string>> = {
   'log-start': 'the local log begins after them',
   compaction: 'the log is compacted there',
   index: 'an index names them, and no segment has them',
@@ -37,6 +39,7 @@ const REASONS: Readonly<Record<Verdict['evidence'], string>> = {
   'cut-in-batch': 'the log was closed after them, as it also is after a truncation inside a batch',
   'high-watermark': 'the checkpointed high watermark counts them as committed',
   directory: 'its whole log is gone, though retention may have removed its start before',
+  mirror: 'the mirror lacks them, and the cluster has deleted them',
 }
 
 const GZIPPED_REASON = 'a segment with them is gzipped, and a broker would not read it'
@@ -96,6 +99,8 @@ export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError 
   return new CorruptBatchError(absenceText(absence, shown), {
     file: shown,
     kafkaError: undefined,
-    ...(fs.mounts === undefined && (hint === undefined ? refillHint([shown]) : { hint })),
+    ...(fs.mounts === undefined &&
+      absence.evidence !== 'mirror' &&
+      (hint === undefined ? refillHint([shown]) : { hint })),
   })
 }

@@ -1,29 +1,172 @@
-/** What a mirror has recorded of the records that it lacks. */
-import { join } from 'node:path'
+/** The offsets that a mirror lacks. Its state names some, and its logs have placeholders for the others. */
+import { dirname, join } from 'node:path'
+import { highest, lowest } from '../../../base/collections/highest.ts'
+import { memoized, weaklyMemoized } from '../../../base/collections/memoized.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
-import { isPlaceholder } from '../../../internal-topics/placement/mirror-directory.ts'
+import { isRepartitionTopic } from '../../../internal-topics/internal-topics.ts'
+import { isPlaceholder } from '../../../records/placeholder.ts'
 import {
+  isPastKeeping,
   type LostOffsets,
-  missingRecordNotes,
+  type MirroredTopicState,
+  type MirrorState,
   readMirrorState,
 } from '../../../internal-topics/placement/mirror-state.ts'
-import { type FileSystem, logFileName, partitionFolderName } from '../../../storage/index.ts'
+import type { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
+import {
+  type FileSystem,
+  isLivePartitionFolder,
+  logFileName,
+  partitionFolderName,
+} from '../../../storage/index.ts'
 import { believedHeaders } from '../../scan/believed-headers.ts'
+import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
+import { segmentEndOf } from '../../scan/segment-probes.ts'
 import type { PartitionPath } from '../resolve-path.ts'
+import { type Absence, type OffsetSpan, reportedPart } from './absence.ts'
+import { MissingOffsets } from './missing-offsets.ts'
 
-/** The sentences on the gaps and losses of those partitions that are in a mirror. */
-export function mirrorGapNotes(fs: FileSystem, partitions: readonly PartitionPath[]): string[] {
-  return [...Map.groupBy(partitions, ({ root }) => root)].flatMap(([root, own]) => {
-    const state = root === undefined ? undefined : readMirrorState(fs, root)
-    if (root === undefined || state === undefined) return []
-    const topics = new Set(own.map(({ topic }) => topic))
-    const names = new Set(own.map(({ name }) => name))
-    const isLost = stillLostIn(fs, root)
-    return missingRecordNotes(
-      state.topics.filter(({ topic }) => topics.has(topic)),
-      (topic, lost) => names.has(partitionFolderName(topic, lost.partition)) && isLost(topic, lost),
-    )
-  })
+export interface GapRange {
+  readonly from?: bigint | undefined
+  readonly to?: bigint | undefined
+  /** A gap that follows a batch of this time is outside the range. */
+  readonly endTimestamp?: bigint | undefined
+  /** The caller has seen a placeholder there. */
+  readonly isFilled?: true
+}
+
+const topicsOf = weaklyMemoized(
+  ({ topics }: MirrorState) => new Map(topics.map((each) => [each.topic, each])),
+)
+
+/** The partitions of a log directory share its layout, so the state is read once for all of them. */
+const statesOf = weaklyMemoized((node: NodeLayout) =>
+  memoized((root: string) => readMirrorState(node.fs, root)),
+)
+
+/** The state of the mirror that a partition is in; undefined outside of mirrors. */
+export function mirrorAround({ root, node }: PartitionPath): MirrorState | undefined {
+  return root === undefined || node === undefined ? undefined : statesOf(node)(root)
+}
+
+/** What a mirror has recorded of the topic of a partition. A stray directory is of an earlier topic. */
+export function mirroredTopicAt(partition: PartitionPath): MirroredTopicState | undefined {
+  const state = isLivePartitionFolder(partition.name) ? mirrorAround(partition) : undefined
+  return state && topicsOf(state).get(partition.topic)
+}
+
+/**
+ * The offsets that an answer from a log lacks: those that its files show as missing, and in a mirror also those that the mirror has
+ * missed or lost. Whoever checks or repairs the files asks {@link MissingOffsets}, because the latter are no fault of the files.
+ */
+export class LackedOffsets extends MissingOffsets {
+  readonly #partition: PartitionPath
+
+  constructor(partition: PartitionPath) {
+    super(partition)
+    this.#partition = partition
+  }
+
+  override within(range: GapRange = {}): Absence[] {
+    return [...super.within(range), ...this.filled(range)]
+  }
+
+  /** A gap at the start counts until the mirror would have removed its records anyway. */
+  override atStart(): Absence | undefined {
+    const { fs, dir } = this.#partition
+    const start = this.#startOffset
+    const isKept = ({ lastOffset, timestamp }: LostOffsets, state: MirroredTopicState): boolean =>
+      lastOffset + 1n >= start && !isPastKeeping(fs, dirname(dir), state, timestamp)
+    return this.#orRecorded(super.atStart(), { from: 0n, to: start, where: 'start' }, isKept)
+  }
+
+  override between({ from, to }: OffsetSpan): Absence | undefined {
+    const span = { from: highest(from, this.#startOffset), to }
+    return this.#orRecorded(super.between({ from, to }), { ...span, where: 'between' })
+  }
+
+  override atEnd(logEndOffset?: bigint): Absence | undefined {
+    const own = super.atEnd(logEndOffset)
+    if (mirrorAround(this.#partition) === undefined) return own
+    const { fs, dir, bases } = this.former
+    const from = logEndOffset ?? segmentEndOf(fs, dir, bases.at(-1) ?? 0n)?.nextOffset
+    return from === undefined ? own : this.#orRecorded(own, { from, where: 'end' })
+  }
+
+  /** The runs of placeholders that reach into a range. This follows all headers of the range, but only in a mirror that may have gaps. */
+  filled(range: GapRange): Absence[] {
+    const from = highest(this.#startOffset, range.from)
+    if (from >= (range.to ?? from + 1n) || !this.#mayHavePlaceholders(range.isFilled === true))
+      return []
+    const { fs, dir } = this.#partition
+    const runs: { from: bigint; to: bigint }[] = []
+    const walk = (): void => {
+      let isLater = false
+      const options = { read: 'headers', startOffset: from } as const
+      for (const event of new PartitionWalk(readOnlyContext(fs, dir), options)) {
+        if (event.kind !== 'batch') continue
+        const { baseOffset, lastOffset, maxTimestamp } = event.batch
+        const run = runs.at(-1)
+        if (isPlaceholder(event.batch) && run?.to === baseOffset) run.to = lastOffset + 1n
+        else if (range.to !== undefined && baseOffset >= range.to) return
+        else if (!isPlaceholder(event.batch))
+          isLater = range.endTimestamp !== undefined && maxTimestamp >= range.endTimestamp
+        else if (!isLater) runs.push({ from: baseOffset, to: lastOffset + 1n })
+      }
+    }
+    // Whoever reads the records reports what keeps this walk from them.
+    ifReadable(walk)
+    const gap = { where: 'between', fate: 'lost', evidence: 'mirror' } as const
+    return runs.flatMap((run) => reportedPart({ ...run, ...gap }, { from: this.#startOffset }))
+  }
+
+  /**
+   * A mirror that has recorded no gap has copied its placeholders from a cluster, whose owner has accepted that loss. What Kafka Streams
+   * deletes of a repartition topic is needed by nobody.
+   */
+  #mayHavePlaceholders(isSeen: boolean): boolean {
+    const { fs, root = '', topic } = this.#partition
+    const known = isRepartitionTopic(topic) ? undefined : mirrorAround(this.#partition)
+    // The mirror may be running, and have found its first gap since the command began.
+    const state = known && (isSeen ? readMirrorState(fs, root) : known)
+    const own = state && topicsOf(state).get(topic)
+    if (own === undefined) return state?.isComplete === null
+    return own.lastGapTimestamp !== null || own.startTimestamp === null
+  }
+
+  get #startOffset(): bigint {
+    return highest(this.former.logStartOffset, this.former.bases[0])
+  }
+
+  /** What the state has of offsets that no segment has. The next run of a mirror removes the files that have proven their loss. */
+  #orRecorded(
+    own: Absence | undefined,
+    { from, to, where }: Pick<Absence, 'from' | 'where'> & { readonly to?: bigint },
+    counts: (offsets: LostOffsets, state: MirroredTopicState) => boolean = () => true,
+  ): Absence | undefined {
+    const state = own?.fate === 'lost' ? undefined : mirroredTopicAt(this.#partition)
+    if (state === undefined) return own
+    const [first, ...others] = recordedGapsOf(state)
+      .filter((each) => each.partition === this.#partition.partition && counts(each, state))
+      .map(({ firstOffset, lastOffset }) => ({
+        from: highest(firstOffset, from),
+        to: lowest(lastOffset + 1n, to),
+      }))
+      .filter((span) => span.from < span.to)
+    if (first === undefined) return own
+    return {
+      from: lowest(first.from, ...others.map((span) => span.from)),
+      to: highest(first.to, ...others.map((span) => span.to)),
+      where,
+      fate: 'lost',
+      evidence: 'mirror',
+    }
+  }
+}
+
+/** The offsets that a mirror has recorded as lacking. */
+export function recordedGapsOf({ lostOffsets = [] }: MirroredTopicState): readonly LostOffsets[] {
+  return lostOffsets
 }
 
 /** Tells whether a recorded loss still holds. `recover --from` brings the segment back, and leaves the mirror's state as it is. */

@@ -87,20 +87,22 @@ export class BatchMarks {
   #range(from: LogPosition, before: Mark | undefined, last: Mark): ReadRange {
     const { bytes = 0, transactionsLength = 0 } = before ?? {}
     const transactionAt = this.#firstTransaction?.bytes ?? Infinity
+    const isInRange = (to: bigint | number): boolean =>
+      to > (before?.nextOffset ?? 0) && to <= last.nextOffset
     return {
       from,
       last: { ...last.at, crc: last.crc },
       nextOffset: BigInt(last.nextOffset),
       startOffset: this.#options.startOffset,
       files: this.#options.filesOf(from.segment, last.at.segment),
-      gaps: this.#gaps.filter(({ to }) => to > from.segment && to <= last.at.segment),
+      gaps: this.#gaps.filter(({ to, isFilled }) =>
+        isFilled === true ? isInRange(to) : to > from.segment && to <= last.at.segment,
+      ),
       sizeInBytes: last.bytes - bytes,
       transactions: BigInt64Array.from(
         this.#transactions.slice(transactionsLength, last.transactionsLength),
       ),
-      leftOut: this.#leftOut.filter(
-        ({ to }) => to > (before?.nextOffset ?? 0) && to <= last.nextOffset,
-      ),
+      leftOut: this.#leftOut.filter(({ to }) => isInRange(to)),
       hasBatches: this.#hasBatches,
       hasTransaction: transactionAt > bytes && transactionAt <= last.bytes,
     }

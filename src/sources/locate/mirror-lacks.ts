@@ -1,0 +1,119 @@
+/** What the survey of a source finds in its mirrors. */
+import { highest } from '../../base/collections/highest.ts'
+import { CorruptBatchError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import {
+  gapText,
+  isPastKeeping,
+  isUnfinished,
+  type MirroredTopicState,
+  missingRecordNotes,
+  unfinishedText,
+} from '../../internal-topics/placement/mirror-state.ts'
+import { offsetOfFileName, partitionFolderName } from '../../storage/index.ts'
+import { type Omission, omissionOf } from '../omission.ts'
+import { segmentEndOf } from '../scan/segment-probes.ts'
+import { elsewhere, type Reading, type ReadRange } from './elsewhere.ts'
+import { absenceText } from './losses/absence.ts'
+import {
+  LackedOffsets,
+  mirrorAround,
+  mirroredTopicAt,
+  recordedGapsOf,
+  stillLostIn,
+} from './losses/mirror-gaps.ts'
+import type { PartitionPath } from './resolve-path.ts'
+
+/** The partitions of one topic of a mirror. */
+interface MirroredPaths {
+  readonly state: MirroredTopicState
+  readonly root: string
+  readonly paths: readonly [PartitionPath, ...PartitionPath[]]
+}
+
+function mirroredAmong(partitions: readonly PartitionPath[]): MirroredPaths[] {
+  const inMirrors = partitions.filter((each) => mirrorAround(each) !== undefined)
+  const byTopic = Map.groupBy(inMirrors, ({ root, topic }) => `${root}/${topic}`)
+  return [...byTopic.values()].flatMap((own) => {
+    const [first, ...others] = own.filter((each) => mirroredTopicAt(each) !== undefined)
+    const state = first && mirroredTopicAt(first)
+    return first && state ? { state, root: first.root ?? '', paths: [first, ...others] } : []
+  })
+}
+
+/** The sentences on all that the mirrors lack of some partitions, for a command that describes or changes their files. */
+export function mirrorLackNotes(partitions: readonly PartitionPath[]): string[] {
+  const byRoot = Map.groupBy(mirroredAmong(partitions), ({ root }) => root)
+  return [...byRoot].flatMap(([root, own]) => {
+    const paths = own.flatMap(({ paths }) => paths)
+    const names = new Set(paths.map(({ name }) => name))
+    return missingRecordNotes(
+      own.map(({ state }) => state),
+      (topic, lost) =>
+        names.has(partitionFolderName(topic, lost.partition)) &&
+        paths.slice(0, 1).every(({ fs }) => stillLostIn(fs, root)(topic, lost)),
+    )
+  })
+}
+
+/** The omission for the topics that a mirror has never copied to their end, unless the range ends in what it has. */
+export function unfinishedTopics(
+  partitions: readonly PartitionPath[],
+  reading: Reading,
+): Omission[] {
+  const states = mirroredAmong(partitions)
+    .filter(({ state }) => isUnfinished(state))
+    .filter(({ paths }) => paths.some((each) => reachesEnd(each, reading.range ?? {})))
+    .map(({ state }) => state)
+  if (states.length === 0) return []
+  const hint = states.every(({ records }) => records === 'deleted')
+    ? 'the cluster has deleted the rest'
+    : 'let "kafkats mirror" finish, or choose other topics'
+  return elsewhere([unfinishedText(states)], hint, reading)
+}
+
+function reachesEnd({ fs, dir, logNames }: PartitionPath, range: ReadRange): boolean {
+  const { startAt, endOffset } = range
+  if (endOffset === undefined || startAt === 'latest') return true
+  const base = offsetOfFileName(logNames.at(-1) ?? '') ?? 0n
+  return endOffset > highest(base, segmentEndOf(fs, dir, base)?.nextOffset)
+}
+
+/** An omission for each gap of a mirror in a range, for a command that takes logs without a pass over their records. */
+export function gapOmissions(
+  partitions: readonly PartitionPath[],
+  { range = {}, otherwise }: Reading,
+): Omission[] {
+  const { startAt, endOffset: to, endTimestamp } = range
+  if (startAt === 'latest') return []
+  const from = typeof startAt === 'bigint' ? startAt : undefined
+  return partitions
+    .filter((path) => path.hasLog && mirrorAround(path) !== undefined)
+    .flatMap((path) =>
+      (ifReadable(() => new LackedOffsets(path).within({ from, to, endTimestamp })) ?? [])
+        .filter(({ evidence }) => evidence === 'mirror')
+        .map((absence) => {
+          const details = { file: path.shown, kafkaError: undefined, hint: otherwise || undefined }
+          const error = new CorruptBatchError(absenceText(absence, path.shown), details)
+          return omissionOf(error, 'lost')
+        }),
+    )
+}
+
+/**
+ * The sentence on the gaps of which the state has only a time, and which the logs may not show either: the cluster has deleted the topic
+ * while a run was behind, or the records before the first that the mirror got. Nothing proves that an answer lacks them.
+ */
+export function unplacedGapNotes(partitions: readonly PartitionPath[]): string[] {
+  const states = mirroredAmong(partitions)
+    .filter(({ state, root, paths }) => {
+      const { records, lastGapTimestamp: ms } = state
+      if (ms === null || isUnfinished(state)) return false
+      if (recordedGapsOf(state).some(({ timestamp }) => timestamp === ms)) return false
+      if (records === 'deleted' || records === 'held') return true
+      const isCut = paths.some(({ logNames }) => offsetOfFileName(logNames[0] ?? '') !== 0n)
+      return isCut && !isPastKeeping(paths[0].fs, root, state, ms)
+    })
+    .map(({ state }) => state)
+  return states.length === 0 ? [] : [gapText(states)]
+}

@@ -1,0 +1,244 @@
+/** What the commands that take records make of a mirror that lacks some. */
+import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { runToCompletion } from '../../src/base/concurrency/steps.ts'
+import { CorruptBatchError } from '../../src/base/errors.ts'
+import { readRecords } from '../../src/operations/index.ts'
+import type { Broker } from '../../src/server/index.ts'
+import { MIRROR_STATE_NAME, REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { once, source } from '../support/mirrored.ts'
+import { withPieces } from '../support/pieces.ts'
+import { commandNamed } from '../support/readers.ts'
+import { newTarget } from '../support/restore.ts'
+import { runCommand } from '../support/run-command.ts'
+
+const DAY_MS = 86_400_000
+const FIRST_MS = Date.UTC(2026, 0, 1)
+const timeOf = (offset: number): string => new Date(FIRST_MS + offset * 1000).toISOString()
+const fresh = (name: string): string => join(temporaryFolder(), name)
+
+async function kafkats(name: string, ...argv: string[]) {
+  const { stdout, stderr, exitStatus } = await runCommand(await commandNamed(name), argv)
+  return { exitStatus, stdout, stderr: stderr.replaceAll(/\s+/g, ' ') }
+}
+
+/** A cluster with one topic, whose records each have a batch and a second of their own, and its mirror. */
+async function scene(keepMs = Infinity) {
+  const config = { 'retention.ms': '-1' }
+  const broker: Broker = await source({ topics: { orders: { config } } })
+  const { replicas, topics, metadata } = broker.services
+  const root = temporaryFolder()
+  const partition = () => {
+    const found = replicas.partition('orders', 0)
+    if (typeof found === 'string') throw new Error(found)
+    return found
+  }
+  const run = (day: number, signal?: AbortSignal) =>
+    once(broker, root, { keepMs, signal, now: () => day * DAY_MS }).catch((error: unknown) => {
+      // The run reports its gap.
+      if (!(error instanceof CorruptBatchError)) throw error
+    })
+  return {
+    broker,
+    root,
+    run,
+    async fillTo(end: number) {
+      for (let n = Number(partition().log.logEndOffset); n < end; n++)
+        await broker.seed('orders', [{ key: `k${n}`, value: 'v', timestamp: FIRST_MS + n * 1000 }])
+    },
+    purge: (offset: bigint) => runToCompletion(replicas.deleteRecords(partition(), offset)),
+    drop: () => metadata.image.topics.forEach((it) => it.name === 'orders' && topics.delete(it)),
+    /** A run that is stopped at its first fetch. */
+    async stoppedRun(day: number) {
+      const stop = new AbortController()
+      const hook = broker.intercept('Fetch', () => (stop.abort(), 'close'))
+      await run(day, stop.signal)
+      hook.remove()
+    },
+  }
+}
+
+/** The mirror has the offsets 0 to 9 and 25 to 39, since day 1. */
+async function withGap(keepMs?: number) {
+  const made = await scene(keepMs)
+  await made.fillTo(10)
+  await made.run(0)
+  await made.fillTo(40)
+  made.purge(25n)
+  await made.run(1)
+  return { ...made, dir: join(made.root, 'orders-0') }
+}
+
+describe('a gap', () => {
+  const GAP = /offsets 10 to 24 are lost from .*?: the mirror lacks them/
+
+  it('gives status 3 and the other records to each reader whose range has it', async () => {
+    const { root, dir } = await withGap()
+    for (const [flags, count] of [
+      ['', 25],
+      ['--isolation=read_committed', 25],
+      ['--offset=5', 20],
+      ['-n=11', 11],
+      ['--last=16', 16],
+      ['--latest-per-key', 25],
+      ['--key=k30', 1],
+      [`--timestamp=${timeOf(20)}`, 15],
+      [`--until-timestamp=${timeOf(20)}`, 10],
+    ] as const) {
+      const argv = [dir, '--template=%o\\n', ...(flags === '' ? [] : [flags])]
+      const { exitStatus, stdout, stderr } = await kafkats('read', ...argv)
+      expect([flags, exitStatus, stdout.split('\n').length - 1]).toEqual([flags, 3, count])
+      expect(stderr.match(/the mirror lacks/g), stderr).toHaveLength(1)
+    }
+    for (const [name = '', ...argv] of [
+      ['read', root, '--count'],
+      ['export', root, '--output', fresh('all.ndjson')],
+      ['copy', dir, fresh('copy')],
+      ['copy', dir, fresh('copy'), '--topic=orders', '--partitions=1'],
+      ['adopt', root, '--into', fresh('adopted')],
+      ['stream', dir, '--to=-'],
+      ['stream', dir, '--to=-', '--offset=9', '--max-bytes=300'],
+    ]) {
+      const { exitStatus, stderr } = await kafkats(name, ...argv)
+      expect([name, exitStatus, stderr.split(GAP).length - 1]).toEqual([name, 3, 1])
+    }
+    await expect(Array.fromAsync(readRecords(root))).rejects.toThrow('offsets 10 to 24')
+    expect(await Array.fromAsync(readRecords(root, { skipDamaged: true }))).toHaveLength(25)
+  })
+
+  it('is found in a piece that a worker has read', async () => {
+    const { dir } = await withGap()
+    const { result, passedBytes } = await withPieces(300, 'ahead', () =>
+      kafkats('read', dir, '--count', '--threads=2'),
+    )
+    expect(result).toEqual({
+      exitStatus: 3,
+      stdout: '25\n',
+      stderr: expect.stringMatching(GAP) as string,
+    })
+    expect(passedBytes).toBeGreaterThan(0)
+  })
+
+  it('leaves the other ranges, and the commands that describe files, as they are', async () => {
+    const { root, dir } = await withGap()
+    for (const flag of [
+      '--offset=25',
+      '--last=15',
+      '--until-offset=10',
+      '-n=10',
+      `--timestamp=${timeOf(26)}`,
+      `--until-timestamp=${timeOf(9)}`,
+    ])
+      expect([flag, (await kafkats('read', dir, flag)).exitStatus]).toEqual([flag, 0])
+    for (const flag of ['--offset=25', '--max-bytes=300'])
+      expect(await kafkats('stream', dir, '--to=-', flag)).toMatchObject({ exitStatus: 0 })
+    for (const name of ['verify', 'info', 'topics', 'offsets'])
+      expect([name, (await kafkats(name, root)).exitStatus]).toEqual([name, 0])
+  })
+
+  it('is adopted with consent, and then is no fault of the copy', async () => {
+    const [{ root }, adopted] = [await withGap(), fresh('adopted')]
+    expect((await kafkats('adopt', root, '--into', adopted, '--accept-loss')).exitStatus).toBe(0)
+    const read = await kafkats('read', adopted, '--count')
+    expect(read).toMatchObject({ exitStatus: 0, stdout: '25\n' })
+  })
+
+  it('is restored only with --skip-damaged, or up to a time before it', async () => {
+    const [{ root }, target] = [await withGap(), await newTarget()]
+    expect((await target.restore(root)).exitStatus).toBe(3)
+    expect([...target.broker.services.metadata.image.topics.keys()]).toEqual([])
+    const early = [`--until-timestamp=${timeOf(9)}`, '--rename=orders=early']
+    expect((await target.restore(root, ...early)).exitStatus).toBe(0)
+    expect((await target.restore(root, '--skip-damaged')).exitStatus).toBe(3)
+    expect(await target.records('orders')).toHaveLength(25)
+  })
+
+  it('shows without the state, after an erasure, and in a copy that was set aside', async () => {
+    const { broker, root, run, drop } = await withGap()
+    const early = temporaryFolder()
+    cpSync(root, early, { recursive: true })
+    rmSync(join(early, MIRROR_STATE_NAME))
+    expect((await kafkats('read', early)).stderr).toMatch(GAP)
+    const erased = await kafkats('erase', root, '--topic=orders', '--key=k3', '--no-backup')
+    expect(erased.exitStatus).toBe(0)
+    expect((await kafkats('read', root)).stderr).toMatch(GAP)
+    drop()
+    broker.services.topics.create('orders', 1, new Map())
+    await run(2)
+    const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
+    expect((await kafkats('read', join(parent, ...readdirSync(parent)))).stderr).toMatch(GAP)
+    expect((await kafkats('read', root)).exitStatus).toBe(0)
+  })
+
+  it('ends when --keep has removed it', async () => {
+    const { root, run } = await withGap(7 * DAY_MS)
+    await run(7)
+    expect((await kafkats('read', root)).exitStatus).toBe(3)
+    await run(8)
+    const whole = { exitStatus: 0, stdout: '15\n', stderr: '' }
+    expect(await kafkats('read', root, '--count')).toEqual(whole)
+    expect((await (await newTarget()).restore(root)).exitStatus).toBe(0)
+  })
+
+  it('is not assumed of a topic that was complete, and was deleted while a run was behind', async () => {
+    const { root, run, stoppedRun, fillTo, drop } = await scene()
+    await fillTo(10)
+    await run(0)
+    await stoppedRun(1)
+    expect(await kafkats('read', root, '--count')).toMatchObject({ exitStatus: 0, stderr: '' })
+    drop()
+    await run(2)
+    expect((await kafkats('read', root)).exitStatus).toBe(0)
+    expect((await (await newTarget()).restore(root)).exitStatus).toBe(0)
+  })
+})
+
+describe('a topic that was never complete', () => {
+  const UNFINISHED = 'the source is incomplete: no run of the mirror has reached the end of orders'
+
+  async function expectRefused(path: string) {
+    const [target, output] = [await newTarget(), fresh('all.ndjson')]
+    for (const [name = '', ...argv] of [
+      ['read', '--count'],
+      ['read', '--last=1'],
+      ['export', '--output', output],
+      ['copy', fresh('copy')],
+      ['adopt', '--into', fresh('adopted')],
+      ['restore', ...target.flags],
+    ]) {
+      const { exitStatus, stderr } = await kafkats(name, path, ...argv)
+      expect([name, exitStatus, stderr]).toEqual([name, 2, expect.stringContaining(UNFINISHED)])
+    }
+    expect(existsSync(output)).toBe(false)
+    await expect(Array.fromAsync(readRecords(path))).rejects.toThrow(UNFINISHED)
+    expect((await target.restore(path, '--skip-damaged')).exitStatus).toBe(0)
+  }
+
+  it('is refused until a run has reached its end, unless nothing was recorded', async () => {
+    const { root, run, stoppedRun, fillTo } = await scene()
+    await fillTo(10)
+    await stoppedRun(0)
+    await expectRefused(root)
+    await expectRefused(join(root, 'orders-0'))
+    expect((await kafkats('erase', root, '--topic=orders', '--key=k3')).exitStatus).toBe(0)
+    const early = temporaryFolder()
+    cpSync(root, early, { recursive: true })
+    rmSync(join(early, MIRROR_STATE_NAME))
+    await run(1)
+    for (const whole of [root, early]) expect((await kafkats('read', whole)).exitStatus).toBe(0)
+  })
+
+  it('is refused in the copy that was set aside', async () => {
+    const { broker, root, run, stoppedRun, fillTo, drop } = await scene()
+    await fillTo(10)
+    await stoppedRun(0)
+    drop()
+    broker.services.topics.create('orders', 1, new Map())
+    await run(1)
+    const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
+    await expectRefused(join(parent, ...readdirSync(parent)))
+    expect((await kafkats('read', root)).exitStatus).toBe(0)
+  })
+})
