@@ -178,9 +178,10 @@ export abstract class PartitionRepairCommand<
       const plan = this.consequences.addTo(repair(target, { ...options, dryRun: true }), target)
       const shown = text(plan, { ...layout, isQuestion: true })
       // Without consent the repair itself refuses to lose valid records, and names them.
-      if ((plan.recordsRemoved ?? 0) > 0 || plan.lost !== undefined)
-        options.acceptLoss = await agrees(`${shown}Do it?`)
-      else if (takesRecords(plan) && !(await this.confirms(shown))) return plan
+      if ((plan.recordsRemoved ?? 0) > 0 || plan.lost !== undefined || plan.takesKeptRecords) {
+        const warning = plan.takesKeptRecords ? 'This mirror may have their only copy. ' : ''
+        options.acceptLoss = await agrees(`${shown}${warning}Do it?`)
+      } else if (takesRecords(plan) && !(await this.confirms(shown))) return plan
     }
     const result = this.consequences.addTo(repair(target, options), target)
     this.print(text(result, layout))

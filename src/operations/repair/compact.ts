@@ -13,7 +13,7 @@ import {
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { restoreHighWatermark, withWriter } from './writer-pass.ts'
-import { keptMirrorFindings } from './kept-mirror.ts'
+import { takesKeptRecords } from './kept-mirror.ts'
 import { refuseTiered } from './tiered.ts'
 
 /** What a pass cleans, and what stays of it. */
@@ -97,7 +97,7 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
       const outcome = {
         logStartOffset: log.logStartOffset,
         loaded: log.loadFindings,
-        findings: range.cleanableBytes > 0 ? keptMirrorFindings(options.fs, target) : [],
+        findings: [],
       }
       if (tally !== undefined) {
         cleanable = range
@@ -128,7 +128,11 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
           recordsAfter: tally.records,
         }
       }
-      return outcome
+      const removes = cleaned !== null && cleaned.recordsAfter < cleaned.recordsBefore
+      return {
+        ...outcome,
+        takesKept: removes && takesKeptRecords(target, options, ['cleanup.policy']),
+      }
     })
   const result = runRepair(target, options, {
     command: 'compact',

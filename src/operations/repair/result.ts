@@ -78,6 +78,8 @@ export interface RepairResult {
   readonly recordsRemoved?: number
   /** The offsets that were lost before, and that the repair gives up; absent if there are none. */
   readonly lost?: readonly LostOffsets[]
+  /** The configs of a mirror's cluster remove records that the mirror keeps; absent otherwise. */
+  readonly takesKeptRecords?: true
   /**
    * Batches below it were not checked, because they are in segments below the recovery point. Absent if all were, and for
    * other commands than `recover`.

@@ -10,7 +10,8 @@ import {
 import type { RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { restoreHighWatermark, withWriter } from './writer-pass.ts'
-import { keptMirrorFindings } from './kept-mirror.ts'
+import { RETENTION } from '../../internal-topics/placement/destination-configs.ts'
+import { takesKeptRecords, withoutClusterLimits } from './kept-mirror.ts'
 import { refuseTiered } from './tiered.ts'
 import { topicOf } from '../../sources/locate/losses/replica-facts.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
@@ -64,7 +65,7 @@ export function retentionSettings(target: RepairTarget, options: RepairOptions):
     compaction: ownCompaction(target, options)?.policy,
   })
   parseLogConfig({ ...config, ...settings })
-  return settings
+  return withoutClusterLimits(target, options, settings)
 }
 
 /** Whether a topic is compacted, whatever the user gave, and even if its metadata log is damaged. */
@@ -134,12 +135,9 @@ export function retainPartition(
       logStartOffset: log.logStartOffset,
       logStartOffsetBefore,
       loaded,
-      findings: [
-        ...(segmentsRemoved > 0 ? keptMirrorFindings(options.fs, target) : []),
-        ...spared,
-        ...reasons.removed,
-        ...(options.dryRun ? reasons.kept : []),
-      ],
+      takesKept:
+        log.logStartOffset > logStartOffsetBefore && takesKeptRecords(target, options, RETENTION),
+      findings: [...spared, ...reasons.removed, ...(options.dryRun ? reasons.kept : [])],
     }
   }
   const passOf = (result: RepairResult): RetentionPass => ({

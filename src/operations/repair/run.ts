@@ -61,6 +61,11 @@ import { withLocks } from './locks.ts'
 export interface RepairOptions extends Consent {
   readonly fs: FileSystem
   readonly config: ConfigProperties
+  /**
+   * The part of it that the user has given.
+   * @internal
+   */
+  readonly givenConfig?: ConfigProperties | undefined
   /** Milliseconds since 1970. */
   readonly now: bigint
   readonly dryRun: boolean
@@ -119,7 +124,7 @@ export function onDisk(
     noted.add(root)
   }
   const lockProbe = options.dryRun ? dryRunProbe(onStaleLock) : undefined
-  return { fs: diskFileSystem, lockProbe, ...options, kafkaVersion }
+  return { fs: diskFileSystem, lockProbe, ...options, kafkaVersion, givenConfig: options.config }
 }
 
 /** What the work reports when it is done. */

@@ -22,15 +22,19 @@ export interface Removal {
   readonly isWanted?: boolean
   /** Whether the user has named lost offsets for removal. Those that the log start has passed always count. */
   readonly names?: (absence: Absence) => boolean
+  /** See {@link RepairResult.takesKeptRecords}. */
+  readonly takesKept?: boolean
 }
+
+type Unnamed = Pick<RepairResult, 'recordsRemoved' | 'lost' | 'takesKeptRecords'>
 
 /** What a plan takes from a log beyond what its user has named. */
 export function judgePlan(
   trial: Trial,
   { dir, shown }: RepairTarget,
-  { loaded, isWanted, names, logStartOffset, logStartOffsetBefore }: Removal,
+  { loaded, isWanted, names, logStartOffset, logStartOffsetBefore, takesKept }: Removal,
   losses: WriterLosses | undefined,
-): TrialResult & { readonly unnamed: Pick<RepairResult, 'recordsRemoved' | 'lost'> } {
+): TrialResult & { readonly unnamed: Unnamed } {
   const heldBelow = loaded && heldBySnapshot(trial.fs, dir)
   const isCutWanted = loaded === undefined || isWanted === true
   // A start that had no intact segment to pass has only reached the loss.
@@ -49,19 +53,24 @@ export function judgePlan(
   const unnamed = {
     ...(!isCutWanted && { recordsRemoved: logs[0]?.records ?? 0 }),
     ...(lost.length > 0 && { lost }),
+    ...(takesKept === true && { takesKeptRecords: true as const }),
   }
-  return { logs, stakes: stakes.map((stake) => ({ ...stake, dir: shown })), unnamed }
+  const kept = takesKept === true ? [{ dir, records: 0, takesKeptRecords: true }] : []
+  return { logs, stakes: [...stakes, ...kept].map((stake) => ({ ...stake, dir: shown })), unnamed }
 }
 
 /** Throws LossNotAcceptedError unless the options accept all that the plans put at stake. */
 export function ensureAccepted(
-  plans: readonly Pick<RepairResult, 'partition' | 'recordsRemoved' | 'lost'>[],
+  plans: readonly (Unnamed & Pick<RepairResult, 'partition'>)[],
   consent: Consent,
 ): void {
-  const stakes = plans.map(({ partition: dir, recordsRemoved: records = 0, lost }) => ({
-    dir,
-    records,
-    lost,
-  }))
+  const stakes = plans.map(
+    ({ partition: dir, recordsRemoved: records = 0, lost, takesKeptRecords }) => ({
+      dir,
+      records,
+      lost,
+      takesKeptRecords,
+    }),
+  )
   ensureLossAccepted(stakes, consent)
 }

@@ -44,10 +44,18 @@ export function ensureLossAccepted(
 ): void {
   const losing = stakes
     .map((stake) => (acceptsCut === true ? { ...stake, records: 0 } : stake))
-    .filter(({ records, lost = [] }) => records > 0 || lost.length > 0)
+    .filter(
+      ({ records, lost = [], takesKeptRecords = false }) =>
+        records > 0 || lost.length > 0 || takesKeptRecords,
+    )
   const [first] = losing
   if (first === undefined || acceptLoss === true) return
-  const facts = [lostText(losing), removedText(losing), emptiedText(losing)].flat()
+  const facts = [
+    lostText(losing),
+    removedText(losing),
+    emptiedText(losing),
+    keptText(losing),
+  ].flat()
   const dirs = [...new Set(losing.map(({ dir }) => dir))]
   throw new LossNotAcceptedError(`${facts.join('; ')}; nothing was changed`, {
     file: first.dir,
@@ -60,9 +68,11 @@ export function ensureLossAccepted(
  * @param accepting how the user agrees
  */
 function consentHint(
-  { dir, records }: Stake,
+  { dir, records, takesKeptRecords }: Stake,
   accepting: Advice | string = '--accept-loss',
 ): Advice {
+  if (takesKeptRecords === true)
+    return advice`"kafkats mirror --keep" sets how long they stay; ${accepting} removes them, and so does a limit or a policy that --config gives`
   const refill = kafkats('recover', { dirs: [dir], needsReplica: true })
   const salvage = kafkats('recover', { dirs: [dir], flags: ['--salvage', 'DIR'] })
   return records > 0
@@ -96,6 +106,16 @@ function emptiedText(stakes: readonly Stake[]): string[] {
       ({ dir, records, startBeyondEnd }) =>
         `the log start ${startBeyondEnd} lies beyond the end of ${basename(dir)}, so recovery would remove all its records: ${records}`,
     )
+}
+
+function keptText(stakes: readonly Stake[]): string[] {
+  const names = stakes.filter((each) => each.takesKeptRecords).map(({ dir }) => basename(dir))
+  if (names.length === 0) return []
+  const shown = names.slice(0, MAX_NAMED)
+  if (names.length > MAX_NAMED) shown.push(`${names.length - MAX_NAMED} more`)
+  return [
+    `the cluster's configs would remove records of ${shown.join(', ')}, of which this mirror may have the only copy`,
+  ]
 }
 
 function lostText(stakes: readonly Stake[]): string[] {

@@ -22,6 +22,8 @@ export interface Stake {
   readonly startBeyondEnd?: bigint | undefined
   /** Writing removes their proof, and gives those at the log end to new records. */
   readonly lost?: readonly LostOffsets[] | undefined
+  /** The log is a mirror's, and the configs of its cluster remove records that it keeps. */
+  readonly takesKeptRecords?: boolean | undefined
 }
 
 /** A log as the loader has left it in a trial. */
