@@ -24,6 +24,7 @@ import { topicTargets } from '../operations/repair/target.ts'
 import { termsOf } from '../sources/read/where/condition-terms.ts'
 import type { Condition } from '../sources/read/where/condition-syntax.ts'
 import { ensureAccepted } from '../operations/repair/stakes.ts'
+import { earlierPartitions } from '../operations/repair/erase-set-aside.ts'
 import { survey } from '../sources/locate/survey.ts'
 
 export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
@@ -41,8 +42,8 @@ If no record matches, nothing is changed.
 The old segments are backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" puts them \
 back. With --no-backup, the older backups and the .deleted files in that directory are searched too, and so are the \
 partition's -stray, -delete and -future directories. If they have such records, the command names them and exits \
-with 1. Brokers do not replicate an erasure, so each replica needs the same command. \
-A topic with tiered storage is refused.`
+with 1. In a mirror, --topic also erases from the earlier copies of the topic. Brokers do not replicate an \
+erasure, so each replica needs the same command. A topic with tiered storage is refused.`
   static override examples = [
     {
       description: 'Show what one offset and a range would remove.',
@@ -105,12 +106,15 @@ A topic with tiered storage is refused.`
     // Agreeing to an erasure is not agreeing to lose the valid records that follow damage.
     const options = { ...this.optionsOf(flags), acceptsCut: false }
     const source = this.sourceOf(paths, flags, options)
-    const targets = topicTargets(source)
+    const own = topicTargets(source)
+    const earlier = earlierPartitions(source, selection.offsets.length > 0)
+    const targets = [...new Map([...own, ...earlier].map((each) => [each.dir, each])).values()]
     survey(source, 'erased', {
       needs: [
         { isNeeded: (it) => it.whereabouts.kind === 'other-directory' && source.chooses(it) },
       ],
       needsEveryReplica: true,
+      takesEarlier: true,
       otherwise: 'to erase only from some partitions, name their directories',
     })
     source.omissions.refuse()

@@ -1,6 +1,8 @@
 /** What the repairs that remove records make of a mirror that keeps them. */
+import { readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { once, source } from '../support/mirrored.ts'
@@ -54,5 +56,56 @@ describe('the configs of the cluster', () => {
     for (const path of [root, dir])
       expect((await kafkats('retain', path, '--config=retention.bytes=9000')).exitStatus).toBe(0)
     expect(await countIn(dir)).toBe(3)
+  })
+})
+
+describe('an erasure', () => {
+  /** The topic had two partitions, and has one since it was created again. Each has a record of the keys `gone` and `other`. */
+  async function recreated() {
+    const broker = await source()
+    const { topics, metadata } = broker.services
+    const root = temporaryFolder()
+    for (const count of [2, 1]) {
+      const old = metadata.image.topics.get('orders')
+      if (old !== undefined) topics.delete(old)
+      topics.create('orders', count, new Map())
+      for (let partition = 0; partition < count; partition++)
+        await broker.seed(
+          'orders',
+          ['gone', 'other'].map((key) => ({ key, value: 'v', partition })),
+        )
+      await once(broker, root, { keepMs: Infinity })
+    }
+    const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
+    return { root, parent, earlier: join(parent, ...readdirSync(parent)) }
+  }
+
+  it.each([[['--no-backup']], [[]]])('with %j reaches the earlier copies', async (flags) => {
+    const { root, earlier } = await recreated()
+    const erased = await kafkats('erase', root, '--topic=orders', '--key=gone', ...flags)
+    expect([erased.exitStatus, erased.stderr]).toEqual([0, expect.not.stringContaining('left out')])
+    expect([await countIn(root), await countIn(earlier)]).toEqual([1, 2])
+    expect((await kafkats('verify', earlier, '--deep')).exitStatus).toBe(0)
+  })
+
+  it('of offsets spares an earlier topic', async () => {
+    const { root, earlier } = await recreated()
+    const { exitStatus } = await kafkats(
+      'erase',
+      root,
+      '--topic=orders',
+      '--offset=0',
+      '--no-backup',
+    )
+    expect([exitStatus, await countIn(root), await countIn(earlier)]).toEqual([0, 1, 4])
+  })
+
+  it('fails for the copies that it does not change', async () => {
+    const { root, parent, earlier } = await recreated()
+    const named = await kafkats('erase', join(root, 'orders-0'), '--key=gone', '--no-backup')
+    expect([named.exitStatus, named.stderr.match(/is still in/g)?.length]).toEqual([1, 2])
+    renameSync(earlier, join(parent, 'unfinished'))
+    const whole = await kafkats('erase', root, '--topic=orders', '--key=gone', '--no-backup')
+    expect([whole.exitStatus, whole.stderr]).toEqual([1, expect.stringContaining('unfinished')])
   })
 })

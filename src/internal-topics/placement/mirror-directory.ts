@@ -40,9 +40,15 @@ interface NamedRoot {
 type TopicFilter = (topic: string) => boolean
 
 /** Sentences on the records of the wanted topics that a mirror keeps outside of its partitions. */
-export function mirrorNotes(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): string[] {
+export function mirrorNotes(
+  fs: FileSystem,
+  root: NamedRoot,
+  isWanted: TopicFilter,
+  takesEarlier: boolean,
+): string[] {
   if (ifReadable(() => fs.exists(join(root.dir, MIRROR_NAME))) !== true) return []
-  return [...replacedTopicNotes(fs, root, isWanted), ...strayNotes(fs, root, isWanted)]
+  const earlier = takesEarlier ? [] : replacedTopicNotes(fs, root, isWanted)
+  return [...earlier, ...strayNotes(fs, root, isWanted)]
 }
 
 /** One sentence for each name that had earlier topics. Each is the log directory `NAME/TIME`. */

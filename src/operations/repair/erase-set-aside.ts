@@ -1,10 +1,53 @@
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
-import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { parsePartitionFolder, partitionFolderName } from '../../storage/index.ts'
+import { earlierTopics } from '../../internal-topics/placement/mirror-directory.ts'
+import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
+import { partitionsAt, type Source } from '../../sources/locate/source.ts'
+import {
+  parsePartitionFolder,
+  partitionFolderName,
+  REPLACED_TOPICS_FOLDER,
+  topicIdIn,
+} from '../../storage/index.ts'
 
-/** The stray, future and deleted directories of a partition, in those log directories of its node that are named or nearby. */
+/**
+ * The partitions of the earlier copies that the named mirrors have set aside of the chosen topic. A restore would bring their records back.
+ * @param byOffset the records are selected by offsets, which mean other records in an earlier topic of the same name
+ */
+export function earlierPartitions(source: Source, byOffset: boolean): PartitionPath[] {
+  const { fs, topic } = source
+  return source.chosen.flatMap((root) => {
+    if (root.kind !== 'data-root' || topic === undefined) return []
+    const ids = new Set(root.partitions.map(({ dir }) => topicIdIn(fs, dir)))
+    return earlierTopics(fs, root.dir, topic)
+      .flatMap(
+        (dir) => ifReadable(() => partitionsAt(resolvePath(join(root.shown, dir), fs))) ?? [],
+      )
+      .filter((each) => source.chooses(each) && (!byOffset || ids.has(topicIdIn(fs, each.dir))))
+  })
+}
+
+/** The directories of a partition in those copies, also in an unfinished one. The first partition stands for those that the topic lacks now. */
+function earlierFolders({ fs, shown, root = '', topic, partition }: PartitionPath): string[] {
+  const listed = (dir: string): string[] =>
+    (ifReadable(() => fs.list(join(root, dir))) ?? []).sort().map((name) => join(dir, name))
+  return listed(join(REPLACED_TOPICS_FOLDER, topic))
+    .flatMap(listed)
+    .filter((dir) => {
+      const folder = parsePartitionFolder(basename(dir))
+      if (folder?.topic !== topic) return false
+      return (
+        folder.partition === partition || (partition === 0 && !fs.exists(join(root, basename(dir))))
+      )
+    })
+    .map((dir) => join(shown, '..', dir))
+}
+
+/**
+ * The stray, future and deleted directories of a partition, in those log directories of its node that are named or nearby, and in a
+ * mirror its earlier copies.
+ */
 export function setAsideFolders(target: PartitionPath): string[] {
   const { fs, shown, name, root, node, namedPaths } = target
   if (root === undefined || node === undefined) return []
@@ -20,7 +63,8 @@ export function setAsideFolders(target: PartitionPath): string[] {
       folder?.suffix !== undefined && partitionFolderName(folder.topic, folder.partition) === name
     )
   }
-  return [...roots].flatMap(([dir, path]) =>
+  const strays = [...roots].flatMap(([dir, path]) =>
     (ifReadable(() => node.foldersIn(dir)) ?? []).filter(isSetAside).map((it) => join(path, it)),
   )
+  return [...strays, ...earlierFolders(target)]
 }

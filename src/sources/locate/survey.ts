@@ -52,6 +52,8 @@ export interface SurveyOptions extends Reading {
   readonly needs?: readonly Need[]
   /** The replica on another broker cannot stand in for that of a named one. */
   readonly needsEveryReplica?: boolean
+  /** The command also takes the earlier copies that a mirror has set aside. */
+  readonly takesEarlier?: boolean
 }
 
 interface Survey extends SurveyOptions {
@@ -111,7 +113,12 @@ const absentPartitions: Finder = (source, survey) => {
     ...(omissions.length > 0 ? [] : numberGaps(source, chooses, layouts, created)),
     ...named.flatMap((found) =>
       found.kind === 'data-root'
-        ? mirrorNotes(fs, found, (topic) => topics?.has(topic) ?? true)
+        ? mirrorNotes(
+            fs,
+            found,
+            (topic) => topics?.has(topic) ?? true,
+            survey.takesEarlier === true,
+          )
         : [],
     ),
   ]
