@@ -61,6 +61,13 @@ mirror was last complete, and what it lacks.`
       multiple: true,
       multipleNonGreedy: true,
     }),
+    'exclude-topic': Flags.string({
+      summary: 'Leave out this topic, or those that an RE2 expression matches; repeatable.',
+      helpValue: 'NAME',
+      helpGroup: 'TOPIC',
+      multiple: true,
+      multipleNonGreedy: true,
+    }),
     internal: Flags.boolean({
       summary: 'Copy the internal topics of groups and transactions too; implies --keep 0.',
       helpGroup: 'TOPIC',
@@ -75,6 +82,11 @@ mirror was last complete, and what it lacks.`
       parse: (text) => Promise.resolve(parseRetention(text)),
     })(),
     rate: sizeFlag({ summary: 'Copy at most SIZE a second.' }),
+    quiet: Flags.boolean({
+      char: 'q',
+      summary: 'Print only what needs attention, as for cron.',
+      exclusive: ['json'],
+    }),
   }
 
   override async run(): Promise<MirrorResult> {
@@ -82,24 +94,26 @@ mirror was last complete, and what it lacks.`
     const target = connectionOf(flags['bootstrap-server'], flags)
     requireDataRoot(args.dir, diskFileSystem)
     const { mirror } = await import('../mirror/mirror.ts')
+    const options = {
+      topics: flags.topic,
+      excluded: flags['exclude-topic'],
+      internal: flags.internal,
+      keepMs: flags.keep,
+      once: flags.once,
+      bytesPerSecond: flags.rate,
+      findLosses: () => lossesInRoot(diskFileSystem, args.dir),
+      onNote: (text: string) => this.note(text),
+    }
     const run = (signal: AbortSignal): Promise<MirrorResult> =>
-      withProgress({ text: `Mirroring ${target.bootstrap}` }, (onProgress) =>
-        mirror(target, args.dir, {
-          topics: flags.topic,
-          internal: flags.internal,
-          keepMs: flags.keep,
-          once: flags.once,
-          bytesPerSecond: flags.rate,
-          findLosses: () => lossesInRoot(diskFileSystem, args.dir),
-          signal,
-          onProgress,
-          onNote: (text) => this.note(text),
-        }),
-      )
+      flags.quiet
+        ? mirror(target, args.dir, { ...options, signal, onRemoval: () => undefined })
+        : withProgress({ text: `Mirroring ${target.bootstrap}` }, (onProgress) =>
+            mirror(target, args.dir, { ...options, signal, onProgress }),
+          )
     // A signal is the usual end of a mirror that keeps running. With --once it leaves the work unfinished.
     const result = await (flags.once ? run(this.interruption.hold()) : withSignal(run))
     this.interruption.signal.throwIfAborted()
-    this.print(mirrorText(result, this.tableWidth))
+    if (!flags.quiet) this.print(mirrorText(result, this.tableWidth))
     return result
   }
 }

@@ -1,10 +1,11 @@
 import { join } from 'node:path'
 import { type Catalog, type ClusterTopic, readSettings } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
+import { nameOf } from '../client/list-offsets.ts'
 import { refusal } from '../client/refusal.ts'
 import type { ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
 import { type KafkatsError, PartitionLockedError } from '../base/errors.ts'
-import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
+import { isKafkasOwn, OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { restoreCommand } from '../internal-topics/placement/mirror-directory.ts'
 import type { StrayFolder } from '../server/topics/folders.ts'
@@ -31,8 +32,9 @@ interface FollowedTopicsOptions {
   readonly losses: readonly MirrorLoss[]
   readonly now: () => number
   readonly onNote: (text: string) => void
-  /** Takes what makes the mirror incomplete for good. */
-  readonly onLoss: (error: KafkatsError) => void
+  /** Takes the sentences on what the mirror has removed after the cluster. */
+  readonly onRemoval: (text: string) => void
+  readonly once: boolean
   /** Called when a copy first reaches the high watermark. */
   readonly onCaughtUp: () => void
 }
@@ -45,6 +47,8 @@ export class FollowedTopics {
   readonly #copies = new Map<string, MirrorCopy>()
   readonly #earlier: EarlierCopies
   readonly #holds: Holds
+  /** Where the logs had ended whose ends the mirror has lost. */
+  readonly #lostEnds: Map<string, bigint>
   #removals = new Removals()
   #hasNewLogStart = false
 
@@ -52,6 +56,8 @@ export class FollowedTopics {
     const { folder } = options
     this.#options = options
     this.#folder = folder
+    const ends = options.losses.filter(({ where }) => where === 'end')
+    this.#lostEnds = new Map(ends.map((each) => [nameOf(each), each.to]))
     this.#holds = new Holds(folder.root, options.onNote)
     this.completeness = new Completeness(folder, this.#mirrored, options)
     this.#earlier = new EarlierCopies({ ...options, completeness: this.completeness })
@@ -144,10 +150,11 @@ export class FollowedTopics {
       const replaced = new Set(folder.replacedBy(topics).map(({ name }) => name))
       if (replaced.size > 0) this.#options.commits?.forget(({ topic }) => replaced.has(topic))
     }
+    this.completeness.begin([...added].map(({ name }) => name))
     this.#noteStrays(folder.update(topics))
     const others = new Set(this.#copies.keys())
     for (const topic of topics) {
-      this.completeness.follow(topic, added.has(topic))
+      this.completeness.follow(topic)
       if (folder.failures.has(topic.name)) continue
       for (const [partition, { leader, leaderEpoch }] of topic.partitions.entries()) {
         const copy = this.#copyOf(topic, partition)
@@ -159,6 +166,30 @@ export class FollowedTopics {
       }
     }
     for (const name of others) this.#drop(name)
+  }
+
+  /**
+   * Sets the copy of a topic aside, and follows the topic from its start.
+   * @throws PartitionLockedError while a restore reads the copy
+   */
+  copyAnew(topic: string): void {
+    this.heedHolds()
+    const image = this.#folder.image.topics.get(topic)
+    if (image === undefined || this.#holdOn(topic) !== undefined) {
+      throw new PartitionLockedError(
+        `the copy of ${topic} has missed tombstones, and is not copied anew until the restore has finished`,
+      )
+    }
+    const copies = this.copies.filter((each) => each.topic === topic)
+    this.#earlier.setAsideStale(image)
+    this.#hasNewLogStart = true
+    for (const { name, topicId, partition, leader, leaderEpoch } of copies) {
+      this.#drop(name)
+      this.#lostEnds.delete(name)
+      const copy = this.#copyOf({ name: topic, topicId, isInternal: isKafkasOwn(topic) }, partition)
+      Object.assign(copy, { leader, leaderEpoch })
+    }
+    this.#options.fetcher.refresh()
   }
 
   /** The last note of a topic has the command that restores all of its directories. */
@@ -176,7 +207,10 @@ export class FollowedTopics {
     }
   }
 
-  #copyOf({ name: topic, topicId, isInternal }: ClusterTopic, partition: number): MirrorCopy {
+  #copyOf(
+    { name: topic, topicId, isInternal }: Pick<ClusterTopic, 'name' | 'topicId' | 'isInternal'>,
+    partition: number,
+  ): MirrorCopy {
     const name = `${topic}-${partition}`
     const known = this.#copies.get(name)
     if (known?.topicId === topicId) return known
@@ -186,9 +220,8 @@ export class FollowedTopics {
       topicId,
       log: this.#folder.log(topic, partition),
       deletions: this.#options.deletions,
-      lostEndOffset: this.#options.losses.find(
-        (each) => each.where === 'end' && each.topic === topic && each.partition === partition,
-      )?.to,
+      lostEndOffset: this.#lostEnds.get(name),
+      restoredEndOffset: this.#earlier.restoredEnds.get(name),
       holds: this.#holds,
       now: this.#options.now,
       onNote: this.#options.onNote,
@@ -197,8 +230,9 @@ export class FollowedTopics {
         this.#hasNewLogStart = true
       },
       wasComplete: () => this.completeness.wasComplete(topic),
-      onGap: () => this.completeness.addGap(copy),
+      onGap: (first, last) => this.completeness.addGap(copy, first, last),
       onCleaned: () => this.completeness.addCleaned(copy),
+      onCleanedEnd: () => this.completeness.addCleanedEnd(copy),
       onCaughtUp: this.#options.onCaughtUp,
     })
     this.#copies.set(name, copy)
@@ -235,7 +269,7 @@ export class FollowedTopics {
 
   noteRemovals(): void {
     for (const text of this.#removals.notes(this.#options.deletions.areKept))
-      this.#options.onNote(text)
+      this.#options.onRemoval(text)
     this.#removals = new Removals()
   }
 
@@ -253,7 +287,7 @@ export class FollowedTopics {
     if (refused.length > 0) {
       errors.push(
         refusal('TOPIC_AUTHORIZATION_FAILED', `the mirror no longer copies ${namesText(refused)}`, {
-          hint: 'allow the user to READ the topics, or choose others with --topic',
+          hint: 'allow the user to READ the topics, or leave them out with --exclude-topic',
         }),
       )
     }

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { highest, lowest } from '../base/collections/highest.ts'
-import { CorruptBatchError, KafkatsError } from '../base/errors.ts'
+import { KafkatsError } from '../base/errors.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { BatchFetcher } from '../client/batch-fetcher.ts'
 import type { Catalog } from '../client/catalog.ts'
@@ -11,14 +11,9 @@ import { TopicFetcher } from '../client/topic-fetcher.ts'
 import { TopicPartition } from '../client/topic-partition.ts'
 import { OFFSETS_TOPIC } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
-import { lostOffsetsText } from '../internal-topics/placement/mirror-state.ts'
+import { type LostOffsets, lostOffsetsText } from '../internal-topics/placement/mirror-state.ts'
 import { diskFileSystem, lockDataRoot } from '../storage/index.ts'
-import {
-  changeStored,
-  missedTombstonesError,
-  recordLoss,
-  recordMissedTombstones,
-} from './completeness.ts'
+import { Account, type AccountOptions, compactedAwayLoss, OLDER_COPY_HINT } from './account.ts'
 import type { MirrorOrigin } from './folder.ts'
 import { Holds } from './holds.ts'
 import { LostSegments } from './lost-segments.ts'
@@ -34,17 +29,11 @@ export interface MirrorLoss {
   readonly isWholeLog: boolean
 }
 
-const OLDER_COPY_HINT =
-  'only an older copy of the mirror may still have them; later runs do not fail for them'
-
-interface MendOptions extends MirrorOrigin {
+interface MendOptions extends MirrorOrigin, AccountOptions {
   readonly cluster: Cluster
   readonly catalog: Catalog
   readonly root: string
   readonly now: () => number
-  readonly onNote: (text: string) => void
-  /** Takes each loss that stays, and that no earlier run has recorded. */
-  readonly onLoss: (error: KafkatsError) => void
 }
 
 /**
@@ -58,26 +47,35 @@ export async function mendLosses(
   options: MendOptions,
 ): Promise<void> {
   if (losses.length === 0) return
-  const { root, internal, now, onNote, onLoss } = options
+  const { root, internal, now, onNote } = options
   const lock = lockDataRoot(diskFileSystem, root, {})
   try {
+    const account = new Account(root, options)
     for (const loss of losses) {
       const { topic, partition } = loss
       if (topic === OFFSETS_TOPIC && !internal) {
         onNote('the mirror has lost committed offsets, and copies those that the cluster has now')
         continue
       }
-      for (const range of await copyAgain(loss, options)) {
+      for (const range of await copyAgain(loss, account, options)) {
         const lost = { partition, firstOffset: range.from, lastOffset: range.to - 1n }
-        const text = lostOffsetsText(topic, lost)
+        const message = lostOffsetsText(topic, lost)
         const dir = join(root, nameOf(loss))
         // The mirror begins a new log after them, which `recover` takes for whole.
         const hint = loss.isWholeLog
           ? OLDER_COPY_HINT
-          : `"kafkats recover ${shellQuoted(dir)} --from COPY" takes them from another backup; later runs do not fail for them`
-        if (recordLoss(root, topic, { ...lost, timestamp: now() }))
-          onLoss(new CorruptBatchError(text, { file: dir, hint, kafkaError: undefined }))
-        else onNote(text)
+          : `"kafkats recover ${shellQuoted(dir)} --from COPY" takes them from another backup`
+        const { lostOffsets = [] } = account.of(topic)
+        if (lostOffsets.some((each) => covers(each, lost))) {
+          onNote(message)
+          continue
+        }
+        const timestamp = now()
+        account.change(topic, {
+          lastGapTimestamp: timestamp,
+          lostOffsets: [...lostOffsets, { ...lost, timestamp }],
+        })
+        account.addLoss({ topic, message, hint })
       }
     }
   } finally {
@@ -85,11 +83,23 @@ export async function mendLosses(
   }
 }
 
+function covers(known: LostOffsets, lost: Omit<LostOffsets, 'timestamp'>): boolean {
+  return (
+    known.partition === lost.partition &&
+    known.firstOffset <= lost.firstOffset &&
+    known.lastOffset >= lost.lastOffset
+  )
+}
+
 type Span = Pick<MirrorLoss, 'from' | 'to'>
 
 /** @returns the parts that stay lost */
-async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]> {
-  const { cluster, root, keepMs, onNote, onLoss } = options
+async function copyAgain(
+  loss: MirrorLoss,
+  account: Account,
+  options: MendOptions,
+): Promise<Span[]> {
+  const { cluster, root, keepMs, onNote } = options
   const source = await sourceOf(loss, options)
   if (source === undefined) return [loss]
   const from = lowest(highest(loss.from, source.from), loss.to)
@@ -100,13 +110,11 @@ async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]
     const batches = new BatchFetcher(fetcher, source.leader, { startOffset: from, endOffset: to })
     const segments = new LostSegments(join(root, nameOf(loss)), loss.from)
     to = await segments.fetch(batches, { from, to })
-    // The cluster may have removed a lost tombstone whose key an earlier segment of the mirror still has.
-    if (
-      segments.skipsOffsets &&
-      loss.where === 'between' &&
-      recordMissedTombstones(root, loss.topic)
-    )
-      onLoss(missedTombstonesError(loss.topic))
+    if (segments.skipsOffsets && loss.where === 'between') {
+      // The cluster may have removed a lost tombstone whose key an earlier segment of the mirror still has.
+      account.doubtTombstones(loss.topic, loss.partition)
+      if (keepMs > 0) account.addLoss(compactedAwayLoss(loss.topic, `a part of ${nameOf(loss)}`))
+    }
     segments.place()
   }
   if (from < to)
@@ -115,7 +123,7 @@ async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]
     )
   // With --keep 0, the mirror would now remove what the cluster has deleted.
   const isMissed = keepMs > 0 && (!loss.isWholeLog || from === loss.to)
-  if (keepMs > 0 && !isMissed) reportKeptLog(loss, from, options)
+  if (keepMs > 0 && !isMissed) reportKeptLog(loss, from, account, options)
   const deleted = isMissed ? [{ from: loss.from, to: from }] : []
   return [...deleted, { from: to, to: loss.to }].filter((each) => each.from < each.to)
 }
@@ -124,25 +132,21 @@ async function copyAgain(loss: MirrorLoss, options: MendOptions): Promise<Span[]
  * Reports what only a lost log may have had. No offsets are recorded, because no file tells where the log began, and a mirror
  * that began after the deletion has lost nothing.
  */
-function reportKeptLog(loss: MirrorLoss, clusterStart: bigint, options: MendOptions): void {
-  const { root, now, onLoss } = options
-  const hasGap = clusterStart > loss.from
-  const policy = readMetadataImage(root)?.topicConfigs.get(loss.topic)?.get('cleanup.policy')
-  if (!hasGap && policy?.includes('compact') !== true) return
-  if (hasGap) changeStored(root, loss.topic, { lastGapTimestamp: now() })
-  const what = hasGap
-    ? `offsets ${loss.from} to ${clusterStart - 1n}, which the cluster has deleted`
-    : 'the records that the cluster has compacted away'
-  onLoss(
-    new CorruptBatchError(
-      `the mirror has lost the whole log of ${nameOf(loss)}, and with it what it had kept of ${what}`,
-      {
-        file: join(root, nameOf(loss)),
-        hint: OLDER_COPY_HINT,
-        kafkaError: undefined,
-      },
-    ),
-  )
+function reportKeptLog(
+  loss: MirrorLoss,
+  clusterStart: bigint,
+  account: Account,
+  { root, now }: MendOptions,
+): void {
+  const { topic } = loss
+  const part = `the whole log of ${nameOf(loss)}`
+  if (clusterStart > loss.from) {
+    account.change(topic, { lastGapTimestamp: now() })
+    const message = `the mirror has lost ${part}, and with it what it had kept of offsets ${loss.from} to ${clusterStart - 1n}, which the cluster has deleted`
+    return account.addLoss({ topic, message, hint: OLDER_COPY_HINT })
+  }
+  const policy = readMetadataImage(root)?.topicConfigs.get(topic)?.get('cleanup.policy')
+  if (policy?.includes('compact') === true) account.addLoss(compactedAwayLoss(topic, part))
 }
 
 /** The offsets that the cluster has of the same partition. Undefined if it gives none, or if a restore needs the copy as it is. */

@@ -1,8 +1,9 @@
 import { readCatalog } from '../client/catalog.ts'
 import { Cluster, type ClusterOptions } from '../client/cluster.ts'
-import { InvalidArgumentError, type KafkatsError } from '../base/errors.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
+import { takeLosses } from './account.ts'
 import { holdsLogs, MirrorFolder, type MirrorOrigin, originOf } from './folder.ts'
 import { mendLosses } from './losses.ts'
 import { Mirroring, type MirrorOptions } from './mirroring.ts'
@@ -33,7 +34,7 @@ export interface MirrorResult {
  * Copies partitions of a cluster into a log directory, byte for byte, with the rights of a consumer, and then what is
  * appended, until it is stopped. A later call continues where the directory ends.
  * @throws BrokerUnreachableError, BrokerRefusedError, InvalidArgumentError, PartitionLockedError, StorageIoError, and with `once`
- * CorruptBatchError for records or tombstones that the mirror has newly lost or may have missed; what was copied stays
+ * CorruptBatchError for records that the mirror has lost or missed, and that no run has reported; what was copied stays
  */
 export async function mirror(
   target: ClusterOptions,
@@ -50,15 +51,10 @@ export async function mirror(
       { hint: 'use a directory for each; committed offsets are copied without --internal too' },
     )
   }
-  const selection = new Selection(options.topics, internal)
-  const { now = Date.now, onNote = () => undefined, once = false } = options
-  // With `once`, the first loss ends the run after the rest was copied.
-  let loss: KafkatsError | undefined
+  const selection = new Selection(options, internal)
+  const { now = Date.now, onNote = () => undefined, once = false, signal } = options
   const failures: unknown[] = []
-  const onLoss = (error: KafkatsError): void => {
-    if (once && loss === undefined) loss = error
-    else onNote([error.message, error.hint].join('; '))
-  }
+  let result: MirrorResult | undefined
   const cluster = await Cluster.connect(target)
   let folder: MirrorFolder | undefined
   try {
@@ -68,9 +64,9 @@ export async function mirror(
     const origin = { clusterId: catalog.clusterId, internal, keepMs }
     const hasBegun = stored?.clusterId === catalog.clusterId && holdsLogs(root)
     const losses = (hasBegun && options.findLosses?.()) || []
-    await mendLosses(losses, { ...origin, cluster, catalog, root, now, onNote, onLoss })
+    await mendLosses(losses, { ...origin, cluster, catalog, root, now, once, onNote })
     folder = MirrorFolder.open(root, origin)
-    const run = { ...options, keepMs, losses, onLoss }
+    const run = { ...options, keepMs, losses, connect: () => Cluster.connect(target) }
     const mirroring = new Mirroring(cluster, folder, selection, run)
     await mirroring.run(catalog).catch((error: unknown) => failures.push(error))
     const { copies, groups, bytes } = mirroring
@@ -80,16 +76,14 @@ export async function mirror(
         return { partition, topicId, logStartOffset, logEndOffset }
       })
     folder.close()
-    if (loss === undefined && failures.length === 0) {
-      const { clusterId } = catalog
-      return {
-        root,
-        clusterId,
-        partitions,
-        groups,
-        bytes,
-        keepMs: keepMs === Infinity ? -1 : keepMs,
-      }
+    const { clusterId } = catalog
+    result = {
+      root,
+      clusterId,
+      partitions,
+      groups,
+      bytes,
+      keepMs: keepMs === Infinity ? -1 : keepMs,
     }
   } catch (error) {
     failures.push(error)
@@ -97,11 +91,15 @@ export async function mirror(
   } finally {
     await cluster.close()
   }
-  // A loss goes before a later failure, because no other run fails for it.
   const [failure] = failures
-  if (loss === undefined) throw failure
-  if (failure instanceof Error) onNote(failure.message)
-  throw loss
+  const loss = once && result !== undefined ? takeLosses(root, { onNote, signal }) : undefined
+  if (loss !== undefined) {
+    // A loss goes before a failure, which may last for many runs.
+    if (failure instanceof Error) onNote(failure.message)
+    throw loss
+  }
+  if (result === undefined || failures.length > 0) throw failure
+  return result
 }
 
 /**

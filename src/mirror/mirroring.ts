@@ -4,21 +4,20 @@ import { clusterError, isOfCluster } from '../client/refusal.ts'
 import { isPassing, ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
 import { Condition } from '../base/concurrency/condition.ts'
 import type { KafkatsError } from '../base/errors.ts'
-import { groupNotes } from '../internal-topics/placement/mirror-state.ts'
+import { groupNotes, tombstonesText } from '../internal-topics/placement/mirror-state.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { BackgroundWork } from '../server/scheduling/background-work.ts'
 import { CommitCopy } from './commits.ts'
+import { Comparisons } from './comparisons.ts'
 import { Deletions } from './deletions.ts'
 import type { MirrorFolder } from './folder.ts'
 import { FollowedTopics } from './followed-topics.ts'
 import type { MirrorLoss } from './losses.ts'
 import type { MirrorCopy } from './partition.ts'
-import type { Selection } from './selection.ts'
+import type { Selection, TopicChoice } from './selection.ts'
 
-export interface MirrorOptions {
-  /** Names or regular expressions; all topics by default. */
-  readonly topics?: readonly string[] | undefined
+export interface MirrorOptions extends TopicChoice {
   /** Also Kafka's own topics. */
   readonly internal?: boolean | undefined
   /** How long to keep what the cluster has deleted, up to Infinity. It is required unless the last run had a duration, or with `internal`. */
@@ -32,6 +31,8 @@ export interface MirrorOptions {
   readonly signal?: AbortSignal | undefined
   /** What an operator should know, one sentence each. */
   readonly onNote?: ((text: string) => void) | undefined
+  /** Takes the sentences on what the mirror has removed after the cluster, which is routine; `onNote` by default. */
+  readonly onRemoval?: ((text: string) => void) | undefined
   /** Called with all bytes copied so far. */
   readonly onProgress?: ((bytes: number) => void) | undefined
   /** How often topics, settings and groups are read again. */
@@ -46,8 +47,8 @@ interface RunOptions extends MirrorOptions {
   readonly keepMs: number
   /** What the mirror had lost before this run. */
   readonly losses: readonly MirrorLoss[]
-  /** Takes what makes the mirror incomplete for good. */
-  readonly onLoss: (error: KafkatsError) => void
+  /** Opens further connections to the cluster. */
+  readonly connect: () => Promise<Cluster>
 }
 
 const REFRESH_MS = 30_000
@@ -68,6 +69,7 @@ export class Mirroring {
   readonly #now: () => number
   readonly #deletions: Deletions
   readonly #topics: FollowedTopics
+  readonly #comparisons: Comparisons
   /** When the last refresh began that has read the groups. */
   #listedMs: number | undefined
   #refreshFailure: { readonly error: KafkatsError; readonly sinceMs: number } | undefined
@@ -84,7 +86,8 @@ export class Mirroring {
       bytesPerSecond,
       onProgress,
       losses,
-      onLoss,
+      connect,
+      onRemoval = (text) => this.#note(text),
     } = options
     this.#cluster = cluster
     this.#folder = folder
@@ -109,8 +112,9 @@ export class Mirroring {
       folder,
       selection,
       now,
+      once,
       losses,
-      onLoss,
+      onRemoval,
       fetcher: this.#following,
       commits: this.#commits,
       deletions: this.#deletions,
@@ -118,6 +122,13 @@ export class Mirroring {
       onCaughtUp: () => {
         if (!once) this.#refreshSoon()
       },
+    })
+    this.#comparisons = new Comparisons({
+      topics: this.#topics,
+      connect,
+      once,
+      bytesPerSecond,
+      onEnd: () => this.#refreshSoon(),
     })
   }
 
@@ -147,6 +158,7 @@ export class Mirroring {
       await this.#keepFresh()
     } finally {
       signal?.removeEventListener('abort', onAbort)
+      await this.#comparisons.stop()
       await background.stop()
       await this.#following.stop().finally(() => this.#topics.noteRemovals())
     }
@@ -185,7 +197,7 @@ export class Mirroring {
     const { refreshMs = REFRESH_MS } = this.#options
     let refreshedAt = Date.now()
     let retryMs = FIRST_RETRY_MS
-    while (!this.#isAborted && !this.#following.isOver) {
+    while (!this.#isAborted && this.#goOn()) {
       const left =
         refreshedAt + Math.min(this.#isStale ? retryMs : Infinity, refreshMs) - Date.now()
       if (left > 0) {
@@ -210,6 +222,14 @@ export class Mirroring {
       if (this.#options.once !== true) this.#topics.noteRemovals()
       refreshedAt = Date.now()
     }
+  }
+
+  /** Whether there is more to do. With `once`, keys are compared after all records are copied, so that retention takes none meanwhile. */
+  #goOn(): boolean {
+    const { isOver, isStopped } = this.#following
+    if (isStopped) return false
+    if (isOver || this.#options.once !== true) this.#comparisons.begin()
+    return !isOver || this.#comparisons.isRunning
   }
 
   #refreshSoon(): void {
@@ -267,6 +287,10 @@ export class Mirroring {
       ...(Date.now() - sinceMs >= REPORT_MS
         ? [`new topics, configs and committed offsets are not copied: ${error?.message}`]
         : []),
+      ...Array.from(
+        this.#comparisons.failures,
+        ([topic, { message }]) => `${tombstonesText(topic)}: ${message}`,
+      ),
       ...this.#topics.completeness.notes(),
       ...groupNotes(unreadGroups),
       ...this.#topics.holdNotes(),
@@ -294,6 +318,7 @@ export class Mirroring {
     const [first = this.#commits?.failure] = [
       ...this.#topics.leftTopics(),
       ...this.#following.failing(0).values(),
+      ...this.#comparisons.failures.values(),
     ]
     if (first !== undefined) throw first
   }

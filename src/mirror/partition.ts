@@ -3,6 +3,7 @@ import { highest } from '../base/collections/highest.ts'
 import { type LeaderRange, PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import { divergingEpochOf } from '../client/replica-fetcher/replica-fetch.ts'
 import { CorruptBatchError } from '../base/errors.ts'
+import { isRepartitionTopic } from '../internal-topics/internal-topics.ts'
 import { restoreCommand } from '../internal-topics/placement/mirror-directory.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../records/batches.ts'
@@ -21,6 +22,8 @@ interface MirrorCopyOptions {
   readonly deletions: Deletions
   /** Where the log had ended, if the mirror has lost its end. */
   readonly lostEndOffset: bigint | undefined
+  /** Where the records end that a restore has sent from this copy, if the cluster has deleted them again. */
+  readonly restoredEndOffset: bigint | undefined
   readonly holds: Holds
   readonly now: () => number
   readonly onNote: (text: string) => void
@@ -28,10 +31,12 @@ interface MirrorCopyOptions {
   readonly onRemoved: (offsetCount: bigint) => void
   /** Whether the mirror has ever had all of the topic. What was deleted before that is no gap. */
   readonly wasComplete: () => boolean
-  /** Called before a copy that keeps records skips offsets that the cluster has deleted. */
-  readonly onGap: () => void
+  /** Called before the copy skips offsets that the cluster has deleted, and that the mirror has never had. */
+  readonly onGap: (firstOffset: bigint, lastOffset: bigint) => void
   /** Called before the copy skips offsets that the cluster has compacted away, while it has earlier ones. */
   readonly onCleaned: () => void
+  /** Called at most once, if such offsets lie in the end that the mirror has lost. */
+  readonly onCleanedEnd: () => void
   /** Called when the copy first reaches the high watermark. */
   readonly onCaughtUp: () => void
 }
@@ -45,6 +50,7 @@ export class MirrorCopy extends PartitionCopy {
   completeMs: number | undefined
   /** When this run last found the copy empty. */
   emptyMs: number | undefined
+  #hasCleanedEnd = false
 
   constructor(options: MirrorCopyOptions) {
     const { log, topicId, onNote } = options
@@ -64,7 +70,6 @@ export class MirrorCopy extends PartitionCopy {
           `the cluster has lost offsets ${offset} to ${logEndOffset - 1n} of ${name}; the mirror keeps them in ${basename(aside)}, and ${restoreCommand(aside, options.topic)} restores that`,
         )
       },
-      onMissed: (offset, endOffset) => noteMissed(options, offset, endOffset),
     })
     this.#options = options
   }
@@ -86,13 +91,21 @@ export class MirrorCopy extends PartitionCopy {
 
   override take(data: PartitionData): number {
     const { log } = this
-    const { now, onCleaned } = this.#options
-    if (log.sizeInBytes === 0) this.emptyMs = now()
-    else if (Buffer.isBuffer(data.records) && skipsOffsets(data.records, log.logEndOffset))
-      onCleaned()
+    if (log.sizeInBytes === 0) this.emptyMs = this.#options.now()
+    else if (Buffer.isBuffer(data.records)) this.#findCleaned(data.records)
     const bytes = this.#apply(data)
     if (divergingEpochOf(data) === undefined) this.#reach(data.highWatermark)
     return bytes
+  }
+
+  #findCleaned(records: Buffer): void {
+    const { onCleaned, onCleanedEnd, lostEndOffset = 0n } = this.#options
+    const skipped = endOfUncleaned(records, this.log.logEndOffset)
+    if (skipped === undefined) return
+    onCleaned()
+    if (skipped >= lostEndOffset || this.#hasCleanedEnd) return
+    this.#hasCleanedEnd = true
+    onCleanedEnd()
   }
 
   #reach(highWatermark: bigint): void {
@@ -126,23 +139,34 @@ export class MirrorCopy extends PartitionCopy {
 
   override outOfRange(range: LeaderRange): void {
     const { log, name } = this
-    const { deletions, wasComplete, onNote, onGap } = this.#options
-    if (log.sizeInBytes === 0 && range.logStartOffset > log.logEndOffset && wasComplete()) {
-      // A replica takes an empty log at offset 0 for a new one, which has missed nothing.
-      if (log.logEndOffset === 0n) noteMissed(this.#options, 0n, range.logStartOffset)
-      if (deletions.areKept) onGap()
-    }
-    if (!this.#keepsRecords || range.logStartOffset <= log.logEndOffset) {
-      this.#countRemoved(() => super.outOfRange(range))
-      return
-    }
-    noteMissed(this.#options, log.logEndOffset, range.logStartOffset)
-    onGap()
+    const { deletions, lostEndOffset, restoredEndOffset, wasComplete, onNote, onGap } =
+      this.#options
+    const follow = (): void => this.#countRemoved(() => super.outOfRange(range))
+    if (range.logStartOffset <= log.logEndOffset) return follow()
+    const isBeginning = !wasComplete() && (log.sizeInBytes === 0 || this.emptyMs !== undefined)
+    if (isBeginning && !this.#keepsRecords) return follow()
+    if (isBeginning && !this.isHeld && !isRepartitionTopic(this.topic))
+      return this.#beginAgain(range)
+    // Offsets that the mirror has lost were copied once, and are reported as such.
+    const first = highest(log.logEndOffset, lostEndOffset, restoredEndOffset)
+    const isMissed = first < range.logStartOffset
+    if (isMissed) onGap(first, range.logStartOffset - 1n)
+    if (!this.#keepsRecords && !(isMissed && deletions.areKept)) return follow()
     for (const offset of fillGap(log, range.logStartOffset)) {
       onNote(
         `the transaction from offset ${offset} of ${name} counts as aborted, because its end may be among those offsets`,
       )
     }
+  }
+
+  /** Retention has overtaken the first run. A copy that begins later has no gap, and the records so far are kept beside it. */
+  #beginAgain(range: LeaderRange): void {
+    const { log, name, topic, topicId } = this
+    const aside = copyAside(log.dir, log.dir, { topicId, link: true })
+    super.outOfRange(range)
+    this.#options.onNote(
+      `the cluster deleted the first records of ${name} while they were copied, so the copy begins at offset ${range.logStartOffset}; the mirror keeps what it had in ${basename(aside)}, and ${restoreCommand(aside, topic)} restores that`,
+    )
   }
 
   get #keepsRecords(): boolean {
@@ -172,28 +196,18 @@ export class MirrorCopy extends PartitionCopy {
   }
 }
 
-/** Whether some offset from `startOffset` up to the end of the batches has no record. */
-function skipsOffsets(records: Buffer, startOffset: bigint): boolean {
+/** The offset after the batches that have a record for each offset from `startOffset` on; undefined if all do. */
+function endOfUncleaned(records: Buffer, startOffset: bigint): bigint | undefined {
   let next = startOffset
   try {
     for (const batch of batchesIn(records)) {
       const { baseOffset, lastOffset, count } = batch
-      if (baseOffset > next || (count ?? Infinity) <= lastOffset - baseOffset) return true
+      if (baseOffset > next || (count ?? Infinity) <= lastOffset - baseOffset) return next
       next = lastOffset + 1n
     }
   } catch (error) {
     // The damage is reported when the batches are appended.
     if (!(error instanceof CorruptBatchError)) throw error
   }
-  return false
-}
-
-/** Offsets that the mirror has lost were copied once, and have their own note. */
-function noteMissed(options: MirrorCopyOptions, offset: bigint, endOffset: bigint): void {
-  const { topic, partition, lostEndOffset, onNote } = options
-  const first = highest(offset, lostEndOffset)
-  if (first >= endOffset) return
-  onNote(
-    `the cluster deleted offsets ${first} to ${endOffset - 1n} of ${topic}-${partition} before they were copied`,
-  )
+  return undefined
 }

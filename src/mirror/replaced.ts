@@ -16,8 +16,9 @@ import {
   REPLACED_TOPICS_FOLDER,
   writeOffsetCheckpoint,
 } from '../storage/index.ts'
+import { writeMirrorState } from './account.ts'
 import type { CommitCopy } from './commits.ts'
-import { type Completeness, writeMirrorState } from './completeness.ts'
+import type { Completeness } from './completeness.ts'
 import { MirrorFolder } from './folder.ts'
 import { MirroredOffsets } from './groups.ts'
 
@@ -32,9 +33,14 @@ interface EarlierCopiesOptions {
 /** Whether the cluster is known to have deleted the restored records of a partition already. */
 type IsDeleted = (topic: string, refilled: RefilledPartition) => boolean
 
-/** Sets aside what a mirror with `--keep` has of a topic, when the records in the cluster no longer continue it. */
+/** Sets aside what a mirror has of a topic, when the records in the cluster no longer continue it. */
 export class EarlierCopies {
   readonly #options: EarlierCopiesOptions
+  /**
+   * By a partition's name, where restored records end that follow the copy, and that the cluster has deleted again. The copy has
+   * them at their earlier offsets, so it misses nothing there.
+   */
+  readonly restoredEnds = new Map<string, bigint>()
 
   constructor(options: EarlierCopiesOptions) {
     this.#options = options
@@ -42,10 +48,11 @@ export class EarlierCopies {
 
   /** Makes way for the topics that have taken the names of mirrored ones. */
   setAsideReplaced(topics: readonly ClusterTopic[]): void {
-    const { folder, commits, onNote } = this.#options
+    const { folder, commits, completeness, onNote } = this.#options
     const replaced = new Set<string>()
     for (const topic of folder.replacedBy(topics)) {
       const { name } = topic
+      completeness.leave(name, 'deleted')
       const dir = this.#copyAside(topic)
       folder.remove(topic)
       replaced.add(name)
@@ -79,9 +86,15 @@ export class EarlierCopies {
 
   /** Lets the partitions that a restore has filled again begin with the restored records, so that none is there twice. */
   setAsideRefilled({ targetName: name, topicId, refilled }: HeldTopic, isDeleted: IsDeleted): void {
-    const { folder, commits, onNote } = this.#options
+    const { folder, commits, completeness, onNote } = this.#options
     const topic = folder.image.topics.get(name)
     if (topic?.topicId !== topicId) return
+    for (const { partition, baseOffset, endOffset } of refilled.filter((it) =>
+      isDeleted(name, it),
+    )) {
+      if (BigInt(baseOffset) <= folder.log(name, partition).logEndOffset)
+        this.restoredEnds.set(nameOf({ topic: name, partition }), BigInt(endOffset))
+    }
     const starts = new Map(
       refilled
         .filter((each) => !isDeleted(name, each))
@@ -89,12 +102,27 @@ export class EarlierCopies {
         .filter(([partition, start]) => folder.log(name, partition).logStartOffset < start),
     )
     if (starts.size === 0) return
+    completeness.leave(name, 'deleted')
     const dir = this.#copyAside(topic)
     commits?.forget((each) => each.topic === name && starts.has(each.partition))
     for (const [partition, start] of starts)
       folder.log(name, partition).truncateFullyAndStartAt(start)
     onNote(
       `a restore has filled ${name} again, so the mirror begins with the restored records; the earlier copy is in ${dir}, and ${restoreCommand(dir, name)} restores it`,
+    )
+  }
+
+  /** Empties the copy of a topic that has missed tombstones. Its offsets stay valid, and so the committed ones stay. */
+  setAsideStale(topic: TopicImage): void {
+    const { folder, completeness, onNote } = this.#options
+    const { name, partitions } = topic
+    const dir = this.#copyAside(topic)
+    completeness.renew(name, () => {
+      for (const partition of partitions.keys())
+        folder.log(name, partition).truncateFullyAndStartAt(0n)
+    })
+    onNote(
+      `the cluster has removed tombstones of ${name} before they were copied, so the topic is copied anew; the earlier copy is in ${dir}`,
     )
   }
 

@@ -9,6 +9,13 @@ import { isKafkasOwn } from '../internal-topics/internal-topics.ts'
 
 const ALL = '.*'
 
+export interface TopicChoice {
+  /** Names or regular expressions; all topics by default. */
+  readonly topics?: readonly string[] | undefined
+  /** Those to leave out. One that matches nothing is no mistake, because topics come and go. */
+  readonly excluded?: readonly string[] | undefined
+}
+
 export interface SelectedTopics {
   readonly listed: readonly ClusterTopic[]
   /** The chosen topics of the mirror that the cluster no longer lists, and why. */
@@ -18,15 +25,14 @@ export interface SelectedTopics {
 /** Which topics are mirrored. The expressions are the user's own, so they take as long as they need. */
 export class Selection {
   readonly #wanted: ReadonlyMap<string, TopicPattern>
+  readonly #excluded: readonly TopicPattern[]
   /** Also Kafka's own. */
   readonly internal: boolean
 
-  /**
-   * @param wanted names or regular expressions
-   * @throws InvalidArgumentError for an invalid expression
-   */
-  constructor(wanted: readonly string[] = [ALL], internal: boolean) {
-    this.#wanted = new Map(wanted.map((each) => [each, new TopicPattern(each)]))
+  /** Throws InvalidArgumentError for an invalid expression. */
+  constructor({ topics = [ALL], excluded = [] }: TopicChoice, internal: boolean) {
+    this.#wanted = new Map(topics.map((each) => [each, new TopicPattern(each)]))
+    this.#excluded = excluded.map((each) => new TopicPattern(each, '--exclude-topic'))
     this.internal = internal
   }
 
@@ -37,6 +43,7 @@ export class Selection {
 
   /** Throws BrokerRefusedError for a name or an expression for which neither the cluster nor the mirror has a topic. */
   async check(cluster: Cluster, catalog: Catalog, mirrored: readonly string[]): Promise<void> {
+    this.#chooser(catalog, mirrored)
     for (const [wanted, found] of this.#match(catalog, mirrored)) {
       if (catalog.topics.get(wanted)?.isInternal === true) {
         if (this.internal) continue
@@ -61,13 +68,13 @@ export class Selection {
     topicIds: ReadonlyMap<string, string>,
   ): Promise<SelectedTopics> {
     const mirrored = [...topicIds.keys()]
-    const names = new Set([...this.#match(catalog, mirrored).values()].flat())
+    const isChosen = this.#chooser(catalog, mirrored)
     const listed = [...catalog.topics.values()].filter(({ name, isInternal }) =>
-      isInternal ? this.internal : names.has(name),
+      isChosen(name, isInternal),
     )
-    const missing = mirrored
-      .filter((name) => !catalog.topics.has(name))
-      .filter((name) => (isKafkasOwn(name) ? this.internal : names.has(name)))
+    const missing = mirrored.filter(
+      (name) => !catalog.topics.has(name) && isChosen(name, isKafkasOwn(name)),
+    )
     const unlisted = await askByName(cluster, missing)
     const refused = [...topicIds].filter(([name]) => unlisted.get(name) === 'refused')
     const unknown = await unknownIds(
@@ -76,6 +83,19 @@ export class Selection {
     )
     for (const [name, topicId] of refused) if (unknown.has(topicId)) unlisted.set(name, 'deleted')
     return { listed, unlisted }
+  }
+
+  /** Throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}. */
+  #chooser(
+    catalog: Catalog,
+    mirrored: readonly string[],
+  ): (name: string, isInternal: boolean) => boolean {
+    const names = new Set([...this.#match(catalog, mirrored).values()].flat())
+    const all = new Set([...catalog.topics.keys(), ...mirrored])
+    const leftOut = new Set(this.#excluded.flatMap((pattern) => pattern.among(all)))
+    for (const pattern of this.#excluded) pattern.refuseLeftOut([...names.difference(leftOut)])
+    return (name, isInternal) =>
+      !leftOut.has(name) && (isInternal ? this.internal : names.has(name))
   }
 
   /**

@@ -7,7 +7,7 @@ import { gzipSync } from 'node:zlib'
 import { createSync } from 'tar'
 import { describe, expect, test } from 'vitest'
 import { openLog } from '../../src/index.ts'
-import { changeStored, recordLoss } from '../../src/mirror/completeness.ts'
+import { changeStored } from '../support/mirrored.ts'
 import * as operations from '../../src/operations/index.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Source } from '../../src/sources/locate/source.ts'
@@ -449,13 +449,8 @@ describe('what a mirror has recorded', () => {
 
   function mirrorWithGaps(): string {
     const root = put(logDirectoryIn(temporaryFolder()), { [MIRROR_NAME]: Buffer.from('{}') })
-    recordLoss(root, 'keyed', {
-      partition: 0,
-      firstOffset: 900_000n,
-      lastOffset: 900_000n,
-      timestamp: 1,
-    })
-    changeStored(root, 'keyed', { lastGapTimestamp: 2 })
+    const lost = { partition: 0, firstOffset: 900_000n, lastOffset: 900_000n, timestamp: 1 }
+    changeStored(root, 'keyed', { lastGapTimestamp: 2, lostOffsets: [lost] })
     return root
   }
 

@@ -57,7 +57,7 @@ test('Kafka serves a mirror with a gap, and leaves its replaced topics alone', a
   for (const topic of ['orders', 'orders', 'users']) await send(topic)
   await admin.fetchTopicOffsets('orders')
   await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: '9' }] })
-  await copy()
+  await expect(copy()).rejects.toThrow('offsets 4 to 8 of orders-0 before they were copied')
 
   const replaced = (): unknown =>
     readdirSync(join(root, REPLACED_TOPICS_FOLDER, 'users'), { recursive: true })

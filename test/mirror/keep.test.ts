@@ -170,9 +170,9 @@ describe('--keep', () => {
     const broker = await source({ dir: first.logs.root })
     produce(broker, 'orders', 2)
     deleteRecords(broker, start)
-    expect((await once(broker, root)).notes).toEqual([
+    await expect(once(broker, root)).rejects.toThrow(
       `the cluster deleted offsets 6 to ${start - 1n} of orders-0 before they were copied`,
-    ])
+    )
     await expectIntact(root)
     produce(broker, 'orders', 1)
     expect((await once(broker, root)).notes).toEqual([])

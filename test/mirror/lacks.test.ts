@@ -2,7 +2,6 @@ import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { AclOperationTypes, AclResourceTypes } from 'kafkajs'
 import { expect, it } from 'vitest'
-import Compact from '../../src/commands/compact.ts'
 import Info from '../../src/commands/info.ts'
 import Mirror from '../../src/commands/mirror.ts'
 import {
@@ -191,38 +190,4 @@ it('knows nothing of what was not recorded, and continues', async () => {
   expect((await info(root)).notes).toContain('has not recorded')
   expect((await once(broker, root)).notes).toEqual([])
   expect(await info(root)).toMatchObject({ isComplete: true, notes: '' })
-})
-
-it('may lack tombstones only after compaction and more than delete.retention.ms', async () => {
-  const config = { 'cleanup.policy': 'compact', 'delete.retention.ms': '500', 'segment.ms': '1' }
-  const first = await source({ topics: { orders: { config } } })
-  const seed = (timestamp: number) => first.seed('orders', [{ key: 'k', value: 'v', timestamp }])
-  await seed(10)
-  const [early, late, uncleaned, old] = [
-    temporaryFolder(),
-    temporaryFolder(),
-    temporaryFolder(),
-    temporaryFolder(),
-  ]
-  for (const root of [early, late, uncleaned, old]) await once(first, root, at(1000))
-  rmSync(join(old, MIRROR_STATE_NAME))
-  for (const timestamp of [20, 30, 40]) await seed(timestamp)
-  const after = async (broker: Broker, root: string, ms: number) => {
-    const error = await once(broker, root, at(ms)).then(
-      () => undefined,
-      (error: Error) => error,
-    )
-    const { orders, isComplete } = await info(root)
-    expect(isComplete).toBe(true)
-    return [orders?.mayLackTombstones, error?.message.includes('missed tombstones') ?? false]
-  }
-  expect(await after(first, uncleaned, 9000)).toEqual([false, false])
-  expect(await after(first, old, 9000)).toEqual([null, false])
-  await first.close()
-  await runCommand(Compact, [join(first.logs.root, 'orders-0'), '--no-backup'])
-  const second = await source({ dir: first.logs.root })
-  expect(await after(second, temporaryFolder(), 9000)).toEqual([false, false])
-  expect(await after(second, early, 1499)).toEqual([false, false])
-  expect(await after(second, late, 1500)).toEqual([true, true])
-  expect(await after(second, late, 1501)).toEqual([true, false])
 })

@@ -159,20 +159,17 @@ it('records no loss of what a replica would have deleted', async () => {
   expect(await stateOf(root)).toMatchObject({ lastGapTimestamp: null })
 })
 
-it.each([[[1]], [[-2, -1]]])(
-  'may lack tombstones if the cluster has fewer records in %j',
-  async (lost) => {
-    const { root, night, baseOf, logOf, repair } = await mirrored('--keep=forever')
-    const first = baseOf(lost[0] ?? 0)
-    await repair(Erase, `--offset=${first}-${first + 9n}`)
-    for (const at of lost) rmSync(logOf(at))
-    const { exitStatus, stderr } = await night()
-    expect([exitStatus, stderr]).toEqual([3, expect.stringContaining('missed tombstones')])
-    expect((await night()).exitStatus).toBe(0)
-    await succeeds(Verify, root)
-    expect(await stateOf(root)).toMatchObject({ mayLackTombstones: true })
-  },
-)
+it.each([[[1]], [[-2, -1]]])('fails once if the cluster has fewer records in %j', async (lost) => {
+  const { root, night, baseOf, logOf, repair } = await mirrored('--keep=forever')
+  const first = baseOf(lost[0] ?? 0)
+  await repair(Erase, `--offset=${first}-${first + 9n}`)
+  for (const at of lost) rmSync(logOf(at))
+  const { exitStatus, stderr } = await night()
+  expect([exitStatus, stderr]).toEqual([3, expect.stringContaining('has compacted away')])
+  expect((await night()).exitStatus).toBe(0)
+  await succeeds(Verify, root)
+  expect(await stateOf(root)).toMatchObject({ mayLackTombstones: false })
+})
 
 it('takes no records of another history for the lost ones', async () => {
   const { night, baseOf, logOf, repair, produce } = await mirrored('--keep=forever')

@@ -21,3 +21,13 @@ it('says that it sees no topic', async () => {
   const { notes } = await once(await source(), temporaryFolder())
   expect(notes).toEqual([expect.stringContaining('its ACLs hide them')])
 })
+
+it('leaves out excluded topics, also those that it has, and needs none to match', async () => {
+  const broker = await source({ topics: { orders: {}, 'tmp-1': {}, 'tmp-2': {} } })
+  const root = temporaryFolder()
+  const copied = async (...excluded: string[]) =>
+    (await once(broker, root, { excluded })).partitions.map(({ partition }) => partition)
+  expect(await copied('tmp-1', 'gone')).toEqual(['orders-0', 'tmp-2-0'])
+  expect(await copied('tmp-.*')).toEqual(['orders-0'])
+  await expect(copied('tmp-*')).rejects.toThrow('--exclude-topic "tmp-*" is a regular expression')
+})

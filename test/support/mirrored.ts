@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
+import { Account } from '../../src/mirror/account.ts'
 import { originOf } from '../../src/mirror/folder.ts'
 import { mirror, type MirrorOptions, type MirrorResult } from '../../src/mirror/mirror.ts'
 import { GroupReplay } from '../../src/internal-topics/groups/replay.ts'
@@ -91,4 +92,11 @@ export async function once(
     ...options,
   })
   return { ...result, notes }
+}
+
+/** Changes what a closed mirror has recorded of a topic. */
+export function changeStored(root: string, topic: string, change: object): void {
+  const account = new Account(root, { once: true, onNote: () => undefined })
+  account.change(topic, change)
+  account.save({ isComplete: false })
 }

@@ -130,6 +130,11 @@ export class ReplicaFetcher {
     return Array.from(this.#followed.values(), ({ copy }) => copy)
   }
 
+  /** The fetcher was stopped, or something failed that concerns all partitions. */
+  get isStopped(): boolean {
+    return this.#isStopped
+  }
+
   /** Everything was copied or given up, or something failed that concerns all. */
   get isOver(): boolean {
     if (this.#isStopped) return true

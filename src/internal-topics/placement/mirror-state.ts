@@ -25,8 +25,15 @@ export interface MirroredTopicState {
   readonly configs: 'read' | 'outdated' | 'unread' | 'unknown'
   /** How many replicas the topic had in the cluster; absent if no run has recorded that. */
   readonly replicationFactor?: number
-  /** The cluster may have removed tombstones before they were copied; null if some run has not recorded that. */
+  /**
+   * The cluster may have removed tombstones before they were copied, and no run has compared the keys since; null if some
+   * run has not recorded that.
+   */
   readonly mayLackTombstones: boolean | null
+  /** The only partitions that may lack tombstones; absent if all or none may. */
+  readonly uncheckedPartitions?: readonly number[]
+  /** The cluster has compacted records before they were copied, but a run has found that no tombstone is missing. */
+  readonly wasCompacted?: true
   /** When the mirror last found that records, or the whole topic, were deleted before it had caught up, or that it had lost some. */
   readonly lastGapTimestamp: number | null
   /** What the mirror has lost from its own files, and could not copy again; absent if there is nothing. */
@@ -41,6 +48,13 @@ export interface LostOffsets {
   readonly timestamp: number
 }
 
+/** A loss for which no run has ended with status 3 yet. */
+export interface UnreportedLoss {
+  readonly topic: string
+  readonly message: string
+  readonly hint: string
+}
+
 /** What a mirror lacks. Null is unknown, as in the mirror of an earlier release. */
 export interface MirrorState {
   /** Whether the last run has reached the end of all chosen topics, and could list the groups. */
@@ -51,6 +65,8 @@ export interface MirrorState {
   readonly unreadGroups: readonly string[] | null
   /** Nothing is known of a topic that is not listed. */
   readonly topics: readonly MirroredTopicState[]
+  /** The first such loss of each topic; absent if there is none. */
+  readonly unreportedLosses?: readonly UnreportedLoss[]
 }
 
 export const UNKNOWN_STATE: MirrorState = {
@@ -121,17 +137,22 @@ function isState(found: Partial<MirrorState> | undefined): found is MirrorState 
   const isRange = (each: Partial<LostOffsets> | null): boolean =>
     [each?.firstOffset, each?.lastOffset].every((offset) => /^\d+$/.test(String(offset)))
   const areRanges = (all: unknown): boolean => Array.isArray(all) && all.every(isRange)
+  const isLoss = (each: Partial<UnreportedLoss> | null): boolean =>
+    [each?.topic, each?.message, each?.hint].every((text) => typeof text === 'string')
+  const areLosses = (all: unknown): boolean => Array.isArray(all) && all.every(isLoss)
   const isTopic = (each: Partial<MirroredTopicState> | null): boolean =>
     typeof each?.topic === 'string' &&
     [each.lastCompleteTimestamp, each.lastGapTimestamp].every(isTime) &&
     Number.isInteger(each.replicationFactor ?? 1) &&
+    Array.isArray(each.uncheckedPartitions ?? []) &&
     (each.lostOffsets === undefined || areRanges(each.lostOffsets))
   return (
     typeof found?.isComplete === 'boolean' &&
     isTime(found.lastCompleteTimestamp) &&
     (found.unreadGroups === null || Array.isArray(found.unreadGroups)) &&
     Array.isArray(found.topics) &&
-    found.topics.every(isTopic)
+    found.topics.every(isTopic) &&
+    areLosses(found.unreportedLosses ?? [])
   )
 }
 

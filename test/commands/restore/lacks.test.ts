@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import Mirror from '../../../src/commands/mirror.ts'
-import { recordMissedTombstones } from '../../../src/mirror/completeness.ts'
+import { changeStored } from '../../support/mirrored.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { newTarget } from '../../support/restore.ts'
@@ -44,10 +44,10 @@ test("nor on those that an earlier release's mirror may lack", async () => {
 
 test('a topic that may lack tombstones is restored only with --skip-damaged', async () => {
   const [dir, target] = [await mirrorWithoutConfigs(), await newTarget()]
-  recordMissedTombstones(dir, 't')
+  changeStored(dir, 't', { mayLackTombstones: true })
   for (const argv of [[dir], [dir, '--dry-run'], [dir, '--json'], [join(dir, 't-0')]]) {
     const { exitStatus, stderr } = await target.restore(...argv)
-    expect(stderr).toMatch(/Error: .*tombstones of t,.*1 record.*new mirror.*--skip-damaged/s)
+    expect(stderr).toMatch(/Error: .*tombstones of t,.*1 record.*kafkats mirror.*--skip-damaged/s)
     expect(exitStatus).toBe(3)
   }
   expect([...target.broker.services.metadata.image.topics.keys()]).toEqual([])

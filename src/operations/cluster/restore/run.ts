@@ -107,7 +107,7 @@ function sourceRefusals({ summary, topics }: RestorePlan): KafkatsError[] {
       new LossNotAcceptedError(
         `${text} (${count} ${count === 1 ? 'record' : 'records'} in all); nothing was changed`,
         {
-          hint: 'if the cluster still has the records, restore a new mirror of it; otherwise leave the topics out with --exclude-topic, or restore them as they are with --skip-damaged',
+          hint: 'if the cluster still has the topics, "kafkats mirror" mends the mirror in its next run; otherwise leave the topics out with --exclude-topic, or restore them as they are with --skip-damaged',
         },
       ),
     )

@@ -31,8 +31,10 @@ export function policyOf(log: LogPlace, given: ConfigProperties = {}): GapFacts[
   const topic = topicOf(log)
   if (own === 'compacted' || topic === METADATA_TOPIC || 'cleanup.policy' in given) return own
   const node = log.node?.withClusterFor(topic)
+  const mirrored = mirroredTopicOf(log)
   const wasCompacted =
-    mirroredTopicOf(log)?.mayLackTombstones === true ||
+    mirrored?.mayLackTombstones === true ||
+    mirrored?.wasCompacted === true ||
     [log.node, node].some((each) => each?.wasSetToCompact(topic))
   return wasCompacted ? 'compacted' : node === log.node ? own : ownPolicyOf({ ...log, node })
 }

@@ -1,0 +1,150 @@
+import { join } from 'node:path'
+import { CorruptBatchError, type KafkatsError } from '../base/errors.ts'
+import { ifReadable } from '../base/machine-failure.ts'
+import {
+  type MirroredTopicState,
+  type MirrorState,
+  readMirrorState,
+  UNKNOWN_STATE,
+  type UnreportedLoss,
+} from '../internal-topics/placement/mirror-state.ts'
+import { diskFileSystem, lockDataRoot, MIRROR_STATE_NAME, replaceFile } from '../storage/index.ts'
+
+/** A field that is given as undefined is removed. */
+type Change<T> = { readonly [Name in keyof T]?: T[Name] | undefined }
+
+export interface AccountOptions {
+  /** The run ends with the losses, so they need no note. */
+  readonly once: boolean
+  readonly onNote: (text: string) => void
+}
+
+/**
+ * The state file of a locked mirror. A loss is stored in one write with its evidence, and stays until a run has ended with
+ * it, so that no crash lets it pass unreported.
+ */
+export class Account {
+  readonly #root: string
+  readonly #options: AccountOptions
+  readonly #topics: Map<string, MirroredTopicState>
+  #state: MirrorState
+
+  constructor(root: string, options: AccountOptions) {
+    this.#root = root
+    this.#options = options
+    this.#state = readMirrorState(diskFileSystem, root) ?? UNKNOWN_STATE
+    this.#topics = new Map(this.#state.topics.map((each) => [each.topic, each]))
+  }
+
+  get state(): MirrorState {
+    return { ...this.#state, topics: [...this.#topics.values()] }
+  }
+
+  of(topic: string): MirroredTopicState {
+    return this.#topics.get(topic) ?? unrecorded(topic)
+  }
+
+  /** Lists these topics and no others. */
+  list(topics: readonly string[]): void {
+    const states = topics.map((topic) => this.of(topic))
+    this.#topics.clear()
+    for (const each of states) this.#topics.set(each.topic, each)
+  }
+
+  /** Forgets what is known of an earlier copy of the topic. */
+  reset(topic: string): void {
+    this.#topics.set(topic, unrecorded(topic))
+  }
+
+  change(topic: string, change: Change<MirroredTopicState>): void {
+    this.#topics.set(topic, { ...this.of(topic), ...change } as MirroredTopicState)
+  }
+
+  /** Stores that the keys of a partition must be compared with the cluster's. No later run could find that out. */
+  doubtTombstones(topic: string, partition: number): void {
+    const { mayLackTombstones, uncheckedPartitions } = this.of(topic)
+    const known = mayLackTombstones === false ? [] : uncheckedPartitions
+    if (mayLackTombstones === true && known?.includes(partition) !== false) return
+    this.change(topic, {
+      mayLackTombstones: true,
+      uncheckedPartitions: known && [...known, partition],
+    })
+    this.save({ isComplete: false })
+  }
+
+  /** Stores a loss that no run can mend, and with it all changes so far. */
+  addLoss(loss: UnreportedLoss): void {
+    const { unreportedLosses = [] } = this.#state
+    const isFirst = !unreportedLosses.some(({ topic }) => topic === loss.topic)
+    this.save({
+      isComplete: false,
+      unreportedLosses: isFirst ? [...unreportedLosses, loss] : unreportedLosses,
+    })
+    if (!isFirst || !this.#options.once) this.#options.onNote(lossText(loss))
+  }
+
+  save(change: Change<MirrorState> = {}): void {
+    const isComplete = this.#state.isComplete ?? false
+    this.#state = { ...this.#state, isComplete, ...change } as MirrorState
+    writeMirrorState(this.#root, this.state)
+  }
+}
+
+export function writeMirrorState(root: string, state: MirrorState): void {
+  const text = JSON.stringify(state, (_, value: unknown) =>
+    typeof value === 'bigint' ? String(value) : value,
+  )
+  replaceFile(diskFileSystem, join(root, MIRROR_STATE_NAME), Buffer.from(`${text}\n`))
+}
+
+/**
+ * The error with which a run ends for the losses that a closed mirror has not reported; undefined if there are none. It has the
+ * first loss, and the others become notes. They count as reported unless a signal ends the run.
+ */
+export function takeLosses(
+  root: string,
+  { onNote, signal }: Pick<AccountOptions, 'onNote'> & { readonly signal: AbortSignal | undefined },
+): KafkatsError | undefined {
+  const [first, ...others] = readMirrorState(diskFileSystem, root)?.unreportedLosses ?? []
+  if (first === undefined) return undefined
+  for (const each of others) onNote(lossText(each))
+  // If the file cannot be written, the next run reports the losses again.
+  if (signal?.aborted !== true) ifReadable(() => forgetLosses(root, 1 + others.length))
+  const hint = `${first.hint}; later runs do not fail for this`
+  return new CorruptBatchError(first.message, { hint, kafkaError: undefined })
+}
+
+function forgetLosses(root: string, count: number): void {
+  const lock = lockDataRoot(diskFileSystem, root, {})
+  try {
+    const { unreportedLosses = [], ...state } =
+      readMirrorState(diskFileSystem, root) ?? UNKNOWN_STATE
+    if (unreportedLosses.length === count) writeMirrorState(root, state)
+  } finally {
+    lock.release()
+  }
+}
+
+export const OLDER_COPY_HINT = 'only an older copy of the mirror may still have them'
+
+/** The loss of records that a mirror has kept in a lost part of a log, and that the cluster cannot give again. */
+export function compactedAwayLoss(topic: string, part: string): UnreportedLoss {
+  const message = `the mirror has lost ${part}, and with it what it had kept of the records that the cluster has compacted away`
+  return { topic, message, hint: OLDER_COPY_HINT }
+}
+
+function lossText({ message, hint }: UnreportedLoss): string {
+  return `${message}; ${hint}`
+}
+
+function unrecorded(topic: string): MirroredTopicState {
+  return {
+    topic,
+    records: 'left-out',
+    startTimestamp: null,
+    lastCompleteTimestamp: null,
+    configs: 'unknown',
+    mayLackTombstones: null,
+    lastGapTimestamp: null,
+  }
+}

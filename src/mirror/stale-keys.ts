@@ -1,0 +1,105 @@
+import { randomUUID } from 'node:crypto'
+import { highest } from '../base/collections/highest.ts'
+import { LatestOffsets } from '../base/collections/latest-offsets.ts'
+import { indexFrom } from '../base/collections/offset-list.ts'
+import { KafkatsError } from '../base/errors.ts'
+import { BatchFetcher } from '../client/batch-fetcher.ts'
+import type { Cluster } from '../client/cluster.ts'
+import { LAST_STABLE, listOffsets, LOG_START } from '../client/list-offsets.ts'
+import { clusterError, refusal, TopicGoneError } from '../client/refusal.ts'
+import { TopicFetcher } from '../client/topic-fetcher.ts'
+import { TopicPartition } from '../client/topic-partition.ts'
+import type { Batch } from '../records/batch.ts'
+import type { Log } from '../storage/index.ts'
+import type { MirrorCopy } from './partition.ts'
+
+/** The cleaner may replace a record with a newer one before it is read, so the records that have arrived meanwhile are read too. */
+const ROUNDS = 4
+
+/** Awaited after each batch, with the bytes that it has taken from the cluster. It throws to end the comparison. */
+export type Pace = (fetchedBytes: number) => Promise<void> | undefined
+
+/**
+ * Whether a key has a value in a copy, while the cluster has no committed record of it. Only a tombstone can have removed
+ * it, because the keys below the cluster's log start offset, which retention may have taken, do not count.
+ *
+ * Throws BrokerRefusedError, BrokerUnreachableError and CorruptBatchError.
+ */
+export async function hasStaleKeys(
+  cluster: Cluster,
+  copy: MirrorCopy,
+  pace: Pace,
+): Promise<boolean> {
+  const { topic, topicId, partition } = copy
+  const leaders = await cluster.leadersOf(topic)
+  if (leaders.topicId !== topicId) throw new TopicGoneError(cluster.bootstrap, topic)
+  const keys = await keysOf(copy.log, (await rangeOf(cluster, copy)).startOffset, pace)
+  const fetcher = new TopicFetcher(cluster, 'read_committed')
+  const source = new TopicPartition(cluster, topic, partition, leaders)
+  let range = await rangeOf(cluster, copy)
+  let next = copy.log.logStartOffset
+  for (let round = 0; round < ROUNDS && keys.keyCount > 0 && next < range.endOffset;) {
+    const { startOffset, endOffset } = range
+    const batches = new BatchFetcher(fetcher, source, {
+      startOffset: highest(next, startOffset),
+      endOffset,
+    })
+    const failure = await leaveOutKeys(batches, keys, pace).catch(clusterError)
+    range = await rangeOf(cluster, copy)
+    if (failure === undefined) [next, round] = [endOffset, round + 1]
+    // If retention has overtaken the read, it continues at the new start.
+    else if (range.startOffset === startOffset) throw failure
+  }
+  const stale = keys.finish()
+  return indexFrom(stale, range.startOffset) < stale.to
+}
+
+/** The last committed record of each key from an offset on. Those with a tombstone are left out. */
+async function keysOf(log: Log, startOffset: bigint, pace: Pace): Promise<LatestOffsets> {
+  const keys = new LatestOffsets(randomUUID())
+  if (startOffset >= log.logEndOffset) return keys
+  const start = highest(startOffset, log.logStartOffset)
+  for (const batch of log.batches({
+    startOffset: start,
+    isolation: 'read_committed',
+    reuseBuffer: true,
+  })) {
+    for (const { key, value, offset } of recordsOf(batch))
+      if (key !== null) keys.put(key, 0, key.length, value === null || offset < start ? -1 : offset)
+    await pace(0)
+  }
+  return keys
+}
+
+async function leaveOutKeys(
+  batches: BatchFetcher,
+  keys: LatestOffsets,
+  pace: Pace,
+): Promise<undefined> {
+  try {
+    for (let found = await batches.next(); found !== undefined; found = await batches.next()) {
+      if (found.kind !== 'batch') continue
+      if (found.error !== undefined) throw found.error
+      for (const { key } of found.isAborted ? [] : recordsOf(found.batch))
+        if (key !== null) keys.put(key, 0, key.length, -1)
+      await pace(found.batch.sizeInBytes)
+    }
+  } finally {
+    batches.close()
+  }
+}
+
+function recordsOf(batch: Batch): ReturnType<Batch['records']> | [] {
+  return batch.isControl ? [] : batch.records()
+}
+
+/** The offsets of the cluster's committed records. */
+async function rangeOf(
+  cluster: Cluster,
+  copy: MirrorCopy,
+): Promise<{ readonly startOffset: bigint; readonly endOffset: bigint }> {
+  const at = (await listOffsets(cluster, [copy], [LOG_START, LAST_STABLE])).get(copy.name)
+  if (at instanceof KafkatsError) throw at
+  if (at === undefined) throw refusal('LEADER_NOT_AVAILABLE', `${copy.name} has no leader`)
+  return { startOffset: at(LOG_START).offset, endOffset: at(LAST_STABLE).offset }
+}

@@ -1,0 +1,204 @@
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Compact from '../../src/commands/compact.ts'
+import Read from '../../src/commands/read.ts'
+import Verify from '../../src/commands/verify.ts'
+import { readMirrorState } from '../../src/internal-topics/placement/mirror-state.ts'
+import {
+  diskFileSystem,
+  MIRROR_STATE_NAME,
+  REPLACED_TOPICS_FOLDER,
+} from '../../src/storage/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { adminOf } from '../support/follower.ts'
+import { addressOf, commit, committed, once, source } from '../support/mirrored.ts'
+import { runCommand } from '../support/run-command.ts'
+import { succeeds } from '../support/succeeds.ts'
+
+const at = (ms: number) => ({ now: () => ms })
+const [ON_TIME, LATE] = [at(1499), at(1500)]
+
+/** A compacted topic with the keys a and b in partition 0, and c in partition 1, of which a mirror was complete at 1000. */
+async function mirrored({ policy = 'compact', keepMs = Infinity, internal = false } = {}) {
+  const config = {
+    ...{ 'cleanup.policy': policy, 'retention.ms': '-1' },
+    ...{ 'delete.retention.ms': '500', 'segment.ms': '1' },
+  }
+  let broker = await source({ topics: { orders: { partitions: 2, config } } })
+  const [dir, root] = [broker.logs.root, temporaryFolder()]
+  let timestamp = 0
+  /** Each pair, such as `a=1`, gets a segment of its own. A pair without a value is a tombstone. */
+  const put = async (pairs: string, partition = 0) => {
+    for (const [key, value = null] of pairs.split(' ').map((pair) => pair.split('=')))
+      await broker.seed('orders', [{ key, value, partition, timestamp: (timestamp += 10) }])
+  }
+  const run = async (options, into = root) => {
+    using fetches = broker.intercept('Fetch', ({ body }) => {
+      for (const each of body.isolationLevel === 1 ? body.topics[0].partitions : [])
+        reread.add(each.partition)
+    })
+    const reread = new Set<number>()
+    const { notes } = await once(broker, into, { keepMs, internal, ...options })
+    expect(fetches.calls).toBeGreaterThan(0)
+    return { notes, reread: [...reread] }
+  }
+  await put('a=1 b=1')
+  await put('c=1', 1)
+  await commit(broker, 'billing', 2n)
+  await run(at(1000))
+  return {
+    ...{ root, put, run },
+    broker: () => broker,
+    /** The first pass dates the tombstones, and the second removes them. */
+    compact: async () => {
+      for (const pass of [1, 2]) {
+        // A pass needs a closed segment that it has not seen.
+        await put('z=1')
+        await broker.close()
+        const flags = [
+          '--no-backup',
+          '--yes',
+          '--config=delete.retention.ms=0',
+          `--now=203${pass}-01-01`,
+        ]
+        await succeeds(Compact, join(dir, 'orders-0'), ...flags)
+        broker = await source({ dir })
+      }
+    },
+  }
+}
+
+const stateOf = (root: string) =>
+  readMirrorState(diskFileSystem, root).topics.find(({ topic }) => topic === 'orders')
+
+async function recordsIn(root: string): Promise<string> {
+  const { stdout, stderr, exitStatus } = await runCommand(Read, [
+    root,
+    '--topic=orders',
+    '--template=%k=%s ',
+  ])
+  expect(exitStatus, stderr).toBe(0)
+  return stdout.trim().split(' ').sort().join(' ')
+}
+
+function copiesAside(root: string): string[] {
+  if (!readdirSync(root).includes(REPLACED_TOPICS_FOLDER)) return []
+  const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
+  return readdirSync(parent).map((name) => join(parent, name))
+}
+
+it('reads nothing again if it is on time, or if nothing was compacted', async () => {
+  const { root, put, run, compact } = await mirrored()
+  const uncleaned = temporaryFolder()
+  cpSync(root, uncleaned, { recursive: true })
+  await put('a=2 a=3')
+  expect(await run(LATE, uncleaned)).toEqual({ notes: [], reread: [] })
+  await compact()
+  expect(await run(ON_TIME)).toEqual({ notes: [], reread: [] })
+  expect(await run(LATE, temporaryFolder())).toEqual({ notes: [], reread: [] })
+})
+
+it.each(['a=2 a=3', 'a a=3'])('keeps a late copy after %s', async (pairs) => {
+  const { root, put, run, compact } = await mirrored()
+  await put(pairs)
+  await compact()
+  expect(await run(LATE)).toEqual({ notes: [], reread: [0] })
+  expect(await recordsIn(root)).toBe('a=1 a=3 b=1 c=1 z=1 z=1')
+  expect(stateOf(root)).toMatchObject({ mayLackTombstones: false, lastCompleteTimestamp: 1500 })
+  expect(await run(at(9000))).toEqual({ notes: [], reread: [] })
+})
+
+it.each([
+  { keepMs: Infinity },
+  { keepMs: 0 },
+  { keepMs: 0, internal: true },
+  { policy: 'compact,delete' },
+])('copies a topic anew that has missed a tombstone, with %o', async (options) => {
+  const { root, put, run, compact } = await mirrored(options)
+  await put('a b=2')
+  await compact()
+  const { notes } = await run(LATE)
+  const [aside, ...others] = copiesAside(root)
+  expect([notes, others]).toEqual([[expect.stringContaining(aside)], []])
+  expect(await recordsIn(root)).toBe('b=2 c=1 z=1 z=1')
+  expect(await recordsIn(aside)).toBe('a=1 b=1 b=2 c=1 z=1 z=1')
+  expect(committed(root, 'billing')).toBe(2n)
+  expect(readMirrorState(diskFileSystem, root).isComplete).toBe(true)
+  expect([root, aside].map((each) => stateOf(each).mayLackTombstones)).toEqual([false, true])
+  for (const dir of [root, aside]) await succeeds(Verify, dir, '--fail-on=warning')
+  expect(await run(at(9000))).toEqual({ notes: [], reread: [] })
+})
+
+it('does not count the keys that retention may have taken', async () => {
+  const { root, broker, put, run, compact } = await mirrored({ policy: 'compact,delete' })
+  await put('b=2 b=3')
+  await compact()
+  const admin = await adminOf(addressOf(broker()))
+  await admin.fetchTopicOffsets('orders')
+  await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: '1' }] })
+  expect(await run(LATE)).toEqual({ notes: [], reread: [0] })
+  expect(await recordsIn(root)).toBe('a=1 b=1 b=3 c=1 z=1 z=1')
+})
+
+it.each([
+  [true, 'a=2 a=3', 'a=1 a=3 b=1 c=1 z=1 z=1'],
+  [true, 'a', 'b=1 c=1 z=1 z=1'],
+  [null, 'a', 'b=1 c=1 z=1 z=1'],
+])('examines the mark %s of an earlier release after %s', async (mark, pairs, records) => {
+  const { root, put, run, compact } = await mirrored()
+  await put(pairs)
+  await compact()
+  await run(ON_TIME)
+  const file = join(root, MIRROR_STATE_NAME)
+  const field = '"mayLackTombstones":'
+  writeFileSync(file, readFileSync(file, 'utf8').replace(`${field}false`, `${field}${mark}`))
+  await run(ON_TIME)
+  expect([await recordsIn(root), stateOf(root).mayLackTombstones]).toEqual([records, false])
+})
+
+it('fails while it cannot compare the keys, and mends the copy in the next run', async () => {
+  const { root, broker, put, run, compact } = await mirrored()
+  await put('a')
+  await compact()
+  const hook = broker().intercept('Fetch', ({ body }) =>
+    body.isolationLevel === 1 ? { error: 'TOPIC_AUTHORIZATION_FAILED' } : 'pass',
+  )
+  await expect(run(LATE)).rejects.toThrow('orders-0')
+  expect(stateOf(root)).toMatchObject({ mayLackTombstones: true, uncheckedPartitions: [0] })
+  hook.remove()
+  await run(at(1501))
+  expect(await recordsIn(root)).toBe('b=1 c=1 z=1 z=1')
+})
+
+it('finishes the new copy after it was stopped', async () => {
+  const { root, broker, put, run, compact } = await mirrored()
+  await put('a')
+  await compact()
+  const [stop, killed] = [new AbortController(), temporaryFolder()]
+  const hook = broker().intercept('Fetch', () => {
+    if (copiesAside(root).length === 0) return 'pass'
+    cpSync(root, killed, { recursive: true })
+    stop.abort()
+    return 'close'
+  })
+  await run({ ...LATE, signal: stop.signal })
+  hook.remove()
+  for (const dir of [root, killed]) {
+    expect(stateOf(dir).lastCompleteTimestamp).toBeNull()
+    expect(await run(LATE, dir)).toEqual({ notes: [], reread: [] })
+    expect([await recordsIn(dir), copiesAside(dir).length]).toEqual(['b=1 c=1 z=1 z=1', 1])
+  }
+})
+
+it('copies a topic anew while it keeps running', async () => {
+  const { root, put, run, compact } = await mirrored()
+  await put('a')
+  await compact()
+  const stop = new AbortController()
+  const running = run({ ...LATE, once: false, signal: stop.signal, refreshMs: 20 })
+  await expect.poll(() => stateOf(root)).toMatchObject({ wasCompacted: true, records: 'complete' })
+  stop.abort()
+  await running
+  expect(await recordsIn(root)).toBe('b=1 c=1 z=1 z=1')
+})
