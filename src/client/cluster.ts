@@ -70,6 +70,7 @@ export class Cluster {
   /** The topics that are looked up at the same moment share one request. */
   #gathered: { readonly names: Set<string>; readonly topics: Promise<TopicsByName> } | undefined
   #notedAtMs = -Infinity
+  #isThrottleNoted = false
 
   private constructor(
     { bootstrap, onNote, outlivesTopics = false }: ClusterOptions,
@@ -186,6 +187,15 @@ export class Cluster {
     this.#notedAtMs = performance.now()
     const name = error.kafkaError === undefined ? '' : ` [${error.kafkaError}]`
     this.#onNote?.(`${error.message}${name}; trying again for up to ${retryTimeoutMs / 1000} s`)
+  }
+
+  /** Without a note, a long wait would look like a command that hangs. */
+  readonly #noteThrottle = (ms: number): void => {
+    if (ms < NOTE_AFTER_MS || this.#isThrottleNoted) return
+    this.#isThrottleNoted = true
+    this.#onNote?.(
+      `a quota of ${this.bootstrap} slows this client down; it waits ${Math.round(ms / 1000)} s`,
+    )
   }
 
   /**
@@ -341,6 +351,7 @@ export class Cluster {
       throw error
     }
     link.opened.maxInFlight = MAX_IN_FLIGHT
+    link.opened.onThrottle = this.#noteThrottle
     return link.opened
   }
 

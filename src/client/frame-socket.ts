@@ -1,6 +1,6 @@
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { clearTimeout, setTimeout } from '../base/platform/timers.ts'
+import { clearTimeout, performance, setTimeout, sleep } from '../base/platform/timers.ts'
 import { FRAME_SIZE_BYTES } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import type { HostPort } from '../base/text/host-port.ts'
@@ -13,6 +13,8 @@ const MIN_RESPONSE_BYTES = 4
 /** How long one address of a name gets before the next is tried. Node's 250 ms are too few between continents. */
 const ADDRESS_ATTEMPT_MS = 2000
 const KEEP_ALIVE_MS = 60_000
+/** Node runs a timer with a longer delay at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** What is waited for: the connection first, and then a response for each request. */
 interface Pending {
@@ -36,6 +38,8 @@ export class FrameSocket {
   #filledBytes = 0
   #timer: NodeJS.Timeout | undefined
   #failure: Error | undefined
+  readonly #closing = new AbortController()
+  #throttledUntilMs = 0
 
   /** @param timeoutMs how long connecting may take */
   constructor({ host, port }: HostPort, credentials: ClientCredentials, timeoutMs: number) {
@@ -83,10 +87,29 @@ export class FrameSocket {
     return this.#expect(timeoutMs, maxBytes)
   }
 
+  /** The node has said that it reads nothing of this connection for so long, which is therefore no silence (KIP-219). */
+  throttle(ms: number): void {
+    this.#throttledUntilMs = Math.max(this.#throttledUntilMs, performance.now() + ms)
+    clearTimeout(this.#timer)
+    this.#startTimer()
+  }
+
+  /** Resolves when the node reads requests again, or when the connection ends. */
+  async unthrottled(): Promise<void> {
+    while (this.throttledMs > 0)
+      await sleep(this.throttledMs, { signal: this.#closing.signal }).catch(() => undefined)
+  }
+
+  /** How long the node will still read nothing. */
+  get throttledMs(): number {
+    return this.isClosed ? 0 : Math.max(0, Math.ceil(this.#throttledUntilMs - performance.now()))
+  }
+
   /** Ends the connection at once. What waits, and every later request, fails with the first reason. */
   close(reason = new Error('the connection is closed')): void {
     this.#failure ??= reason
     clearTimeout(this.#timer)
+    this.#closing.abort()
     this.#socket.destroy()
     for (const { reject } of this.#pending.splice(0)) reject(this.#failure)
   }
@@ -107,7 +130,7 @@ export class FrameSocket {
     const timeoutMs = this.#pending[0]?.timeoutMs
     if (timeoutMs === undefined) return
     const giveUp = (): void => this.close(new Error(`it was silent for ${timeoutMs / 1000} s`))
-    this.#timer = setTimeout(giveUp, timeoutMs)
+    this.#timer = setTimeout(giveUp, Math.min(timeoutMs + this.throttledMs, MAX_TIMER_MS))
   }
 
   #receive(chunk: Buffer): void {

@@ -45,6 +45,8 @@ export class NodeConnection {
   readonly address: string
   /** How many requests may be on their way at once. */
   maxInFlight = 1
+  /** Is called when a response says that a quota holds back the next requests for so long. */
+  onThrottle: ((ms: number) => void) | undefined
   readonly #at: Address
   readonly #credentials: ClientCredentials
   readonly #timeoutMs: number
@@ -147,6 +149,7 @@ export class NodeConnection {
   /** Waits until another request may be sent. Kafka closes a connection whose login has ended, or that sends a request inside a login. */
   async #makeRoom(): Promise<void> {
     while (this.#inFlight.size >= this.maxInFlight) await Promise.race(this.#inFlight)
+    if (this.#socket.throttledMs > 0) await this.#socket.unthrottled()
     if (this.isClosed) {
       if (++this.#failures % FAILURES_PER_TURN === 0) await nextTurn()
     } else if (performance.now() >= this.#renewAtMs) {
@@ -185,13 +188,24 @@ export class NodeConnection {
     pause: Pause | undefined,
   ): Promise<A> {
     const frame = await this.#frameFor(exchange, version, value)
-    if (pause === undefined) return readResponse(exchange.response, frame, version).value
+    if (pause === undefined)
+      return this.#obeyingQuota(readResponse(exchange.response, frame, version).value)
     const steps = readResponseInSteps(exchange.response, frame, version)
     for (;;) {
       await pause()
       const step = steps.next()
-      if (step.done === true) return step.value
+      if (step.done === true) return this.#obeyingQuota(step.value)
     }
+  }
+
+  /** Kafka: clients/NetworkClient.java, maybeThrottle */
+  #obeyingQuota<A>(response: A): A {
+    const { throttleTimeMs = 0 } = response as { readonly throttleTimeMs?: number }
+    if (throttleTimeMs > 0) {
+      this.#socket.throttle(throttleTimeMs)
+      this.onThrottle?.(throttleTimeMs)
+    }
+    return response
   }
 
   /** Sends a request, and returns the bytes of its response. */

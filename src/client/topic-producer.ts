@@ -1,7 +1,7 @@
 import { ZERO_UUID } from '../base/bytes/uuid.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../base/error-codes.ts'
 import { BrokerUnreachableError, KafkatsError } from '../base/errors.ts'
-import { nextTurn } from '../base/platform/timers.ts'
+import { nextTurn, performance } from '../base/platform/timers.ts'
 import type { PartitionProduceResponse } from '../protocol/messages/produce-response.ts'
 import { isTooLarge } from '../records/input-place.ts'
 import { type Cluster, MAX_IN_FLIGHT, reworded } from './cluster.ts'
@@ -14,6 +14,10 @@ const MAX_REQUEST_BYTES = 1_000_000
 /** The part of the time for a response in which a leader waits for its replicas, so that it answers before the client gives up. */
 const REPLICATION_SHARE = 0.8
 const ALL_REPLICAS = -1
+/** `batch.size`. Under a quota, a larger batch saves no time, and a consumer with a quota may never get it. */
+const THROTTLED_BATCH_BYTES = 16_384
+/** A broker measures a client's rate over so long by default, so one response without a delay does not show that a quota has gone. */
+const QUOTA_WINDOW_MS = 11_000
 
 /** After these errors a batch may be in the log all the same. */
 const IN_DOUBT: readonly ErrorName[] = [
@@ -30,8 +34,11 @@ export interface OutgoingBatch {
   readonly onAppended: (baseOffset: bigint) => void
   /** Adds to the error of a refusal where the batch came from. */
   readonly explain?: ((error: unknown) => unknown) | undefined
-  /** Returns the batches that take its place if the leader finds it too large, or undefined if the refusal stands. */
-  readonly split: () => readonly OutgoingBatch[] | undefined
+  /**
+   * Returns the smaller batches that take its place, or undefined if it must stay whole.
+   * @param maxBytes undefined if the leader has found it too large
+   */
+  readonly split: (maxBytes?: number) => readonly OutgoingBatch[] | undefined
 }
 
 export interface PartitionProducer {
@@ -69,6 +76,7 @@ export class TopicProducer {
     gather: nextTurn,
   })
   #queuedBytes = 0
+  #throttledUntilMs = 0
   #failure: { readonly error: unknown; isReported: boolean } | undefined
   /** The partition of each batch that was given up, and may have arrived. */
   readonly #inDoubt: string[] = []
@@ -138,6 +146,7 @@ export class TopicProducer {
     }
     try {
       while (queue[0] !== undefined) {
+        if (performance.now() < this.#throttledUntilMs) this.#splitUnsent(queue, window)
         const first = queue[0]
         const mayRepeat = (): boolean => this.#isIdempotent || !first.mayHaveArrived
         try {
@@ -145,10 +154,7 @@ export class TopicProducer {
           this.#release(queue.splice(0, 1))
           if (this.#isIdempotent) window = MAX_IN_FLIGHT
         } catch (error) {
-          const parts = isTooLarge(error) ? first.split() : undefined
-          if (parts === undefined) throw error
-          const queued = parts.map((part) => this.#queued(part, to, first.mayHaveArrived))
-          this.#release(queue.splice(0, 1, ...queued))
+          if (!isTooLarge(error) || !this.#split(queue, first)) throw error
         }
       }
     } catch (error) {
@@ -156,6 +162,25 @@ export class TopicProducer {
       this.#failure ??= { error: queue[0]?.explain?.(error) ?? error, isReported: false }
       this.#release(queue.splice(0))
     }
+  }
+
+  /** A batch that may have arrived stays whole, because a leader knows a duplicate by its first and last sequence. */
+  #splitUnsent(queue: QueuedBatch[], count: number): void {
+    for (let index = 0; index < count; index++) {
+      const batch = queue[index]
+      if (batch === undefined || batch.outcome !== undefined || batch.mayHaveArrived) continue
+      if (batch.bytes.length > THROTTLED_BATCH_BYTES)
+        this.#split(queue, batch, THROTTLED_BATCH_BYTES)
+    }
+  }
+
+  /** @returns false if the batch stays whole */
+  #split(queue: QueuedBatch[], batch: QueuedBatch, maxBytes?: number): boolean {
+    const parts = batch.split(maxBytes)
+    if (parts === undefined) return false
+    const queued = parts.map((part) => this.#queued(part, batch.to, batch.mayHaveArrived))
+    this.#release(queue.splice(queue.indexOf(batch), 1, ...queued))
+    return true
   }
 
   #release(batches: readonly QueuedBatch[]): void {
@@ -173,10 +198,15 @@ export class TopicProducer {
       topicData: [{ name: batches[0]?.to.topic ?? '', topicId: ZERO_UUID, partitionData }],
     }
     await cluster.reach(leader, PRODUCE)
-    const { responses } = await cluster.send(leader, PRODUCE, request).catch((error: unknown) => {
-      for (const batch of batches) batch.mayHaveArrived ||= error instanceof BrokerUnreachableError
-      throw error
-    })
+    const { responses, throttleTimeMs = 0 } = await cluster
+      .send(leader, PRODUCE, request)
+      .catch((error: unknown) => {
+        for (const batch of batches)
+          batch.mayHaveArrived ||= error instanceof BrokerUnreachableError
+        throw error
+      })
+    if (throttleTimeMs > 0)
+      this.#throttledUntilMs = performance.now() + throttleTimeMs + QUOTA_WINDOW_MS
     const outcome = new Map(responses[0]?.partitionResponses.map((each) => [each.index, each]))
     for (const batch of batches) {
       const code = outcome.get(batch.to.partition)?.errorCode

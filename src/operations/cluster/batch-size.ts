@@ -83,22 +83,22 @@ export class BatchSize {
   }
 
   /**
-   * Divides a batch that the leader has found too large, and makes later ones smaller too. Each record keeps its sequence number,
-   * so the batches that follow stay valid.
+   * Divides a batch. Each record keeps its sequence number, so the batches that follow stay valid.
    *
    * Kafka: clients/producer/internals/ProducerBatch.java, split
    *
+   * @param wantedBytes undefined if the leader has found it too large, which makes later ones smaller too
    * @returns undefined for a fixed size, and for a single record
    */
-  split(bytes: Buffer): BatchPart[] | undefined {
+  split(bytes: Buffer, wantedBytes?: number): BatchPart[] | undefined {
     const batch = batchAt(bytes)
     assert(batch instanceof RecordBatch)
     if (this.#isFixed || batch.count < 2) return undefined
     const size = RECORD_BATCH_OVERHEAD + batch.payload().length
     // A batch that was built under an earlier limit says nothing about the present one.
-    if (size <= this.#maxBytes) this.#maxBytes = size >> 1
+    if (wantedBytes === undefined && size <= this.#maxBytes) this.#maxBytes = size >> 1
     const { compressionType, producerId, producerEpoch } = batch
-    const maxBytes = Math.min(this.#maxBytes, size >> 1)
+    const maxBytes = Math.min(this.#maxBytes, wantedBytes ?? size >> 1)
     const builders: BatchBuilder[] = []
     for (const record of batch.records()) {
       const { timestamp, sequence: baseSequence } = record

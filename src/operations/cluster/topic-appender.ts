@@ -238,9 +238,9 @@ export class TopicAppender implements RecordSink {
     return {
       bytes,
       explain: (error) => namingInput(error, places.at(start), count),
-      split: () =>
+      split: (maxBytes) =>
         this.#size
-          .split(bytes)
+          .split(bytes, maxBytes)
           ?.map((part) => this.#outgoing(lane, { ...part, places, start: start + part.start })),
       onAppended: (firstOffset) => {
         if (memory !== undefined) this.#spare.push(memory)

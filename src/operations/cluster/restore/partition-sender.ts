@@ -127,9 +127,9 @@ export class PartitionSender {
   #outgoing(bytes: Buffer, count: number, planned: bigint): OutgoingBatch {
     return {
       bytes,
-      split: () =>
+      split: (maxBytes) =>
         this.#options.size
-          .split(bytes)
+          .split(bytes, maxBytes)
           ?.map((part) => this.#outgoing(part.bytes, part.count, planned + BigInt(part.start))),
       onAppended: (baseOffset) => {
         if (baseOffset !== planned) throw new TargetChangedError(this.#partition.name, planned)
