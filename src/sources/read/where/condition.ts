@@ -83,7 +83,7 @@ export class ConditionTest {
       const field = this.#root.fieldAt(expression.path.names)
       if (!expression.path.isOptional) this.#fields.set(field, expression.path.text)
       const type = typeAt(this.#currentType, expression.path.names)
-      this.#checks.push(...kindChecksOf({ comparison: expression, field, type, ignoreCase }))
+      this.#checks.push(...kindChecksOf({ comparison: expression, field, type }))
       return comparisonTest(expression, field, ignoreCase, type)
     }
     if (expression.kind === 'not') {
