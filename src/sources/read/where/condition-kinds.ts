@@ -11,6 +11,7 @@ import {
   operandsOf,
 } from './comparison.ts'
 import type { Comparison, Operand } from './condition-syntax.ts'
+import { readingsOf } from './formatted-number.ts'
 import type { CurrentType } from '../field-type.ts'
 import { parseNanos } from '../time-type.ts'
 
@@ -103,8 +104,8 @@ export function kindChecksOf(compared: ComparedField): KindCheck[] {
  * Watches whether a field ever has the kind of the values that it is compared with. Null and "n/a" count as
  * no kind, and each kind in a list of `IN` counts by itself. These fields have the kind of a value:
  *
- * - A number: numbers, and strings with a number or a version. For `<` and `>`, also dates that
- *   begin with as many digits, as in `day > 2025`.
+ * - A number: numbers, and strings with a number, however formatted, or a version. For `<` and `>`,
+ *   also dates that begin with as many digits, as in `day > 2025`.
  * - A boolean: booleans, and strings with the same words in any letter case. Booleans have no order,
  *   so nothing fits `<` and `>`.
  * - A text: all strings. {@link layoutTest} still finds dates that are written unlike the text.
@@ -237,6 +238,7 @@ function stringTest(
       return (
         parseDecimal(text) !== undefined ||
         VERSION.test(text) ||
+        readingsOf(text).length > 0 ||
         (isOrdered && beginsLike(text, first))
       )
     }
