@@ -211,7 +211,7 @@ describe('outside the selected range', () => {
   test('a record proves a condition right, for each reader', async () => {
     const dir = await partitionOf(ORDERS)
     const [where, folder] = ['error.code != 7', temporaryFolder()]
-    expect(await offsets(dir, where, '--until-offset=2')).toBe('01')
+    expect(await succeeds(Read, dir, '--where', where, '--until-offset=2', '-f%o')).toBe('01')
     const output = join(folder, 'a.csv')
     expect(await exportRecords(dir, { where, output, untilOffset: 2 })).toMatchObject({
       records: 2,
