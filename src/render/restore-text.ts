@@ -100,16 +100,6 @@ export function restoredText(
   ].join('\n')
 }
 
-/** The last sentence of a restore or its plan; empty if the source has every chosen topic. */
-export function absentTopicsText(
-  { absentTopics: names }: ClusterRestore,
-  { width }: Layout,
-): string {
-  if (names.length === 0) return ''
-  const verb = names.length === 1 ? 'it is' : 'they are'
-  return `\n${wrap(`The source has no partition of ${namesText(names)}, so ${verb} not restored.`, width)}`
-}
-
 /** @param topics those whose retention would delete records, or would not, or may */
 function retentionLines(
   topics: readonly RestoredTopic[],

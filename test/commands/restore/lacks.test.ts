@@ -57,13 +57,21 @@ test('a topic that may lack tombstones is restored only with --skip-damaged', as
   expect(await target.records('t')).toHaveLength(1)
 })
 
-test('a topic without any directory is named last, and is no damage', async () => {
+test('a topic without any directory is refused, unless the user leaves it out', async () => {
   const [root, target] = [copyFixture('broker-4.1.0'), await newTarget()]
   rmSync(join(root, 'orders-none-0'), { recursive: true })
   const others = '--exclude-topic=(orders-[^n]|[^ot]).*'
-  const { stdout, exitStatus } = await target.restore(root, others)
-  expect(stdout).toMatch(/\nThe source has no partition of orders-none, so it is not restored.\n$/)
+  for (const choice of [others, '--topic=orders-(none|gzip)']) {
+    const { stderr, exitStatus } = await target.restore(root, choice)
+    expect([exitStatus, stderr]).toEqual([
+      2,
+      expect.stringMatching(/orders-none.*--exclude-topic/s),
+    ])
+  }
+  expect([...target.broker.services.metadata.image.topics.keys()]).toEqual([])
+  for (const choice of [[others, '--exclude-topic=orders-none'], ['--topic=orders-gzip']])
+    expect((await target.restore(root, ...choice, '--dry-run')).exitStatus).toBe(0)
+  const { stdout, exitStatus } = await target.restore(root, others, '--skip-damaged', '--json')
   expect(exitStatus).toBe(0)
-  const again: unknown = JSON.parse((await target.restore(root, others, '--json')).stdout)
-  expect(again).toMatchObject({ absentTopics: ['orders-none'], damage: [] })
+  expect(JSON.parse(stdout)).toMatchObject({ absentTopics: ['orders-none'], damage: [] })
 })

@@ -47,7 +47,7 @@ function isLoaded({ fs, dir, root }: FormerLog): boolean {
 export interface AbsentLogs {
   /** The partitions that have lost their whole log. */
   readonly damage: readonly RestoreDamage[]
-  /** The topics of the metadata log that have no directory. They are no damage, because a backup may leave them out on purpose. */
+  /** The topics of the metadata log that have no directory. The survey reports them. */
   readonly topics: readonly string[]
 }
 

@@ -186,7 +186,7 @@ export function sourceTopics(
   return topics
 }
 
-/** A topic that has no partition here can be restored later, unless it is on another disk of a named node. */
+/** Each partition of each wanted topic is needed, wherever it is. */
 function needOfTopics(
   source: Source,
   around: NodePaths | undefined,
@@ -200,11 +200,14 @@ function needOfTopics(
   const lostNames = new Set(lost.map(({ partition }) => partition))
   const isNumbered = ({ topic, partition }: TopicPartition): boolean =>
     names.has(topic) && !lostNames.has(partitionFolderName(topic, partition))
+  const present = new Set(topics.map(({ name }) => name))
   return {
     isNeeded: (each) =>
-      isNumbered(each) || (each.whereabouts.kind === 'other-directory' && isWanted(each.topic)),
+      isNumbered(each) ||
+      (isWanted(each.topic) &&
+        (!present.has(each.topic) || each.whereabouts.kind === 'other-directory')),
     isNumbered,
-    otherwise: SKIPPING,
+    otherwise: `--exclude-topic leaves a topic out, and ${SKIPPING}`,
   }
 }
 
