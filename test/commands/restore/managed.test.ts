@@ -108,6 +108,18 @@ describe.each([
     expect([meant.exitStatus, await target.values()], meant.stderr).toEqual([0, VALUES])
   })
 
+  test('gets no record that retention.bytes would delete, unless --config has that limit', async () => {
+    const target = await newTarget({ topics, brokerConfig: { 'log.retention.bytes': '1000' } })
+    forbid(target.broker, /^retention.bytes/)
+    const large = ['a', 'b'].map((letter) => letter.repeat(600))
+    const { exitStatus, stderr } = await target.restore(logOf(large))
+    expect([exitStatus, await target.values()]).toEqual([1, []])
+    expect(stderr).toContain('retention.bytes=1000 would delete the oldest records of t')
+    expect((await target.restore(logOf(large.slice(1)), '--dry-run')).exitStatus).toBe(0)
+    const meant = await target.restore(logOf(large), '--config', 'retention.bytes=1000')
+    expect([meant.exitStatus, await target.values()], meant.stderr).toEqual([0, large])
+  })
+
   test('is restored where configs cannot be changed', async () => {
     const [dir, target] = [await smallBackup(COMPACT), await newTarget({ topics })]
     withoutAlterConfigs(target.broker)

@@ -114,12 +114,14 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
   return { during, after, replaced: Object.fromEntries(replaced), notes }
 }
 
-/** A user who repeats the topic's `retention.ms` accepts what it deletes, also where the cluster does not let anybody set it. */
+/** A user who repeats a limit of the topic's retention accepts what it deletes, also where the cluster does not let anybody set it. */
 async function configsToSet({ target, given }: ConfigFacts): Promise<ConfigProperties> {
   const { own, effective } = target.configs
-  const limit = given['retention.ms']
-  if (limit === undefined || !isSameConfig(limit, effective['retention.ms'])) return given
-  const { refused } = await target.accepted(own, { ...own, 'retention.ms': limit })
+  const repeated = Object.entries(given).filter(
+    ([name, limit]) => RETENTION.includes(name) && isSameConfig(limit, effective[name]),
+  )
+  if (repeated.length === 0) return given
+  const { refused } = await target.accepted(own, { ...own, ...Object.fromEntries(repeated) })
   return without(given, [...refused.keys()])
 }
 
@@ -162,9 +164,10 @@ export function riskNotes(
   const [name, effect] = obstacleIn(values, needs) ?? []
   if (name !== undefined)
     throw target.cannotSuspend(name, `${name}=${values[name]} ${effect}`, reasonFor(name))
-  const limit = exceededRetention(values, needs)
-  if (limit !== undefined && !isSameConfig(limit, given['retention.ms']))
-    throw target.cannotKeep(limit, reasonFor('retention.ms'))
+  for (const each of exceededRetention(values, needs)) {
+    const limit = values[each] ?? ''
+    if (!isSameConfig(limit, given[each])) throw target.cannotKeep(each, limit, reasonFor(each))
+  }
   return Array.from(risksIn(values, needs), ([each, text]) => ({ text, reason: reasonFor(each) }))
 }
 

@@ -1,6 +1,7 @@
 import { InvalidInputError } from '../../../base/errors.ts'
 import { highest } from '../../../base/collections/highest.ts'
 import { NO_TIMESTAMP } from '../../../records/batch.ts'
+import { RECORD_BATCH_OVERHEAD } from '../../../records/layout.ts'
 import { segmentBases } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { doubtText, type LostMarker } from '../../../sources/outcomes/lost-marker.ts'
@@ -50,6 +51,8 @@ export class SourceLog {
   readonly #unreadable = new Set<bigint>()
   /** Where the first batch ends, and how many of its records are taken. */
   #head: string | undefined
+  /** The records of {@link sizeInBytes}, and their bytes without the headers of their batches, which a restore may join. */
+  readonly #stored = { records: 0, bytes: 0 }
   #totals: ReturnType<RecordCounts['totals']> | undefined
 
   private constructor(path: PartitionPath, options: SourceLogOptions) {
@@ -132,6 +135,9 @@ export class SourceLog {
       )
     }
     this.#totals = this.#counts.totals()
+    const { needs } = this.#options
+    const share = this.records / Math.max(1, this.#stored.records)
+    needs.partitionBytes = Math.max(needs.partitionBytes, this.#stored.bytes * share)
   }
 
   #take(event: SelectedBatch): void {
@@ -148,6 +154,8 @@ export class SourceLog {
         this.#head ??= headOf(found)
         this.#counts.add(found)
         this.sizeInBytes += batch.sizeInBytes
+        this.#stored.records += batch.count ?? found.count
+        this.#stored.bytes += Math.max(0, batch.sizeInBytes - RECORD_BATCH_OVERHEAD)
         this.maxTimestamp = highest(this.maxTimestamp, batch.maxTimestamp)
       }
       if (ended === undefined) return

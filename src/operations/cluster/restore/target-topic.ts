@@ -182,10 +182,10 @@ export class TargetTopic {
   }
 
   /** The error for a `retention.ms` that cannot be turned off, and that the oldest records are beyond. */
-  cannotKeep(limit: string, reason: string | undefined): BrokerRefusedError {
-    const message = `no record was sent, because retention.ms=${limit} would delete the oldest records of ${this.name} at once`
+  cannotKeep(name: string, limit: string, reason: string | undefined): BrokerRefusedError {
+    const message = `no record was sent, because ${name}=${limit} would delete the oldest records of ${this.name} at once`
     return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
-      hint: `give --config the highest retention.ms that the cluster allows, or leave the topic out with --exclude-topic ${this.#source.name}; --config retention.ms=${limit} restores them anyway`,
+      hint: `give --config the highest ${name} that the cluster allows, or leave the topic out with --exclude-topic ${this.#source.name}; --config ${name}=${limit} restores them anyway`,
     })
   }
 

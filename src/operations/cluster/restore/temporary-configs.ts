@@ -73,11 +73,15 @@ export function obstacleIn(
   return undefined
 }
 
-/** The `retention.ms` of the topic if the oldest records are beyond it; undefined if they are not, or if it is unknown. */
-export function exceededRetention(values: ConfigProperties, needs: TopicNeeds): string | undefined {
-  const limit = values['retention.ms']
-  const isExceeded = Number(limit) >= 0 && Number(limit) < needs.ageMs
-  return isExceeded && hasPolicy(values, 'delete') ? limit : undefined
+/** The names of the known limits of retention that the records are beyond. */
+export function exceededRetention(values: ConfigProperties, needs: TopicNeeds): string[] {
+  const type = values['compression.type'] ?? 'producer'
+  // Nothing tells how large the records are once the broker has compressed them.
+  const bytes = type !== 'uncompressed' && recompresses(type, needs) ? 0 : needs.partitionBytes
+  return (hasPolicy(values, 'delete') ? RETENTION : []).filter((name) => {
+    const limit = Number(values[name])
+    return limit >= 0 && limit < (name === 'retention.ms' ? needs.ageMs : bytes)
+  })
 }
 
 /** What may happen to the records if they are sent under these configs, by the name of the config. */

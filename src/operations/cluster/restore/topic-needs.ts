@@ -7,6 +7,8 @@ import type { SourceBatch } from './source-batch.ts'
 /** What a topic has to accept in order to take the records of the source unchanged. */
 export class TopicNeeds {
   batchBytes = 0
+  /** The bytes of the records in the largest partition. */
+  partitionBytes = 0
   /** How far the timestamps of the batches lie in the past, and in the future. */
   ageMs = -Infinity
   aheadMs = -Infinity
