@@ -35,7 +35,8 @@ export class ConfigValues {
 
   /** Throws InvalidConfigError for a value that a config provider would fill in. */
   readonly get: Setting = (name) => {
-    const value = this.exact(name)?.trim()
+    // Unlike `trim`, Java keeps a no-break space, which is also the second byte of an "à" in UTF-8.
+    const value = this.exact(name)?.replace(/^[\0- ]+|(?<![\0- ])[\0- ]+$/g, '')
     if (this.#values.has('config.providers') && /\$\{[^}]+:[^}]*\}/.test(value ?? '')) {
       throw new InvalidConfigError(
         `${name} refers to config.providers, which kafkats does not support`,

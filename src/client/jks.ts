@@ -2,6 +2,7 @@ import { type Certificate, decrypt, parseJks } from 'jks-js'
 import { X509Certificate } from 'node:crypto'
 import { messageOf } from '../base/platform/system-errors.ts'
 import type { Setting } from './config-values.ts'
+import { openWithAny, passwordSpellings } from './password-spellings.ts'
 
 /** The SHA-1 at the end of a store covers its password and its contents. */
 const DIGEST_BYTES = 20
@@ -28,7 +29,8 @@ export function readJks(bytes: Buffer, get: Setting, store: string): JksContents
   if (entries === undefined) return { problem: 'it is a JKS store that is truncated or damaged' }
   const password = get(`${store}.password`)
   try {
-    if (password !== undefined) parseJks(bytes, password)
+    if (password !== undefined)
+      openWithAny(passwordSpellings(password), (each) => parseJks(bytes, each))
   } catch {
     return { problem: `${store}.password is wrong, or the file is damaged` }
   }
@@ -53,6 +55,7 @@ function entriesOf(bytes: Buffer): Entry[] | undefined {
 /** A key that cannot be read is left out if there is another, because each may have its own password. */
 function keysOf(entries: readonly Entry[], get: Setting, store: string): JksContents {
   const password = get(KEY_PASSWORD) ?? get(`${store}.password`)
+  const spellings = passwordSpellings(password ?? '')
   const failures: string[] = []
   let pem = ''
   for (const { chain, protectedKey } of entries) {
@@ -61,7 +64,7 @@ function keysOf(entries: readonly Entry[], get: Setting, store: string): JksCont
       // The library returns keys of some other types too, which TLS then cannot use.
       const type = chain[0]?.publicKey.asymmetricKeyType
       if (type === 'rsa' || type === 'ec')
-        pem += decrypt(protectedKey, password ?? '') + chain.join('')
+        pem += openWithAny(spellings, (each) => decrypt(protectedKey, each)) + chain.join('')
       else failures.push(`its type is ${type}`)
     } catch (error) {
       failures.push(messageOf(error))

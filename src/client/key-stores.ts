@@ -1,6 +1,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import type Forge from 'node-forge'
 import { InvalidConfigError } from '../base/errors.ts'
 import { throwIfMachineFailure } from '../base/machine-failure.ts'
 import { isSystemError, messageOf, systemErrorReason } from '../base/platform/system-errors.ts'
@@ -10,6 +11,7 @@ import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { decodeText, readSmallFile } from '../base/text/text-file.ts'
 import type { Setting } from './config-values.ts'
 import type { ClientCertificate } from './credentials.ts'
+import { openWithAny, passwordSpellings } from './password-spellings.ts'
 
 /** What a group of settings holds or names. */
 interface Store {
@@ -163,10 +165,16 @@ function blocksOfDirectory(dir: string): PemBlock[] {
 
 /** Node's own reader refuses a store without a key, as every truststore is, and the ciphers of Java 8. */
 async function blocksOfPkcs12(bytes: Buffer, password: string): Promise<StoreBlock[]> {
-  const { asn1, pkcs12, pki } = (await import('node-forge')).default
+  const forge = (await import('node-forge')).default
+  const { asn1, pki } = forge
   // The library drops the attributes that it has no name for.
   pki.oids[TRUSTED_KEY_USAGE] = 'trustedKeyUsage'
-  const store = pkcs12.pkcs12FromAsn1(asn1.fromDer(bytes.toString('latin1')), password)
+  const store = openWithAny(passwordSpellings(password), (text) =>
+    // PBES2 takes bytes: UTF-8 in Java and OpenSSL, or those that a terminal with another charset has given to OpenSSL.
+    openWithAny([...new Set([Buffer.from(text).toString('latin1'), text])], (forPbes2) =>
+      readPkcs12(forge, bytes, { text, forPbes2 }),
+    ),
+  )
   const bags = store.safeContents
     .flatMap(({ safeBags }) => safeBags)
     .map((bag) => {
@@ -192,6 +200,26 @@ async function blocksOfPkcs12(bytes: Buffer, password: string): Promise<StoreBlo
   })
 }
 
+/**
+ * The MAC and the old ciphers take the letters of a password (RFC 7292), and PBES2 takes its bytes (RFC 8018). The library has one
+ * argument for both, so its PBES2 gets the bytes in another way.
+ */
+function readPkcs12(
+  { asn1, pkcs12, pki }: typeof Forge,
+  bytes: Buffer,
+  password: { readonly text: string; readonly forPbes2: string },
+): Forge.pkcs12.Pkcs12Pfx {
+  const { pbe } = pki as unknown as { pbe: { getCipherForPBES2: (...all: unknown[]) => unknown } }
+  const original = pbe.getCipherForPBES2
+  pbe.getCipherForPBES2 = (oid, params, _, ...rest) =>
+    original(oid, params, password.forPbes2, ...rest)
+  try {
+    return pkcs12.pkcs12FromAsn1(asn1.fromDer(bytes.toString('latin1')), password.text)
+  } finally {
+    pbe.getCipherForPBES2 = original
+  }
+}
+
 function certificatesIn({ name, blocks }: Store): X509Certificate[] {
   const found = blocks.filter(({ label }) => label.endsWith('CERTIFICATE'))
   if (found.length === 0) throw new InvalidConfigError(`${name} holds no certificate`)
@@ -209,7 +237,9 @@ function keysIn({ name, blocks }: Store, passphrase: string | undefined): KeyObj
   if (texts.length === 0) throw new InvalidConfigError(`${name} holds no private key`)
   const keys = texts.flatMap((key) => {
     try {
-      return createPrivateKey({ key, passphrase: passphrase ?? '' })
+      return openWithAny(passwordSpellings(passphrase ?? ''), (each) =>
+        createPrivateKey({ key, passphrase: each }),
+      )
     } catch {
       return []
     }
