@@ -158,9 +158,16 @@ export function ndjsonRecordFormat({ encodings, label }: RecordFormatOptions): R
 }
 
 /** kcat's tokens; throws InvalidArgumentError for one that does not exist. */
-export function templateFormat(template: string, { place }: RecordFormatOptions): RecordFormat {
-  const write = compileTemplate(template)
-  return recordLines((out, view) => write(out, view, place), loopFormatOf(template, place))
+export function templateFormat(
+  template: string,
+  { place, encodings }: RecordFormatOptions,
+): RecordFormat {
+  const write = compileTemplate(template, encodings)
+  const isRaw = encodings.key === 'utf8' && encodings.value === 'utf8'
+  return recordLines(
+    (out, view) => write(out, view, place),
+    isRaw ? loopFormatOf(template, place) : undefined,
+  )
 }
 
 /** A JSON object a batch: the fields of its header. */

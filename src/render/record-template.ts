@@ -1,7 +1,8 @@
 import type { TextBuffer } from '../base/text/text-buffer.ts'
-import { LARGE_BYTES } from '../base/text/text-pieces.ts'
+import { encodedPieces, LARGE_BYTES } from '../base/text/text-pieces.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { type LoopFormat, templateInLoop } from '../sources/read/print-loop.ts'
+import type { Encoding, Encodings } from '../sources/read/record-json.ts'
 import type { ByteRange, RecordView } from '../sources/read/record-view.ts'
 import { writeTime } from './record-text.ts'
 
@@ -21,7 +22,7 @@ export interface TemplatePlace {
   readonly partition: number
 }
 
-/** Writes one record after what `out` holds; bytes stay as they are. */
+/** Writes one record after what `out` holds; bytes stay as they are unless their encoding is hex or base64. */
 export type TemplateWriter = (out: TextBuffer, view: RecordView, place: TemplatePlace) => void
 
 const TOKENS = ['t', 'p', 'o', 'T', 'I', 'k', 'K', 's', 'S', 'R', 'h'] as const
@@ -30,12 +31,19 @@ const TOKENS = ['t', 'p', 'o', 'T', 'I', 'k', 'K', 's', 'S', 'R', 'h'] as const
 type Part = (typeof TOKENS)[number] | number
 
 /** A switch, unlike a function for each token, lets V8 compile a whole record into one loop. */
-function writePart(out: TextBuffer, part: Part, view: RecordView, place: TemplatePlace): void {
+function writePart(
+  out: TextBuffer,
+  part: Part,
+  view: RecordView,
+  place: TemplatePlace,
+  encodings: Encodings,
+): void {
   if (typeof part === 'number') return out.byte(part)
   switch (part) {
     case 'k':
+      return writeBytes(out, view.key, encodings.key)
     case 's':
-      return writeRaw(out, part === 'k' ? view.key : view.value)
+      return writeBytes(out, view.value, encodings.value)
     case 'o':
     case 'T':
       return out.int64(part === 'o' ? view.offset : view.timestamp)
@@ -50,17 +58,17 @@ function writePart(out: TextBuffer, part: Part, view: RecordView, place: Templat
     case 'S':
       return out.number(view.value.length)
     case 'h':
-      return writeHeaders(out, view)
+      return writeHeaders(out, view, encodings.value)
     case 'R':
       for (let shift = 24; shift >= 0; shift -= 8) out.byte((view.value.length >> shift) & 0xff)
   }
 }
 
 /** Throws {@link InvalidArgumentError} for a token that does not exist. */
-export function compileTemplate(text: string): TemplateWriter {
+export function compileTemplate(text: string, encodings: Encodings): TemplateWriter {
   const parts = partsOf(text)
   return (out, view, place) => {
-    for (const part of parts) writePart(out, part, view, place)
+    for (const part of parts) writePart(out, part, view, place, encodings)
   }
 }
 
@@ -93,18 +101,26 @@ function partsOf(text: string): Part[] {
   return parts
 }
 
-function writeRaw(out: TextBuffer, { source, start, end, length }: ByteRange): void {
-  if (length >= LARGE_BYTES) out.large([source.subarray(start, end)])
-  else if (length > 0) out.bytes(source, start, end)
+function writeBytes(
+  out: TextBuffer,
+  { source, start, end, length }: ByteRange,
+  encoding: Encoding,
+): void {
+  if (length <= 0) return
+  if (length >= LARGE_BYTES) {
+    const bytes = source.subarray(start, end)
+    out.large(encoding === 'utf8' ? [bytes] : encodedPieces(bytes, encoding))
+  } else if (encoding === 'utf8') out.bytes(source, start, end)
+  else out.ascii(source.toString(encoding, start, end))
 }
 
-function writeHeaders(out: TextBuffer, view: RecordView): void {
+function writeHeaders(out: TextBuffer, view: RecordView, encoding: Encoding): void {
   view.visitHeaders((key, value, index) => {
     if (index > 0) out.ascii(',')
-    writeRaw(out, key)
+    writeBytes(out, key, 'utf8')
     out.ascii('=')
     if (value.length < 0) out.ascii('NULL')
-    else writeRaw(out, value)
+    else writeBytes(out, value, encoding)
   })
 }
 

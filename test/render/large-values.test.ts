@@ -128,8 +128,8 @@ describe('a large value', () => {
             expect(count).toBe(2)
           }
           const raw = read('template', batch, encoding).text
-          const bytes = value.toString('latin1')
-          expect(raw).toBe(`${bytes} ${bytes} h=${bytes}\n small \n`)
+          const bytes = value.toString(encoding === 'utf8' ? 'latin1' : encoding)
+          expect(raw).toBe(`${bytes} ${bytes} h=${bytes}\n ${small} \n`)
         }),
         { numRuns: runs(5) },
       )

@@ -22,9 +22,11 @@ const record: LogRecord = {
 
 const empty: LogRecord = { ...record, key: null, value: null, headers: [] }
 
+const UTF8 = { key: 'utf8', value: 'utf8' } as const
+
 function print(template: string, of: LogRecord = record): Buffer {
   const out = new TextBuffer()
-  compileTemplate(template)(out, RecordView.of(of, {} as RecordContext), place)
+  compileTemplate(template, UTF8)(out, RecordView.of(of, {} as RecordContext), place)
   return out.view()
 }
 
@@ -74,6 +76,6 @@ describe('compileTemplate', () => {
 
   test.each(['%', '%q', 'a%', '%toString', '% '])('refuses %j', (template) => {
     if (template === '%toString') return expect(print(template).toString()).toBe('ordersoString')
-    expect(() => compileTemplate(template)).toThrow(InvalidArgumentError)
+    expect(() => compileTemplate(template, UTF8)).toThrow(InvalidArgumentError)
   })
 })
