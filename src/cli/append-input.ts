@@ -2,7 +2,7 @@ import { InvalidArgumentError } from '../base/errors.ts'
 import { valueRecords, wholeRecords } from '../operations/append/values.ts'
 import { decodeText } from '../formats/encoding.ts'
 import { lineRecords, textRecords, unitOf } from '../formats/input/formats.ts'
-import { type Input, isStdin } from '../formats/input/input.ts'
+import { type Input, isStdin, type OpenInput } from '../formats/input/input.ts'
 import { InputFiles } from '../formats/input/input-files.ts'
 import {
   otherReaderNote,
@@ -21,6 +21,7 @@ interface ReadingOptions {
   readonly encodings: Encodings
   readonly hasLargeRows: boolean
   readonly schemas: InputSchemas | undefined
+  readonly open?: OpenInput | undefined
   readonly onNote: (text: string) => void
 }
 
@@ -62,7 +63,7 @@ export async function openAppendInput(
     if (checksLines) await refuseOtherThanLines(input, { separator, delimiter, charset })
     if (!tools.has('-P')) await refuseWithoutKeys(input, { separator, delimiter, charset })
   }
-  const files = await InputFiles.open(paths, { isWhole, checkStart })
+  const files = await InputFiles.open(paths, { isWhole, checkStart, open: options.open })
   if (isWhole) {
     let isDue = flags['empty-as-null'] === true
     const takesEmpty = (name: string): boolean => {

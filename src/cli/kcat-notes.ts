@@ -1,4 +1,3 @@
-import type { PartitionerFactory } from '../operations/append/partitioner.ts'
 import { isBlankLine } from '../formats/input/lines.ts'
 import { isEmptyLine, type RecordGroups, takenRows } from '../formats/input/record.ts'
 import type { ReadEvent } from '../sources/read/record-pass.ts'
@@ -6,25 +5,12 @@ import type { OtherTools } from './other-tools.ts'
 
 /** The differences from kcat that show only in the records. Each is noted at the first record that it concerns. */
 
-/** The same partitioner, which notes that kcat hashes keys in another way, unless `-P` has chosen that way. */
-export function notingKeys(create: PartitionerFactory, tools: OtherTools): PartitionerFactory {
-  if (!tools.isKcat || tools.has('-P partitioner partition')) return create
-  return (options) => {
-    const partitioner = create(options)
-    let isDue = options.partitions > 1
-    return {
-      partitionFor: (table, row, hasRoom) => {
-        // An exported row may return to its partition.
-        if (isDue && table.hasKey(row) && table.partitionOf(row) === undefined) {
-          isDue = false
-          tools.noteOnce(
-            "keys go to the partitions that Kafka's Java producer chooses; --partitioner crc32 chooses those of kcat",
-          )
-        }
-        return partitioner.partitionFor(table, row, hasRoom)
-      },
-    }
-  }
+/** Notes that kcat hashes keys in another way, unless `-P` has chosen that way. */
+export function noteOtherHash(tools: OtherTools): void {
+  if (!tools.isKcat || tools.has('-P')) return
+  tools.noteOnce(
+    "keys go to the partitions that Kafka's Java producer chooses; --partitioner crc32 chooses those of kcat",
+  )
 }
 
 /**

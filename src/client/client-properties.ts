@@ -1,7 +1,7 @@
 import { CorruptCheckpointError, InvalidConfigError } from '../base/errors.ts'
 import { systemAuthorities } from '../base/platform/system-authorities.ts'
 import { jaasOptions } from '../base/text/jaas.ts'
-import type { ClientSettings, GivenSettings } from './client-settings.ts'
+import type { ClientSettings, ConfiguredPartitioner, GivenSettings } from './client-settings.ts'
 import { readConfigFile } from './config-file.ts'
 import { ConfigValues, type Setting } from './config-values.ts'
 import { type ClientLogin, PASSWORD_MECHANISMS } from './credentials.ts'
@@ -53,6 +53,7 @@ async function interpret(file: string, given: GivenSettings): Promise<ClientProp
     sasl: hasSasl ? await loginOf(values, options, given) : undefined,
     clientId: values.exact('client.id')?.trim(),
     isolation: values.choice('isolation.level', ['read_uncommitted', 'read_committed']),
+    partitioner: partitionerOf(get, file),
     retryTimeoutMs: timeoutOf(get, 'default.api.timeout.ms'),
     requestTimeoutMs: timeoutOf(get, 'request.timeout.ms'),
     metadataMaxAgeMs: metadataMaxAgeOf(get),
@@ -135,6 +136,16 @@ function hasTokensOfAws(values: ConfigValues, options: ConfigValues): boolean {
     values.matches('sasl.login.callback.handler.class', /\.IAMOAuthBearerLoginCallbackHandler$/) &&
     !hasTokenSource(values.get, options)
   )
+}
+
+/** Java's producer ignores `partitioner.ignore.keys` beside a class. kcat also takes the settings of a topic with a prefix. */
+function partitionerOf(get: Setting, file: string): ConfiguredPartitioner | undefined {
+  const [setting] = Object.entries({
+    'partitioner.class': get('partitioner.class'),
+    'partitioner.ignore.keys': get('partitioner.ignore.keys')?.toLowerCase().match(/^true$/)?.[0],
+    partitioner: get('topic.partitioner') ?? get('partitioner'),
+  }).flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
+  return setting === undefined ? undefined : { setting, file }
 }
 
 function timeoutOf(get: Setting, name: string): number | undefined {

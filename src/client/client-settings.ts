@@ -23,12 +23,20 @@ export interface GivenLogin extends Pick<PasswordLogin, 'user' | 'password'> {
   readonly mechanism?: PasswordLogin['mechanism'] | undefined
 }
 
+/** The partitioner that a client's file names. */
+export interface ConfiguredPartitioner {
+  /** It has the form `name=value`. */
+  readonly setting: string
+  readonly file: string
+}
+
 /** How a client connects to the nodes of a cluster, and how long it waits for them. */
 export interface ClientSettings extends ClientCredentials {
   /** How long a request is repeated after its first failure. */
   readonly retryTimeoutMs: number
   /** The `isolation.level` of the file. */
   readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
+  readonly partitioner?: ConfiguredPartitioner | undefined
   /** How long one response may take. */
   readonly requestTimeoutMs: number
   /** Batches carry a producer id and a sequence, by which a broker recognizes one that is sent again. */

@@ -9,7 +9,7 @@ const COULD_MATTER = [
   /^aws(Profile|Role|Region)/,
   /^(audience|interceptor\.classes|plugin\.library\.paths|schema\.registry\.url)$/,
   /^(topic\.)?(group\.id|auto\.offset\.reset|isolation\.level|(key|value)\.deserializer)$/,
-  /^(topic\.)?(transactional\.id|compression\.(type|codec)|partitioner(\.class|\.ignore\.keys)?|(key|value)\.serializer)$/,
+  /^(topic\.)?(transactional\.id|compression\.(type|codec)|(key|value)\.serializer)$/,
 ]
 /** These ask for what kafkats does anyway. They are matched against `name=value`. */
 const HARMLESS = [

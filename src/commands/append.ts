@@ -16,21 +16,25 @@ import {
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { encodingsOf, nowOf, threadsFlag } from '../cli/flags/common.ts'
 import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
-import { notingKeys } from '../cli/kcat-notes.ts'
+import { noteOtherHash } from '../cli/kcat-notes.ts'
 import { withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError, InvalidInputError } from '../base/errors.ts'
 import { batchFeed } from '../operations/append/batch-feed.ts'
-import { ExportedRows } from '../operations/append/exported-rows.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { refuseOwnInput } from '../operations/append/own-input.ts'
-import type { RecordFeed } from '../operations/append/sink.ts'
+import type { FeedPreview } from '../operations/append/sink.ts'
 import { limitOf } from '../operations/append/throughput.ts'
 import { Inputs } from '../sources/locate/inputs.ts'
+import { PartitionChooser } from '../operations/append/partition-chooser.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { decodeText } from '../formats/encoding.ts'
+import { HeldPipes } from '../formats/input/held-pipes.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
 import { InvalidLineError } from '../formats/input/record.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
+
+/** A pipe may never end, so its exported rows are held back no longer than this. */
+const MAX_HELD_MS = 3000
 
 export default class Append extends AppendCommand {
   static override enableJsonFlag = true
@@ -47,7 +51,7 @@ indented JSON are refused without --input. --input lines keeps every byte, and -
 ndjson". --input batches accepts encoded batches, as in a .log file. --input whole makes one value of each file. \
 Several files are appended in order, after a check that all can be read.
 
-With kcat's -P, a file is one record unless you give -l, empty lines are left out, and the partitioner is crc32.
+With kcat's -P, a file is one record unless you give -l, empty lines are left out, and keys are hashed with crc32 unless the topic shows another hash.
 
 --value-subject or --value-schema encodes values as Avro, Protobuf or JSON Schema, in Confluent's wire format. The input \
 is what "read --value-decoder" prints, and the first record that does not comply ends the command.
@@ -58,8 +62,8 @@ removes .kafka_cleanshutdown while it works, so that a broker recovers the log i
 in a log directory it always flushes at the end. Ctrl-C and SIGTERM close the log with the records read so far, and \
 leave a transaction open.
 
-With --topic, DIR is a log directory, and the records are spread over the topic's partitions as by Kafka's \
-producer. Exported rows of --input ndjson that name their partitions are placed as by "kafkats import". \
+With --topic, DIR is a log directory, and the records are spread over the topic's partitions. A key goes where the \
+topic has its keys: by murmur2, as Kafka's Java producer puts them, or by crc32 or fnv1a if that explains the topic's last keys. Exported rows of --input ndjson that name their partitions are placed as by "kafkats import". \
 With --bootstrap-server and --topic, they are sent to a running cluster with acks=all, and all \
 arguments are files. Old records and --config are then treated as by "kafkats import".`
   static override examples = [
@@ -134,14 +138,8 @@ arguments are files. Old records and --config are then treated as by "kafkats im
     }
     if (target.kind !== 'cluster')
       refuseOwnInput(target, new Inputs(inputs), 'append a copy of that file')
-    const named = flags.partitioner ?? (this.otherTools.has('-P') ? 'crc32' : undefined)
-    const isSpread = flags.topic !== undefined && flags.partition === undefined
-    const mayReturn = isSpread && named === undefined && flags.input === 'ndjson'
-    const rows = mayReturn ? new ExportedRows() : undefined
-    const partitioner = notingKeys(
-      rows?.partitioner ?? (await partitionerOf(named ?? 'murmur2')),
-      this.otherTools,
-    )
+    const named =
+      flags.partitioner === undefined ? undefined : await partitionerOf(flags.partitioner)
     const headers = headersOf(flags)
     const folderOptions = appendOptionsOf(flags)
     const encodings = encodingsOf(flags)
@@ -154,7 +152,14 @@ arguments are files. Old records and --config are then treated as by "kafkats im
     const bySchema = await schemaEncodingOf(flags, target, onNote)
     const isTyped = inputs.some((path) => this.announceTerminalInput(path))
     const reading = { encodings, hasLargeRows, schemas: bySchema?.schemas, onNote }
-    const { files, groups } = await openAppendInput(paths, flags, this.otherTools, reading)
+    // Only JSON names the partitions that its rows come from.
+    const hasOrigins =
+      flags.input === 'ndjson' && flags.topic !== undefined && flags.partition === undefined
+    const pipes = hasOrigins ? new HeldPipes({ maxWaitMs: MAX_HELD_MS }) : undefined
+    const { files, groups } = await openAppendInput(paths, flags, this.otherTools, {
+      ...reading,
+      open: pipes?.open,
+    })
     const limit = limitOf(flags.throughput, this.interruption.signal)
     // Under a limit, the bytes that have been read say little about what has been appended.
     const isHidden = isTyped || limit !== undefined
@@ -162,26 +167,41 @@ arguments are files. Old records and --config are then treated as by "kafkats im
     const options = { text: 'Appending', totalBytes: files?.sizeInBytes, isHidden }
     const now = (): bigint => nowOf(flags.now)
     const newTimestamps = flags['new-timestamps']
-    const readAgain: RecordFeed = async (sink) => {
-      const quiet = { onNote: (): void => undefined, onProgress: (): void => undefined }
-      const again = await openAppendInput(paths, flags, this.otherTools, { ...reading, ...quiet })
-      try {
-        const { signal } = this.interruption
-        const records = await recordFeed(again.groups, { now, newTimestamps, signal, ...quiet })
-        await records(sink)
-      } catch (error) {
-        // The append itself ends at that record, and keeps those before it.
-        if (!(error instanceof InvalidLineError || error instanceof InvalidInputError)) throw error
-      } finally {
-        again.files?.close()
-      }
-    }
+    const readAgain =
+      (newTimestamps: boolean | undefined): FeedPreview =>
+      () =>
+        Promise.resolve(async (sink) => {
+          const quiet = { onNote: (): void => undefined, onProgress: (): void => undefined }
+          const again = await openAppendInput(paths, flags, this.otherTools, {
+            ...reading,
+            ...quiet,
+            open: pipes?.openAgain,
+          })
+          try {
+            const { signal } = this.interruption
+            const records = await recordFeed(again.groups, { now, newTimestamps, signal, ...quiet })
+            await records(sink)
+          } catch (error) {
+            // The append itself ends at that record, and keeps those before it.
+            if (!(error instanceof InvalidLineError || error instanceof InvalidInputError))
+              throw error
+          } finally {
+            again.files?.close()
+          }
+        })
     const isOfFiles = files?.sizeInBytes !== undefined && !inputs.includes('-')
-    const preview =
-      isOfFiles && flags.input === 'ndjson' ? () => Promise.resolve(readAgain) : undefined
+    const preview = isOfFiles && flags.input === 'ndjson' ? readAgain(newTimestamps) : undefined
+    const chooser = new PartitionChooser({
+      named,
+      preferred: this.otherTools.has('-P') ? 'crc32' : undefined,
+      // The order of a key's values shows only in their own times.
+      preview: pipes && readAgain(false),
+      isPipe: !isOfFiles,
+      onPreferred: () => noteOtherHash(this.otherTools),
+      onNote,
+    })
     const outcome = await withProgress(options, async (onProgress) => {
-      const input = rows !== undefined && !isOfFiles ? rows.countingAhead(groups) : groups
-      const records = await recordFeed(input, {
+      const lines = await recordFeed(groups, {
         headers,
         key,
         emptyAsNull: flags['empty-as-null'],
@@ -194,10 +214,9 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         onProgress: () => onProgress(files?.doneBytes ?? 0),
         onNote,
       })
-      const lines = rows !== undefined && isOfFiles ? rows.holding(records, preview) : records
       if (target.kind === 'cluster') {
         const { appendToTopic, copyToCluster } = await import('../operations/cluster/append.ts')
-        const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
+        const topicOptions = topicOptionsOf(flags, target.cluster, chooser)
         const feed = this.interruptible(lines)
         // Only JSON has timestamps of its own.
         if (flags.input !== 'ndjson' && flags.config === undefined)
@@ -214,7 +233,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
       }
       const writing = { ...folderOptions, isRepeatable: isOfFiles || flags.value !== undefined }
       if (target.kind === 'root' || flags.input !== 'batches' || files === undefined) {
-        return this.appendTo(target, flags, partitioner, writing, lines)
+        return this.appendTo(target, flags, chooser, writing, lines)
       }
       this.noteRedpanda(dirname(target.dir))
       const as = flags.as ?? 'leader'
@@ -229,6 +248,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
       return this.appendToLog(target.dir, { ...writing, onNote }, batches)
     }).finally(() => {
       limit?.close()
+      pipes?.close()
       files?.close()
     })
     return this.report(outcome)

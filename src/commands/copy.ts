@@ -28,9 +28,9 @@ directory, or a directory that receives all the partitions. Records below the lo
 fails or is interrupted is removed.
 
 With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
-cluster of --bootstrap-server. The partitions are merged by time, and the records get new offsets. They are \
-partitioned by key, as by Kafka's producer. If the topic has records already, and has their topic's name and number of \
-partitions, a key that would change partition is refused without --partitioner. Use this to change a topic's number of partitions; DESTINATION must then be another directory. \
+cluster of --bootstrap-server. The partitions are merged by time, and the records get new offsets. Their keys \
+choose the partitions, as in "kafkats append". In a used topic with their topic's name and number of partitions they \
+keep theirs, unless its keys show that it was spread anew. Use this to change a topic's number of partitions; DESTINATION must then be another directory. \
 In a cluster, a new topic gets its source's compaction, and old records and --config are treated as by "kafkats import". "kafkats restore" keeps partitions, configs \
 and group offsets.
 

@@ -16,13 +16,13 @@ import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
 import { withProgress } from '../cli/progress.ts'
 import { printText } from '../cli/terminal.ts'
 import { countRecords, dryRunDisk } from '../operations/append/dry-run.ts'
-import { ExportedRows } from '../operations/append/exported-rows.ts'
 import { type FeedOptions, recordFeed } from '../operations/append/feed.ts'
 import { pacedFeed } from '../operations/append/paced-feed.ts'
+import { PartitionChooser } from '../operations/append/partition-chooser.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import type { FeedPreview } from '../operations/append/sink.ts'
 import { limitOf } from '../operations/append/throughput.ts'
-import { type ImportOptions, openImport } from '../formats/input/import.ts'
+import { type ImportInput, openImport } from '../formats/input/import.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
 import { type PreviewRecord, withPreview } from '../formats/input/preview.ts'
 import { destinationOf } from '../sources/locate/destination.ts'
@@ -50,8 +50,8 @@ Several files are read in turn. A directory stands for the files below it, and a
 and Hive write it, adds a column.
 
 If DIR is a log directory, each record returns to the partition that it was exported from. With --topic it does so \
-if the topic has the same name and number of partitions, and otherwise its key decides. If that could part a key from its old \
-values, the import is refused, and --partitioner exported or murmur2 decides. To import an export of several partitions into one, choose one with --from-partition or take \
+if the topic has the same name and all partitions of the rows, unless its keys show that it was spread anew. Otherwise \
+its key decides, as in "kafkats append", and the import is refused if an old value of a key would come last. To import an export of several partitions into one, choose one with --from-partition or take \
 all with --merge. Of an export of several topics, --topic takes only the one with that name.
 
 A new or empty DIR that is not named topic-partition becomes a log directory with --topic, or if the first record \
@@ -116,9 +116,8 @@ into a directory is killed, the directory is refused until the same command has 
     const whole = isToDirectory ? this.beginAgain('import', dir, inputs, flags) : undefined
     const target = appendTargetOf(argv.map(String), flags, { acceptsRoot: true })
     const folderOptions = folderOptionsOf('import', flags)
-    const rows = new ExportedRows()
-    const partitioner =
-      flags.partitioner === undefined ? rows.partitioner : await partitionerOf(flags.partitioner)
+    const named =
+      flags.partitioner === undefined ? undefined : await partitionerOf(flags.partitioner)
     const onNote = (text: string): void => this.note(text)
     const { paths } = target
     const bySchema = await schemaEncodingOf(flags, target, onNote)
@@ -136,7 +135,13 @@ into a directory is killed, the directory is refused until the same command has 
       newTimestamps: flags['new-timestamps'],
     }
     const isFile = input.sizeInBytes !== undefined
-    const preview = isFile ? previewOf(paths, reading, feeding) : undefined
+    const preview = isFile ? previewOf(input, feeding) : undefined
+    const chooser = new PartitionChooser({
+      named, // The order of a key's values shows only in their own times.
+      preview: previewOf(input, { ...feeding, newTimestamps: false }),
+      isPipe: !isFile,
+      onNote,
+    })
     const { format, files } = input.decisions
     if (files === 1)
       this.noteUnused([format === 'parquet' ? 'charset' : 'time-of-day'], `on ${format}`)
@@ -152,7 +157,7 @@ into a directory is killed, the directory is refused until the same command has 
         onProgress: () => onProgress(input.doneBytes()),
         onNote,
       })
-      const feed = pacedFeed(rows.holding(records, preview), limit, feeding.now)
+      const feed = pacedFeed(records, limit, feeding.now)
       if (target.kind !== 'cluster') {
         const disk = flags['dry-run'] ? dryRunDisk() : undefined
         const log = input.isWithoutTopic ? newLogOf(target) : undefined
@@ -163,7 +168,7 @@ into a directory is killed, the directory is refused until the same command has 
             : ({ kind: 'folder', dir: destinationOf(log, { followLinks }) } as const)
         const file = preview && { preview, sizeInBytes: input.sizeInBytes ?? 0 }
         const writing = { ...disk, file, whole: isFile ? whole : undefined }
-        return this.appendTo(to, flags, partitioner, { ...folderOptions, ...writing }, feed)
+        return this.appendTo(to, flags, chooser, { ...folderOptions, ...writing }, feed)
       }
       if (flags['dry-run']) {
         this.note('a dry run checks only the input; it does not ask the cluster')
@@ -171,10 +176,10 @@ into a directory is killed, the directory is refused until the same command has 
       }
       const { copyToCluster } = await import('../operations/cluster/append.ts')
       const topicOptions = {
-        ...topicOptionsOf(flags, target.cluster, partitioner),
+        ...topicOptionsOf(flags, target.cluster, chooser),
         configs: folderOptions.config,
         mayCompress: metadata.flags['compression']?.setFromDefault === true,
-        preview: preview && rows.counting(preview),
+        preview,
         now: () => nowOf(flags.now),
         onNote,
       }
@@ -202,17 +207,9 @@ into a directory is killed, the directory is refused until the same command has 
 }
 
 function previewOf(
-  paths: readonly string[],
-  reading: Omit<ImportOptions, 'onNote'>,
+  input: ImportInput,
   feeding: Omit<FeedOptions, 'onNote' | 'onProgress'>,
 ): FeedPreview {
   const nothing = (): undefined => undefined
-  return () =>
-    Promise.resolve(async (sink) => {
-      const input = await openImport(paths, { ...reading, onNote: nothing })
-      const options = { ...feeding, onNote: nothing, onProgress: nothing }
-      await recordFeed(input.groups, options)
-        .then((feed) => feed(sink))
-        .finally(input.close)
-    })
+  return () => recordFeed(input.readAgain(), { ...feeding, onNote: nothing, onProgress: nothing })
 }

@@ -2,10 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { ENCODINGS } from '../cli/flags/common.ts'
 import { decodeText } from '../formats/encoding.ts'
-import { crc32PartitionForKey } from '../operations/append/partitioner.ts'
-import { partitionForKey } from '../records/murmur2.ts'
-
-const BY_KEY = { murmur2: partitionForKey, crc32: crc32PartitionForKey }
+import { HASH_NAMES, partitionByHash } from '../operations/append/key-hashes.ts'
 
 export interface PartitionOfKey {
   readonly partition: number
@@ -15,7 +12,7 @@ export default class PartitionOf extends BaseCommand<PartitionOfKey> {
   static override enableJsonFlag = true
   static override summary = 'Print the partition that producers choose for a key.'
   static override description =
-    "Kafka's Java producer and most others hash keys with murmur2. librdkafka, and the clients that are built on it, use crc32 by default. If a topic gets more partitions, keys move to other partitions."
+    "Kafka's Java producer and most others hash keys with murmur2. librdkafka, and the clients that are built on it, use crc32 by default, and sarama uses fnv1a. If a topic gets more partitions, keys move to other partitions."
   static override examples = [
     {
       description: 'Find the partition of a key in a topic with twelve partitions.',
@@ -39,7 +36,7 @@ export default class PartitionOf extends BaseCommand<PartitionOfKey> {
     }),
     partitioner: Flags.option({
       summary: 'Hash the key with this partitioner.',
-      options: ['murmur2', 'crc32'] as const,
+      options: HASH_NAMES,
       default: 'murmur2' as const,
     })(),
     encoding: Flags.option({
@@ -52,7 +49,7 @@ export default class PartitionOf extends BaseCommand<PartitionOfKey> {
   override async run(): Promise<PartitionOfKey> {
     const { args, flags } = await this.parse(PartitionOf)
     const key = decodeText(args.key, flags.encoding, 'the key')
-    const partition = BY_KEY[flags.partitioner](key, flags.partitions)
+    const partition = partitionByHash(flags.partitioner, key, flags.partitions)
     this.print(`${partition}\n`)
     return { partition }
   }

@@ -29,7 +29,8 @@ const configsIn = ({ services }: Broker): object =>
 async function directoryOf(partitions: Record<string, string>): Promise<string> {
   const root = temporaryFolder()
   for (const [name, stdin] of Object.entries(partitions)) {
-    const flags = ['-K', ':', '--compression', 'zstd', '--timestamp', WRITTEN]
+    const keys = stdin.includes(':') ? ['-K', ':'] : []
+    const flags = [...keys, '--compression', 'zstd', '--timestamp', WRITTEN]
     await runCommand(Append, [join(root, name), ...flags], { stdin })
   }
   return root
@@ -253,7 +254,7 @@ test('import keeps the bytes of the records that it holds back from a pipe', asy
   expect(stdout).toBe('a a a=a;b b b=b;')
 })
 
-test('import renames the topic of a pipe that is too long to hold, up to an invalid line', async () => {
+test('import renames the topic of a short or a long pipe, up to an invalid line', async () => {
   const broker = await served()
   const line = `${JSON.stringify({ partition: 'users-0', offset: 0, key: null, value: 'x'.repeat(100_000) })}\n`
   for (const count of [2, 200]) {

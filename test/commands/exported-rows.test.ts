@@ -1,11 +1,12 @@
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { PassThrough } from 'node:stream'
+import { describe, expect, test, vi } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
-import { crc32PartitionForKey } from '../../src/operations/append/partitioner.ts'
+import { partitionByHash } from '../../src/operations/append/key-hashes.ts'
 import { partitionForKey } from '../../src/records/murmur2.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
@@ -15,7 +16,7 @@ import { succeeds } from '../support/succeeds.ts'
 
 const KEYS = Array.from({ length: 24 }, (_, n) => `sku-${n}`)
 type Place = (key: string) => number
-const crc32: Place = (key) => crc32PartitionForKey(Buffer.from(key), 4)
+const crc32: Place = (key) => partitionByHash('crc32', Buffer.from(key), 4)
 const murmur2 =
   (partitions: number): Place =>
   (key) =>
@@ -23,11 +24,12 @@ const murmur2 =
 const placesOf = (place: Place, keys = KEYS) => keys.map((key) => `${key} ${place(key)}`).sort()
 
 /** An export of the topic prices, which has four partitions. */
-function exportOf(place: Place, keys = KEYS): string {
+function exportOf(place: Place, keys = KEYS, timestamp?: number): string {
   const rows = keys.map((key) => ({
     topic: 'prices',
     partition: place(key),
     offset: 0,
+    timestamp,
     key,
     value: 'new',
   }))
@@ -44,14 +46,19 @@ function fileOf(text: string): string {
 }
 
 describe.each(['a directory', 'a cluster'])('in %s', (where) => {
-  /** The arguments that name a topic, which has one old record if it is used. */
+  /** The arguments that name a topic, which has one old record if it is used, and old keys if its state is a partitioner. */
   async function topicOf(topic: string, partitions: number, state: string): Promise<string[]> {
     const to =
       where === 'a cluster'
         ? ['-b', addressOf(await served({ topics: { [topic]: { partitions } } })), '--topic', topic]
         : [temporaryFolder(), '--topic', topic]
     const count = where === 'a cluster' ? [] : ['--partitions', String(partitions)]
-    await runCommand(Append, [...to, ...count], { stdin: state === 'used' ? 'old\n' : '' })
+    if (state === 'used' || state === 'empty')
+      await runCommand(Append, [...to, ...count], { stdin: state === 'used' ? 'old\n' : '' })
+    else {
+      const stdin = KEYS.map((key) => `${key}:old\n`).join('')
+      await runCommand(Append, [...to, ...count, '-K:', `--partitioner=${state}`], { stdin })
+    }
     return to
   }
 
@@ -77,12 +84,19 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
         ? runCommand(Import, argv, options)
         : runCommand(Append, [...argv, '--input', 'ndjson'], options)
     }
-    const isAllOrNothing = how === 'a file' && command === 'import'
+    // On a disk, append keeps the rows of a file that came before the refused one.
+    const keepsEarlier = how === 'a file' && command === 'append' && where === 'a directory'
 
     test.each([
       ['prices', 4, 'used', crc32],
       ['prices', 4, 'empty', crc32],
+      ['prices', 4, 'crc32', crc32],
+      ['prices', 4, 'round-robin', crc32],
+      ['prices', 4, 'murmur2', murmur2(4)],
       ['prices', 3, 'used', murmur2(3)],
+      ['prices', 6, 'murmur2', murmur2(6)],
+      ['prices', 6, 'empty', murmur2(6)],
+      ['other', 4, 'crc32', crc32],
       ['other', 4, 'empty', murmur2(4)],
       ['other', 6, 'used', murmur2(6)],
     ])('are placed in %s with %d partitions, %s', async (topic, partitions, state, place) => {
@@ -91,20 +105,38 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
       expect(await placesIn(to)).toEqual(placesOf(place))
     })
 
-    test('of some partitions return if their keys agree', async () => {
-      const to = await topicOf('prices', 4, 'used')
-      const keys = KEYS.filter((key) => murmur2(4)(key) === 1)
-      expect((await imported(to, exportOf(murmur2(4), keys))).exitStatus).toBe(0)
-      expect(await placesIn(to)).toEqual(placesOf(() => 1, keys))
+    test.each(['empty', 'crc32', 'round-robin'])(
+      'of a day without the last partitions return to a topic that is %s',
+      async (state) => {
+        const to = await topicOf('prices', 4, state)
+        const keys = KEYS.filter((key) => crc32(key) < 2)
+        expect((await imported(to, exportOf(crc32, keys))).exitStatus).toBe(0)
+        expect(await placesIn(to)).toEqual(placesOf(crc32, keys))
+      },
+    )
+
+    /** The topic has grown, and the export has the new row of each key before its old one. */
+    const grown = (): string =>
+      exportOf(murmur2(4), KEYS, Date.now()) + exportOf(murmur2(3), KEYS, Date.now() - 60_000)
+
+    test.each([
+      ['other', 4, []],
+      ['prices', 1, []],
+      ['prices', 4, ['--partitioner=crc32']],
+    ])('are refused by %s with %d partitions if an old value would come last', async (topic, partitions, flags) => {
+      const to = await topicOf(topic, partitions, 'empty')
+      const { exitStatus, stderr } = await imported([...to, ...flags], grown())
+      expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('would hide a newer value')])
+      if (!keepsEarlier) expect(await placesIn(to)).toEqual([])
     })
 
-    test('are spread over more partitions of an empty topic, unless a key may be in several', async () => {
-      const [to, other] = [await topicOf('prices', 6, 'empty'), await topicOf('prices', 6, 'empty')]
-      expect((await imported(to, exportOf(murmur2(4)))).exitStatus).toBe(0)
-      expect(await placesIn(to)).toEqual(placesOf(murmur2(6)))
-      const grown = exportOf(murmur2(4)) + exportOf(murmur2(3))
-      expect((await imported(other, grown)).stderr).toContain('--partitioner exported')
-      if (isAllOrNothing) expect(await placesIn(other)).toEqual([])
+    test('of a topic that has grown return, and are placed by key if their times rise', async () => {
+      const [same, other] = [await topicOf('prices', 4, 'empty'), await topicOf('other', 4, 'empty')]
+      expect((await imported(same, grown())).exitStatus).toBe(0)
+      expect(await placesIn(same)).toEqual([...placesOf(murmur2(4)), ...placesOf(murmur2(3))].sort())
+      const rising = `${grown().trim().split('\n').reverse().join('\n')}\n`
+      expect((await imported(other, rising)).exitStatus).toBe(0)
+      expect([...new Set(await placesIn(other))]).toEqual(placesOf(murmur2(4)))
     })
 
     test('without keys return', async () => {
@@ -115,22 +147,6 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
       )
       expect(await placesIn(to)).toEqual(placesOf(crc32))
     })
-
-    test.each([
-      ['prices', 6, 'exported', crc32],
-      ['prices', 6, 'murmur2', murmur2(6)],
-      ['other', 4, 'exported', crc32],
-    ])(
-      'are refused by a used %s with %d partitions, until --partitioner %s',
-      async (topic, partitions, name, place) => {
-        const to = await topicOf(topic, partitions, 'used')
-        const { exitStatus, stderr } = await imported(to, exportOf(crc32))
-        expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(`--partitioner ${name}`)])
-        if (isAllOrNothing) expect(await placesIn(to)).toEqual([])
-        expect((await imported([...to, '--partitioner', name], exportOf(crc32))).exitStatus).toBe(0)
-        expect([...new Set(await placesIn(to))]).toEqual(placesOf(place))
-      },
-    )
   })
 
   test.each(['a file', 'a pipe'])('append returns the rows before a bad one of %s', async (how) => {
@@ -150,7 +166,9 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
   })
 
   test.each([
-    [4, 'used', crc32],
+    [4, 'crc32', crc32],
+    [4, 'round-robin', crc32],
+    [4, 'murmur2', murmur2(4)],
     [4, 'empty', murmur2(4)],
     [6, 'used', murmur2(6)],
   ])(
@@ -162,14 +180,7 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
       const sources = readdirSync(from)
         .slice(0, 2)
         .map((name) => join(from, name))
-      const before = await placesIn(to)
-      const { exitStatus } = await runCommand(Copy, [...sources, ...to])
-      // Only the user knows how the keys of a used topic with the source's layout were placed.
-      expect(exitStatus).toBe(place === crc32 ? 1 : 0)
-      if (place === crc32) {
-        expect(await placesIn(to)).toEqual(before)
-        await succeeds(Copy, ...sources, ...to, '--partitioner=exported')
-      }
+      await succeeds(Copy, ...sources, ...to)
       expect(await placesIn(to)).toEqual(
         placesOf(
           place,
@@ -202,4 +213,59 @@ test('a copy of a topic that has grown ends with the new value of each key', asy
   await succeeds(Copy, grown, copy, '--topic', 't', '--partitions', '3')
   const { stdout } = await runCommand(Read, [copy, '--latest-per-key', '--template', '%s'])
   expect(stdout).toBe('new'.repeat(KEYS.length))
+})
+
+describe('a long pipe', () => {
+  const rowOf = (topic: string, partition: number, key: string): string =>
+    `${JSON.stringify({ topic, partition, offset: 0, key, value: 'x'.repeat(100_000) })}\n`
+  /** Its first 20 MB are more than is held in memory. */
+  function pipeOf(last: string): PassThrough {
+    const pipe = new PassThrough()
+    for (let row = 0; row < 200; row++) pipe.write(rowOf('orders', 0, `k${row}`))
+    return pipe.end(last)
+  }
+  const linesIn = async (dir: string): Promise<string[]> =>
+    (await succeeds(Read, dir, '--template', '%k %p\\n')).trim().split('\n').sort()
+
+  test('gives a topic only its own rows', async () => {
+    const dir = temporaryFolder()
+    const stdin = pipeOf(rowOf('payments', 1, 'paid'))
+    await runCommand(Import, [dir, '--topic=payments', '--partitions=2'], { stdin })
+    expect(await linesIn(dir)).toEqual(['paid 1'])
+  })
+
+  test('is placed by key if its last row names a partition that the topic lacks', async () => {
+    const dir = temporaryFolder()
+    const stdin = pipeOf(rowOf('orders', 2, 'k200'))
+    await runCommand(Import, [dir, '--topic=orders', '--partitions=2'], { stdin })
+    const keys = Array.from({ length: 201 }, (_, row) => `k${row}`)
+    expect(await linesIn(dir)).toEqual(placesOf(murmur2(2), keys))
+  })
+
+  test('of one partition goes into a partition', async () => {
+    const dir = join(temporaryFolder(), 'orders-0')
+    expect((await runCommand(Import, [dir], { stdin: pipeOf('') })).stdout).toContain('200 records')
+  })
+
+  test('writes nothing if it cannot be held', async () => {
+    const dir = temporaryFolder()
+    for (const name of ['TMPDIR', 'TEMP']) vi.stubEnv(name, join(dir, 'missing'))
+    const stdin = pipeOf(rowOf('payments', 0, 'paid'))
+    const argv = [dir, '--topic=payments', '--partitions=1']
+    const { stderr } = await runCommand(Import, argv, { stdin }).finally(() => vi.unstubAllEnvs())
+    expect([stderr, readdirSync(dir)]).toEqual([expect.stringContaining('a temporary file'), []])
+  })
+})
+
+test('append sends the exported rows of a pipe that does not end', async () => {
+  const broker = await served({ topics: { prices: { partitions: 4 } } })
+  const stdin = new PassThrough()
+  stdin.write(exportOf(crc32))
+  const argv = ['-b', addressOf(broker), '--topic=prices', '--input=ndjson']
+  const run = runCommand(Append, argv, { stdin })
+  const places = async (): Promise<string[]> =>
+    (await broker.records('prices')).map((it) => `${String(it.key)} ${it.partition}`).sort()
+  await expect.poll(places, { timeout: 20_000 }).toEqual(placesOf(crc32))
+  stdin.end()
+  expect((await run).exitStatus).toBe(0)
 })

@@ -6,7 +6,7 @@ import {
   type FolderFeed,
 } from '../../operations/append/folder.ts'
 import { isDryRun } from '../../operations/append/dry-run.ts'
-import type { PartitionerFactory } from '../../operations/append/partitioner.ts'
+import type { PartitionChooser } from '../../operations/append/partition-chooser.ts'
 import { appendToRoot, type RootAppendOptions } from '../../operations/append/root.ts'
 import type { AppendedTotals, AppendOutcome, RecordFeed } from '../../operations/append/sink.ts'
 import { allOrNothing, beginAgain, wordsOf } from '../../operations/append/take-back.ts'
@@ -62,7 +62,7 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
   protected async appendTo(
     target: Exclude<Destination, { readonly kind: 'cluster' }>,
     flags: { readonly partitions?: number | undefined },
-    partitioner: PartitionerFactory,
+    chooser: PartitionChooser,
     { whole, ...options }: Writing,
     feed: RecordFeed,
   ): Promise<AppendOutcome<AppendedTotals>> {
@@ -74,7 +74,7 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
       if (target.kind === 'folder') return this.appendToLog(target.dir, writing, feed)
       const { root, topic } = target
       const { partitions } = flags
-      const destination = topic === undefined ? 'as-exported' : { topic, partitions, partitioner }
+      const destination = topic === undefined ? 'as-exported' : { topic, partitions, chooser }
       return appendToRoot(root, destination, writing, feed)
     }
     if (whole === undefined || isDryRun(options)) return append(all)

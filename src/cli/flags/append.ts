@@ -10,7 +10,8 @@ import {
   refuseTopicInLog,
 } from '../../sources/locate/destination.ts'
 import { isFileOnDisk } from '../../sources/mount/store-paths.ts'
-import { PARTITIONERS, type PartitionerFactory } from '../../operations/append/partitioner.ts'
+import type { PartitionChooser } from '../../operations/append/partition-chooser.ts'
+import { PARTITIONERS } from '../../operations/append/partitioner.ts'
 import { parseCharset } from '../../base/text/charset.ts'
 import { clusterTargetOf, needOneTarget, type ClusterTarget } from './cluster.ts'
 import {
@@ -47,7 +48,7 @@ export const batchFlags = {
 /** How a directory is written; spread them into `flags`. */
 export const writeFlags = {
   partitioner: Flags.string({
-    summary: `Choose partitions like this: ${PARTITIONERS.join(', ')}, or a module's path [default: murmur2].`,
+    summary: `Choose partitions like this: ${PARTITIONERS.join(', ')}, or a module's path [default: as the topic has its keys].`,
     helpValue: 'NAME',
     helpGroup: 'TOPIC',
     dependsOn: ['topic'],
@@ -392,15 +393,15 @@ export function appendTargetOf(
 export function topicOptionsOf(
   flags: WriteFlags,
   { partition }: ClusterTarget,
-  partitioner: PartitionerFactory,
+  chooser: PartitionChooser,
 ): {
   readonly partition: number | undefined
-  readonly partitioner: PartitionerFactory
+  readonly chooser: PartitionChooser
   readonly batchBytes: number | undefined
   readonly compressionType: WriteFlags['compression']
 } {
   const { 'batch-size': batchBytes, compression: compressionType } = flags
-  return { partition, partitioner, batchBytes, compressionType }
+  return { partition, chooser, batchBytes, compressionType }
 }
 
 /** Flags that control how a directory is written. */

@@ -1,5 +1,4 @@
-import { Readable } from 'node:stream'
-import { InvalidInputError } from '../../base/errors.ts'
+import { InvalidInputError, StoreError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { InputTable } from '../../records/input-table.ts'
 import { type DateOrder, YearLastDates } from './dates.ts'
@@ -7,10 +6,9 @@ import type { ImportDecisions } from './decisions.ts'
 import { type FileOptions, FileRecords, parquetFromPipe } from './file-records.ts'
 import { filesOf, type ImportFile } from './files.ts'
 import { formatOfName } from './format-names.ts'
-import { FORMAT_BYTES } from './formats.ts'
-import { Input, isStdin } from './input.ts'
+import { HeldPipes } from './held-pipes.ts'
+import { isStdin } from './input.ts'
 import { NotJsonError } from './json/items.ts'
-import { lookAhead } from './look-ahead.ts'
 import {
   isOfTopic,
   type PartitionChoice,
@@ -19,9 +17,6 @@ import {
   topicOf,
 } from './partitions.ts'
 import { InvalidLineError, once, type RecordGroups, takenRows, withFirst } from './record.ts'
-
-/** A pipe of up to this size is held in memory if it has to be read twice. */
-const MAX_HELD_BYTES = 16 * 1024 * 1024
 
 export interface ImportOptions extends FileOptions {
   readonly dateOrder: DateOrder | undefined
@@ -38,6 +33,8 @@ export interface ImportInput {
   readonly sizeInBytes: number | undefined
   /** How much of that has been read. */
   readonly doneBytes: () => number
+  /** Reads the same records once more, without notes. A pipe is then held until it ends. */
+  readonly readAgain: () => RecordGroups
   readonly close: () => void
 }
 
@@ -63,39 +60,38 @@ export async function openImport(
   const piped = files.find(({ sizeInBytes }) => sizeInBytes === undefined)
   if (options.format === 'parquet' && piped !== undefined) throw parquetFromPipe()
   if (files.length > 1) await refuseUnlikeFiles(files, quiet)
-  const pipe = piped && Input.open(piped.path)
+  const pipes = new HeldPipes({ onNote })
   const name = paths.length > 1 ? 'the input' : isStdin(paths[0]) ? 'stdin' : paths[0]
-  const records = new FileRecords(files, options, pipe)
+  const records = new FileRecords(files, options, piped && pipes.open(piped.path))
+  const again = (): RecordGroups => {
+    const fresh = { ...quiet, dates: new YearLastDates(given.dateOrder) }
+    return new FileRecords(files, fresh, piped && pipes.openAgain(piped.path)).groups()
+  }
+  const close = (): void => {
+    records.close()
+    pipes.close()
+  }
   try {
-    const isOfOne = options.partitions.take === 'one-partition'
-    const replay = isOfOne && pipe !== undefined ? await replayOf(pipe) : undefined
-    const again = pipe === undefined ? new FileRecords(files, quiet) : undefined
-    const all = await withTopicChoice(records.groups(), again, options)
+    const all = await withTopicChoice(records.groups(), again, options.partitions)
     const { first, groups } = await withFirst(
       chosen(all.groups, new PartitionFilter(name, all.choice, onNote)),
     )
-    const checksAhead = pipe === undefined ? all.choice.take === 'one-partition' : isOfOne
-    if (checksAhead && first?.partition !== undefined) {
-      const canRepeat = pipe === undefined || replay !== undefined
-      const isOne =
-        canRepeat &&
-        !(await hasRecord(
-          new FileRecords(files, quiet, replay),
-          (partition) => partition !== first.partition,
-        ))
-      if (!isOne) throw severalPartitions(name, first.partition, canRepeat)
+    if (all.choice.take === 'one-partition' && first?.partition !== undefined) {
+      if (await hasRecord(again(), (partition) => partition !== first.partition))
+        throw severalPartitions(name, first.partition)
     }
     const total = files.reduce((sum, { sizeInBytes = 0 }) => sum + sizeInBytes, 0)
     return {
       groups,
       isWithoutTopic: first !== undefined && !isOfTopic(first.partition),
       decisions: { files: files.length, ...records.decisions },
-      sizeInBytes: pipe === undefined ? total : undefined,
+      sizeInBytes: piped === undefined ? total : undefined,
       doneBytes: () => records.doneBytes,
-      close: () => records.close(),
+      readAgain: () => chosen(again(), new PartitionFilter(name, all.choice, quiet.onNote)),
+      close,
     }
   } catch (error) {
-    records.close()
+    close()
     throw (options.format ?? formatOfName(name) ?? 'ndjson') === 'ndjson'
       ? withFormatHint(error)
       : error
@@ -148,13 +144,16 @@ async function refuseUnlikeFiles(
 /**
  * Records of a single topic may get another name, but of several topics only the named one is taken. So if the first record is
  * of another topic, the input is searched for a second one before anything is appended.
- * @param again reads the input once more; undefined for a pipe
+ * @param again reads the input once more
  */
 async function withTopicChoice(
   input: RecordGroups,
-  again: FileRecords | undefined,
-  { partitions: choice, onNote }: ImportOptions,
-): Promise<{ readonly choice: PartitionChoice; readonly groups: RecordGroups }> {
+  again: () => RecordGroups,
+  choice: PartitionChoice,
+): Promise<{
+  readonly choice: PartitionChoice
+  readonly groups: RecordGroups
+}> {
   if (choice.take === 'by-first') {
     const { first, groups } = await withFirst(input)
     return { choice: { take: isOfTopic(first?.partition) ? 'all' : 'one-partition' }, groups }
@@ -168,16 +167,7 @@ async function withTopicChoice(
   if (topic === choice.name) return { choice: named, groups }
   const isOfOther = (partition: string | undefined): boolean =>
     partition !== undefined && partition !== known && topicOf((known = partition)) !== topic
-  const search =
-    again === undefined
-      ? await lookAhead(groups, isOfOther, MAX_HELD_BYTES)
-      : { isFound: await hasRecord(again, isOfOther), groups }
-  if (search.isFound === undefined) {
-    onNote(
-      `the records of ${topic} go to ${choice.name}; the pipe is too long to look for other topics first`,
-    )
-  }
-  return { choice: search.isFound === true ? named : choice, groups: search.groups }
+  return { choice: (await hasRecord(again(), isOfOther)) ? named : choice, groups }
 }
 
 function partitionOf(table: InputTable, row: number): string | undefined {
@@ -190,26 +180,19 @@ async function* chosen(groups: RecordGroups, filter: PartitionFilter): RecordGro
   filter.end()
 }
 
-/** The bytes of a pipe for a second reading, if it may name partitions and is small. */
-async function replayOf(input: Input): Promise<Input | undefined> {
-  if (!/p\0?a\0?r\0?t\0?i\0?t/i.test((await input.start(FORMAT_BYTES)).toString('latin1')))
-    return undefined
-  const bytes = await input.start(MAX_HELD_BYTES)
-  return bytes.length < MAX_HELD_BYTES ? new Input(input.name, Readable.from([bytes])) : undefined
-}
-
 /** Reads the input up to a record that decides what may be appended. */
 async function hasRecord(
-  records: FileRecords,
+  groups: RecordGroups,
   isSought: (partition: string | undefined) => boolean,
 ): Promise<boolean> {
   try {
-    for await (const group of records.groups()) {
+    for await (const group of groups) {
       if (takenRows(group, partitionOf, isSought).next().done !== true) return true
     }
   } catch (error) {
     throwIfMachineFailure(error)
-    // The import itself ends there, too, and reports it.
+    // A pipe that cannot be held may still have such a record. At any other error the import itself ends, and reports it.
+    if (error instanceof StoreError) throw error
   }
   return false
 }

@@ -1,8 +1,10 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { Input, isStdin, type InputOptions } from './input.ts'
+import { Input, isStdin, type InputOptions, type OpenInput } from './input.ts'
 
 export interface InputFilesOptions extends InputOptions {
+  /** It opens the inputs that are read, if a pipe may be read twice. */
+  readonly open?: OpenInput | undefined
   /** Throws for a file whose beginning shows that it cannot be used. A pipe is not given to it. */
   readonly checkStart?: ((input: Input) => Promise<void>) | undefined
 }
@@ -12,14 +14,14 @@ export class InputFiles implements Iterable<Input> {
   /** Of all files, undefined if one is a pipe. */
   readonly sizeInBytes: number | undefined
   readonly #laterPaths: readonly string[]
-  readonly #options: InputOptions
+  readonly #open: (path: string | undefined) => Input
   #input: Input
   #earlierBytes = 0
 
-  private constructor(paths: readonly string[], options: InputOptions, totalBytes: number) {
-    this.#input = Input.open(paths[0], options)
+  private constructor(paths: readonly string[], options: InputFilesOptions, totalBytes: number) {
+    this.#open = (path) => options.open?.(path, options) ?? Input.open(path, options)
+    this.#input = this.#open(paths[0])
     this.#laterPaths = paths.slice(1)
-    this.#options = options
     const size = paths.length > 1 ? totalBytes : this.#input.sizeInBytes
     this.sizeInBytes = Number.isNaN(size) ? undefined : size
   }
@@ -55,7 +57,7 @@ export class InputFiles implements Iterable<Input> {
     for (const path of this.#laterPaths) {
       this.close()
       this.#earlierBytes = this.doneBytes
-      yield (this.#input = Input.open(path, this.#options))
+      yield (this.#input = this.#open(path))
     }
   }
 

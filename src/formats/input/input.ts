@@ -25,6 +25,9 @@ export interface InputOptions {
   readonly isWhole?: boolean
 }
 
+/** Opens an input as {@link Input.open} does. */
+export type OpenInput = (path: string | undefined, options?: InputOptions) => Input
+
 /** The bytes of a file or of stdin, chunk by chunk. Gzip is recognised by its content and unpacked. */
 export class Input {
   /** As given; `stdin` without a path. */

@@ -7,7 +7,7 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 export type PartitionChoice =
   /** Those of the named partition, or of the named topic. */
   | { readonly take: 'one' | 'topic'; readonly name: string }
-  /** All if they are of one topic. `openImport` makes this `topic` if it finds several in time. */
+  /** All if they are of one topic. `openImport` makes this `topic` if it finds several. */
   | { readonly take: 'one-topic'; readonly name: string }
   /** All, or all if they are of one partition. */
   | { readonly take: 'all' | 'one-partition' }
@@ -81,13 +81,8 @@ export class PartitionFilter {
   }
 }
 
-/** @param isCertain false if the input was too long to look at all of it before the import */
-export function severalPartitions(
-  file: string,
-  partition: string,
-  isCertain = true,
-): InvalidInputError {
-  const message = `${file} ${isCertain ? 'is' : 'may be'} an export of several partitions, ${partition} among them`
+export function severalPartitions(file: string, partition: string): InvalidInputError {
+  const message = `${file} is an export of several partitions, ${partition} among them`
   return new InvalidInputError(message, { file, hint: mergeHint(partition) })
 }
 

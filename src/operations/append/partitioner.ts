@@ -1,15 +1,14 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { crc32 } from '../../base/bytes/checksum.ts'
-import type { Views } from '../../base/bytes/views.ts'
 import { memoized } from '../../base/collections/memoized.ts'
-import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
-import { partitionForKey } from '../../records/murmur2.ts'
+import { InvalidArgumentError, InvalidConfigError, InvalidInputError } from '../../base/errors.ts'
+import type { ConfiguredPartitioner } from '../../client/client-settings.ts'
 import { type InputPlace, placeText } from '../../records/input-place.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
 import { type Headers, type InputTable, KEY } from '../../records/input-table.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { nameLike } from '../../base/text/name-like.ts'
+import { type HashName, isHashName, KEY_HASHES } from './key-hashes.ts'
 
 /**
  * Which partition a record goes to, as the producers of others decide.
@@ -18,6 +17,7 @@ import { nameLike } from '../../base/text/name-like.ts'
  *   uniform-sticky  whatever the key is: one partition until its batch is full, then another (KIP-794)
  *   round-robin     whatever the key is: one after the other
  *   crc32           by key as librdkafka; without a key, or with an empty one, uniform-sticky
+ *   fnv1a           by key as sarama; without a key uniform-sticky
  *   exported        whatever the key is: the number of the partition that the record comes from
  *
  * Kafka: clients/producer/internals/BuiltInPartitioner.java; librdkafka: rdkafka_msg.c
@@ -27,6 +27,7 @@ export const PARTITIONERS = [
   'uniform-sticky',
   'round-robin',
   'crc32',
+  'fnv1a',
   'exported',
 ] as const
 
@@ -48,8 +49,6 @@ export type HasRoom = (partition: number, row: number) => boolean
 export interface Partitioner {
   /** The partition of the next record, from 0. */
   partitionFor(table: InputTable, row: number, hasRoom: HasRoom): number
-  /** It may throw for a record, and keeps no state that a trial with all records would disturb. */
-  readonly mayRefuse?: boolean
 }
 
 export interface PartitionerOptions {
@@ -57,13 +56,36 @@ export interface PartitionerOptions {
   readonly partitions: number
   /** One partition gets this much before another one does. */
   readonly batchBytes: number
-  /** Whether the topic is known to have no records yet. */
-  readonly isEmpty?: (() => boolean) | undefined
   readonly random?: (() => number) | undefined
 }
 
 /** Creates the partitioner of a topic. */
 export type PartitionerFactory = (options: PartitionerOptions) => Partitioner
+
+/** A partitioner that the user has named. */
+export interface NamedPartitioner {
+  readonly name: string
+  readonly create: PartitionerFactory
+  /** The hash by which it places keys, if it is one of ours. */
+  readonly hash?: HashName | undefined
+  /** It hashes a null key like an empty one, so all records without a key share a partition. */
+  readonly hashesNull?: boolean
+}
+
+/** The names that librdkafka and Java's producer have for our partitioners. */
+const CONFIGURED = new Map<string, readonly [name: PartitionerName, hashesNull?: true]>([
+  ['partitioner=random', ['uniform-sticky']],
+  ['partitioner=consistent', ['crc32', true]],
+  ['partitioner=consistent_random', ['crc32']],
+  ['partitioner=murmur2', ['murmur2', true]],
+  ['partitioner=murmur2_random', ['murmur2']],
+  ['partitioner=fnv1a', ['fnv1a', true]],
+  ['partitioner=fnv1a_random', ['fnv1a']],
+  ['partitioner.ignore.keys=true', ['uniform-sticky']],
+  ['partitioner.class=org.apache.kafka.clients.producer.internals.DefaultPartitioner', ['murmur2']],
+  ['partitioner.class=org.apache.kafka.clients.producer.UniformStickyPartitioner', ['uniform-sticky']],
+  ['partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner', ['round-robin']],
+])
 
 /** That of Kafka's own producer. */
 export const defaultPartitioner: PartitionerFactory = (options) => builtIn('murmur2', options)
@@ -74,16 +96,16 @@ export const defaultPartitioner: PartitionerFactory = (options) => builtIn('murm
  *
  * Throws InvalidArgumentError for another name, and for a module that cannot be loaded or exports no function.
  */
-export async function partitionerOf(name: string): Promise<PartitionerFactory> {
+export async function partitionerOf(name: string): Promise<NamedPartitioner> {
   const known = nameLike(name, PARTITIONERS)
-  if (known !== undefined) return (options) => builtIn(known, options)
+  if (known !== undefined) return namedBuiltIn(known)
   if (!/[./\\]/.test(name)) {
     throw new InvalidArgumentError(`"${name}" is not a partitioner`, {
       hint: `choose one of ${PARTITIONERS.join(', ')}, or give the path of a module`,
     })
   }
   const choose = await loadFunction(name)
-  return ({ topic, partitions }) => ({
+  const create: PartitionerFactory = ({ topic, partitions }) => ({
     partitionFor: (table, row) => {
       const { key, value, headers } = table.recordAt(row)
       const partition = choose({ topic, key, value, partitions, headers })
@@ -96,6 +118,23 @@ export async function partitionerOf(name: string): Promise<PartitionerFactory> {
       )
     },
   })
+  return { name, create }
+}
+
+/** The partitioner that a client's file asks for. Throws InvalidConfigError if we lack it. */
+export function configuredPartitioner({ setting, file }: ConfiguredPartitioner): NamedPartitioner {
+  const found = CONFIGURED.get(setting)
+  if (found !== undefined) return namedBuiltIn(...found)
+  throw new InvalidConfigError(`kafkats does not have the partitioner of ${setting}`, {
+    file,
+    hint: `--partitioner takes ${PARTITIONERS.join(', ')}, or the path of a module that chooses as it does`,
+  })
+}
+
+export function namedBuiltIn(name: PartitionerName, hashesNull = false): NamedPartitioner {
+  if (!isHashName(name)) return { name, create: (options) => builtIn(name, options) }
+  const create: PartitionerFactory = (options) => hashing(name, options, hashesNull)
+  return { name, hash: name, hashesNull, create }
 }
 
 async function loadFunction(path: string): Promise<(record: RecordToPartition) => unknown> {
@@ -119,28 +158,13 @@ async function loadFunction(path: string): Promise<(record: RecordToPartition) =
 
 export function builtIn(name: PartitionerName, options: PartitionerOptions): Partitioner {
   const { partitions } = options
-  if (partitions === 1 && name !== 'exported') return { partitionFor: () => 0 }
-  const sticky = new StickyPartitioner(options)
-  const keyed = (
-    leastKeyBytes: number,
-    choose: (source: Views, start: number, end: number) => number,
-  ): Partitioner => ({
-    partitionFor: (table, row, hasRoom) => {
-      const length = table.lengthOf(row, KEY)
-      if (length < leastKeyBytes) return sticky.partitionFor(table, row, hasRoom)
-      const start = table.startOf(row, KEY)
-      return choose(table.sourceOf(row, KEY), start, start + length)
-    },
-  })
   switch (name) {
     case 'murmur2':
-      return keyed(0, ({ bytes }, start, end) => partitionForKey(bytes, partitions, start, end))
     case 'crc32':
-      return keyed(1, (source, start, end) =>
-        crc32PartitionForKey(source.of(start, end), partitions),
-      )
+    case 'fnv1a':
+      return hashing(name, options, false)
     case 'uniform-sticky':
-      return sticky
+      return new StickyPartitioner(options)
     case 'round-robin': {
       let next = 0
       return { partitionFor: () => next++ % partitions }
@@ -150,40 +174,51 @@ export function builtIn(name: PartitionerName, options: PartitionerOptions): Par
   }
 }
 
-function exportedPartitioner({ topic, partitions }: PartitionerOptions): Partitioner {
-  const numberOf = memoized((name: string) => parsePartitionFolder(name)?.partition ?? Infinity)
+function hashing(name: HashName, options: PartitionerOptions, hashesNull: boolean): Partitioner {
+  const { partitions } = options
+  if (partitions === 1) return { partitionFor: () => 0 }
+  const hash = KEY_HASHES[name]
+  const sticky = new StickyPartitioner(options)
+  const leastKeyBytes = hashesNull ? -1 : name === 'crc32' ? 1 : 0
   return {
-    mayRefuse: true,
-    partitionFor: (table, row) => {
-      const from = table.partitionOf(row)
-      const partition = numberOf(from ?? '')
-      if (partition < partitions) return partition
-      const fact = Number.isFinite(partition)
-        ? `comes from ${from}, but ${topic} has only ${partitions === 1 ? '1 partition' : `${partitions} partitions`}`
-        : 'names no partition of a topic'
-      throw misplacedRecord(table.placeOf(row), fact, '--partitioner murmur2 places it by its key')
+    partitionFor: (table, row, hasRoom) => {
+      const length = table.lengthOf(row, KEY)
+      if (length < leastKeyBytes) return sticky.partitionFor(table, row, hasRoom)
+      const start = table.startOf(row, KEY)
+      return hash(table.sourceOf(row, KEY).bytes, start, start + Math.max(length, 0)) % partitions
     },
   }
 }
 
-/** The refusal of a record whose key leads to another partition than the one that it comes from. */
-export function keyDisagrees(table: InputTable, row: number, to: string): InvalidInputError {
-  return misplacedRecord(
-    table.placeOf(row),
-    `comes from ${table.partitionOf(row)}, but its key leads to ${to}`,
-    "give --partitioner exported if the topic has its keys where the source had them, or --partitioner murmur2 if an import, a copy or Kafka's Java producer has placed them by key",
-  )
+function exportedPartitioner(options: PartitionerOptions): Partitioner {
+  const numberOf = memoized((name: string) => parsePartitionFolder(name)?.partition ?? Infinity)
+  return {
+    partitionFor: (table, row) => {
+      const from = table.partitionOf(row)
+      const partition = numberOf(from ?? '')
+      if (partition < options.partitions) return partition
+      throw missingPartition(table.placeOf(row), partition < Infinity ? from : undefined, options)
+    },
+  }
 }
 
-function misplacedRecord(place: InputPlace, fact: string, hint: string): InvalidInputError {
+/** The refusal of a record that cannot return to its partition. @param from undefined if it names none */
+export function missingPartition(
+  place: InputPlace,
+  from: string | undefined,
+  { topic, partitions }: Pick<PartitionerOptions, 'topic' | 'partitions'>,
+): InvalidInputError {
+  const fact =
+    from === undefined
+      ? 'names no partition of a topic'
+      : `comes from ${from}, but ${topic} has only ${partitions === 1 ? '1 partition' : `${partitions} partitions`}`
+  return misplacedRecord(place, fact, '--partitioner murmur2 places it by its key')
+}
+
+export function misplacedRecord(place: InputPlace, fact: string, hint: string): InvalidInputError {
   const where = placeText(place)
   const message = where === '' ? `a record ${fact}` : `${where}: the record ${fact}`
   return new InvalidInputError(message, { file: place.file, hint })
-}
-
-/** The partition that librdkafka's "consistent" partitioners give a key. */
-export function crc32PartitionForKey(key: Uint8Array, partitions: number): number {
-  return crc32(key) % partitions
 }
 
 /** Bytes of a record before its key, about. */

@@ -19,9 +19,10 @@ import {
   VerifiedLogs,
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
-import { logBytesOf, nodeAround, partitionPath } from '../../sources/locate/resolve-path.ts'
+import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import { FolderAppender, type FolderAppendOptions, leaderOptionsOf, pooled } from './folder.ts'
 import { type CheckedLeader, ensureOpensAsLeader } from './leader.ts'
+import type { PartitionChooser } from './partition-chooser.ts'
 import type { PartitionerFactory } from './partitioner.ts'
 import {
   DEFAULT_BATCH_BYTES,
@@ -39,12 +40,12 @@ import { partitionFoldersIn } from '../../internal-topics/placement/directories.
 
 /** Where the records of an append to a log directory go. */
 export type RootDestination =
-  /** To the partitions of a topic, as a partitioner decides. */
+  /** To the partitions of a topic, as the chooser decides. */
   | {
       readonly topic: string
       /** How many the topic has; those that are missing are created. By default those that are there. */
       readonly partitions: number | undefined
-      readonly partitioner: PartitionerFactory
+      readonly chooser: PartitionChooser
     }
   /** Each to the partition that it was exported from. */
   | 'as-exported'
@@ -76,9 +77,15 @@ export async function appendToRoot(
   const root = resolve(path)
   const isExported = destination === 'as-exported'
   const partitions = isExported ? 0 : partitionCount(root, destination)
-  const folderOf = isExported
-    ? exportedName(root, options.onNote)
-    : chosenName(root, destination, partitions, options)
+  const placing = isExported
+    ? undefined
+    : destination.chooser.placing({
+        sampleKeys: async (search) => (await import('./stored-keys.ts')).sampleStoredKeys(root, search),
+      })
+  const folderOf =
+    isExported || placing === undefined
+      ? exportedName(root, options.onNote)
+      : chosenName(destination.topic, partitions, placing.partitioner, options)
   const session = isDataRoot(diskFileSystem, root)
     ? RootSession.prepare(options.fs ?? diskFileSystem, root, options)
     : undefined
@@ -86,7 +93,7 @@ export async function appendToRoot(
   try {
     if (!isExported) sink.create(destination.topic, partitions)
     else if (options.file !== undefined) await sink.check(options.file)
-    await feed(sink)
+    await feed(placing?.guard(sink) ?? sink)
   } catch (failure) {
     return await sink.end(failure)
   }
@@ -137,41 +144,23 @@ function unnamedPartition(root: string): InvalidArgumentError {
 }
 
 function chosenName(
-  root: string,
-  { topic, partitioner }: Exclude<RootDestination, 'as-exported'>,
+  topic: string,
   partitions: number,
+  create: PartitionerFactory,
   { batchBytes = DEFAULT_BATCH_BYTES }: FolderAppendOptions,
 ): FolderOf {
-  const chooser = partitioner({
-    topic,
-    partitions,
-    batchBytes,
-    isEmpty: () => isEmpty(root, topic),
-  })
+  const partitioner = create({ topic, partitions, batchBytes })
   const names: string[] = []
   const nameOf = (partition: number): string =>
     (names[partition] ??= partitionFolderName(topic, partition))
   return (table, row, opened) =>
     nameOf(
-      chooser.partitionFor(
+      partitioner.partitionFor(
         table,
         row,
         (each) => opened.get(nameOf(each))?.appender.hasRoomFor(table, row) === true,
       ),
     )
-}
-
-/** Of partitions on other disks and brokers, nothing is known. */
-function isEmpty(root: string, topic: string): boolean {
-  const fs = diskFileSystem
-  const node = new NodeLayout([root], { fs })
-  const names = (fs.exists(root) ? partitionFoldersIn(fs, root) : []).filter(
-    (name) => isLivePartitionFolder(name) && parsePartitionFolder(name)?.topic === topic,
-  )
-  return (
-    names.length >= (node.topic(topic)?.partitions.size ?? 0) &&
-    names.every((name) => logBytesOf(partitionPath(fs, join(root, name), name, node)) === 0)
-  )
 }
 
 function partitionCount(

@@ -2,6 +2,7 @@ import { type Cluster, type ClusterOptions, withCluster } from '../../client/clu
 import { isOfCluster } from '../../client/refusal.ts'
 import { BrokerRefusedError, InvalidInputError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
+import { PartitionChooser, type Placing } from '../append/partition-chooser.ts'
 import {
   type AppendOutcome,
   type FeedPreview,
@@ -20,12 +21,18 @@ import { checkInput, placeInput } from './input-check.ts'
 import { InputSurvey } from './input-survey.ts'
 import { MovedRecords } from './moved-records.ts'
 import { TopicAppender, type TopicAppenderOptions } from './topic-appender.ts'
+import { topicFactsOf } from './topic-keys.ts'
 
 type TopicTarget = ClusterOptions & { readonly topic: string }
 type Outcome = AppendOutcome<readonly PartitionTotals[]>
 
+export interface TopicAppendOptions extends Omit<TopicAppenderOptions, 'partitioner'> {
+  /** It chooses the partitions unless one is named. By default it knows only the topic. */
+  readonly chooser?: PartitionChooser | undefined
+}
+
 export interface ClusterCopyOptions
-  extends TopicAppenderOptions, Omit<DestinationOptions, 'survey' | 'check' | 'place'> {
+  extends TopicAppendOptions, Omit<DestinationOptions, 'survey' | 'check' | 'place'> {
   /** The user chose no codec, so a record that is too large for the topic may be compressed. */
   readonly mayCompress: boolean
   /** Undefined for a pipe. */
@@ -39,13 +46,13 @@ export interface ClusterCopyOptions
 /** Connects to a cluster and appends records to a topic. Throws BrokerUnreachableError, BrokerRefusedError. */
 export function appendToTopic(
   target: TopicTarget,
-  options: TopicAppenderOptions,
+  options: TopicAppendOptions,
   feed: RecordFeed,
 ): Promise<Outcome> {
   return withCluster(target, async (cluster) => {
-    const appender = await TopicAppender.open(cluster, target.topic, options)
+    const { appender, sink } = await openAppender(cluster, target.topic, options)
     return outcomeOf(
-      () => feed(appender),
+      () => feed(sink),
       () => appender.totals,
     )
   })
@@ -65,7 +72,8 @@ export function copyToCluster(
   return withCluster(target, async (cluster) => {
     const survey = new InputSurvey()
     try {
-      if (preview !== undefined) await walkFeed(await preview(), survey.add)
+      const watched = preview && (options.chooser?.watching(preview) ?? preview)
+      if (watched !== undefined) await walkFeed(await watched(), survey.add)
     } catch (failure) {
       if (!(keepsEarlier && failure instanceof InvalidInputError)) return { totals: [], failure }
     }
@@ -80,8 +88,9 @@ export function copyToCluster(
     const open = async (checked: CheckedDestination): Promise<RecordSink> => {
       destination = await checked.open()
       const { admit } = destination
-      appender = await TopicAppender.open(cluster, topic, { ...checks.accepted, admit })
-      return destination.guard(appender)
+      const opened = await openAppender(cluster, topic, { ...checks.accepted, admit })
+      appender = opened.appender
+      return destination.guard(opened.sink)
     }
     let send: () => Promise<void>
     try {
@@ -139,7 +148,7 @@ export function rehearseCopy(
 /** Joins the checks of the destination with those of the input. */
 class CopyChecks {
   /** The options with which the topic accepts the input, as the latest check has found them. */
-  accepted: TopicAppenderOptions
+  accepted: TopicAppendOptions
   /** The error of a record that the topic would reject. */
   rejection: unknown
   readonly #cluster: Cluster
@@ -164,7 +173,7 @@ class CopyChecks {
       place:
         preview &&
         ((partitions, onPlaced) =>
-          placeInput(preview, this.accepted, { topic, partitions }, onPlaced)),
+          placeInput(preview, placingOf(this.#cluster, this.accepted), { topic, partitions, batchBytes: this.accepted.batchBytes }, onPlaced)),
     })
   }
 
@@ -186,6 +195,23 @@ class CopyChecks {
       throw error
     }
   }
+}
+
+/** Opens the appender of a topic, and the sink through which its records get their partitions. */
+async function openAppender(
+  cluster: Cluster,
+  topic: string,
+  options: TopicAppendOptions,
+): Promise<{ readonly appender: TopicAppender; readonly sink: RecordSink }> {
+  const placing = placingOf(cluster, options)
+  const partitioner = placing?.partitioner
+  const appender = await TopicAppender.open(cluster, topic, { ...options, partitioner })
+  return { appender, sink: placing?.guard(appender) ?? appender }
+}
+
+function placingOf(cluster: Cluster, options: TopicAppendOptions): Placing | undefined {
+  const { partition, chooser = new PartitionChooser() } = options
+  return partition === undefined ? chooser.placing(topicFactsOf(cluster)) : undefined
 }
 
 function compressAboveBytes(

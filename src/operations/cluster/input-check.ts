@@ -1,4 +1,3 @@
-import { HIGH_WATERMARK, listOffsets, LOG_START } from '../../client/list-offsets.ts'
 import type { Cluster } from '../../client/cluster.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
@@ -13,11 +12,12 @@ import {
   parseLogConfig,
   planLeaderAppend,
 } from '../../storage/index.ts'
-import { defaultPartitioner } from '../append/partitioner.ts'
+import type { PartitionChooser, Placing } from '../append/partition-chooser.ts'
 import { DEFAULT_BATCH_BYTES, type FeedPreview, walkFeed } from '../append/sink.ts'
 import type { OnPlaced } from './destination-topic.ts'
 import { type InputSurvey, keep, type KeptRecord } from './input-survey.ts'
 import { fitted, type TopicAppenderOptions } from './topic-appender.ts'
+import { topicFactsOf } from './topic-keys.ts'
 
 /** The configs by which a leader refuses a batch. */
 const LIMITS = [
@@ -44,74 +44,63 @@ export interface InputCheck {
 }
 
 /**
- * Throws what the topic or the partitioner would refuse a record of the input with. The input is read once more only if that
- * depends on compression or on the key of each row.
+ * Throws what the topic or the chooser of its partitions would refuse a record of the input with. The input is read once more only if that
+ * depends on compression.
  *
  * @returns the options with which all of it is accepted
  */
-export async function checkInput<Options extends TopicAppenderOptions>(
-  cluster: Cluster,
-  check: InputCheck,
-  given: Options,
-): Promise<Options> {
+export async function checkInput<
+  Options extends TopicAppenderOptions & { readonly chooser?: PartitionChooser | undefined },
+>(cluster: Cluster, check: InputCheck, options: Options): Promise<Options> {
   const { topic, configs, input, plannedPartitions } = check
-  const { partition, partitioner: create = defaultPartitioner } = given
-  const { batchBytes = DEFAULT_BATCH_BYTES } = given
-  const partitions =
-    plannedPartitions === undefined ? await partitionsOfTopic(cluster, topic, { partition }) : []
-  const listed = await listOffsets(cluster, partitions, [LOG_START, HIGH_WATERMARK])
-  const isEmpty = [...listed.values()].every(
-    (at) => typeof at === 'function' && at(HIGH_WATERMARK).offset <= at(LOG_START).offset,
-  )
-  const options = {
-    ...given,
-    partitioner: (each) => create({ ...each, isEmpty: () => isEmpty }),
-  } satisfies TopicAppenderOptions
+  const { partition, chooser, batchBytes } = options
+  if (partition === undefined) {
+    const partitions = plannedPartitions ?? (await partitionsOfTopic(cluster, topic)).length
+    await chooser?.check(
+      { topic, partitions },
+      topicFactsOf(cluster, plannedPartitions !== undefined),
+    )
+  }
   if (input === undefined) return options
   const { preview, survey } = input
   const limits = configs && new TopicLimits(configs, check, options)
   for (const record of survey.records) limits?.ensureAccepts(record)
   const safeBytes = limits?.safeBytes ?? Infinity
   const safeFieldBytes = safeBytes - BATCH_OVERHEAD_BYTES
-  const trial = options.partitioner({
-    topic,
-    partitions: plannedPartitions ?? partitions.length,
-    batchBytes,
-  })
-  const mayRefuse = partition === undefined && trial.mayRefuse === true
-  if (mayRefuse || survey.largestBytes > safeFieldBytes) {
+  if (survey.largestBytes > safeFieldBytes) {
     await walkFeed(await preview(), ({ table, start, end }) => {
       for (let row = start; row < end; row++) {
-        if (mayRefuse) trial.partitionFor(table, row, () => true)
         if (table.fieldsSize(row) > safeFieldBytes) limits?.ensureAccepts(keep(table, row))
       }
     })
   }
-  if (given.batchBytes === undefined) return options
+  if (batchBytes === undefined) return options
   return { ...options, batchBytes: Math.min(batchBytes, safeBytes) }
 }
 
-/** Reads an input, and tells where each record would go. */
+/** Reads an input, and tells where each record would go. @param placing undefined if the user has named the partition */
 export async function placeInput(
   preview: FeedPreview,
-  options: TopicAppenderOptions,
-  { topic, partitions }: { readonly topic: string; readonly partitions: number },
+  placing: Placing | undefined,
+  { batchBytes = DEFAULT_BATCH_BYTES, ...to }: { readonly topic: string; readonly partitions: number; readonly batchBytes: number | undefined },
   onPlaced: OnPlaced,
 ): Promise<void> {
-  const { partitioner: create = defaultPartitioner, batchBytes = DEFAULT_BATCH_BYTES } = options
   // Two partitioners that draw the first and the last partition agree only where chance has no part.
   const [low, high] = [0, 1 - Number.EPSILON].map((drawn) =>
-    options.partition === undefined
-      ? create({ topic, partitions, batchBytes, random: () => drawn })
-      : undefined,
+    placing?.partitioner({ ...to, batchBytes, random: () => drawn }),
   )
   const hasRoom = (): boolean => true
-  await walkFeed(await preview(), ({ table, start, end }) => {
-    for (let row = start; row < end; row++) {
-      const to = low?.partitionFor(table, row, hasRoom) ?? 0
-      onPlaced(table, row, to === (high?.partitionFor(table, row, hasRoom) ?? 0) ? to : undefined)
-    }
-  })
+  const feed = await preview()
+  await walkFeed(
+    (sink) => feed(placing?.guard(sink) ?? sink),
+    ({ table, start, end }) => {
+      for (let row = start; row < end; row++) {
+        const first = low?.partitionFor(table, row, hasRoom) ?? 0
+        const last = high?.partitionFor(table, row, hasRoom) ?? 0
+        onPlaced(table, row, first === last ? first : undefined)
+      }
+    },
+  )
 }
 
 /** Asks the checks of a leader about single records. */

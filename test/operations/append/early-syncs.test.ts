@@ -2,7 +2,7 @@ import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { appendToFolder, type FolderAppendOptions } from '../../../src/operations/append/folder.ts'
-import { defaultPartitioner } from '../../../src/operations/append/partitioner.ts'
+import { PartitionChooser } from '../../../src/operations/append/partition-chooser.ts'
 import { appendToRoot } from '../../../src/operations/append/root.ts'
 import type { RecordSink } from '../../../src/operations/append/sink.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -100,7 +100,7 @@ describe('early syncs', () => {
       (root: string, options: FolderAppendOptions) =>
         appendToRoot(
           root,
-          { topic: 't', partitions: 1, partitioner: defaultPartitioner },
+          { topic: 't', partitions: 1, chooser: new PartitionChooser() },
           options,
           feedOf(9),
         ),

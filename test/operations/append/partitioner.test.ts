@@ -2,11 +2,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import PartitionOf from '../../../src/commands/partition-of.ts'
-import {
-  crc32PartitionForKey,
-  partitionerOf,
-  type Partitioner,
-} from '../../../src/operations/append/partitioner.ts'
+import { partitionByHash } from '../../../src/operations/append/key-hashes.ts'
+import { partitionerOf, type Partitioner } from '../../../src/operations/append/partitioner.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { rowOf } from '../../support/input.ts'
@@ -24,7 +21,7 @@ async function partitioner(
   partitions = 4,
   random = Math.random,
 ): Promise<Partitioner> {
-  const create = await partitionerOf(name)
+  const { create } = await partitionerOf(name)
   return create({ topic: 'orders', partitions, batchBytes: 1000, random })
 }
 
@@ -56,7 +53,7 @@ test.each([
   ['hejsan', 0xd077037e],
 ])('crc32 puts "%s" where librdkafka does', (key, hash) => {
   for (const partitions of [1, 7, 12, 17]) {
-    expect(crc32PartitionForKey(Buffer.from(key), partitions)).toBe(hash % partitions)
+    expect(partitionByHash('crc32', Buffer.from(key), partitions)).toBe(hash % partitions)
   }
 })
 

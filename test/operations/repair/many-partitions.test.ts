@@ -10,7 +10,7 @@ import {
 import { basename, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { PartitionLockedError, StorageIoError } from '../../../src/base/errors.ts'
-import { defaultPartitioner } from '../../../src/operations/append/partitioner.ts'
+import { PartitionChooser } from '../../../src/operations/append/partition-chooser.ts'
 import { appendToRoot } from '../../../src/operations/append/root.ts'
 import { damageNotes } from '../../../src/sources/locate/damage-notes.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
@@ -81,7 +81,7 @@ const dryRun =
 const create = (fs: FileSystem, root: string, partitions: number, meanwhile?: () => void) =>
   appendToRoot(
     root,
-    { topic: 'new', partitions, partitioner: defaultPartitioner },
+    { topic: 'new', partitions, chooser: new PartitionChooser() },
     {
       command: 'append',
       fs,

@@ -1,0 +1,162 @@
+import { performance } from '../../base/platform/timers.ts'
+import { TemporaryFile } from '../../sources/objects/temporary-file.ts'
+import { Input, type InputOptions, isStdin } from './input.ts'
+import { isSlower } from './is-slower.ts'
+
+/** So much of a pipe is held in memory, and the rest in a temporary file. */
+const MAX_MEMORY_BYTES = 16 * 1024 * 1024
+const READ_BYTES = 256 * 1024
+/** Whoever waits longer for the end of a pipe is told why nothing arrives. */
+const NOTE_AFTER_MS = 3000
+
+export interface HoldingOptions {
+  /** How long a second reading waits for the end of a pipe. By default it has no limit. */
+  readonly maxWaitMs?: number
+  readonly onNote?: (text: string) => void
+}
+
+/**
+ * Lets a command read ahead in the pipes among its inputs. A pipe is held only if a second reading begins before the first one has
+ * come far, so one that never ends takes no more room. Close it.
+ */
+export class HeldPipes {
+  readonly #pipes = new Map<string, HeldPipe>()
+  readonly #options: HoldingOptions
+
+  constructor(options: HoldingOptions = {}) {
+    this.#options = options
+  }
+
+  /** Opens an input for the reading whose records are appended. */
+  readonly open = (path: string | undefined, options?: InputOptions): Input =>
+    this.#open(path, options, (pipe) => pipe.read())
+
+  /** Opens an input for a reading ahead. A pipe gives nothing if its beginning is gone. */
+  readonly openAgain = (path: string | undefined, options?: InputOptions): Input =>
+    this.#open(path, options, (pipe) => pipe.readAgain())
+
+  #open(
+    path: string | undefined,
+    options: InputOptions | undefined,
+    read: (pipe: HeldPipe) => AsyncGenerator<Buffer, void, void>,
+  ): Input {
+    let pipe = this.#pipes.get(path ?? '-')
+    if (pipe === undefined) {
+      const input = Input.open(path, options)
+      if (input.sizeInBytes !== undefined && !isStdin(path)) return input
+      this.#pipes.set(path ?? '-', (pipe = new HeldPipe(input, this.#options)))
+    }
+    const chunks = Object.assign(read(pipe), { destroy: (): void => undefined })
+    return new Input(pipe.input.name, chunks, pipe.input.sizeInBytes, options)
+  }
+
+  close(): void {
+    for (const pipe of this.#pipes.values()) pipe.close()
+    this.#pipes.clear()
+  }
+}
+
+class HeldPipe {
+  readonly input: Input
+  readonly #options: HoldingOptions
+  readonly #source: AsyncIterator<Buffer>
+  /** The first chunks. */
+  #memory: Buffer[] = []
+  #memoryBytes = 0
+  #file: TemporaryFile | undefined
+  #fileBytes = 0
+  /** The read of the source that is under way. One that has failed stays, so that each reader gets its error. */
+  #pull: Promise<void> | undefined
+  #state: 'open' | 'ended' | 'dropped' = 'open'
+  /** When the first reading ahead began. */
+  #heldSince: number | undefined
+  #isNoted = false
+
+  constructor(input: Input, options: HoldingOptions) {
+    this.input = input
+    this.#options = options
+    this.#source = input.chunks()[Symbol.asyncIterator]()
+  }
+
+  async *read(): AsyncGenerator<Buffer, void, void> {
+    yield* this.#chunks(async () => {
+      const isAwaited = this.#heldSince !== undefined && this.#leftMs > 0
+      if (this.#memoryBytes < MAX_MEMORY_BYTES || isAwaited || this.#pull !== undefined)
+        return this.#pulled().then(() => true)
+      this.#drop()
+      return false
+    })
+    if (this.#state === 'dropped') yield* { [Symbol.asyncIterator]: () => this.#source }
+  }
+
+  readAgain(): AsyncGenerator<Buffer, void, void> {
+    const since = (this.#heldSince ??= performance.now())
+    return this.#chunks(async () => {
+      const leftMs = this.#leftMs
+      if (leftMs < Infinity) return leftMs > 0 && !(await isSlower(this.#pulled(), leftMs))
+      const pulled = this.#pulled()
+      const quietMs = Math.max(0, since + NOTE_AFTER_MS - performance.now())
+      if (!this.#isNoted && (await isSlower(pulled, quietMs))) {
+        this.#isNoted = true
+        this.#options.onNote?.(
+          `the rows of ${this.input.name} are held until it ends; "kafkats append --input ndjson" takes a pipe that never does`,
+        )
+      }
+      return pulled.then(() => true)
+    })
+  }
+
+  get #leftMs(): number {
+    const { maxWaitMs = Infinity } = this.#options
+    return (this.#heldSince ?? 0) + maxWaitMs - performance.now()
+  }
+
+  /** The held bytes from the beginning. @param more holds the next chunk, or returns false to end the reading */
+  async *#chunks(more: () => Promise<boolean>): AsyncGenerator<Buffer, void, void> {
+    for (let index = 0, position = 0; this.#state !== 'dropped';) {
+      const chunk = this.#memory[index]
+      const length = Math.min(READ_BYTES, this.#fileBytes - position)
+      if (chunk !== undefined) {
+        index++
+        // A reader may change its chunk in place.
+        yield Buffer.from(chunk)
+      } else if (this.#file !== undefined && length > 0) {
+        yield this.#file.read(position, length)
+        position += length
+      } else if (this.#state === 'ended' || !(await more())) return
+    }
+  }
+
+  #pulled(): Promise<void> {
+    return (this.#pull ??= this.#source.next().then((next) => {
+      if (this.#state === 'dropped') return
+      if (next.done === true) this.#state = 'ended'
+      else this.#keep(next.value)
+      this.#pull = undefined
+    }))
+  }
+
+  #keep(chunk: Buffer): void {
+    if (this.#memoryBytes < MAX_MEMORY_BYTES) {
+      this.#memory.push(Buffer.from(chunk))
+      this.#memoryBytes += chunk.length
+      return
+    }
+    const hint = 'name a file, or set TMPDIR to a directory with more room'
+    this.#file ??= new TemporaryFile({ verb: 'copy', file: this.input.name, hint })
+    this.#file.write(chunk, this.#fileBytes)
+    this.#fileBytes += chunk.length
+  }
+
+  #drop(): void {
+    this.#state = 'dropped'
+    this.#memory = []
+    this.#file?.close()
+    this.#file = undefined
+  }
+
+  close(): void {
+    this.#drop()
+    this.input.close()
+  }
+}

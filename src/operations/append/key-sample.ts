@@ -1,0 +1,92 @@
+import { ifReadable } from '../../base/machine-failure.ts'
+import type { Batch } from '../../records/batch.ts'
+import { HASH_NAMES, type HashName, partitionByHash } from './key-hashes.ts'
+
+/** The keys of so many partitions that have records are looked at. */
+export const SAMPLED_PARTITIONS = 32
+/** The partitions share so many records. One busy key may have most of them. */
+const SAMPLED_RECORDS = 2048
+/** A hash that misses some keys counts only if chance would do as well in one of 2^10 samples at most. */
+const PROOF_BITS = 10
+/** A few keys in the wrong partition do not disprove a hash. The growth of a topic moves at least half of them. */
+const MIN_EXPLAINED_SHARE = 0.75
+
+interface SampledKey {
+  readonly key: Uint8Array
+  readonly partition: number
+  /** The time of the key's last record there. */
+  timestamp: bigint
+}
+
+/** What the keys of a topic say about its producers. */
+export interface KeyEvidence {
+  /** The hashes that put the keys where they are, in the order of preference. A small sample may fit several. */
+  readonly explaining: readonly HashName[]
+  /** The hash that explains the newest keys, if none explains the sample. The topic has then probably grown. */
+  readonly ofNewest?: HashName | undefined
+}
+
+/** The distinct keys of the last records of some partitions of a topic. */
+export class KeySample {
+  /** How many of its last records a partition contributes. */
+  readonly recordsPerPartition: number
+  readonly #partitions: number
+  readonly #keys = new Map<string, SampledKey>()
+  readonly #counts = new Map<number, number>()
+
+  constructor(partitions: number) {
+    this.#partitions = partitions
+    this.recordsPerPartition = Math.ceil(SAMPLED_RECORDS / Math.min(partitions, SAMPLED_PARTITIONS))
+  }
+
+  get isEmpty(): boolean {
+    return this.#keys.size === 0
+  }
+
+  /** Takes the keys of a batch, and returns whether the partition should contribute more. A damaged batch shows nothing. */
+  add(partition: number, batch: Batch): boolean {
+    let left = this.#counts.get(partition) ?? this.recordsPerPartition
+    ifReadable(() => {
+      if (batch.isControl || !batch.isValid()) return
+      for (const { key, timestamp } of batch.records()) {
+        // librdkafka spreads empty keys at random.
+        if (key === null || key.length === 0) continue
+        const own = Buffer.from(key)
+        const name = `${partition} ${own.toString('latin1')}`
+        left -= Number(!this.#keys.has(name))
+        this.#keys.set(name, { key: own, partition, timestamp })
+        if (left <= 0) return
+      }
+    })
+    this.#counts.set(partition, left)
+    return left > 0
+  }
+
+  /** @param preferred goes first among the hashes that explain the keys equally well */
+  evidence(preferred: HashName): KeyEvidence {
+    const keys = [...this.#keys.values()].sort((a, b) => Number(b.timestamp - a.timestamp))
+    const bitsPerKey = Math.log2(this.#partitions)
+    const scores = [...new Set([preferred, ...HASH_NAMES])].map((name) => {
+      const hits = keys.map(
+        ({ key, partition }) => partitionByHash(name, key, this.#partitions) === partition,
+      )
+      return { name, hitCount: hits.filter(Boolean).length, newestCount: hits.indexOf(false) }
+    })
+    const exact = scores.filter(({ hitCount }) => hitCount === keys.length)
+    const close = scores.filter(
+      ({ hitCount }) =>
+        hitCount >= MIN_EXPLAINED_SHARE * keys.length &&
+        hitCount * bitsPerKey - bitsOfChoice(keys.length, keys.length - hitCount) >= PROOF_BITS,
+    )
+    const newest = scores.find(({ newestCount }) => newestCount * bitsPerKey >= PROOF_BITS)
+    const explaining = (exact.length > 0 ? exact : close).map(({ name }) => name)
+    return { explaining, ofNewest: explaining.length === 0 ? newest?.name : undefined }
+  }
+}
+
+/** The logarithm of the number of ways in which some of the keys can be the missed ones. */
+function bitsOfChoice(count: number, missed: number): number {
+  let bits = 0
+  for (let index = 0; index < missed; index++) bits += Math.log2((count - index) / (index + 1))
+  return bits
+}

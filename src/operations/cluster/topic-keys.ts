@@ -1,0 +1,47 @@
+import { highest } from '../../base/collections/highest.ts'
+import { KafkatsError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import type { Cluster } from '../../client/cluster.ts'
+import { HIGH_WATERMARK, listOffsets, LOG_START } from '../../client/list-offsets.ts'
+import { clusterError } from '../../client/refusal.ts'
+import { TopicFetcher } from '../../client/topic-fetcher.ts'
+import { partitionsOfTopic } from '../../client/topic-partition.ts'
+import { batchesIn } from '../../records/batches.ts'
+import { SAMPLED_PARTITIONS } from '../append/key-sample.ts'
+import type { KeySearch, KeySearchEnd, TopicFacts } from '../append/partition-chooser.ts'
+
+/** What a cluster tells about the producers of one of its topics. */
+export function topicFactsOf(cluster: Cluster, isMissing = false): TopicFacts {
+  return {
+    configured: cluster.settings.partitioner,
+    sampleKeys: (search) => (isMissing ? Promise.resolve('read') : sampleKeys(cluster, search)),
+  }
+}
+
+/** Fetches the ends of some partitions. The fetcher joins them into one request for each leader. */
+async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearchEnd> {
+  const { topic, sample, appended } = search
+  const partitions = await partitionsOfTopic(cluster, topic)
+  const listed = await listOffsets(cluster, partitions, [LOG_START, HIGH_WATERMARK])
+  const failures = [...listed.values()].filter((each) => each instanceof KafkatsError)
+  const used = partitions.flatMap((from) => {
+    const at = listed.get(from.name)
+    if (typeof at !== 'function') return []
+    const [start, end] = [at(LOG_START).offset, at(HIGH_WATERMARK).offset]
+    const count = BigInt(sample.recordsPerPartition + (appended[from.partition] ?? 0))
+    return end > start ? { from, offset: highest(start, end - count) } : []
+  })
+  const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
+  await Promise.all(
+    used.slice(0, SAMPLED_PARTITIONS).map(async ({ from, offset }) => {
+      const fetched = await fetcher.fetch(from, { offset }).catch(clusterError)
+      if (fetched instanceof KafkatsError) return void failures.push(fetched)
+      const { records } = fetched.data
+      if (!Buffer.isBuffer(records)) return
+      ifReadable(() => batchesIn(records).every((batch) => sample.add(from.partition, batch)))
+    }),
+  )
+  if (failures.length === 0) return 'read'
+  const isForbidden = failures.some(({ kafkaError }) => kafkaError === 'TOPIC_AUTHORIZATION_FAILED')
+  return isForbidden ? 'forbidden' : 'unreadable'
+}

@@ -1,0 +1,26 @@
+import { dirname } from 'node:path'
+import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
+import { parsePartitionFolder } from '../../storage/index.ts'
+import type { CopiedTopic } from '../append/partition-chooser.ts'
+import type { CopySource } from './chosen-records.ts'
+
+/** What the chooser of partitions has to know about the source of a copy. */
+export function copiedTopicOf({ sources, isDestination }: CopySource): CopiedTopic {
+  const topic = sources[0]?.topic ?? ''
+  if (!sources.every((source) => source.topic === topic && source.partition >= 0))
+    return { topic: undefined, partitions: Infinity, isDestination }
+  return { topic, partitions: partitionCountOf(topic, sources), isDestination }
+}
+
+/** The metadata log knows all partitions of a topic. Without one, those beside the sources count too. */
+function partitionCountOf(topic: string, sources: readonly RecordSource[]): number {
+  const folder = sources[0]?.folder
+  const beside = folder && ifReadable(() => partitionFoldersIn(folder.fs, dirname(folder.dir)))
+  const known = [...sources, ...(beside ?? []).map((name) => parsePartitionFolder(name))]
+  return known.reduce(
+    (count, each) => (each?.topic === topic ? Math.max(count, each.partition + 1) : count),
+    folder?.node?.topic(topic)?.partitions.size ?? 0,
+  )
+}

@@ -1,0 +1,227 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import Append from '../../src/commands/append.ts'
+import Copy from '../../src/commands/copy.ts'
+import Import from '../../src/commands/import.ts'
+import Read from '../../src/commands/read.ts'
+import {
+  HASH_NAMES,
+  type HashName,
+  partitionByHash,
+} from '../../src/operations/append/key-hashes.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { addressOf } from '../support/mirrored.ts'
+import { type CommandRun, runCommand } from '../support/run-command.ts'
+import { served } from '../support/server/served.ts'
+import { succeeds } from '../support/succeeds.ts'
+
+const KEYS = Array.from({ length: 40 }, (_, n) => `user-${n}`)
+const linesOf = (value: string, keys = KEYS): string =>
+  keys.map((key) => `${key}:${value}\n`).join('')
+const placesBy = (hash: HashName, partitions = 6): string[] =>
+  KEYS.map((key) => `${key} ${partitionByHash(hash, Buffer.from(key), partitions)}`).sort()
+
+async function append(argv: readonly string[], stdin: string): Promise<CommandRun> {
+  const run = await runCommand(Append, stdin.includes(':') ? [...argv, '--key-separator=:'] : argv, { stdin })
+  expect(run.exitStatus, run.stderr).toBe(0)
+  return run
+}
+
+async function newPlacesIn(to: readonly string[]): Promise<string[]> {
+  const stdout = await succeeds(Read, ...to, '--value-regex=^new$', '--template', '%k %p\\n')
+  return stdout.split('\n').slice(0, -1).sort()
+}
+
+async function inCluster(partitions = 6) {
+  const broker = await served({ topics: { users: { partitions } } })
+  return { broker, to: ['--bootstrap-server', addressOf(broker), '--topic=users'] }
+}
+
+async function inDirectory(partitions = 6) {
+  const to = [temporaryFolder(), '--topic=users']
+  await append([...to, `--partitions=${partitions}`], '')
+  return { to }
+}
+
+describe.each([
+  ['a directory', inDirectory],
+  ['a cluster', inCluster],
+])('in %s', (_, emptyTopic) => {
+  async function filledBy(partitioner: string, lines = linesOf('old')): Promise<string[]> {
+    const { to } = await emptyTopic()
+    await append([...to, `--partitioner=${partitioner}`], lines)
+    return to
+  }
+
+  describe.each(HASH_NAMES)('keys go where %s has put them', (hash) => {
+    test.each([[[]], [['-P']]])('with append %j', async (flags) => {
+      const to = await filledBy(hash)
+      expect((await append([...to, ...flags], linesOf('new'))).stderr).toBe('')
+      expect(await newPlacesIn(to)).toEqual(placesBy(hash))
+    })
+
+    test('with import', async () => {
+      const to = await filledBy(hash)
+      const stdin = `key,value\n${linesOf('new').replaceAll(':', ',')}`
+      await runCommand(Import, [...to, '--format=csv'], { stdin })
+      expect(await newPlacesIn(to)).toEqual(placesBy(hash))
+    })
+
+    test('with copy', async () => {
+      const [to, from] = [await filledBy(hash), join(temporaryFolder(), 'users.dlq-0')]
+      await append([from], linesOf('new'))
+      await succeeds(Copy, from, ...to)
+      expect(await newPlacesIn(to)).toEqual(placesBy(hash))
+    })
+  })
+
+  test.each([
+    ['an empty topic', ''],
+    ['a topic without keys', 'old\n'.repeat(9)],
+  ])('%s gets murmur2, and with -P crc32', async (_, lines) => {
+    const [to, ofKcat] = [
+      await filledBy('round-robin', lines),
+      await filledBy('round-robin', lines),
+    ]
+    expect((await append(to, linesOf('new'))).stderr).toBe('')
+    expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
+    await append([...ofKcat, '-P'], linesOf('new'))
+    expect(await newPlacesIn(ofKcat)).toEqual(placesBy('crc32'))
+  })
+
+  test('murmur2 goes first if another hash explains the keys too', async () => {
+    const shared = KEYS.filter((key) =>
+      placesBy('crc32').some((it) => it.startsWith(`${key} `) && placesBy('murmur2').includes(it)),
+    )
+    expect(shared).not.toEqual([])
+    const to = await filledBy('crc32', linesOf('old', shared))
+    await append(to, linesOf('new'))
+    expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
+  })
+
+  test('keys that no hash explains get murmur2, with a note', async () => {
+    const to = await filledBy('round-robin')
+    expect((await append(to, linesOf('new'))).stderr).toContain('no hash explains')
+    expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
+  })
+
+  test('a few keys in other partitions do not hide the hash', async () => {
+    const to = await filledBy('crc32')
+    await append([...to, '--partitioner=murmur2'], linesOf('stray', KEYS.slice(0, 3)))
+    await append(to, linesOf('new'))
+    expect(await newPlacesIn(to)).toEqual(placesBy('crc32'))
+  })
+
+  test('the newest keys show the hash if the older ones are elsewhere, as after growth', async () => {
+    const to = await filledBy('round-robin')
+    const later = `--timestamp=${Date.now() + 60_000}`
+    await append([...to, '--partitioner=fnv1a', later], linesOf('later', KEYS.slice(0, 10)))
+    expect((await append(to, linesOf('new'))).stderr).toContain('fnv1a places')
+    expect(await newPlacesIn(to)).toEqual(placesBy('fnv1a'))
+  })
+
+  test('records without a key that the same input has first do not hide the keys', async () => {
+    const to = await filledBy('crc32')
+    const stdin = `${':no key\n'.repeat(60_000)}${linesOf('new')}`
+    await append([...to, '-Z', '--batch-size=1KiB'], stdin)
+    expect(await newPlacesIn(to)).toEqual(placesBy('crc32'))
+  })
+
+  test('large records show the hash', async () => {
+    const to = await filledBy('crc32', linesOf('x'.repeat(600_000), KEYS.slice(0, 12)))
+    await append(to, linesOf('new'))
+    expect(await newPlacesIn(to)).toEqual(placesBy('crc32'))
+  })
+})
+
+test('transaction markers at the ends of the partitions do not hide the keys', async () => {
+  const root = temporaryFolder()
+  const producer = ['--producer-id=7', '--transactional', '--commit', '--partitioner=crc32']
+  await append([root, '--topic=users', '--partitions=6', ...producer], linesOf('old'))
+  await append([root, '--topic=users'], linesOf('new'))
+  expect(await newPlacesIn([root])).toEqual(placesBy('crc32'))
+})
+
+test.each([
+  ['one key', 1000, ['--key=user-7'], 1],
+  ['no key', 6, [], 0],
+  ['one partition', 1, ['--key=user-7'], 0],
+  ['a named partition', 6, ['--key=user-7', '--partition=2'], 0],
+  ['a named partitioner', 6, ['--key=user-7', '--partitioner=crc32'], 0],
+])('an append with %s to %d partitions counts its fetches', async (_, partitions, flags, count) => {
+  const { broker, to } = await inCluster(partitions)
+  const keys = Array.from({ length: 60 }, (_, n) => `user-${n}`)
+  await append([...to, '--partitioner=crc32'], linesOf('old', keys))
+  let fetchCount = 0
+  broker.intercept('Fetch', () => void fetchCount++)
+  const stdout = await succeeds(Append, ...to, ...flags, '--value=new')
+  expect(fetchCount).toBe(count)
+  if (count > 0)
+    expect(stdout).toContain(`users-${partitionByHash('crc32', Buffer.from('user-7'), 1000)}:`)
+})
+
+test('an exported row is checked and placed with one fetch', async () => {
+  const { broker, to } = await inCluster()
+  await append([...to, '--partitioner=crc32'], linesOf('old'))
+  let fetchCount = 0
+  broker.intercept('Fetch', () => void fetchCount++)
+  const file = join(temporaryFolder(), 'row.ndjson')
+  writeFileSync(file, '{"topic":"dlq","partition":0,"offset":0,"key":"user-7","value":"new"}\n')
+  const stdout = await succeeds(Append, ...to, '--input=ndjson', file)
+  expect([fetchCount, stdout]).toEqual([1, expect.stringContaining('users-3:')])
+})
+
+test.each([
+  ['TOPIC_AUTHORIZATION_FAILED', /^$/],
+  ['CORRUPT_MESSAGE', /the keys of users cannot be read/],
+] as const)('keys that a fetch answers with %s get murmur2', async (error, note) => {
+  const { broker, to } = await inCluster()
+  await append([...to, '--partitioner=crc32'], linesOf('old'))
+  broker.intercept('Fetch', () => ({ error }))
+  expect((await append(to, linesOf('new'))).stderr).toMatch(note)
+  await broker.removeHooks()
+  expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
+})
+
+describe("the partitioner of a client's file", () => {
+  function fileWith(setting: string): string[] {
+    const path = join(temporaryFolder(), 'client.conf')
+    writeFileSync(path, `${setting}\n`)
+    return ['-F', path]
+  }
+
+  test.each([
+    ['partitioner=murmur2_random', 'murmur2'],
+    ['topic.partitioner=fnv1a', 'fnv1a'],
+    ['partitioner=consistent_random', 'crc32'],
+    ['partitioner.class=org.apache.kafka.clients.producer.internals.DefaultPartitioner', 'murmur2'],
+  ] as const)('goes before -P and the keys: %s', async (setting, hash) => {
+    const { to } = await inCluster()
+    await append([...to, `--partitioner=${hash === 'crc32' ? 'fnv1a' : 'crc32'}`], linesOf('old'))
+    expect((await append([...to, '-P', ...fileWith(setting)], linesOf('new'))).stderr).toBe('')
+    expect(await newPlacesIn(to)).toEqual(placesBy(hash))
+  })
+
+  /** These are the partitions that kcat chooses. */
+  test.each([
+    ['consistent', 0],
+    ['murmur2', 3],
+    ['fnv1a', 3],
+  ])('hashes a null key if it is %s', async (name, partition) => {
+    const { to } = await inCluster()
+    const argv = [...to, ...fileWith(`partitioner=${name}`), '--batch-size=100']
+    await append(argv, 'new\n'.repeat(200))
+    expect(new Set(await newPlacesIn(to))).toEqual(new Set([` ${partition}`]))
+  })
+
+  test('is refused if kafkats lacks it, unless a flag decides', async () => {
+    const { broker, to } = await inCluster()
+    const argv = [...to, ...fileWith('partitioner.class=com.example.ByRegion')]
+    const { exitStatus, stderr } = await runCommand(Append, [...argv, '--key=a', '--value=b'])
+    expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('com.example.ByRegion')])
+    expect(await broker.records('users')).toEqual([])
+    await append([...argv, '--partitioner=fnv1a'], linesOf('new'))
+    expect(await newPlacesIn(argv)).toEqual(placesBy('fnv1a'))
+  })
+})
