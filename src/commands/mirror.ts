@@ -24,8 +24,9 @@ deleted them, and nothing is compacted. The directory remembers the duration. Fo
 cluster deletes, give --keep 0 or --internal in each run.
 
 Run the same command again to continue, even after a crash. If the cluster loses records, as in an unclean leader \
-election, or a topic is deleted and created again, the old copy is set aside in DIR. "kafkats info DIR" says when the \
-mirror was last complete, and what it lacks.`
+election, a topic is deleted and created again, or tombstones were missed, the old copy is set aside in DIR. If the \
+cluster has deleted records before a backup had them, one run with --once exits with 3. "kafkats info DIR" says when \
+the mirror was last complete, and what it lacks.`
   static override examples = [
     {
       description:

@@ -25,7 +25,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   groups: 'group bootstrap-server reset-offsets topic to-earliest to-latest to-offset execute json',
   import: 'format key-column value-column timestamp-column topic dry-run bootstrap-server',
   metadata: 'topic internal bootstrap-server bootstrap-controller json',
-  mirror: 'bootstrap-server topic once keep rate command-config',
+  mirror: 'bootstrap-server topic exclude-topic once keep quiet rate command-config',
   offsets: 'timestamp topic partition bootstrap-server json',
   'partition-of': 'partitions partitioner encoding json',
   read: 'topic offset until-offset timestamp last max-messages follow key where count format',
