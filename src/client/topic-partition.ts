@@ -54,10 +54,10 @@ export class TopicPartition {
   }
 
   /** The error of a response. @param code undefined if the response leaves the partition out */
-  refused(code: number | undefined, what: string, reason = ''): BrokerRefusedError {
+  refused(code: number | undefined, what: string): BrokerRefusedError {
     return refusal(
       code === undefined ? 'LEADER_NOT_AVAILABLE' : errorName(code),
-      `${this.#cluster.bootstrap} ${what} ${this.name}${reason}`,
+      `${this.#cluster.bootstrap} ${what} ${this.name}`,
     )
   }
 }

@@ -1,6 +1,6 @@
 import { ZERO_UUID } from '../base/bytes/uuid.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../base/error-codes.ts'
-import { BrokerUnreachableError, KafkatsError } from '../base/errors.ts'
+import { BrokerRefusedError, BrokerUnreachableError, KafkatsError } from '../base/errors.ts'
 import { nextTurn, performance } from '../base/platform/timers.ts'
 import type { PartitionProduceResponse } from '../protocol/messages/produce-response.ts'
 import { isTooLarge } from '../records/input-place.ts'
@@ -14,6 +14,7 @@ const MAX_REQUEST_BYTES = 1_000_000
 /** The part of the time for a response in which a leader waits for its replicas, so that it answers before the client gives up. */
 const REPLICATION_SHARE = 0.8
 const ALL_REPLICAS = -1
+const MAX_REASON_LENGTH = 1000
 /** `batch.size`. Under a quota, a larger batch saves no time, and a consumer with a quota may never get it. */
 const THROTTLED_BATCH_BYTES = 16_384
 /** A broker measures a client's rate over so long by default, so one response without a delay does not show that a quota has gone. */
@@ -142,7 +143,7 @@ export class TopicProducer {
         batch.outcome = undefined
       }
       if (outcome instanceof Error) throw outcome
-      throw to.refused(response?.errorCode, 'refuses an append to', reasonOf(response))
+      throw refusalOf(to, response)
     }
     try {
       while (queue[0] !== undefined) {
@@ -227,10 +228,20 @@ function withDoubt(error: unknown, inDoubt: readonly string[]): unknown {
   return reworded(error, error.message, [doubt, error.hint ?? []].flat().join('; '))
 }
 
-/** What a broker adds to the error of a produce. */
-function reasonOf(response: Partial<PartitionProduceResponse> = {}): string {
-  const { errorMessage, recordErrors = [] } = response
-  const reasons = [errorMessage, ...recordErrors.map((each) => each.batchIndexErrorMessage)]
-  const text = reasons.filter((each) => typeof each === 'string' && each !== '').join('; ')
-  return text === '' ? '' : `: ${text.slice(0, 1000)}`
+/** The error of a produce, with what the broker adds to it. Since Kafka 2.4 that names the records that it refuses (KIP-467). */
+function refusalOf(to: TopicPartition, response: PartitionProduceResponse | undefined): Error {
+  const {
+    message: fact,
+    kafkaError,
+    hint,
+  } = to.refused(response?.errorCode, 'refuses an append to')
+  const withReason = (reason: string | null | undefined): string =>
+    reason ? `${fact}: ${reason.slice(0, MAX_REASON_LENGTH)}` : fact
+  const records = (response?.recordErrors ?? []).map(({ batchIndex, batchIndexErrorMessage }) => ({
+    batchIndex,
+    message: withReason(batchIndexErrorMessage ?? response?.errorMessage),
+  }))
+  const message = records[0]?.message ?? withReason(response?.errorMessage)
+  const rejection = records.length === 0 ? undefined : { message, records }
+  return new BrokerRefusedError(message, { kafkaError, hint, rejection })
 }

@@ -40,14 +40,20 @@ export function isTooLarge(error: unknown): error is KafkatsError {
 /**
  * Makes the error of a batch that is too large or has an invalid record name the input, because the batch has no position or offset in any log.
  * Any other error stays as it is.
+ * @param placeOf gets the index of a record in the batch
  */
-export function namingInput(error: unknown, first: InputPlace, recordCount: number): unknown {
-  const place = placeText(first)
-  const fields = { file: first.file, position: undefined, offset: undefined }
-  if (error instanceof KafkatsError && error.rejection !== undefined && place !== '')
-    return Object.assign(error, fields, {
-      message: `${error.message}; the batch begins at ${place}`,
-    })
+export function namingInput(
+  error: unknown,
+  placeOf: (index: number) => InputPlace,
+  recordCount: number,
+): unknown {
+  if (!(error instanceof KafkatsError)) return error
+  const refused = error.rejection?.named ?? error.rejection?.records[0]
+  const at = placeOf(refused?.batchIndex ?? 0)
+  const place = placeText(at)
+  const fields = { file: at.file, position: undefined, offset: undefined }
+  if (refused !== undefined && place !== '')
+    return Object.assign(error, fields, { message: `${place}: ${refused.message}` })
   if (!isTooLarge(error)) return error
   const isOne = recordCount === 1
   const fact = isOne

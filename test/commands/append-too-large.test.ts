@@ -56,7 +56,7 @@ it('names the position of an encoded batch that is too large', async () => {
   expect(error).toMatchObject({ file, position: 69, offset: 1, kafkaError: 'MESSAGE_TOO_LARGE' })
 })
 
-it('names where the batch of an invalid record begins', async () => {
+it('names an invalid record', async () => {
   const argv = [join(temporaryFolder(), 'a-0'), '--value=a', '--config=cleanup.policy=compact']
-  expect((await refusal(Append, argv)).message).toMatch(/no key.*begins at value 1$/)
+  expect((await refusal(Append, argv)).message).toMatch(/^value 1: the record has no key/)
 })

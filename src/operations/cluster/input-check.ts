@@ -149,7 +149,7 @@ class TopicLimits {
       )
       if (plan !== undefined) ensureFitsSegment({ config: this.#config }, plan)
     } catch (error) {
-      const named = namingInput(error, record.place, 1)
+      const named = namingInput(error, () => record.place, 1)
       if (!(named instanceof RecordTooLargeError)) throw named
       // The consumers of an existing topic may rely on its limit.
       const topic = this.#check.plannedPartitions === undefined ? 'a new topic' : 'the topic'

@@ -7,6 +7,7 @@ import {
 } from '../append/partitioner.ts'
 import type { PartitionTotals, RecordSink } from '../append/sink.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
+import { BatchPlaces } from '../../records/batch-places.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { type EncodeLoop, findEncodeLoop } from '../../records/encode-loop.ts'
 import { namingInput } from '../../records/input-place.ts'
@@ -26,7 +27,6 @@ import {
 import { configsIfAtHand } from '../../client/topic-admin.ts'
 import { codecPool, isSlowCodec } from '../../records/codec-pool.ts'
 import { setImmediate } from '../../base/platform/timers.ts'
-import { BatchPlaces } from './batch-places.ts'
 import { BatchSize } from './batch-size.ts'
 
 export interface TopicAppenderOptions {
@@ -237,7 +237,7 @@ export class TopicAppender implements RecordSink {
     const bytes = count === 1 ? fitted(built.bytes, compressAboveBytes) : built.bytes
     return {
       bytes,
-      explain: (error) => namingInput(error, places.at(start), count),
+      explain: (error) => namingInput(error, (index) => places.at(start + index), count),
       split: (maxBytes) =>
         this.#size
           .split(bytes, maxBytes)

@@ -78,6 +78,7 @@ interface RecordCheck {
 /** Why a record is refused: in our words for who sees the error, in Kafka's for a client. */
 interface RecordFault {
   readonly isTimestamp: boolean
+  /** It follows the words that name the record. */
   readonly text: string
   readonly clientText: string
   readonly hint?: string
@@ -193,6 +194,8 @@ function validateBatch(first: Batch, batch: Batch, origin: AppendOrigin): void {
   }
 }
 
+type PlacedFault = RecordFault & { readonly index: number }
+
 interface CheckedRecords {
   readonly count: number
   readonly maxTimestamp: bigint
@@ -203,8 +206,8 @@ interface CheckedRecords {
 /** Collects the errors of a batch's records: one invalid record refuses the batch; an invalid timestamp sets the error's name. */
 class RecordErrors {
   #count = 0
-  #first: RecordFault | undefined
-  #timestamp: RecordFault | undefined
+  #first: PlacedFault | undefined
+  #timestamp: PlacedFault | undefined
   readonly #records: { batchIndex: number; message: string }[] = []
   readonly #batch: Batch
   readonly #params: ValidationParams
@@ -215,8 +218,9 @@ class RecordErrors {
   }
 
   check(index: number, record: RecordCheck): boolean {
-    const fault = this.#faultOf(index, record)
-    if (fault === undefined) return true
+    const found = this.#faultOf(record)
+    if (found === undefined) return true
+    const fault = { ...found, index }
     this.#count++
     this.#first ??= fault
     if (fault.isTimestamp) this.#timestamp ??= fault
@@ -226,12 +230,12 @@ class RecordErrors {
     return false
   }
 
-  #faultOf(index: number, record: RecordCheck): RecordFault | undefined {
+  #faultOf(record: RecordCheck): RecordFault | undefined {
     const params = this.#params
     if (params.compact && record.keyLength < 0) {
       return {
         isTimestamp: false,
-        text: `record ${index} of the batch has no key, which a compacted topic needs`,
+        text: 'has no key, which a compacted topic needs',
         clientText: `Compacted topic cannot accept message without key in topic partition ${params.topicPartition}`,
       }
     }
@@ -248,7 +252,7 @@ class RecordErrors {
         ]
         return {
           isTimestamp: true,
-          text: `record ${index} of the batch has timestamp ${timestamp}, outside ${oldest} to ${newest}`,
+          text: `has timestamp ${timestamp}, outside ${oldest} to ${newest}`,
           clientText: `Timestamp ${timestamp} of message with offset ${record.offset} is out of range. The timestamp should be within [${BigInt.asIntN(64, oldest)}, ${BigInt.asIntN(64, newest)}]`,
           hint: 'message.timestamp.before.max.ms and message.timestamp.after.max.ms set the limits, "--now" the clock',
         }
@@ -256,7 +260,7 @@ class RecordErrors {
     } else if (this.#batch.timestampType === 'LogAppendTime') {
       return {
         isTimestamp: true,
-        text: `record ${index} of the batch is of type LogAppendTime, which only the log may set`,
+        text: 'is of type LogAppendTime, which only the log may set',
         clientText: `Invalid timestamp type in message ${describe(record)}. Producer should not set timestamp type to LogAppendTime.`,
       }
     }
@@ -266,14 +270,16 @@ class RecordErrors {
   throwIfAny(): void {
     const fault = this.#timestamp ?? this.#first
     if (fault === undefined) return
+    const named = { batchIndex: fault.index, message: `the record ${fault.text}` }
     const options: KafkatsErrorOptions = {
       ...this.#batch.place,
       hint: fault.hint,
-      rejection: this.#rejection(),
+      rejection: { ...this.#rejection(), named },
     }
+    const message = `record ${fault.index} of the batch ${fault.text}`
     throw fault.isTimestamp
-      ? new InvalidTimestampError(fault.text, options)
-      : new InvalidRecordError(fault.text, options)
+      ? new InvalidTimestampError(message, options)
+      : new InvalidRecordError(message, options)
   }
 
   #rejection(): RecordRejection {

@@ -1,8 +1,9 @@
 import { batchAt } from '../../records/batches.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../records/batch-builder.ts'
+import { BatchPlaces } from '../../records/batch-places.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { findEncodeLoop } from '../../records/encode-loop.ts'
-import { type InputPlace, namingInput } from '../../records/input-place.ts'
+import { namingInput } from '../../records/input-place.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { incrementSequence } from '../../records/sequences.ts'
 import type { AppendInfo } from '../append/info.ts'
@@ -76,8 +77,8 @@ export class BatchAppender {
   #lastOffset: bigint | null = null
   #builder: BatchBuilder | undefined
   #memory: Buffer | undefined
-  /** Where the builder's first record was read. */
-  #first: InputPlace = { line: 0 }
+  /** Where the builder's records were read. */
+  #places = new BatchPlaces()
   /** The memory of batches that are in the log. A new buffer for each batch keeps the garbage collector busy. */
   readonly #spare: Buffer[] = []
   #ready: ReadyBatch[] = []
@@ -126,8 +127,9 @@ export class BatchAppender {
     const { batchBytes } = this.#options
     for (let row = start; row < end;) {
       const builder = (this.#builder ??= this.#newBuilder())
-      if (builder.count === 0) this.#first = table.placeOf(row)
+      const first = row
       row = builder.appendRows(batchBytes, rows, row)
+      this.#places.add(table, undefined, first, row)
       if (row < end || builder.uncompressedSize >= batchBytes) this.#finishBatch()
     }
   }
@@ -166,8 +168,9 @@ export class BatchAppender {
     if (builder === undefined || builder.count === 0) return
     const { count } = builder
     const memory = this.#memory
-    const first = this.#first
-    const explain = (error: unknown): unknown => namingInput(error, first, count)
+    const places = this.#places
+    this.#places = new BatchPlaces()
+    const explain = (error: unknown): unknown => namingInput(error, (at) => places.at(at), count)
     this.#nextSequence = incrementSequence(this.#nextSequence, count)
     builder.buildInPool((bytes) =>
       this.#push({ bytes, count, memory, explain, trustsChecksum: true }),
