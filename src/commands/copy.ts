@@ -39,6 +39,9 @@ name of --topic is copied. The filters and ranges of "kafkats read" choose recor
 copied as they are. --new-timestamps and --drop-header make the records fresh for their consumers. The copy ends where the source ended when it began, so a topic can be replayed into itself; its records then \
 keep their partitions.
 
+--from-bootstrap-server reads --from-topic in another cluster. A missing topic then gets the source's number of partitions, and \
+each record keeps its partition. Only --from-command-config has the source's login, and neither cluster gets the other's.
+
 A copy into a directory is all or nothing. If a copy into a cluster ends early, it says up to which offset each source partition was sent, and prints \
 the command that sends the rest. The same command would send everything again.`
   static override examples = [
@@ -54,6 +57,11 @@ the command that sends the rest. The same command would send everything again.`
       description: 'Replay chosen records of a dead letter topic, 200 in a second.',
       command:
         "<%= config.bin %> copy --bootstrap-server kafka.example:9092 --from-topic orders.dlq --topic orders --where 'error.code = 5' --throughput 200",
+    },
+    {
+      description: 'Copy a topic from one cluster to another.',
+      command:
+        '<%= config.bin %> copy --from-bootstrap-server old.example:9092 --from-topic orders --bootstrap-server kafka.example:9092 --topic orders',
     },
   ]
   static override strict = false

@@ -37,6 +37,8 @@ const LINES = [
   'topics -b HOST --sasl-password PASSWORD',
   'topics -b HOST --sasl-user ada --sasl-password-file FILE --retry-timeout 0',
   'topics -b HOST --command-config FILE',
+  'copy --from-bootstrap-server LOGIN@HOST --from-topic t -b HOST --topic t',
+  'copy --from-bootstrap-server HOST --from-command-config FILE --from-topic t -b HOST --topic t',
   'redact missing-0 --output out --secret PASSWORD',
   'redact t-0 --output out --secret=PASSWORD --unknown',
   `${SERVE} --broker-config ssl.key.password=PASSWORD`,

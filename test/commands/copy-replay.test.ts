@@ -6,8 +6,9 @@ import Copy from '../../src/commands/copy.ts'
 import Read from '../../src/commands/read.ts'
 import { ThroughputLimit } from '../../src/operations/append/throughput.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { interruptAfter, runHint } from '../support/interrupted-copy.ts'
 import { newTarget, recordsIn, writtenLog } from '../support/restore.ts'
-import { type CommandRun, runCommand, shellWords } from '../support/run-command.ts'
+import { runCommand } from '../support/run-command.ts'
 import { avroRecord, SchemaLog } from '../support/schema-log.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -57,24 +58,6 @@ async function prepare(kind: string, { count = 30, partitions = 3, note = '' } =
 /** The order of different keys does not count. */
 const byKey = (lines: readonly string[]) =>
   lines.toSorted((a, b) => (a.split(' ')[0] ?? '').localeCompare(b.split(' ')[0] ?? ''))
-
-/** Lets a limited copy send so many records, and interrupts it then. */
-function interruptAfter(count: number): void {
-  let left = count
-  const take = vi.spyOn(ThroughputLimit.prototype, 'take')
-  onTestFinished(() => take.mockRestore())
-  take.mockImplementation(function (this: ThroughputLimit) {
-    if (left-- > 0) return Promise.resolve(1)
-    take.mockRestore()
-    process.emit('SIGINT')
-    return this.take(1)
-  })
-}
-
-function runHint({ stderr }: CommandRun): Promise<CommandRun> {
-  const [, words = ''] = /^kafkats copy (.*)$/m.exec(stderr) ?? []
-  return runCommand(Copy, shellWords(words))
-}
 
 const CHOICES = [
   [],

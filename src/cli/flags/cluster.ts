@@ -238,12 +238,12 @@ export function connectionInsteadOf(
 export function connectionOf(
   bootstrap: string,
   flags: ConnectionFlags,
-  flag: AddressFlag = 'bootstrap-server',
+  flag: AddressFlag | 'from-bootstrap-server' = 'bootstrap-server',
 ): Connection {
   const addresses = commaList(bootstrap).map(withoutListener)
   if (addresses.length === 0 || !addresses.every(isHostPort)) {
     throw new InvalidArgumentError(
-      `"${bootstrap.replace(/^([\w.-]+:\/\/)?.*@/s, '$1***@')}" is not the address of a ${flag === 'bootstrap-server' ? 'broker' : 'controller'}: give --${flag} HOST:PORT`,
+      `"${bootstrap.replace(/^([\w.-]+:\/\/)?.*@/s, '$1***@')}" is not the address of a ${flag === 'bootstrap-controller' ? 'controller' : 'broker'}: give --${flag} HOST:PORT`,
     )
   }
   const { tlsCa, sasl } = credentialsOf(flags)

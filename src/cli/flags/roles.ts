@@ -46,7 +46,7 @@ const ROLES: readonly (readonly [role: Role, commands: string, names: string])[]
   ['source', '*', 'LOG --from --remote'],
   ['input', '*', 'FILE --compare --from-file --key-schema --payload-file --value-schema'],
   ['input', '*', '--command-config --config-file --sasl-password-file --sasl-users'],
-  ['input', '*', '--tls-ca --tls-cert --tls-key'],
+  ['input', '*', '--from-command-config --tls-ca --tls-cert --tls-key'],
   // Records, and what selects or formats them.
   ['text', '*', 'KEY --key --value --header --null-marker --key-separator --delimiter'],
   ['text', '*', '--key-regex --value-regex --where --offset --template'],
@@ -54,7 +54,7 @@ const ROLES: readonly (readonly [role: Role, commands: string, names: string])[]
   ['text', '*', '--key-decoder --value-decoder --header-decoder --key-subject --value-subject'],
   // Names, addresses and settings.
   ['text', '*', 'COMMAND --topic --exclude-topic --rename --group --topic-id --cluster-id'],
-  ['text', '*', '--from-topic'],
+  ['text', '*', '--from-topic --from-bootstrap-server'],
   ['text', '*', '--bootstrap-server --bootstrap-controller --s3-endpoint --schema-registry'],
   ['text', '*', '--config --listener-name --rack --remote-key --sasl-user --to'],
   ['text', '*', '--assignor --members --then --partitioner --kafka-version --release-version'],

@@ -18,7 +18,7 @@ interface CommandShape {
 }
 
 /** Flags whose value is a list with commas, besides those that oclif splits. */
-const LIST_FLAGS = ['bootstrap-server', 'bootstrap-controller', 'files']
+const LIST_FLAGS = ['bootstrap-server', 'from-bootstrap-server', 'bootstrap-controller', 'files']
 /** No topic has a comma in its name, but a regular expression for topics may have one. */
 const TOPIC_LIST = /^[\w.:-]+ *,[\w.:, -]*$/
 /** These first look for a directory that has the whole list as its name. */

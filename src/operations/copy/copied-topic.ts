@@ -7,11 +7,15 @@ import type { CopiedTopic } from '../append/partition-chooser.ts'
 import type { CopySource } from './chosen-records.ts'
 
 /** What the chooser of partitions has to know about the source of a copy. */
-export function copiedTopicOf({ sources, isDestination }: CopySource): CopiedTopic {
+export function copiedTopicOf({
+  sources,
+  isDestination,
+  keepsPartitions,
+}: CopySource): CopiedTopic {
   const topic = sources[0]?.topic ?? ''
   if (!sources.every((source) => source.topic === topic && source.partition >= 0))
     return { topic: undefined, partitions: Infinity, isDestination }
-  return { topic, partitions: partitionCountOf(topic, sources), isDestination }
+  return { topic, partitions: partitionCountOf(topic, sources), isDestination, keepsPartitions }
 }
 
 /** The metadata log knows all partitions of a topic. Without one, those beside the sources count too. */

@@ -1,0 +1,183 @@
+import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import Copy from '../../src/commands/copy.ts'
+import type { BrokerOptions } from '../../src/server/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { interruptAfter, runHint } from '../support/interrupted-copy.ts'
+import { listenForTest } from '../support/server/listening.ts'
+import { newTarget, withoutOffsets } from '../support/restore.ts'
+import { runCommand } from '../support/run-command.ts'
+
+const START = Date.now() - 3_600_000
+
+/** No hash explains the partitions of these keys, and the last partition has no record. */
+const ORDERS = Array.from({ length: 60 }, (_, id) => ({
+  partition: id % 3,
+  key: id % 10 === 9 ? null : `k${id % 30}`,
+  value: JSON.stringify({ id }),
+  headers: { attempt: String(id) },
+  timestamp: START + id,
+}))
+
+async function twoClusters(to: Partial<BrokerOptions> = {}, from: Partial<BrokerOptions> = {}) {
+  const source = await newTarget({ topics: { orders: { partitions: 4 } }, ...from })
+  const target = await newTarget(to)
+  await source.broker.seed('orders', ORDERS)
+  const reading = ['--from-bootstrap-server', source.bootstrap, '--from-topic', 'orders']
+  const copy = (...flags: string[]) => runCommand(Copy, [...reading, ...target.flags, ...flags])
+  return { source, target, reading, copy }
+}
+
+function fileWith(...lines: string[]): string {
+  const file = join(temporaryFolder(), 'file')
+  writeFileSync(file, lines.join('\n'), { mode: 0o600 })
+  return file
+}
+
+describe.each([
+  ['a missing topic', 'orders', {}],
+  ['a missing topic of another name', 'copied', {}],
+  ['an empty topic like the source', 'copied', { copied: { partitions: 4 } }],
+])('in %s', (_, topic, topics) => {
+  const brokerConfig = { 'auto.create.topics.enable': 'false' }
+
+  test('each record keeps its partition, also in a second copy', async () => {
+    const { source, target, copy } = await twoClusters({ topics, brokerConfig })
+    const stored = withoutOffsets(await source.records('orders'))
+    expect((await copy('--topic', topic, '--dry-run')).stdout).toBe('60 records would be sent\n')
+    expect(await copy('--topic', topic)).toMatchObject({ exitStatus: 0, stderr: '' })
+    expect(withoutOffsets(await target.records(topic))).toEqual(stored)
+    expect((await copy('--topic', topic, '--partitions', '4')).exitStatus).toBe(0)
+    expect(withoutOffsets(await target.records(topic))).toEqual(
+      [...stored, ...stored].toSorted((a, b) => a.partition - b.partition),
+    )
+    expect(await source.values('orders')).toHaveLength(60)
+  })
+
+  test('the printed command sends the rest of the chosen records', async () => {
+    const { source, target, copy } = await twoClusters({ topics, brokerConfig })
+    const stored = withoutOffsets(await source.records('orders'))
+    interruptAfter(7)
+    const choice = ['--where', 'id >= 10', '--until-timestamp', String(START + 50)]
+    const first = await copy('--topic', topic, ...choice, '--throughput', '1e9')
+    expect([first.exitStatus, (await target.values(topic)).length]).toEqual([130, 7])
+    await source.broker.seed('orders', ORDERS)
+    expect(await runHint(first)).toMatchObject({ exitStatus: 0, stderr: '' })
+    const wanted = ORDERS.slice(10, 50).map(({ value }) => value)
+    expect(withoutOffsets(await target.records(topic))).toEqual(
+      stored.filter(({ value }) => wanted.includes(value as string)),
+    )
+  })
+})
+
+test.each([
+  [['--partitions', '2'], {}],
+  [[], { orders: { partitions: 2 } }],
+])('keys decide in another number of partitions, with %j', async (flags, topics) => {
+  const { target, copy } = await twoClusters({ topics })
+  expect((await copy('--topic', 'orders', ...flags)).exitStatus).toBe(0)
+  const records = await target.records('orders')
+  const keyed = records.filter(({ key }) => key !== null)
+  const places = new Set(keyed.map(({ key, partition }) => `${String(key)} ${partition}`))
+  expect([records.length, places.size]).toEqual([60, 27])
+})
+
+test('a topic is copied once into itself, if both addresses lead to one cluster', async () => {
+  const { source, reading } = await twoClusters()
+  const stored = withoutOffsets(await source.records('orders'))
+  const run = await runCommand(Copy, [...reading, ...source.flags, '--topic', 'orders'])
+  expect(run).toMatchObject({ exitStatus: 0, stderr: '' })
+  expect(withoutOffsets(await source.records('orders'))).toEqual(
+    [...stored, ...stored].toSorted((a, b) => a.partition - b.partition),
+  )
+})
+
+describe('a login', () => {
+  const loginOf = (user: string) =>
+    fileWith(
+      'security.protocol=SASL_PLAINTEXT',
+      'sasl.mechanisms=SCRAM-SHA-512',
+      `sasl.username=${user}`,
+      'sasl.password=secret',
+    )
+  const accepting = (...names: string[]) => ({
+    sasl: { users: names.map((name) => ({ name, password: 'secret' })) },
+  })
+  const TOPIC = ['--topic', 'orders']
+
+  test('goes to its own cluster', async () => {
+    const { copy } = await twoClusters(accepting('writer'), accepting('reader'))
+    const files = [
+      '--from-command-config',
+      loginOf('reader'),
+      '--command-config',
+      loginOf('writer'),
+    ]
+    expect(await copy(...TOPIC, ...files)).toMatchObject({ exitStatus: 0, stderr: '' })
+  })
+
+  test('is not tried at the other cluster, which would accept it', async () => {
+    const { source, target, copy } = await twoClusters(accepting('ada'), accepting('ada'))
+    const ofFlags = ['--sasl-user', 'ada', '--sasl-password-file', fileWith('secret')]
+    for (const login of [ofFlags, ['--command-config', loginOf('ada')]]) {
+      const { exitStatus, stderr } = await copy(...TOPIC, ...login)
+      expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(source.bootstrap)])
+      expect(stderr).toMatch(/expects a SASL login[^]*--from-command-config/)
+      expect(stderr).not.toContain('--sasl-user')
+    }
+    const { exitStatus, stderr } = await copy(...TOPIC, '--from-command-config', loginOf('ada'))
+    expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(target.bootstrap)])
+    expect(stderr).toContain('expects a SASL login')
+  })
+
+  test("of the environment reaches the source only if the source's file asks for it", async () => {
+    const { source, copy } = await twoClusters({}, accepting('ada'))
+    onTestFinished(() => void vi.unstubAllEnvs())
+    vi.stubEnv('AWS_ACCESS_KEY_ID', 'AKIDEXAMPLE')
+    vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'secret')
+    vi.stubEnv('AWS_REGION', 'eu-west-1')
+    vi.stubEnv('KCAT_CONFIG', loginOf('ada'))
+    const iam = fileWith('security.protocol=SASL_SSL', 'sasl.mechanism=AWS_MSK_IAM')
+    const { stderr } = await copy(...TOPIC, '--command-config', iam)
+    expect(stderr).toContain(`${source.bootstrap} expects a SASL login`)
+  })
+
+  test("to the registry is that of the source's file, and schema ids stay", async () => {
+    const { source, target, copy } = await twoClusters()
+    const value = Buffer.from([0, 0, 0, 0, 7, 2, 97])
+    await source.broker.seed('orders', [{ partition: 3, value }])
+    const logins: (string | undefined)[] = []
+    const registry = createServer(({ headers }, response) => {
+      logins.push(headers.authorization)
+      response.end(JSON.stringify({ schema: '"string"' }))
+    })
+    const flags = [
+      ...[...TOPIC, '--offset', '3:earliest', '--value-decoder', 'avro', '--value-regex', 'a'],
+      ...['--schema-registry', `http://127.0.0.1:${await listenForTest(registry)}`],
+      ...['--command-config', fileWith('basic.auth.user.info=writer:w')],
+    ]
+    await copy(...flags)
+    await copy(...flags, '--from-command-config', fileWith('basic.auth.user.info=reader:r'))
+    expect(logins).toEqual([undefined, `Basic ${btoa('reader:r')}`])
+    expect(await target.values('orders')).toEqual([String(value), String(value)])
+  })
+})
+
+test.each([
+  'FROM --topic t TO',
+  'FROM --from-topic t --topic t DIR',
+  'FROM --from-topic t --topic t TO DIR',
+  '--from-command-config DIR --from-topic t --topic t TO',
+  '--from-bootstrap-server nowhere --from-topic t --topic t TO',
+])('%s is refused', async (line) => {
+  const { bootstrap, flags } = await newTarget()
+  const words: Record<string, string[]> = {
+    FROM: ['--from-bootstrap-server', bootstrap],
+    TO: flags,
+    DIR: [temporaryFolder()],
+  }
+  const argv = line.split(' ').flatMap((word) => words[word] ?? word)
+  expect((await runCommand(Copy, argv)).exitStatus).toBe(2)
+})
