@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
@@ -92,6 +93,64 @@ test('a topic is copied once into itself, if both addresses lead to one cluster'
   expect(withoutOffsets(await source.records('orders'))).toEqual(
     [...stored, ...stored].toSorted((a, b) => a.partition - b.partition),
   )
+})
+
+describe('the source is read', () => {
+  const topicWith = (config: Record<string, string>) => ({ orders: { partitions: 4, config } })
+
+  /** Counts the fetches of the first records of a partition. */
+  function countReadings({ broker }: Awaited<ReturnType<typeof newTarget>>): () => number {
+    let count = 0
+    broker.intercept('Fetch', ({ body }) => {
+      const asked = body.topics.flatMap(({ partitions }) => partitions)
+      count += asked.filter((it) => it.partition === 0 && it.fetchOffset === 0n).length
+      return 'pass'
+    })
+    return () => count
+  }
+
+  test.each([[{}], [topicWith({ 'retention.ms': '-1' })]])(
+    'once for a topic that takes all that it takes, with %j',
+    async (topics) => {
+      const { source, target, copy } = await twoClusters({ topics })
+      const readings = countReadings(source)
+      expect(await copy('--topic', 'orders')).toMatchObject({ exitStatus: 0, stderr: '' })
+      expect([readings(), (await target.values('orders')).length]).toEqual([1, 60])
+    },
+  )
+
+  test('once, and a new topic keeps an old record that comes late', async () => {
+    const { source, target, copy } = await twoClusters()
+    const value = 'x'.repeat(500_000)
+    for (const timestamp of [START, START, START, START, START, 5])
+      await source.broker.seed('orders', [{ partition: 0, value, timestamp }])
+    expect((await copy('--topic', 'orders')).exitStatus).toBe(0)
+    expect(await target.configs('orders')).toEqual({ 'retention.ms': '-1' })
+    expect(await target.values('orders')).toHaveLength(66)
+  })
+
+  test.each([
+    [{ 'max.message.bytes': '2000' }, '--compression=none'],
+    [{ 'max.message.bytes': '2000' }, '--offset=earliest'],
+    [{ 'cleanup.policy': 'compact' }, '--offset=earliest'],
+    [{ 'message.timestamp.before.max.ms': '7200000' }, '--offset=earliest'],
+    [{ 'message.timestamp.after.max.ms': '1000' }, '--offset=earliest'],
+    [{ 'retention.bytes': '100' }, '--offset=earliest'],
+    [{}, '--config=max.message.bytes=2000'],
+    [{}, '--drop-header=dlt-*'],
+  ])('before anything is sent to a topic with %j, and %s', async (config, flag) => {
+    const { source, target, copy } = await twoClusters({ topics: topicWith(config) })
+    const value = Buffer.concat(
+      Array.from({ length: 100 }, (_, n) => hash('sha512', `${n}`, 'buffer')),
+    )
+    const late = [Date.now() + 600_000, START - 7_200_000].map((timestamp) => ({
+      ...{ partition: 0, value, timestamp },
+      headers: { 'dlt-cause': 'x' },
+    }))
+    await source.broker.seed('orders', late)
+    const { exitStatus } = await copy('--topic', 'orders', flag, '--throughput', '1e9')
+    expect([exitStatus !== 0, await target.values('orders')]).toEqual([true, []])
+  })
 })
 
 describe('a login', () => {

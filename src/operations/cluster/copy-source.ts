@@ -48,6 +48,7 @@ export async function openCopySource(
     const facts = {
       topicId: partitions[0]?.topicId ?? ZERO_UUID,
       partitions: partitions.length,
+      configs: described?.effective,
     }
     return {
       sources,
