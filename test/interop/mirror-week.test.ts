@@ -116,6 +116,9 @@ test('each night of a week leaves a whole backup, or fails', async () => {
   expect(await night('abc')).toEqual(['', 0])
 
   await put('users', 'cy z=3')
+  await isCleaned('cy', '1')
+  // The first pass of the cleaner dates a tombstone, and a later one removes it.
+  await put('users', 'z=4 z=5')
   await isCleaned('cy', null)
   await put('events', 'd=1')
   expect((await runBin(['mirror', ...argv], { env: killedAfter(FETCH, 1) })).exitStatus).not.toBe(0)
