@@ -12,7 +12,7 @@ import { MIRROR_MAKER_DECODERS, readMirrorMaker } from './mirror-maker.ts'
 import { alwaysPlan, findFramedUse, planOfSchema } from './plan-choice.ts'
 import type { FindPlanUse, Plan } from './plan.ts'
 import { WINDOW_KINDS, windowedDecoder } from './windowed-key.ts'
-import type { DecoderOptions } from './schema-decoders.ts'
+import type { DecoderOptions } from './schema-places.ts'
 import type { Decoder, DecoderContext, DecoderFactory } from './source.ts'
 import { nameLike } from '../../base/text/name-like.ts'
 

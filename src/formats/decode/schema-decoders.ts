@@ -1,15 +1,9 @@
-import { statSync } from 'node:fs'
-import { dirname } from 'node:path'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
-import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
-import { shownOn } from '../../sources/locate/resolve-path.ts'
-import { refuseStore } from '../../sources/mount/store-paths.ts'
-import { giveUp } from '../../sources/read/pieces/job.ts'
 import { avroDecoder } from './avro.ts'
-import type { DecoderFindings, NoteOnce } from './findings.ts'
+import type { NoteOnce } from './findings.ts'
 import { type FramedBytes, isGuid, unframe } from './framing.ts'
 import { hasGlueHeader, unframeGlue } from './glue.ts'
 import type { Dialect } from './logical-types.ts'
@@ -18,32 +12,19 @@ import { framedProtobufDecoder } from './protobuf-framing.ts'
 import { NoSchemasError } from './registry-error.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { secondIdCheck } from './schema-ids.ts'
-import { schemasIn, type SchemaSource } from './schemas.ts'
-import { findSchemasPartition, schemasBeside, schemasInTopic } from './schemas-topic.ts'
+import { type DecoderOptions, type SchemaPlace, schemaPlaces } from './schema-places.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
-
-export interface DecoderOptions {
-  /** A file, a directory of schemas by id, or a directory with a registry's topic. For Protobuf `#Message` may follow a file. */
-  readonly schema: string | undefined
-  readonly registry: string | undefined
-  /** The file that may have the registry's login. */
-  readonly loginFile?: string | undefined
-  readonly dialect?: Dialect
-  readonly findings: DecoderFindings
-}
 
 /** Decodes a key or value that is written with one schema. */
 type Decode = (framed: FramedBytes, whole: Buffer) => unknown
 type Compile = (schema: Schema, onNote: NoteOnce) => Promise<Decode>
 
-/**
- * The decoders of Avro or Protobuf. Schemas come from the path that is given, or else from the registry, or else from the topic
- * `_schemas` in the log directory of each partition. Throws InvalidArgumentError for a schema that is missing or cannot be used.
- */
+/** The decoders of Avro or Protobuf. Throws InvalidArgumentError for a schema that is missing or cannot be used. */
 export async function schemaDecoders(
   format: 'avro' | 'protobuf',
-  { schema, registry, loginFile, findings, dialect }: DecoderOptions,
+  options: DecoderOptions,
 ): Promise<DecoderFactory> {
+  const { schema, dialect } = options
   const [path, message] = format === 'protobuf' ? (schema?.split('#') ?? []) : [schema]
   const compile: Compile = (found, onNote) => {
     if (found.type !== undefined && found.type !== format.toUpperCase()) {
@@ -51,43 +32,23 @@ export async function schemaDecoders(
     }
     return format === 'avro' ? avro(found, dialect) : framedProtobufDecoder(found, message, onNote)
   }
-  const onNote = findings.note
-  const ofTopic = new Map<string, Decoder>()
-  const inTopic = (fs: FileSystem, dir: string): Decoder => {
-    const decoder =
-      ofTopic.get(dir) ??
-      decoderWith(schemasInTopic(fs, shownOn(fs, dir), onNote), compile, findings.of(dir))
-    ofTopic.set(dir, decoder)
-    return decoder
-  }
-  let decoder: Decoder | undefined
-  if (path !== undefined) {
-    refuseStore(path)
-    const source = schemasIn(path, onNote, message)
-    if (!statSync(path).isDirectory())
-      decoder = await decoderOfFile(format, path, source, compile, findings)
-    else {
-      const partition = findSchemasPartition(path)
-      decoder =
-        partition === undefined
-          ? decoderWith(source, compile, findings, { readsGlue: true })
-          : inTopic(diskFileSystem, partition)
+  const places = await schemaPlaces({ ...options, schema: path }, message)
+  const decoders = new Map<SchemaPlace, Decoder>()
+  const { given } = places
+  if (given?.file !== undefined)
+    decoders.set(given, await decoderOfFile(format, given.file, given, compile))
+  const decoderFor: DecoderFactory = (source) => {
+    const place = places.find(source)
+    if (place === undefined) {
+      throw new NoSchemasError(`the decoder ${dialect ?? format} needs a schema`, {
+        hint: `give --value-schema or --key-schema with a file or a directory, or --schema-registry URL; a log directory that holds ${SCHEMAS_PARTITION} needs neither`,
+      })
     }
-  } else if (registry !== undefined) {
-    const source = findings.isCopy
-      ? giveUp
-      : (await import('./registry.ts')).schemasAt(registry, { loginFile })
-    decoder = decoderWith(source, compile, findings)
+    const decoder = decoders.get(place) ?? decoderWith(place, compile)
+    decoders.set(place, decoder)
+    return Object.assign(decoder, { findPlanUse: planOfSchema })
   }
-  const decoderFor: DecoderFactory = ({ folder }) => {
-    if (decoder !== undefined) return decoder
-    const partition = folder && findings.first(dirname(folder.dir), () => schemasBeside(folder))
-    if (folder !== undefined && partition !== undefined) return inTopic(folder.fs, partition)
-    throw new NoSchemasError(`the decoder ${dialect ?? format} needs a schema`, {
-      hint: `give --value-schema or --key-schema with a file or a directory, or --schema-registry URL; a log directory that holds ${SCHEMAS_PARTITION} needs neither`,
-    })
-  }
-  return (source) => Object.assign(decoderFor(source), { findPlanUse: planOfSchema })
+  return decoderFor
 }
 
 async function avro(schema: Schema, dialect: Dialect | undefined): Promise<Decode> {
@@ -102,10 +63,8 @@ async function avro(schema: Schema, dialect: Dialect | undefined): Promise<Decod
 
 /** Compiles the schema of each id once. Failures are kept too, so that a registry is not asked again for each record. */
 function decoderWith(
-  source: SchemaSource,
+  { schemas: source, findings, readsGlue = false }: SchemaPlace,
   compile: Compile,
-  findings: DecoderFindings,
-  { readsGlue = false } = {},
 ): Decoder {
   const compiled = new Map<string, Decode | Promise<Decode>>()
   const load = async (key: string, id: string | undefined, subject: string): Promise<Decode> => {
@@ -145,9 +104,8 @@ function decoderWith(
 async function decoderOfFile(
   format: 'avro' | 'protobuf',
   file: string,
-  source: SchemaSource,
+  { schemas: source, findings }: SchemaPlace,
   compile: Compile,
-  findings: DecoderFindings,
 ): Promise<Decoder> {
   let decode: Decode
   try {

@@ -1,0 +1,83 @@
+import { statSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { shownOn } from '../../sources/locate/resolve-path.ts'
+import { refuseStore } from '../../sources/mount/store-paths.ts'
+import { giveUp } from '../../sources/read/pieces/job.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
+import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
+import type { DecoderFindings } from './findings.ts'
+import type { Dialect } from './logical-types.ts'
+import { schemasIn, type SchemaSource } from './schemas.ts'
+import { findSchemasPartition, schemasBeside, schemasInTopic } from './schemas-topic.ts'
+
+export interface DecoderOptions {
+  /** A file, a directory of schemas by id, or a directory with a registry's topic. For Protobuf `#Message` may follow a file. */
+  readonly schema: string | undefined
+  readonly registry: string | undefined
+  /** The file that may have the registry's login. */
+  readonly loginFile?: string | undefined
+  readonly dialect?: Dialect
+  readonly findings: DecoderFindings
+}
+
+/** Where the schemas of a partition's records are. */
+export interface SchemaPlace {
+  readonly schemas: SchemaSource
+  readonly findings: DecoderFindings
+  /** The path of the one schema for all records. */
+  readonly file?: string
+  /** Only a directory of files can have the schemas of AWS Glue. */
+  readonly readsGlue?: boolean
+}
+
+export interface SchemaPlaces {
+  /** The place that the user has named for all partitions. */
+  readonly given: SchemaPlace | undefined
+  /** Returns the same object for partitions that have the same place. */
+  readonly find: (source: Pick<RecordSource, 'folder'>) => SchemaPlace | undefined
+}
+
+/**
+ * Schemas come from the path that is given, or else from the registry, or else from the topic `_schemas` in the log directory of each
+ * partition. Throws InvalidArgumentError for a path that is missing.
+ *
+ * @param message chooses among the files of a descriptor set
+ */
+export async function schemaPlaces(
+  { schema: path, registry, loginFile, findings }: DecoderOptions,
+  message?: string,
+): Promise<SchemaPlaces> {
+  const ofTopics = new Map<string, SchemaPlace>()
+  const inTopic = (fs: FileSystem, dir: string): SchemaPlace => {
+    const place = ofTopics.get(dir) ?? {
+      schemas: schemasInTopic(fs, shownOn(fs, dir), findings.note),
+      findings: findings.of(dir),
+    }
+    ofTopics.set(dir, place)
+    return place
+  }
+  const at = (path: string): SchemaPlace => {
+    refuseStore(path)
+    const schemas = schemasIn(path, findings.note, message)
+    if (!statSync(path).isDirectory()) return { schemas, findings, file: path }
+    const partition = findSchemasPartition(path)
+    return partition === undefined
+      ? { schemas, findings, readsGlue: true }
+      : inTopic(diskFileSystem, partition)
+  }
+  let given = path === undefined ? undefined : at(path)
+  if (given === undefined && registry !== undefined) {
+    const schemas = findings.isCopy
+      ? giveUp
+      : (await import('./registry.ts')).schemasAt(registry, { loginFile })
+    given = { schemas, findings }
+  }
+  return {
+    given,
+    find: ({ folder }) => {
+      if (given !== undefined || folder === undefined) return given
+      const partition = findings.first(dirname(folder.dir), () => schemasBeside(folder))
+      return partition === undefined ? undefined : inTopic(folder.fs, partition)
+    },
+  }
+}
