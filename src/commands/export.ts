@@ -161,7 +161,7 @@ whose records are partly in another log directory of the node, or in tiered stor
       isResumed: resume && output?.isBegun === true,
     })
     try {
-      const { sources } = records
+      const { sources, findDeclaredType } = records
       const totalBytes = isWholeRange(flags) && !resume ? sizeOfSources(sources) : undefined
       const progress = { text: 'Exporting', totalBytes, isHidden: isHidden || hasFirstPass }
       let result: ExportResult | undefined
@@ -172,13 +172,23 @@ whose records are partly in another log directory of the node, or in tiered stor
           return !stdout.closed
         }
         const exporting = (onProgress?: (doneBytes: number) => void) =>
-          exportToStream(sources, { ...options, write, onProgress }).finally(() => stdout.end())
+          exportToStream(sources, { ...options, findDeclaredType, write, onProgress }).finally(() =>
+            stdout.end(),
+          )
         const { uncommittedRecords } = await withProgress(progress, exporting)
         if (!stdout.closed) this.#noteAtEnd(uncommittedRecords, importNote)
       } else {
         result = await withProgress(progress, (onProgress) => {
           const exporting = (signal?: AbortSignal): Promise<ExportResult> =>
-            exportToFile(sources, { ...options, output, resume, force, onProgress, signal })
+            exportToFile(sources, {
+              ...options,
+              findDeclaredType,
+              output,
+              resume,
+              force,
+              onProgress,
+              signal,
+            })
           // As with stdout, a signal ends the process at once, because no file is left half written.
           return output.isDirect ? exporting() : withSignal(exporting)
         })

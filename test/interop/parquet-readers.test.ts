@@ -1,7 +1,7 @@
 import avro from 'avsc'
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import protobuf from 'protobufjs'
 import { beforeAll, describe, expect, test } from 'vitest'
@@ -12,6 +12,12 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/log/log.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avroRecord, logical, SchemaLog } from '../support/schema-log.ts'
+import {
+  exportDays,
+  SCHEMA_FORMATS,
+  SCHEMA_PLACES,
+  weekOfOrders,
+} from '../support/week-of-orders.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { seededTopic } from '../support/folders/seeded-topic.ts'
 import { SEED } from '../support/part.ts'
@@ -338,4 +344,37 @@ describe.each(['csv', 'tsv.gz'])('DuckDB has the same sums for Parquet and for .
     const more = ['sum(<price>::DECIMAL(9, 2))', 'sum(epoch_us(<placed>))', 'sum(epoch_ms(<due>))']
     expect((await sumsOf([log.dir, ...log.decoding], more))[0]).toBe(String(count))
   })
+})
+
+function query(...statements: string[]): unknown[] {
+  const options = { input: JSON.stringify(statements), encoding: 'utf8' } as const
+  const printed = execFileSync(python, [join(folder, 'tables/query.py')], options)
+  return (JSON.parse(printed) as unknown[][]).map(([first]) => first)
+}
+
+test.each(SCHEMA_FORMATS)('DuckDB sums a week of %s with one glob', async (format) => {
+  const select = `SELECT [count(*), sum(<id>), sum(<amount>), sum(<tip>),
+    count(*) FILTER (<address.city> = 'Oslo, Nord'), count(undecodedValue)]::DOUBLE[]`
+  const statements: string[] = []
+  for (const place of SCHEMA_PLACES) {
+    const week = await weekOfOrders(format, place)
+    for (const [extension, column] of [
+      ['parquet', 'value.$1'],
+      ['csv', '"value.$1"'],
+    ] as const) {
+      const [file = ''] = await exportDays(week, extension)
+      const glob = join(dirname(file), `day-*.${extension}`)
+      statements.push(`${select.replaceAll(/<(.+?)>/g, column)} FROM '${glob}'`)
+    }
+  }
+  expect(query(...statements)).toEqual(statements.map(() => [9, 28, 61.875, 2.5, 1, 1]))
+})
+
+test.each(['csv', 'tsv'])('DuckDB finds the quotes of a late cell in %s', async (extension) => {
+  const dir = join(temporaryFolder(), 'orders-0')
+  const stdin = `${'{"sku":"A"}\n'.repeat(25_000)}{"sku":"red; large,\\tnew"}\n`
+  await runCommand(Append, [dir], { stdin })
+  const file = join(temporaryFolder(), `fields.${extension}`)
+  await runCommand(Export, [dir, '--value-as=decoded', '-o', file])
+  expect(query(`SELECT max("value.sku") FROM '${file}'`)).toEqual(['red; large,\tnew'])
 })

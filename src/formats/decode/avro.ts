@@ -4,9 +4,9 @@ import { InvalidInputError } from '../../base/errors.ts'
 import { QUOTE } from '../../base/text/json-scan.ts'
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import { avroJsonWriter, readAvro, readBranch, readSmallLong, type Tap } from './avro-json.ts'
-import { CONVERTED, type PlainSchema, PlainSchemas } from './avro-schema.ts'
+import { CONVERTED, PlainSchemas } from './avro-schema.ts'
 import { AvroTypeNames } from './avro-type-names.ts'
-import { TypedValue } from './column-type.ts'
+import { type ColumnType, TypedValue } from './column-type.ts'
 import { ID_BYTES } from './framing.ts'
 import type { Dialect } from './logical-types.ts'
 import { PlannedValue, type PlanNode } from './plan.ts'
@@ -50,18 +50,11 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
     return union
   }
   const plain = new PlainSchemas(dialect)
-  const isAdded = new Set<Schema>()
-  const typeOf = ({ text, references }: Schema): PlainSchema & { type: avsc.Type } => {
-    for (const { schema: each } of references) {
-      // Two schemas may refer to the same one.
-      if (!isAdded.has(each)) typeOf(each)
-      isAdded.add(each)
-    }
-    const reduced = plain.of(/^\s*[{["/]/.test(text) ? JSON.parse(text) : text.trim())
+  const { type, column, node } = withReferred(schema, (json) => {
+    const reduced = plain.of(json)
     const options = { registry, logicalTypes, typeHook, assertLogicalTypes: true }
     return { ...reduced, type: avro.Type.forSchema(reduced.schema as avsc.Schema, options) }
-  }
-  const { type, column, node } = typeOf(schema)
+  })
   const plan = { root: withBareTexts(node), type: column }
   // Confluent's serializers write a value that is nothing but bytes without its length.
   const isBytes = type.branchName === 'bytes'
@@ -94,6 +87,26 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
         : undefined
     return new TypedValue(read, column, json, typeNames.read(type, new Tap(bytes)) ?? ofBytes)
   }
+}
+
+/** The type of the values that {@link avroDecoder} returns. */
+export function avroColumnType(schema: Schema, dialect?: Dialect): ColumnType {
+  const plain = new PlainSchemas(dialect)
+  return withReferred(schema, (json) => plain.of(json)).column
+}
+
+/** Reads a schema after those that it refers to. */
+function withReferred<T>(
+  { text, references }: Schema,
+  read: (json: unknown) => T,
+  isAdded = new Set<Schema>(),
+): T {
+  for (const { schema } of references) {
+    // Two schemas may refer to the same one.
+    if (!isAdded.has(schema)) withReferred(schema, read, isAdded)
+    isAdded.add(schema)
+  }
+  return read(/^\s*[{["/]/.test(text) ? JSON.parse(text) : text.trim())
 }
 
 /** A string that is the whole value is printed without quotes. */

@@ -15,6 +15,8 @@ interface ColumnOrigin extends Pick<FieldType, 'time' | 'needsDebezium'> {
   readonly isVariable?: boolean
   /** A time of day lies outside one day, as MySQL's TIME can, so the column has plain numbers. */
   readonly isDuration?: boolean
+  /** One version of a schema has a long where another has a fraction. The column takes each long that a double holds. */
+  readonly takesLongs?: boolean
 }
 
 type ColumnShape =
@@ -98,6 +100,32 @@ export function unionType(a: ColumnType, b: ColumnType): ColumnType {
   return commonType(a, b, true)
 }
 
+/**
+ * The type that takes the values of `own`, and has the columns of `other` too, in their order. A column keeps its own type if both
+ * would fit only into JSON, so a schema that is long out of use cannot spoil it.
+ *
+ * @param areVersions both are of schemas, so a long may have been promoted, as Avro allows
+ */
+export function withColumnsOf(other: ColumnType, own: ColumnType, areVersions = false): ColumnType {
+  if (other === own || other.kind === 'null') return own
+  if (other.kind === 'list' && own.kind === 'list')
+    return { kind: 'list', item: withColumnsOf(other.item, own.item, areVersions) }
+  if (other.kind === 'record' && own.kind === 'record') {
+    const fields = new Map(other.fields)
+    for (const [name, type] of own.fields)
+      fields.set(name, withColumnsOf(fields.get(name) ?? NULL_TYPE, type, areVersions))
+    return columnCountOfAll(fields) > MAX_COLUMNS ? own : { ...own, fields }
+  }
+  // The records of a day may have both the long and the fraction.
+  if (other.takesLongs && own.kind === 'json' && !areVersions) return other
+  const kinds = [other, own].map(({ kind, time }) => (time ? undefined : kind))
+  const hasFraction = kinds.includes('double') || kinds.includes('float')
+  if (areVersions && hasFraction && kinds.includes('long'))
+    return { kind: 'double', takesLongs: true }
+  const both = unifiedType(other, own)
+  return (both.kind === 'json' && other.kind !== 'json') || both.units === 'mixed' ? own : both
+}
+
 function commonType(a: ColumnType, b: ColumnType, isUnion: boolean): ColumnType {
   if (a === b || b.kind === 'null') return a
   if (a.kind === 'null') return b
@@ -164,7 +192,7 @@ function unifiedScalar(a: ColumnType, b: ColumnType): ColumnType {
   if ('unit' in a && 'unit' in b && a.kind === b.kind) {
     return a.unit === b.unit && a.isUtc === b.isUtc ? a : JSON_TYPE
   }
-  if (a.kind === b.kind) return a
+  if (a.kind === b.kind || (a.takesLongs && b.kind === 'long')) return a
   if (WIDER[a.kind]?.includes(b.kind) === true) return b
   if (WIDER[b.kind]?.includes(a.kind) === true) return a
   const isInexact = [a, b].every(({ kind }) => ['int', 'integer', 'float'].includes(kind))

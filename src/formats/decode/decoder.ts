@@ -12,7 +12,8 @@ import { MIRROR_MAKER_DECODERS, readMirrorMaker } from './mirror-maker.ts'
 import { alwaysPlan, findFramedUse, planOfSchema } from './plan-choice.ts'
 import type { FindPlanUse, Plan } from './plan.ts'
 import { WINDOW_KINDS, windowedDecoder } from './windowed-key.ts'
-import type { DecoderOptions } from './schema-places.ts'
+import { subjectTypes } from './subject-types.ts'
+import type { DecoderOptions, SchemaPlaces } from './schema-places.ts'
 import type { Decoder, DecoderContext, DecoderFactory } from './source.ts'
 import { nameLike } from '../../base/text/name-like.ts'
 
@@ -80,14 +81,27 @@ export async function decoderOf(name: string, options: DecoderOptions): Promise<
     known === undefined
       ? await ofModule(name)
       : Object.assign(await builtIn(known), { findPlanUse: PLANS[known] })
-  return () => decoder
+  if (known !== 'json-schema') return () => decoder
+  return Object.assign(() => decoder, { typesOf: jsonSchemaTypes(options) })
+}
+
+/** JSON needs no schema to be decoded, so only the columns of an export look for one. */
+function jsonSchemaTypes(options: DecoderOptions): NonNullable<DecoderFactory['typesOf']> {
+  let places: SchemaPlaces | undefined
+  return async (source, subject) => {
+    places ??= await (await import('./schema-places.ts')).schemaPlaces(options)
+    const place = places.find(source)
+    if (place === undefined) return undefined
+    const { JSON_SCHEMA } = await import('./json-schema-type.ts')
+    return subjectTypes(place, subject, JSON_SCHEMA)
+  }
 }
 
 /** Chooses between Avro and Connect's JSON for each key or value. Only Avro needs a source of schemas. */
 async function debeziumDecoders(options: DecoderOptions): Promise<DecoderFactory> {
   const avroOf = await decoderOf('avro', { ...options, dialect: 'debezium' })
   const json = (await import('./connect.ts')).connectDecoder('debezium')
-  return (source) => {
+  const decoderFor: DecoderFactory = (source) => {
     let avro: Decoder | undefined
     const decode: Decoder = (bytes, context, limit) => {
       const isAvro =
@@ -98,6 +112,7 @@ async function debeziumDecoders(options: DecoderOptions): Promise<DecoderFactory
     }
     return Object.assign(decode, { findPlanUse: planOfSchema })
   }
+  return Object.assign(decoderFor, { typesOf: avroOf.typesOf })
 }
 
 /** The path of the module that {@link decoderOf} loads for a name. */

@@ -2,6 +2,7 @@ import { findFile } from '../../base/platform/file-identity.ts'
 import type { Decoding, DecodingMessage } from '../../sources/read/decoding.ts'
 import { readsSchemas } from '../../sources/read/key-schemas.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
+import { findDeclaredType, type FindDeclaredType, type PartDecoder } from './declared-types.ts'
 import { decoderOf, findDecoderModule } from './decoder.ts'
 import { namesSchema } from './schema-ids.ts'
 import { decoderHint, keepsText } from './decoder-hint.ts'
@@ -55,6 +56,13 @@ export function withPartDecoders<O extends DecodingOptions>(options: O): O {
     : options
 }
 
+type Part = 'key' | 'value'
+
+export interface TypedDecoding extends Decoding {
+  /** @param stored the partitions before any record is chosen */
+  readonly declaredTypes: (stored: readonly RecordSource[]) => FindDeclaredType
+}
+
 /** Gives the decoders of a partition, whose schemas may lie beside it. */
 export type DecodersOf = (source: Parameters<DecoderFactory>[0]) => Decoders
 
@@ -66,41 +74,42 @@ export function loadDecoders(
   return decodersWith(options, new DecoderFindings(onNote))
 }
 
+function factoryOf(
+  options: DecodingOptions,
+  findings: DecoderFindings,
+  part: string,
+  name: string | undefined,
+): Promise<DecoderFactory> | undefined {
+  if (typeof name !== 'string') return undefined
+  const { keySchema = findSharedSchemas(options), valueSchema, schemaRegistry, loginFile } = options
+  const schema = part === 'key' ? keySchema : part === 'value' ? valueSchema : undefined
+  return decoderOf(name, {
+    schema,
+    registry: schemaRegistry,
+    loginFile,
+    findings: findings.of(part),
+  })
+}
+
 async function decodersWith(
   options: DecodingOptions,
   findings: DecoderFindings,
-): Promise<DecodersOf | undefined> {
-  const create = (
-    part: string,
-    name: string | undefined,
-    schema: string | undefined,
-  ): Promise<DecoderFactory> | undefined =>
-    typeof name !== 'string'
-      ? undefined
-      : decoderOf(name, {
-          schema,
-          registry: options.schemaRegistry,
-          loginFile: options.loginFile,
-          findings: findings.of(part),
-        })
-  const key = await create(
-    'key',
-    options.keyDecoder,
-    options.keySchema ?? findSharedSchemas(options),
-  )
-  const value = await create('value', options.valueDecoder, options.valueSchema)
+): Promise<(DecodersOf & Record<Part, DecoderFactory | undefined>) | undefined> {
+  const key = await factoryOf(options, findings, 'key', options.keyDecoder)
+  const value = await factoryOf(options, findings, 'value', options.valueDecoder)
   const headers: [string, DecoderFactory][] = []
   for (const [name, decoder] of Object.entries(options.headerDecoders ?? {})) {
-    const factory = await create(`header ${name}`, decoder, undefined)
+    const factory = await factoryOf(options, findings, `header ${name}`, decoder)
     if (factory !== undefined) headers.push([name, factory])
   }
   if (key === undefined && value === undefined && headers.length === 0) return undefined
-  return (source) => ({
+  const decodersOf: DecodersOf = (source) => ({
     key: key?.(source),
     value: value?.(source),
     headers:
       headers.length === 0 ? undefined : new Map(headers.map(([name, of]) => [name, of(source)])),
   })
+  return Object.assign(decodersOf, { key, value })
 }
 
 /** One flag decodes both parts with `debezium`, so a directory of schemas serves both too. */
@@ -117,7 +126,7 @@ function findSharedSchemas({
 export function decodingOf(
   options: DecodingOptions,
   onNote: (text: string) => void,
-): Promise<Decoding> {
+): Promise<TypedDecoding> {
   return decodingWith(options, new DecoderFindings(onNote))
 }
 
@@ -140,12 +149,12 @@ export function decoderModules({
 async function decodingWith(
   options: DecodingOptions,
   findings: DecoderFindings,
-): Promise<Decoding> {
+): Promise<TypedDecoding> {
   const decodersOf = await decodersWith(options, findings)
   const { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry } =
     options
   const plain = { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry }
-  const withDecoded = (part: 'key' | 'value') => (source: RecordSource) =>
+  const withDecoded = (part: Part) => (source: RecordSource) =>
     decodedSource(source, { [part]: decodersOf?.(source)[part] }, { needsKeys: true })
   const hasKeySchemas = readsSchemas(keyDecoder) || decoderModules({ keyDecoder }).length > 0
   return {
@@ -167,6 +176,14 @@ async function decodingWith(
     needsValueDecoder: keepsText(valueDecoder)
       ? ({ value, headers }) => value !== null && namesSchema(value, { headers, part: 'value' })
       : undefined,
+    declaredTypes: (stored) => async (met) => {
+      const [name, factory] = [options[`${met.part}Decoder`], decodersOf?.[met.part]]
+      // Only values tell what plain JSON or a module gives.
+      if (!name || !factory || findDecoderModule(name) || /^json$/i.test(name)) return undefined
+      const aside = async (): ReturnType<PartDecoder['aside']> =>
+        factoryOf(options, findings.aside(), met.part, name)
+      return findDeclaredType(stored, { factory, hasSchemas: readsSchemas(name), aside }, met)
+    },
     hintFor: (record, filter) => decoderHint(record, filter, options),
   }
 }

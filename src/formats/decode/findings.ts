@@ -33,6 +33,11 @@ export class DecoderFindings {
     return new DecoderFindings(this.#onNote, this.entries, `${this.#prefix}${name}\n`)
   }
 
+  /** A copy for records that the user has not asked for. It gives no notes, and what it learns stays its own. */
+  aside(): DecoderFindings {
+    return new DecoderFindings(() => undefined, new Map(this.entries), this.#prefix)
+  }
+
   /** The first value that was found under a name. */
   first<T>(name: string, find: () => T): T {
     const key = this.#prefix + name
@@ -53,7 +58,8 @@ export class DecoderFindings {
   }
 
   async schema(load: () => Promise<Schema>): Promise<Schema> {
-    const loaded = this.isCopy ? undefined : await load()
+    // A file may be a pipe, which can be read only once.
+    const loaded = this.isCopy || this.has('schema') ? undefined : await load()
     return this.first('schema', () => loaded ?? giveUp())
   }
 }

@@ -23,7 +23,7 @@ import { ABSENT, JsonMembers, namesAt } from './json-members.ts'
 import { losslessNumberOf } from './long-numbers.ts'
 
 /** What lies deeper stays JSON, because each level takes a part of the stack, here and in the readers of a file. */
-const MAX_DEPTH = 200
+export const MAX_DEPTH = 200
 /** A fraction of this size has at most 17 digits beside its point. */
 const SHORT_NUMBER_BYTES = 18
 

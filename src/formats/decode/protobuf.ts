@@ -5,7 +5,7 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { ColumnType, TypedValue } from './column-type.ts'
 import { decimalText } from './decimal-text.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
-import { isOutermost, nameOf, ProtobufMessages } from './protobuf-messages.ts'
+import { findMessage, isOutermost, nameOf, ProtobufMessages } from './protobuf-messages.ts'
 import type { NoteOnce } from './findings.ts'
 import { PlannedValue, type PlanNode } from './plan.ts'
 import { protobufPlan } from './protobuf-plan.ts'
@@ -87,6 +87,26 @@ export async function protobufDecoder(
     }
   }
   return Object.assign(decode, { isWholeMessage, messages })
+}
+
+/**
+ * The types that {@link protobufDecoder} gives the messages of these names, as far as the schema has them.
+ * @param names undefined stands for the first message, and so does an empty set
+ */
+export async function protobufTypes(
+  schema: Schema,
+  message: string | undefined,
+  names: ReadonlySet<string | undefined>,
+): Promise<ColumnType[]> {
+  const messages = await ProtobufMessages.of(schema, (await import('protobufjs')).default)
+  const wanted = message === undefined && names.size > 0 ? [...names] : [message]
+  return wanted.flatMap((name) => {
+    const type =
+      name === undefined
+        ? messages.at([0])[0]
+        : (findMessage(messages.root, name) ?? messages.named(name))
+    return type === undefined ? [] : [protobufColumnType(type, new Map())]
+  })
 }
 
 /** The JSON of a message's name, unless the encoder would take it for its values without a guess. */

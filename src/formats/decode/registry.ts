@@ -1,3 +1,4 @@
+import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { HttpRoutes } from '../../base/platform/http-routes.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
@@ -13,9 +14,9 @@ import {
   withReferences,
 } from '../../internal-topics/schemas/registered-schemas.ts'
 import type { Schema } from '../../schema-types/schema.ts'
-import { SchemaRegistryError } from './registry-error.ts'
+import { ifUsable, SchemaRegistryError } from './registry-error.ts'
 import { MEDIA_TYPE, type RegistryServer, registryServersOf } from './registry-urls.ts'
-import type { SchemaSource } from './schemas.ts'
+import { MAX_VERSIONS, type SchemaSource, type SchemaVersion } from './schemas.ts'
 
 const RETRY_TIMEOUT_MS = 10_000
 /** The statuses with which a registry that works says that it has no such schema, or does not take it. */
@@ -36,7 +37,7 @@ interface RegistryOptions {
  */
 export function schemasAt(urls: string, options: RegistryOptions = {}): SchemaSource {
   const registry = new Registry(urls, options)
-  return async (id, subject) => {
+  const byId: SchemaSource = async (id, subject) => {
     if (id === undefined) throw new InvalidArgumentError('it names no schema')
     // A subject may be named after the record, and not every registry then finds the id with that of the topic.
     const schema = await (isGuid(id)
@@ -48,6 +49,7 @@ export function schemasAt(urls: string, options: RegistryOptions = {}): SchemaSo
         ))
     return registry.withReferences(schema)
   }
+  return Object.assign(byId, { versionsOf: (subject: string) => registry.versionsOf(subject) })
 }
 
 /** The registry works, but lacks what was asked for or finds the request invalid. */
@@ -80,6 +82,28 @@ export class Registry {
         'schema',
       ),
     )
+  }
+
+  /** Returns none if the registry lacks the subject, or lets this user ask only for ids. */
+  async versionsOf(subject: string): Promise<SchemaVersion[]> {
+    const path = `subjects/${encodeURIComponent(subject)}/versions`
+    const { request, status, statusText, body } = await this.#send(path)
+    if (status === 408 || status === 429 || (status >= 500 && status !== 501)) {
+      const { origin, pathname } = request.url
+      throw new SchemaRegistryError(`${origin}${pathname} answered ${status}: ${statusText}`)
+    }
+    const isList = status === 200 && body.trimStart().startsWith('[')
+    const numbers = (isList ? (body.match(/\d+/g) ?? []) : []).map(Number).sort((a, b) => a - b)
+    const versions = await mapInChunks(numbers.slice(-MAX_VERSIONS), (number) =>
+      ifUsable(async () => {
+        const found = await this.ask<RegisteredSchema & { id: number }>(
+          `${path}/${number}`,
+          'schema',
+        )
+        return { id: found.id, schema: await this.withReferences(found) }
+      }),
+    )
+    return versions.filter((version) => version !== undefined)
   }
 
   /**

@@ -2,17 +2,19 @@ import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
-import { avroDecoder } from './avro.ts'
+import { avroColumnType, avroDecoder } from './avro.ts'
 import type { NoteOnce } from './findings.ts'
 import { type FramedBytes, isGuid, unframe } from './framing.ts'
 import { hasGlueHeader, unframeGlue } from './glue.ts'
 import type { Dialect } from './logical-types.ts'
 import { planOfSchema } from './plan-choice.ts'
+import { protobufTypes } from './protobuf.ts'
 import { framedProtobufDecoder } from './protobuf-framing.ts'
 import { NoSchemasError } from './registry-error.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { secondIdCheck } from './schema-ids.ts'
 import { type DecoderOptions, type SchemaPlace, schemaPlaces } from './schema-places.ts'
+import { type SchemaFormat, subjectTypes } from './subject-types.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
 
 /** Decodes a key or value that is written with one schema. */
@@ -48,16 +50,33 @@ export async function schemaDecoders(
     decoders.set(place, decoder)
     return Object.assign(decoder, { findPlanUse: planOfSchema })
   }
-  return decoderFor
+  const types: SchemaFormat =
+    format === 'avro'
+      ? {
+          type: 'AVRO',
+          typesOf: async (found) => [await lenient(found, (it) => avroColumnType(it, dialect))],
+        }
+      : { type: 'PROTOBUF', typesOf: (found, met) => protobufTypes(found, message, met.messages) }
+  const typesOf: DecoderFactory['typesOf'] = async (source, subject) => {
+    const place = places.find(source)
+    return place && subjectTypes(place, subject, types)
+  }
+  return Object.assign(decoderFor, { typesOf })
+}
+
+/** A file of Avro may have comments, which a registry and `append` accept. */
+async function lenient<T>(schema: Schema, use: (schema: Schema) => T | Promise<T>): Promise<T> {
+  try {
+    return await use(schema)
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error
+    const { avroSchema } = await import('../../schema-types/avro/schema.ts')
+    return use({ ...schema, text: avroSchema(schema, schema.references).text() })
+  }
 }
 
 async function avro(schema: Schema, dialect: Dialect | undefined): Promise<Decode> {
-  const decode = await avroDecoder(schema, dialect).catch(async (error: unknown) => {
-    if (!(error instanceof SyntaxError)) throw error
-    // A file may have comments, which a registry and `append` accept.
-    const { avroSchema } = await import('../../schema-types/avro/schema.ts')
-    return avroDecoder({ ...schema, text: avroSchema(schema, schema.references).text() }, dialect)
-  })
+  const decode = await lenient(schema, (it) => avroDecoder(it, dialect))
   return ({ bytes, schema: id, isGlue }) => decode(bytes, id !== undefined && !isGlue)
 }
 

@@ -13,7 +13,19 @@ import type { Schema } from '../../schema-types/schema.ts'
  *
  * @param subject such as `orders-value`; it tells apart the contexts of a registry, each of which has its own ids
  */
-export type SchemaSource = (id: string | undefined, subject: string) => Promise<Schema>
+export interface SchemaSource {
+  (id: string | undefined, subject: string): Promise<Schema>
+  /** The newest {@link MAX_VERSIONS} versions of a subject, the oldest of them first. Files have no subjects. */
+  readonly versionsOf?: (subject: string) => Promise<readonly SchemaVersion[]>
+}
+
+export interface SchemaVersion {
+  readonly id: number
+  readonly schema: Schema
+}
+
+/** Each version takes a request to a registry, and has to be parsed. */
+export const MAX_VERSIONS = 100
 
 /**
  * A file for all records, or a directory with a file for each id, such as `7.avsc`. What a `.proto` file imports is looked for in its directory

@@ -1,7 +1,9 @@
 import {
+  afterDigits,
   LETTER_F,
   LETTER_N,
   LETTER_T,
+  MINUS,
   OPEN_LIST,
   OPEN_OBJECT,
   QUOTE,
@@ -39,11 +41,11 @@ export class CsvFields {
   readonly #fits: (decoded: unknown) => boolean
 
   constructor(part: Part, types: DecodedTypes, cells: CsvCells) {
-    const { [part]: type, undecoded, isGuess } = types
+    const { [part]: type, undecoded, isGuess, withSchemas } = types
     this.names = namesOf(type, part)
     this.#part = part
     this.#cells = cells
-    this.#root = new Field(part, type, cells)
+    this.#root = new Field(part, type, cells, withSchemas?.includes(part) === true)
     this.#isText = type.kind === 'string'
     this.#takesUndecoded = undecoded.includes(part)
     this.#fits = isGuess === true ? guessTest(type) : () => true
@@ -100,20 +102,23 @@ class Field {
   /** The delimiters of its cells. */
   readonly #empty: Buffer
   readonly #takesNumbers: boolean
+  /** A reader of CSV takes the type of a column from its cells, so a schema's fraction has a point even if it is whole. */
+  readonly #needsPoint: boolean
   readonly #hasTimes: boolean
   /** Makes the text of a cell that has times. */
   readonly #writeTimes: TimesWriter | undefined
 
-  constructor(name: string, type: ColumnType, cells: CsvCells) {
+  constructor(name: string, type: ColumnType, cells: CsvCells, hasSchema: boolean) {
     const fields = type.kind === 'record' ? [...type.fields] : []
     this.#name = name
     this.#type = type
     this.#kind = type.kind
     this.#cells = cells
-    this.#fields = fields.map(([each, itsType]) => new Field(each, itsType, cells))
+    this.#fields = fields.map(([each, itsType]) => new Field(each, itsType, cells, hasSchema))
     this.#members = fields.length > 0 ? new JsonMembers(fields.map(([each]) => each)) : undefined
     const width = this.#fields.reduce((sum, field) => sum + field.#empty.length, 0)
     this.#empty = Buffer.alloc(Math.max(width, 1), cells.delimiter)
+    this.#needsPoint = hasSchema && (type.kind === 'double' || type.kind === 'float')
     this.#hasTimes = hasTimes(type)
     this.#takesNumbers = NUMBER_KINDS.includes(type.kind) && !this.#hasTimes
     this.#writeTimes =
@@ -196,6 +201,10 @@ class Field {
     } else if (first === QUOTE && this.#kind !== 'json') cells.writeString(out, bytes, start, end)
     else if (first === QUOTE || first === OPEN_LIST || first === OPEN_OBJECT)
       cells.write(out, range.set(bytes, start, end - start))
-    else out.bytes(bytes, start, end)
+    else {
+      out.bytes(bytes, start, end)
+      if (this.#needsPoint && afterDigits(bytes, first === MINUS ? start + 1 : start, end) === end)
+        out.ascii('.0')
+    }
   }
 }

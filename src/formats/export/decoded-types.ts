@@ -7,7 +7,9 @@ import {
   TypedValue,
   typeOfValue,
   unifiedType,
+  withColumnsOf,
 } from '../decode/column-type.ts'
+import type { DeclaredType } from '../decode/declared-types.ts'
 import { findJsonRange, JsonValue } from '../decode/json-text.ts'
 import { typeWithJson } from '../decode/json-type.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
@@ -22,6 +24,8 @@ export interface DecodedTypes {
   readonly value: ColumnType
   /** Of these some could not be decoded: their bytes have a column. */
   readonly undecoded: readonly Part[]
+  /** The columns of these parts are those of their schemas. */
+  readonly withSchemas?: readonly Part[]
   /** A key that would have been written as text is not UTF-8. */
   readonly hasBinaryKeys?: boolean
   /** They are those of the first records only. */
@@ -32,6 +36,18 @@ export const NO_TYPES: DecodedTypes = {
   key: { kind: 'null' },
   value: { kind: 'null' },
   undecoded: [],
+}
+
+/** The types of the first records, with the columns that other days may need. Any day may have a record that cannot be decoded. */
+export function typesWithDeclared(
+  known: DecodedTypes,
+  part: Part,
+  { type, isOfSchemas }: DeclaredType,
+): DecodedTypes {
+  const types = { ...known, [part]: withColumnsOf(type, known[part]) }
+  if (!isOfSchemas) return types
+  const undecoded = [...new Set([...known.undecoded, part])].sort()
+  return { ...types, undecoded, withSchemas: [...(known.withSchemas ?? []), part] }
 }
 
 /** A null of Avro is no longer than this, with the id of its schema. */

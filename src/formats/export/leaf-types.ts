@@ -56,7 +56,12 @@ const FLOAT: LeafType = {
 
 const DOUBLE: LeafType = {
   element: { type: 'DOUBLE' },
-  add: (to, value, repetition) => to.addDouble(value as number, repetition),
+  add: (to, value, repetition) => {
+    const number = Number(value)
+    if (typeof value === 'bigint' && BigInt(number) !== value)
+      throw doesNotFit(`${value}`, 'a double')
+    to.addDouble(number, repetition)
+  },
   addJson: (to, bytes, start, end, repetition) =>
     to.addDouble(numberAt(bytes, start, end), repetition),
 }

@@ -5,7 +5,12 @@ import {
   type TimeType,
   UNIT_NANOS,
 } from '../../sources/read/time-type.ts'
-import { anyColumnTest, type ColumnType, type RecordType } from '../decode/column-type.ts'
+import {
+  anyColumnTest,
+  type ColumnType,
+  JSON_TYPE,
+  type RecordType,
+} from '../decode/column-type.ts'
 import { doesNotFit } from './leaf-types.ts'
 
 /** DuckDB takes the largest number and its negative for infinite times. */
@@ -81,8 +86,10 @@ function isInOneDay(count: bigint, { unit }: TimeType): boolean {
 /** Whether a column gives the times of some schema another unit. */
 export const convertsTimeUnit = anyColumnTest(({ units }) => units === 'converted')
 
-/** Whether a column may be too narrow for a time that its schemas allow. */
-export const mayOverflow = anyColumnTest((type) => convertsTimeUnit(type) || isTimeOfDay(type))
+/** Whether a column may be too narrow for a time or a long that its schemas allow. */
+export const mayOverflow = anyColumnTest(
+  (type) => convertsTimeUnit(type) || isTimeOfDay(type) || type.takesLongs === true,
+)
 
 /** The type `to`, except that a column keeps the stored times if this value overflows its unit, and has numbers if it overflows a day. */
 export function typeWithoutOverflow(value: unknown, from: ColumnType, to: ColumnType): ColumnType {
@@ -94,6 +101,8 @@ export function typeWithoutOverflow(value: unknown, from: ColumnType, to: Column
   }
   if (from.kind === 'record' && to.kind === 'record')
     return recordWithoutOverflow(value as Record<string, unknown>, from, to)
+  if (to.takesLongs && typeof value === 'bigint' && BigInt(Number(value)) !== value)
+    return JSON_TYPE
   if (!from.time || !to.time) return to
   const count = findCount(value, from.time, to.time)
   if (count !== undefined)
