@@ -51,8 +51,10 @@ const condition = fc.oneof(
 /** The selected offsets, or the message of the refusal. */
 async function select(dir: string, options: RecordsOptions): Promise<bigint[] | string> {
   try {
-    const records = readRecords(dir, { ...options, onNote: () => undefined })
-    return await Array.fromAsync(records, ({ offset }) => offset)
+    const offsets = []
+    for await (const { offset } of readRecords(dir, { ...options, onNote: () => undefined }))
+      offsets.push(offset)
+    return offsets
   } catch (error) {
     if (error instanceof KafkatsError) return error.message
     throw error
