@@ -57,8 +57,21 @@ test.each([
   }
 })
 
+/** Key, partition of 7 and of 12, as kcat chooses them with `partitioner=fnv1a_random`. */
+test.each([
+  ['', 2, 3],
+  ['abc', 5, 11],
+  ['foobar', 4, 0],
+  ['user-7', 4, 10],
+  ['日本', 3, 7],
+])('fnv1a puts "%s" where librdkafka does', async (key, of7, of12) => {
+  const argv = [key, '--partitioner=fnv1a', '--partitions=7']
+  expect((await runCommand(PartitionOf, argv)).stdout).toBe(`${of7}\n`)
+  expect((await partitioner('fnv1a', 12)).partitionFor(record(key), 0, always)).toBe(of12)
+})
+
 describe('without a key', () => {
-  test.each(['murmur2', 'crc32', 'uniform-sticky'])(
+  test.each(['murmur2', 'crc32', 'fnv1a', 'uniform-sticky'])(
     '%s fills a batch, then draws',
     async (name) => {
       const draws = [0.3, 0.9]
