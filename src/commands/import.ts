@@ -88,7 +88,7 @@ into a directory is killed, the directory is refused until the same command has 
       ignoreStdin: true,
     }),
     file: Args.string({
-      description: 'Files or directories of records; - or nothing reads stdin (not Parquet).',
+      description: 'Files or directories of records; - or nothing reads stdin.',
       ignoreStdin: true,
     }),
   }

@@ -367,7 +367,7 @@ describe('import', () => {
     ['csv', 'a,b\n1,"2\n3"\n4,5,6\n', 'line 4: it has 3 fields, but the table has 2 columns'],
     ['csv', 'value,timestamp\n"1\n2",3\n4,soon\n', 'line 4: timestamp'],
     ['tsv', 'a\tb\n1\t"2\n', 'line 2: a field begins with a quote that is never closed'],
-    [undefined, '[INFO] a,b\n1,2\n', 'line 1: this is not JSON'],
+    [undefined, '{a},b\n1,2\n', 'line 1: this is not JSON'],
   ])('names the line that is wrong, as %s: %j', async (format, stdin, message) => {
     const dir = join(temporaryFolder(), 'wrong-0')
     const flags = format === undefined ? [] : ['--format', format]
@@ -474,7 +474,6 @@ it.each([
   [Export, [join(ROOT, 'keyed-0'), '--output', 'x.json', '--resume'], 'needs its end'],
   [Export, [join(ROOT, 'keyed-0'), '--output', 'x.txt'], 'give --format'],
   [Export, [], 'give the directory of a partition, or'],
-  [Import, ['/tmp/a-0', '--format', 'parquet'], 'needs FILE'],
   [Import, [], 'give the directory of a partition, or'],
 ] as const)('%o %j is wrong usage', async (command, argv, talk) => {
   const run = await runCommand(command, argv)

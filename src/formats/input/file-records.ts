@@ -1,22 +1,19 @@
-import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ImportDecisions } from './decisions.ts'
 import type { ImportFile } from './files.ts'
 import type { ImportFormat } from './format-names.ts'
 import { formatOf, type TextOptions, textRecords } from './formats.ts'
 import { Input, isStdin } from './input.ts'
 import { NamedFields } from './json/named-fields.ts'
+import { openParquetFile, type PipedParquet } from './parquet/source.ts'
 import type { ValueOptions } from './parquet/values.ts'
 import { namingErrors, type RecordGroups } from './record.ts'
 
 export interface FileOptions extends TextOptions, ValueOptions {
   /** It is found out by default. */
   readonly format: ImportFormat | undefined
+  readonly pipedParquet: PipedParquet
   /** An error names the file before the line. */
   readonly namesFiles?: boolean | undefined
-}
-
-export function parquetFromPipe(): InvalidArgumentError {
-  return new InvalidArgumentError('--format parquet needs FILE: it is read from its end')
 }
 
 /** One pass over the records of files in any format. One file is open at a time. */
@@ -62,16 +59,19 @@ export class FileRecords {
   }
 
   async *#groupsOf({ path, sizeInBytes, pathColumns }: ImportFile, input: Input): RecordGroups {
-    const { format, isGuessed } = await formatOf(input, this.#options.format, this.#options.csv)
+    const { pipedParquet } = this.#options
+    const given = pipedParquet.isHeld ? 'parquet' : this.#options.format
+    const { format, isGuessed } = await formatOf(input, given, this.#options.csv)
     this.decisions = { format }
     const onDecided = (more: ImportDecisions): void => void Object.assign(this.decisions, more)
     const file = this.#options.namesFiles === true ? path : undefined
     const namedFields = sizeInBytes === undefined ? undefined : this.#namedFields
     const options = { ...this.#options, file, pathColumns, namedFields, isGuessed, onDecided }
     if (format !== 'parquet') return yield* textRecords(input, format, options)
-    if (sizeInBytes === undefined || isStdin(path)) throw parquetFromPipe()
+    const isStream = sizeInBytes === undefined || isStdin(path)
     const { parquetRecords } = await import('./parquet/reader.ts')
+    const source = isStream ? await pipedParquet.open(input) : openParquetFile(path)
     this.#parquetBytes = 0
-    yield* parquetRecords(path, options, (bytes) => (this.#parquetBytes = bytes))
+    yield* parquetRecords(source, options, (bytes) => (this.#parquetBytes = bytes))
   }
 }

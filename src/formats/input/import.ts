@@ -3,12 +3,13 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { InputTable } from '../../records/input-table.ts'
 import { type DateOrder, YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
-import { type FileOptions, FileRecords, parquetFromPipe } from './file-records.ts'
+import { type FileOptions, FileRecords } from './file-records.ts'
 import { filesOf, type ImportFile } from './files.ts'
 import { formatOfName } from './format-names.ts'
 import { HeldPipes } from './held-pipes.ts'
 import { isStdin } from './input.ts'
 import { NotJsonError } from './json/items.ts'
+import { PipedParquet } from './parquet/source.ts'
 import {
   isOfTopic,
   type PartitionChoice,
@@ -18,7 +19,7 @@ import {
 } from './partitions.ts'
 import { InvalidLineError, once, type RecordGroups, takenRows, withFirst } from './record.ts'
 
-export interface ImportOptions extends FileOptions {
+export interface ImportOptions extends Omit<FileOptions, 'pipedParquet'> {
   readonly dateOrder: DateOrder | undefined
   readonly partitions: PartitionChoice
 }
@@ -42,7 +43,7 @@ export interface ImportInput {
  * Opens files and directories of records, or stdin without a path, and reads the first record of each: input of another format is
  * refused before anything else is touched. Close the result.
  *
- * Throws InvalidArgumentError for Parquet from a pipe, InvalidInputError and InvalidLineError for input that is not as promised.
+ * Throws InvalidInputError and InvalidLineError for input that is not as promised.
  */
 export async function openImport(
   paths: readonly string[],
@@ -55,10 +56,10 @@ export async function openImport(
     dates: new YearLastDates(given.dateOrder),
     onNote,
     namesFiles: files.length > 1,
+    pipedParquet: new PipedParquet(),
   }
   const quiet = { ...options, onNote: (): void => undefined }
   const piped = files.find(({ sizeInBytes }) => sizeInBytes === undefined)
-  if (options.format === 'parquet' && piped !== undefined) throw parquetFromPipe()
   if (files.length > 1) await refuseUnlikeFiles(files, quiet)
   const pipes = new HeldPipes({ onNote })
   const name = paths.length > 1 ? 'the input' : isStdin(paths[0]) ? 'stdin' : paths[0]
@@ -70,6 +71,7 @@ export async function openImport(
   const close = (): void => {
     records.close()
     pipes.close()
+    options.pipedParquet.close()
   }
   try {
     const all = await withTopicChoice(records.groups(), again, options.partitions)
@@ -110,7 +112,7 @@ function withFormatHint(error: unknown): unknown {
 /** A part of a table that happens to have only keys must not become tombstones, nor one without times get the present. */
 async function refuseUnlikeFiles(
   files: readonly ImportFile[],
-  options: ImportOptions,
+  options: FileOptions,
 ): Promise<void> {
   let ofRows: string | undefined
   let ofRecords: string | undefined

@@ -9,6 +9,7 @@ import { expect, test } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import { jsonTextOf } from '../../../src/formats/decode/json-text.ts'
 import { parquetRecords } from '../../../src/formats/input/parquet/reader.ts'
+import { openParquetFile } from '../../../src/formats/input/parquet/source.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { kept, readText } from '../../support/input.ts'
 
@@ -134,7 +135,9 @@ async function rowsOf(path: string, bytes: Uint8Array): Promise<string[]> {
     encodings: { key: 'utf8', value: 'utf8' },
     onNote: nothing,
   } as const
-  return (await kept(parquetRecords(path, options, nothing))).map(({ value }) => String(value))
+  return (await kept(parquetRecords(openParquetFile(path), options, nothing))).map(({ value }) =>
+    String(value),
+  )
 }
 
 test('a Parquet file has the rows that hyparquet finds', async () => {

@@ -1,5 +1,4 @@
 import { type FileMetaData, parquetSchema, type SchemaTree } from 'hyparquet'
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { InvalidInputError, KafkatsError } from '../../../base/errors.ts'
 import { isMachineFailure } from '../../../base/machine-failure.ts'
@@ -19,6 +18,7 @@ import { applyDescription, type Exported } from './exported.ts'
 import { type Field, fieldOf } from './fields.ts'
 import { type ReadBytes, readFooter, type RowGroup } from './footer.ts'
 import { findRangeIndex, type RangeIndex } from './pandas.ts'
+import type { ParquetSource } from './source.ts'
 import { markSparkVariants } from './spark.ts'
 import { FineTime } from './times.ts'
 import {
@@ -36,7 +36,7 @@ const GROUP_ROWS = 2048
 const GROUP_BYTES = 4 * 1024 * 1024
 
 /**
- * The records of a Parquet file.
+ * The records of a Parquet file. It closes the source.
  *
  * Throws InvalidInputError for a file that is not Parquet, is damaged, or uses a codec that is not supported, and
  * InvalidLineError, which names the row.
@@ -44,18 +44,17 @@ const GROUP_BYTES = 4 * 1024 * 1024
  * @param onProgress called with about how many bytes of the file are done
  */
 export async function* parquetRecords(
-  path: string,
+  source: ParquetSource,
   options: TableOptions & ValueOptions,
   onProgress: (doneBytes: number) => void,
 ): RecordGroups {
-  const fd = openSync(path, 'r')
+  const { name: path, size } = source
   try {
-    const { size } = fstatSync(fd)
     const read: ReadBytes = (position, length) => {
       if (!(position >= 0)) throw new RangeError(`a page begins at byte ${position}`)
       const bytes = new Uint8Array(Math.max(0, Math.min(length, size - position)))
-      if (readSync(fd, bytes, 0, bytes.length, position) === bytes.length) return bytes
-      throw new InvalidInputError(`${path} became shorter while it was read`, { file: path })
+      source.copy(bytes, position)
+      return bytes
     }
     refuseOtherFile(path, size, read)
     const { metadata, groups } = readFooter(read, size)
@@ -76,7 +75,7 @@ export async function* parquetRecords(
   } catch (error) {
     throw unreadable(path, error)
   } finally {
-    closeSync(fd)
+    source.close()
   }
 }
 
