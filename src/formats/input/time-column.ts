@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { ColumnChoice, Layout } from './columns.ts'
 import type { YearLastDates } from './dates.ts'
 import type { ImportDecisions } from './decisions.ts'
@@ -123,7 +124,7 @@ export class TimeColumn {
     if (kind === undefined) return
     const flag = (each: string): string =>
       this.#options.columns === undefined
-        ? `"kafkats import --timestamp-unit ${each}"`
+        ? `"kafkats import --timestamp-unit ${shellQuoted(each)}"`
         : `--timestamp-unit ${each}`
     const asItIs = `${flag('ms')} takes the numbers as they are`
     const ofDates = this.#options.columns === undefined ? '' : `${NO_TIMES_HINT}, and `
