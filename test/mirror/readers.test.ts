@@ -1,12 +1,14 @@
 /** What the commands that take records make of a mirror that lacks some. */
-import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { runToCompletion } from '../../src/base/concurrency/steps.ts'
 import { CorruptBatchError } from '../../src/base/errors.ts'
+import { MirrorFolder } from '../../src/mirror/folder.ts'
+import type { MirrorOptions } from '../../src/mirror/mirror.ts'
 import { readRecords } from '../../src/operations/index.ts'
 import type { Broker } from '../../src/server/index.ts'
-import { MIRROR_STATE_NAME, REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
+import { logFileName, MIRROR_STATE_NAME, REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { once, source } from '../support/mirrored.ts'
 import { withPieces } from '../support/pieces.ts'
@@ -25,8 +27,8 @@ async function kafkats(name: string, ...argv: string[]) {
 }
 
 /** A cluster with one topic, whose records each have a batch and a second of their own, and its mirror. */
-async function scene(keepMs = Infinity) {
-  const config = { 'retention.ms': '-1' }
+async function scene(keepMs = Infinity, segmentMs = DAY_MS) {
+  const config = { 'retention.ms': '-1', 'segment.ms': String(segmentMs) }
   const broker: Broker = await source({ topics: { orders: { config } } })
   const { replicas, topics, metadata } = broker.services
   const root = temporaryFolder()
@@ -35,8 +37,8 @@ async function scene(keepMs = Infinity) {
     if (typeof found === 'string') throw new Error(found)
     return found
   }
-  const run = (day: number, signal?: AbortSignal) =>
-    once(broker, root, { keepMs, signal, now: () => day * DAY_MS }).catch((error: unknown) => {
+  const run = (day: number, options: MirrorOptions = {}) =>
+    once(broker, root, { ...options, keepMs, now: () => day * DAY_MS }).catch((error: unknown) => {
       // The run reports its gap.
       if (!(error instanceof CorruptBatchError)) throw error
     })
@@ -54,7 +56,7 @@ async function scene(keepMs = Infinity) {
     async stoppedRun(day: number) {
       const stop = new AbortController()
       const hook = broker.intercept('Fetch', () => (stop.abort(), 'close'))
-      await run(day, stop.signal)
+      await run(day, { signal: stop.signal })
       hook.remove()
     },
   }
@@ -182,6 +184,40 @@ describe('a gap', () => {
     expect((await (await newTarget()).restore(root)).exitStatus).toBe(0)
   })
 
+  it('counts before the first record of a topic that was empty', async () => {
+    const { root, run, fillTo, purge } = await scene()
+    await run(0)
+    await fillTo(9)
+    purge(5n)
+    await run(1)
+    const { exitStatus, stdout, stderr } = await kafkats('read', root, '--count')
+    expect([exitStatus, stdout, stderr]).toEqual([3, '4\n', expect.stringContaining('0 to 4')])
+  })
+
+  it('counts for a lost first segment, until --keep would have removed that', async () => {
+    const { root, run, fillTo, purge } = await scene(7 * DAY_MS, 2500)
+    await fillTo(9)
+    await run(0)
+    purge(3n)
+    rmSync(join(root, 'orders-0', logFileName(0n)))
+    const loss = { topic: 'orders', partition: 0, from: 0n, to: 3n, isWholeLog: false }
+    await run(1, { findLosses: () => [{ ...loss, where: 'start' }] })
+    const dir = join(root, 'orders-0')
+    const { exitStatus, stdout, stderr } = await kafkats('read', dir, '--count')
+    expect([exitStatus, stdout, stderr]).toEqual([3, '6\n', expect.stringContaining('0 to 2')])
+    expect((await kafkats('read', dir, '--offset=3')).exitStatus).toBe(0)
+    expect((await (await newTarget()).restore(root)).exitStatus).toBe(3)
+    await run(8)
+    expect((await kafkats('read', dir)).exitStatus).toBe(0)
+  })
+
+  it('does not count in a repartition topic of Kafka Streams', async () => {
+    const { root, dir } = await withGap()
+    renameSync(dir, join(root, 'app-repartition-0'))
+    rmSync(join(root, MIRROR_STATE_NAME))
+    expect((await kafkats('read', join(root, 'app-repartition-0'))).exitStatus).toBe(0)
+  })
+
   it('is not assumed of a topic that was complete, and was deleted while a run was behind', async () => {
     const { root, run, stoppedRun, fillTo, drop } = await scene()
     await fillTo(10)
@@ -228,6 +264,21 @@ describe('a topic that was never complete', () => {
     rmSync(join(early, MIRROR_STATE_NAME))
     await run(1)
     for (const whole of [root, early]) expect((await kafkats('read', whole)).exitStatus).toBe(0)
+  })
+
+  it('is refused after a crash that comes as soon as it has its directories', async () => {
+    const { root, run, fillTo } = await scene()
+    await fillTo(10)
+    const killed = temporaryFolder()
+    const update = vi.spyOn(MirrorFolder.prototype, 'update')
+    update.mockImplementation(function (this: MirrorFolder, topics) {
+      update.mockRestore()
+      const strays = this.update(topics)
+      cpSync(root, killed, { recursive: true })
+      return strays
+    })
+    await run(0)
+    await expectRefused(killed)
   })
 
   it('is refused in the copy that was set aside', async () => {

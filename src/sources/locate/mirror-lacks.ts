@@ -15,13 +15,7 @@ import { type Omission, omissionOf } from '../omission.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
 import { elsewhere, type Reading, type ReadRange } from './elsewhere.ts'
 import { absenceText } from './losses/absence.ts'
-import {
-  LackedOffsets,
-  mirrorAround,
-  mirroredTopicAt,
-  recordedGapsOf,
-  stillLostIn,
-} from './losses/mirror-gaps.ts'
+import { LackedOffsets, mirrorAround, mirroredTopicAt, stillLostIn } from './losses/mirror-gaps.ts'
 import type { PartitionPath } from './resolve-path.ts'
 
 /** The partitions of one topic of a mirror. */
@@ -109,7 +103,7 @@ export function unplacedGapNotes(partitions: readonly PartitionPath[]): string[]
     .filter(({ state, root, paths }) => {
       const { records, lastGapTimestamp: ms } = state
       if (ms === null || isUnfinished(state)) return false
-      if (recordedGapsOf(state).some(({ timestamp }) => timestamp === ms)) return false
+      if (state.lostOffsets?.some(({ timestamp }) => timestamp === ms) === true) return false
       if (records === 'deleted' || records === 'held') return true
       const isCut = paths.some(({ logNames }) => offsetOfFileName(logNames[0] ?? '') !== 0n)
       return isCut && !isPastKeeping(paths[0].fs, root, state, ms)

@@ -146,7 +146,7 @@ export class LackedOffsets extends MissingOffsets {
   ): Absence | undefined {
     const state = own?.fate === 'lost' ? undefined : mirroredTopicAt(this.#partition)
     if (state === undefined) return own
-    const [first, ...others] = recordedGapsOf(state)
+    const [first, ...others] = (state.lostOffsets ?? [])
       .filter((each) => each.partition === this.#partition.partition && counts(each, state))
       .map(({ firstOffset, lastOffset }) => ({
         from: highest(firstOffset, from),
@@ -162,11 +162,6 @@ export class LackedOffsets extends MissingOffsets {
       evidence: 'mirror',
     }
   }
-}
-
-/** The offsets that a mirror has recorded as lacking. */
-export function recordedGapsOf({ lostOffsets = [] }: MirroredTopicState): readonly LostOffsets[] {
-  return lostOffsets
 }
 
 /** Tells whether a recorded loss still holds. `recover --from` brings the segment back, and leaves the mirror's state as it is. */
