@@ -1,3 +1,4 @@
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
@@ -72,6 +73,7 @@ describe('an import of what a decoder has changed', () => {
       await exported(log.dir, 'parquet', ...log.decoding),
       await exported(log.dir, 'parquet', ...log.decoding, '--value-as=json'),
       await exported(log.dir, 'ndjson', ...log.decoding),
+      await exported(log.dir, 'csv', ...log.decoding),
     ]
     for (const file of files) {
       const refused = await runCommand(Import, [log.dir, file])
@@ -87,7 +89,7 @@ describe('an import of what a decoder has changed', () => {
     expect(await stored(log.dir)).toEqual(before)
   })
 
-  test.each(['parquet', 'ndjson'])('refuses the keys of Avro in %s', async (format) => {
+  test.each(['parquet', 'ndjson', 'tsv'])('refuses the keys of Avro in %s', async (format) => {
     const log = new SchemaLog('avro', 'string')
     await appendHex(log.dir, '00000000070261:62')
     const file = await exported(log.dir, format, '--key-decoder=avro', '--key-schema', log.schema)
@@ -96,6 +98,20 @@ describe('an import of what a decoder has changed', () => {
     const copy = newPartition()
     await runCommand(Import, [copy, file, '--key-schema', log.schema])
     expect(await stored(copy)).toEqual(await stored(log.dir))
+  })
+
+  test('continues a CSV file that does not mark decoded cells', async () => {
+    const log = new SchemaLog('avro', avroRecord({ id: 'int' }))
+    await log.appendValues('{"id":1}')
+    const file = await exported(log.dir, 'csv', ...log.decoding)
+    const old = readFileSync(file, 'utf8')
+      .replace('"valueEncoding"', 'valueEncoding')
+      .replace(',decoded', ',utf8')
+    writeFileSync(file, old)
+    await log.appendValues('{"id":2}')
+    const run = await runCommand(Export, [log.dir, ...log.decoding, '-o', file, '--resume'])
+    expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+    expect(readFileSync(file, 'utf8').replace(old, '')).toMatch(/^1,.*,utf8,decoded\n$/)
   })
 
   test('refuses numbers, unless all of them are null', async () => {

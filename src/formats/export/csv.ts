@@ -6,6 +6,7 @@ import {
 } from '../../sources/read/record-json.ts'
 import { ByteRange, type RecordContext, type RecordView } from '../../sources/read/record-view.ts'
 import { CsvCells, type Delimiter } from './csv-cells.ts'
+import { NamedSchemas } from './named-schemas.ts'
 import { columnsOf, textWriter, type ExportWriter } from './row.ts'
 
 export interface CsvOptions {
@@ -19,7 +20,8 @@ export interface CsvOptions {
 /**
  * CSV as in RFC 4180, but with `\n` after each record: a null is an empty field, an empty text is `""`. `keyEncoding` and
  * `valueEncoding` are those of each record: bytes that are not UTF-8 are base64, whatever the other records have, and a text
- * that got an apostrophe before it is `escaped`. Headers are JSON, as in ndjson.
+ * that got an apostrophe before it is `escaped`. One that was decoded by the id of a schema is `decoded`. Headers are JSON, as in
+ * ndjson.
  */
 const ENCODING_COLUMNS = ['keyEncoding', 'valueEncoding']
 
@@ -37,6 +39,7 @@ export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWrit
   const { encodings } = options
   const cells = new CsvCells(delimiter, options.escapeFormulas)
   const common = new CommonColumns(cells)
+  const schemas = new NamedSchemas()
   return textWriter({
     begin: csvHeader(options.isLabelled, delimiter).toString(),
     write: (out, view, from) => {
@@ -50,9 +53,10 @@ export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWrit
       const valueEncoding = cells.write(out, view.value, encodings.value)
       out.byte(cells.delimiter)
       common.writeRest(out, view)
-      out.ascii(keyEncoding)
+      schemas.add(view)
+      out.ascii(schemas.last.key && keyEncoding === 'utf8' ? 'decoded' : keyEncoding)
       out.byte(cells.delimiter)
-      out.ascii(valueEncoding)
+      out.ascii(schemas.last.value && valueEncoding === 'utf8' ? 'decoded' : valueEncoding)
       out.ascii('\n')
     },
   })

@@ -1,18 +1,22 @@
 import type { RecordView } from '../../sources/read/record-view.ts'
 import type { Part } from './decoded-types.ts'
 
-/** Notes which schemas decoded records name. */
+/** Tells which parts of decoded records had the id of a schema. */
 export class NamedSchemas {
-  /** The parts of which some record has the id of a schema. */
+  /** The parts of which any record so far had one. */
   readonly parts = new Set<Part>()
+  /** Whether the parts of the last record had one. */
+  readonly last = { key: false, value: false }
   /** Most records name what the one before did. */
-  #last: string | undefined
+  #members: string | undefined
 
   add({ record }: RecordView): void {
     const members = record?.typesJson
-    if (members === undefined || members === this.#last) return
-    this.#last = members
-    for (const part of ['key', 'value'] as const)
-      if (members.includes(`,"${part}SchemaId":`)) this.parts.add(part)
+    if (members === this.#members) return
+    this.#members = members
+    for (const part of ['key', 'value'] as const) {
+      this.last[part] = members?.includes(`,"${part}SchemaId":`) === true
+      if (this.last[part]) this.parts.add(part)
+    }
   }
 }

@@ -107,8 +107,7 @@ export class Table {
     this.#mayBeDecoded = (['key', 'value'] as const).filter(
       (part) =>
         (options.decoders?.[part] !== undefined || this.#layout[`${part}SchemaId`] !== -1) &&
-        options.schemas?.[part] !== true &&
-        options.columns?.[part] === undefined &&
+        !this.#takesDecoded(part) &&
         this.#layout[part] !== -1,
     )
     this.#headerEncoding = headerEncoding
@@ -287,6 +286,10 @@ export class Table {
     if (word === undefined)
       return field === 'key' ? this.#options.encodings.key : this.#options.encodings.value
     if (word === 'utf8' || word === 'base64' || word === 'hex' || word === 'escaped') return word
+    if (word === 'decoded') {
+      if (this.#takesDecoded(field)) return 'utf8'
+      throw decodedError(field, undefined, this.#options.columns !== undefined)
+    }
     throw new InvalidArgumentError(`${quoted(word)} is not an encoding: give utf8, base64 or hex`)
   }
 
@@ -320,6 +323,11 @@ export class Table {
       this.#layout = { ...this.#layout, headers: -1 }
       return NO_HEADERS
     }
+  }
+
+  #takesDecoded(part: 'key' | 'value'): boolean {
+    const { schemas, columns } = this.#options
+    return schemas?.[part] === true || columns?.[part] !== undefined
   }
 
   #refuseDecoded(row: Row): void {
