@@ -123,20 +123,37 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
       ['other', 4, []],
       ['prices', 1, []],
       ['prices', 4, ['--partitioner=crc32']],
-    ])('are refused by %s with %d partitions if an old value would come last', async (topic, partitions, flags) => {
-      const to = await topicOf(topic, partitions, 'empty')
-      const { exitStatus, stderr } = await imported([...to, ...flags], grown())
-      expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('would hide a newer value')])
-      if (!keepsEarlier) expect(await placesIn(to)).toEqual([])
-    })
+    ])(
+      'are refused by %s with %d partitions if an old value would come last',
+      async (topic, partitions, flags) => {
+        const to = await topicOf(topic, partitions, 'empty')
+        const { exitStatus, stderr } = await imported([...to, ...flags], grown())
+        expect([exitStatus, stderr]).toEqual([
+          1,
+          expect.stringContaining('would hide a newer value'),
+        ])
+        if (!keepsEarlier) expect(await placesIn(to)).toEqual([])
+      },
+    )
 
     test('of a topic that has grown return, and are placed by key if their times rise', async () => {
-      const [same, other] = [await topicOf('prices', 4, 'empty'), await topicOf('other', 4, 'empty')]
+      const [same, other] = [
+        await topicOf('prices', 4, 'empty'),
+        await topicOf('other', 4, 'empty'),
+      ]
       expect((await imported(same, grown())).exitStatus).toBe(0)
-      expect(await placesIn(same)).toEqual([...placesOf(murmur2(4)), ...placesOf(murmur2(3))].sort())
+      expect(await placesIn(same)).toEqual(
+        [...placesOf(murmur2(4)), ...placesOf(murmur2(3))].sort(),
+      )
       const rising = `${grown().trim().split('\n').reverse().join('\n')}\n`
       expect((await imported(other, rising)).exitStatus).toBe(0)
       expect([...new Set(await placesIn(other))]).toEqual(placesOf(murmur2(4)))
+    })
+
+    test('of a topic that has grown return also if the first one has no key', async () => {
+      const to = await topicOf('prices', 4, 'empty')
+      const keyless = '{"topic":"prices","partition":0,"offset":0,"key":null,"value":"first"}\n'
+      expect((await imported(to, keyless + grown())).stderr).toBe('')
     })
 
     test('without keys return', async () => {
@@ -163,6 +180,16 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
     const { exitStatus, stderr } = await runCommand(Import, argv)
     expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('comes from prices-3')])
     expect(await placesIn(to)).toEqual([])
+  })
+
+  test('--partitioner exported writes nothing if a later row names no partition', async () => {
+    const to = await topicOf('prices', 4, 'used')
+    const rows = `${exportOf(crc32)}{"offset":0,"key":"a","value":"new"}\n`
+    const { stderr } = await runCommand(Import, [...to, fileOf(rows), '--partitioner=exported'])
+    expect([stderr, await placesIn(to)]).toEqual([
+      expect.stringContaining('names no partition'),
+      [],
+    ])
   })
 
   test.each([

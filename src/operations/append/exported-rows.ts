@@ -32,6 +32,8 @@ export function hashOfRow(name: HashName, table: InputTable, row: number): numbe
 export class ExportedRows {
   /** The place of the first row of each partition. */
   readonly firstRows = new Map<TopicPartition, InputPlace>()
+  /** The place of the first row that names no partition. */
+  firstWithoutOrigin: InputPlace | undefined
   readonly #originOf = originFinder()
   /** For each hash, the numbers of partitions with which it puts every key where its row comes from. */
   #layouts: { readonly name: HashName; counts: readonly number[] }[] | undefined
@@ -41,7 +43,10 @@ export class ExportedRows {
     let last: TopicPartition | undefined
     for (let row = start; row < end; row++) {
       const from = this.#originOf(table, row)
-      if (from === undefined) continue
+      if (from === undefined) {
+        this.firstWithoutOrigin ??= table.placeOf(row)
+        continue
+      }
       if (from !== last && !this.firstRows.has(from)) this.firstRows.set(from, table.placeOf(row))
       last = from
       if (table.hasKey(row)) this.#addKey(table, row, from.partition)

@@ -139,8 +139,7 @@ export class PartitionChooser {
     if (this.#options.isPipe === true || this.#options.preview === undefined) return
     if (this.#named?.name === 'exported') return this.#refuseMissingPartitions(to)
     if (this.#rows === undefined || this.#rows.firstRows.size === 0 || !this.#placesByKey) return
-    if (this.#rows.hasKeys) this.#keys ??= await this.#lookAtKeys(to, facts, [])
-    await this.#judgeRows(to)
+    await this.#judgeRows(to, () => this.#lookAtKeys(to, facts, []))
   }
 
   placing(facts: TopicFacts): Placing {
@@ -154,12 +153,12 @@ export class PartitionChooser {
       guard: (sink) => {
         const destination = to
         if (destination === undefined || !this.#placesByKey) return sink
+        const look = (): Promise<KeyRule> => this.#lookAtKeys(destination, facts, appended)
         return new HoldingSink(sink, {
           firstWaiting: (rows) => this.#firstWaiting(rows, destination),
           wait: async ({ table, start }) => {
-            if (this.#keys !== undefined || !table.hasKey(start))
-              return this.#judgeRows(destination, this.#originOf(table, start))
-            this.#keys = await this.#lookAtKeys(destination, facts, appended)
+            if (this.#keys === undefined && table.hasKey(start)) this.#keys = await look()
+            else await this.#judgeRows(destination, look, this.#originOf(table, start))
           },
         })
       },
@@ -173,7 +172,8 @@ export class PartitionChooser {
   /** Decides what needs neither the rows nor the keys of the topic. */
   #configure({ topic, partitions }: Destination, { configured }: TopicFacts): void {
     const { copied, named, preferred = 'murmur2' } = this.#options
-    if (named === undefined && copied?.isDestination === true) this.#named = namedBuiltIn('exported')
+    if (named === undefined && copied?.isDestination === true)
+      this.#named = namedBuiltIn('exported')
     let hash = this.#named?.hash ?? (partitions === 1 ? preferred : undefined)
     if (this.#named === undefined && configured !== undefined && partitions > 1) {
       const ofFile = configuredPartitioner(configured)
@@ -231,13 +231,17 @@ export class PartitionChooser {
    * Decides whether the rows return, and refuses those that their keys would put in the wrong order.
    * @param waiting the origin of the row that waits, which the preview of a pipe may lack
    */
-  async #judgeRows(to: Destination, waiting?: TopicPartition): Promise<void> {
+  async #judgeRows(
+    to: Destination,
+    look: () => Promise<KeyRule>,
+    waiting?: TopicPartition,
+  ): Promise<void> {
     if (this.#mayReturn !== undefined) return
     const { topic, partitions } = to
     const rows = await this.#survey()
     const least = waiting?.topic === topic ? waiting.partition + 1 : 0
     const fits = Math.max(least, rows.leastCountOf(topic)) <= partitions
-    const keys = this.#keys
+    const keys = rows.hasKeys ? (this.#keys ??= await look()) : undefined
     const isSpread = keys?.isWithoutKeys === true && rows.wereHashedForFewer(topic, partitions)
     const mayReturn = this.#named === undefined && fits && !isSpread
     const allReturn =
@@ -257,7 +261,9 @@ export class PartitionChooser {
 
   async #refuseMissingPartitions(to: Destination): Promise<void> {
     if ((this.#options.copied?.partitions ?? Infinity) <= to.partitions) return
-    for (const [{ topic, partition }, place] of (await this.#survey()).firstRows) {
+    const { firstRows, firstWithoutOrigin } = await this.#survey()
+    if (firstWithoutOrigin !== undefined) throw missingPartition(firstWithoutOrigin, undefined, to)
+    for (const [{ topic, partition }, place] of firstRows) {
       if (partition >= to.partitions)
         throw missingPartition(place, partitionFolderName(topic, partition), to)
     }
