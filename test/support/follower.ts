@@ -2,6 +2,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { Kafka, logLevel } from 'kafkajs'
 import { onTestFinished } from 'vitest'
+import { PartitionChooser } from '../../src/operations/append/partition-chooser.ts'
+import { partitionerOf } from '../../src/operations/append/partitioner.ts'
 import { appendToTopic } from '../../src/operations/cluster/append.ts'
 import { rowOf } from './input.ts'
 import { BIN } from './run-bin.ts'
@@ -35,12 +37,11 @@ export async function put(
   partition?: number,
   firstTimestamp = 0,
 ) {
-  let count = 0
   const { failure } = await appendToTopic(
     { bootstrap, topic: 't' },
     {
       partition,
-      partitioner: ({ partitions }) => ({ partitionFor: () => count++ % partitions }),
+      chooser: new PartitionChooser({ named: await partitionerOf('round-robin') }),
       batchBytes: 1,
       compressionType: 'none',
     },
