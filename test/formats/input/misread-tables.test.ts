@@ -103,9 +103,10 @@ describe('a row of totals', () => {
 
 test('a row of units is refused, but not one of missing numbers', async () => {
   const table = (row: string): string => `shop,weight,price\n${row}\nnorth,1,2\nsouth,3,4\n`
-  await expect(read(table(',kg,$'))).rejects.toThrow('line 2: it looks like a row of units')
+  for (const row of [',kg,$', ',-,$'])
+    await expect(read(table(row))).rejects.toThrow('line 2: it looks like a row of units')
   expect(await read(table(',kg,$'), { csv: { skipLines: 0 } })).toHaveLength(3)
-  for (const row of [',n/a,', ',failed,failed', 'east,unknown,unknown'])
+  for (const row of [',n/a,', ',-,-', ',failed,failed', 'east,unknown,unknown'])
     expect(await read(table(row))).toHaveLength(3)
 })
 

@@ -19,7 +19,8 @@ const NUMBER = /^[-+(]?\p{Sc}? ?-?[.,]?\d[\d.,'\s]*(?:e[-+]?\d+)?\s?[\p{Sc}%)]?$
 /** Dates and times of day. */
 const DATE =
   /^(?:\d{1,4}(?:[-/:]\d\d?\b|[-/]\d\d?T|[- ][a-z]{3,9}[- ]\d\d)|\d\d?\. ?\d\d?\. ?\d{4}|\d{8}T|[a-z]{3,9} \d\d?, \d{4})/i
-const UNIT = /^(?:\(.+\)|\[.+\]|[\p{Sc}%°].?|[kcm]?[glmst]|min|h|kWh?|lbs?|pcs|EUR|USD|GBP|CHF)$/u
+const UNIT =
+  /^(?:\(.+\)|\[.+\]|[\p{Sc}%°].?|[kcm]?[glmstvw]|min|h|kWh|Hz|[kmg]B|lbs?|pcs|EUR|USD|GBP|CHF)$/iu
 const YEAR = /^(?:19|20)\d\d\b(?![-./])/
 
 /**
@@ -123,7 +124,10 @@ export function beginsWithUnits([first, ...below]: readonly SampleRow[]): boolea
     return UNIT.test(unit) && !isNumber(unit) && cells.length > 1 && cells.every(isNumber)
   }
   const cells = first?.cells.map((cell) => cell.trim()) ?? []
-  return cells.length > 1 && cells.every((cell, column) => cell === '' || isUnit(cell, column))
+  const filled = [...cells.entries()].filter(([, cell]) => cell !== '' && cell !== '-')
+  return (
+    cells.length > 1 && filled.length > 0 && filled.every(([column, cell]) => isUnit(cell, column))
+  )
 }
 
 function kindOf(cell: string): 'number' | 'date' | 'other' | 'word' {
