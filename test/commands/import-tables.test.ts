@@ -53,6 +53,8 @@ test.each([
 
 test.each([
   'hello\nworld\n',
+  'hello, world\nbye, moon\n',
+  'Error: one, two\nHint: three\nfour\n',
   'Dear Ada,\nthank you\nfor the tea\n',
   'id,name\n1,Ada\n2,Bo, jr.\n',
   'd":1,"n":2}\n{"id":2,"n":3}\n',

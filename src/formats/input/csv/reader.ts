@@ -26,6 +26,7 @@ import {
   hasData,
   hasWanted,
   isEvidentHeader,
+  isProse,
 } from './header.ts'
 import { type CsvLoop, DECLINED, findCsvLoop } from './loop.ts'
 import { repeatsHeader, withoutLineEnd } from './repeated-header.ts'
@@ -95,12 +96,14 @@ export class CsvReader implements TextReader {
 /** Any lines are a table of one column, and the first of them would be lost as its name. */
 function refuseOtherText({ rows, titles, start }: CsvDialect, options: ReadingOptions): void {
   const [header] = rows
+  const isEvident = (row: SampleRow): boolean =>
+    titles.length === 0 &&
+    (/^(?:key|value)$/i.test(row.cells[0] ?? '') ||
+      isEvidentHeader(rows, titles, chosenNamesOf(options.columns)))
   const hasNames =
     header !== undefined &&
     !header.cells.some((name) => name.includes('":')) &&
-    (header.extent > 1 ||
-      /^(?:key|value)$/i.test(header.cells[0] ?? '') ||
-      isEvidentHeader(rows, titles, chosenNamesOf(options.columns)))
+    ((header.extent > 1 && !isProse(header)) || isEvident(header))
   const misfit = hasNames ? rows.find((row) => !fits(header, row)) : (header ?? start)
   if (misfit === undefined) return
   const reason = hasNames ? `another number of fields than line ${header.line}` : 'no evident names'
