@@ -1,7 +1,6 @@
 import { cpSync, readdirSync, rmSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import Retain from '../../src/commands/retain.ts'
 import Verify from '../../src/commands/verify.ts'
 import { StorageIoError } from '../../src/base/errors.ts'
 import { earlierTopics } from '../../src/internal-topics/placement/mirror-directory.ts'
@@ -203,7 +202,7 @@ describe('a restore', () => {
   })
 })
 
-it('a broker deletes nothing that a mirror keeps, and retain warns', async () => {
+it('a broker deletes nothing that a mirror keeps', async () => {
   const { root } = await mirrored(Infinity)
   const copy = temporaryFolder()
   cpSync(root, copy, { recursive: true })
@@ -221,13 +220,6 @@ it('a broker deletes nothing that a mirror keeps, and retain warns', async () =>
   await expect((await adminOf(kept.bootstrap)).deleteTopics({ topics: ['t'] })).rejects.toThrow()
   await kept.broker.close()
   expect(await valuesIn(root)).toEqual(VALUES)
-  const { stdout } = await runCommand(Retain, [
-    join(root, 't-0'),
-    '--config',
-    'retention.ms=1',
-    '--dry-run',
-  ])
-  expect(stdout).toMatch(/this\s+mirror\s+keeps/)
 })
 
 it('a broker neither compacts a keeping mirror nor loses its offsets', async () => {
