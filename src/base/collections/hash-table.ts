@@ -1,4 +1,4 @@
-import { freeBuffer } from '../bytes/free-buffer.ts'
+import { freeBuffer } from '../platform/free-buffer.ts'
 
 /** The tables grow one at a time and in small steps, so that little memory is held twice or unused. */
 export const TABLE_COUNT = 16

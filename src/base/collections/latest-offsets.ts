@@ -1,5 +1,5 @@
 import { createHash, hash } from 'node:crypto'
-import { freeBuffer } from '../bytes/free-buffer.ts'
+import { freeBuffer } from '../platform/free-buffer.ts'
 import { HashTable, TABLE_COUNT } from './hash-table.ts'
 import { type OffsetList, offsetListOf } from './offset-list.ts'
 

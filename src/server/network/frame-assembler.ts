@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert'
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { KafkatsError } from '../../base/errors.ts'
 

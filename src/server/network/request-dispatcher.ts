@@ -5,7 +5,7 @@ import { API_VERSIONS_RESPONSE } from '../../protocol/messages/api-versions-resp
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import type { ApiHandler } from './api-handler.ts'
 import type { Answer, Connection } from './connection.ts'
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import type { Endpoint } from './listener.ts'
 import type { ClientSession, RequestContext } from './request-context.ts'
 import { keptName } from '../long-names.ts'

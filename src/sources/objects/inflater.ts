@@ -4,7 +4,7 @@ import { CorruptObjectError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/platform/free-buffer.ts'
 
 /** Deflate shrinks at most 1,032 times, so one step makes at most 16 MiB. */
 const STEP_BYTES = 16 * 1024

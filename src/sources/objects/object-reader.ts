@@ -1,4 +1,4 @@
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { WouldBlock } from '../../storage/index.ts'
 import type { ByteCache, Cached } from './byte-cache.ts'

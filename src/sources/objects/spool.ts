@@ -1,4 +1,4 @@
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
 import { Inflater } from './inflater.ts'

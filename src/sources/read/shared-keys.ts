@@ -1,4 +1,4 @@
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { HashTable, TABLE_COUNT } from '../../base/collections/hash-table.ts'
 import { HASH_WORDS, type KeyHashes } from '../../base/collections/latest-offsets.ts'
 

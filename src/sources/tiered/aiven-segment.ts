@@ -1,4 +1,4 @@
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import {
   CompressionFailedError,
   CorruptObjectError,

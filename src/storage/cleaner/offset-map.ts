@@ -1,6 +1,6 @@
 import { hash as digest } from 'node:crypto'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { int32Key } from '../../base/collections/safe-key.ts'
 
 const HASH_BYTES = 16

@@ -1,5 +1,5 @@
 import { readSync } from 'node:fs'
-import { freeBuffer } from '../../base/bytes/free-buffer.ts'
+import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import {
   POLL_ENTRY_BYTES,
   polledEvents,
