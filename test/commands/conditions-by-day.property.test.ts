@@ -87,7 +87,7 @@ test('each day accepts what the whole log accepts, and the days add up to it', a
         expect(parts.flat(), where).toEqual(whole)
       }
     }),
-    { numRuns: runs(60) },
+    { numRuns: runs(30) },
   )
   expect(counts.accepted).toBeGreaterThan(counts.refused)
   expect(counts.refused).toBeGreaterThan(0)

@@ -129,7 +129,7 @@ test('a hint corrects all conditions of a command', async () => {
 test.each<[string, unknown[], string]>([
   ['value = 5', [4, 5], '1'],
   ['f = true', [{ f: '0' }, { f: '1' }], '1'],
-  ['f = 1', [{ f: 'False' }, { f: 'true' }], '1'],
+  ['f = 1', [{ f: 'False' }, { f: 'True' }], '1'],
   ["f != 'true'", [{ f: true }, { f: false }], '1'],
 ])('the hint for %s on %j selects %j', async (where, values, wanted) => {
   const dir = await partitionOf(values)
@@ -211,7 +211,7 @@ describe('outside the selected range', () => {
   test('a record proves a condition right, for each reader', async () => {
     const dir = await partitionOf(ORDERS)
     const [where, folder] = ['error.code != 7', temporaryFolder()]
-    expect(await offsets(dir, where, '--until-offset=2')).toBe('01')
+    expect(await succeeds(Read, dir, '--where', where, '--until-offset=2', '-f%o')).toBe('01')
     const output = join(folder, 'a.csv')
     expect(await exportRecords(dir, { where, output, untilOffset: 2 })).toMatchObject({
       records: 2,
@@ -324,7 +324,7 @@ describe('a field of another kind than its value', () => {
 
   test.each<[string, unknown[], string | undefined]>([
     ['f != true', [null, 1, 0], "--where 'f != 1'"],
-    ['f = true', ['True'], 'a text such as "True"'],
+    ['f = true', ['Y'], 'a text such as "Y"'],
     ['f = 0', [true, false], "--where 'f = false'"],
     ['f >= true', [true], 'no order'],
     ["f IN (4, '5')", [5], "--where 'f IN (4, 5)'"],
@@ -362,7 +362,7 @@ describe('a field of another kind than its value', () => {
     ['f = 5', ['NULL', '1234'], undefined],
     ['f = 5', ['1234', 'B88=', '9.50'], undefined],
     ['f IN (null, 5)', [6], undefined],
-    ['f = True', ['False'], undefined],
+    ['f = true', ['False'], undefined],
     ['f = +4930', ['+49 30'], undefined],
     ['f > 2025', ['2026/1/2'], undefined],
     ['f > 1.2', ['1.3.0'], undefined],

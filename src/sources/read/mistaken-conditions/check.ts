@@ -36,9 +36,11 @@ export async function refuseMistakes(
   const parts = [...conditions.map(({ expression }) => expression), NEVER]
   const newProbe = (): RecordFilter => filterOf(parts, ignoresCase(conditions))
   const probe = newProbe()
-  let error = await findMistake(filter, probe, { ...records, all: selected }, erasing)
-  if (error && all !== selected) error = await findMistake(filter, newProbe(), records, erasing)
+  const inRange = await findMistake(filter, probe, { ...records, all: selected }, erasing)
+  if (inRange === undefined) return probe.findings
+  const error = all === selected ? inRange : await findMistake(filter, newProbe(), records, erasing)
   if (error) throw error
+  filter.findings?.excuseMissing()
   return probe.findings
 }
 

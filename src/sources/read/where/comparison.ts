@@ -8,6 +8,7 @@ import { nanosOfCount, parseNanos, type TimeType } from '../time-type.ts'
 export const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
 /** JSON writes no number like this, so the zeros of `0042` and the plus of `+4930` are part of an id. */
 export const NUMERIC_ID = /^(?:\+|-?0\d)/
+export const BOOLEAN = /^(?:true|false)$/i
 const INTEGER = /^-?\d+$/
 const PROTOBUF_TIMESTAMP = /^\{(?:"seconds":(-?\d+),?)?(?:"nanos":(-?\d+))?\}$/
 const WORDS = ['true', 'false', 'null'] as const
@@ -193,12 +194,15 @@ function listTest(field: JsonField, operands: readonly Operand[], fold: Fold): (
   return () => {
     if (field.kind !== 'string') return has(field.kind === 'number' ? field.number() : field.kind)
     const text = fold(field.text())
-    return has(text) || has(Number(text))
+    return has(text) || has(Number(text)) || (BOOLEAN.test(text) && has(text.toLowerCase()))
   }
 }
 
 function equals(field: JsonField, value: Value, fold: Fold): boolean {
   if (value.isId && field.kind === 'string') return fold(field.text()) === value.text
+  // pandas writes `True` to CSV, and a spreadsheet `TRUE`.
+  if (field.kind === 'string' && (value.word === 'true' || value.word === 'false'))
+    return field.text().toLowerCase() === value.word
   return field.kind === value.word || order(field, value, fold) === 0
 }
 

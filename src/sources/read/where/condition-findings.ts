@@ -136,6 +136,11 @@ export class ConditionFindings {
     this.known[UNPARSED] = 1
   }
 
+  /** Leaves out the note on missing fields, because records outside the search have borne out the conditions. */
+  excuseMissing(): void {
+    this.#noted.add('missing')
+  }
+
   /** Tells each kind of finding once, however often it is called. */
   note(onNote: (text: string) => void): void {
     for (const kind of ['unparsed', 'missing'] as const) {

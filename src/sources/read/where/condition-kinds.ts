@@ -1,7 +1,8 @@
 import { parseDecimal } from '../../../base/text/decimal-order.ts'
-import { type JsonField, WantedString } from '../../../base/text/json-fields.ts'
+import type { JsonField } from '../../../base/text/json-fields.ts'
 import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
 import {
+  BOOLEAN,
   DATE_OR_VERSION,
   isNumber,
   isOnlyText,
@@ -10,6 +11,7 @@ import {
   operandsOf,
 } from './comparison.ts'
 import type { Comparison, Operand } from './condition-syntax.ts'
+import { readingsOf } from './formatted-number.ts'
 import type { CurrentType } from '../field-type.ts'
 import { parseNanos } from '../time-type.ts'
 
@@ -48,11 +50,6 @@ const INFINITY = /infinity$/i
 const HOUR_FIRST = /^\d\d?:/
 /** Files write these for a null, so they say nothing about the kind of a field. */
 const NO_VALUE = /^\s*(?:#?n\/?a|null|none|nan|\\N|-)?\s*$/i
-const BOOLEAN_SPELLINGS = [
-  ['true', 'false'],
-  ['True', 'False'],
-  ['TRUE', 'FALSE'],
-]
 const MAX_EXAMPLE_LENGTH = 200
 
 /** A field was compared with values of another kind than it has. */
@@ -93,7 +90,6 @@ interface ComparedField {
   readonly comparison: Comparison
   readonly field: JsonField
   readonly type: CurrentType
-  readonly ignoreCase: boolean
 }
 
 /** One check for each kind of value in the comparison. */
@@ -108,10 +104,10 @@ export function kindChecksOf(compared: ComparedField): KindCheck[] {
  * Watches whether a field ever has the kind of the values that it is compared with. Null and "n/a" count as
  * no kind, and each kind in a list of `IN` counts by itself. These fields have the kind of a value:
  *
- * - A number: numbers, and strings with a number or a version. For `<` and `>`, also dates that
- *   begin with as many digits, as in `day > 2025`.
- * - A boolean: booleans, and strings with the same words in the same letter case. Booleans have no
- *   order, so nothing fits `<` and `>`.
+ * - A number: numbers, and strings with a number, however formatted, or a version. For `<` and `>`,
+ *   also dates that begin with as many digits, as in `day > 2025`.
+ * - A boolean: booleans, and strings with the same words in any letter case. Booleans have no order,
+ *   so nothing fits `<` and `>`.
  * - A text: all strings. {@link layoutTest} still finds dates that are written unlike the text.
  * - A date or a time: fields that a schema calls so, and strings. For `<` and `>`, a string must
  *   begin with the year, or with the hour for a time of day.
@@ -227,20 +223,14 @@ function heldKinds(): HeldKind[] {
 
 /** Returns a test of whether the string in the field stands for a value of this kind. */
 function stringTest(
-  { comparison, field, ignoreCase }: ComparedField,
+  { comparison, field }: ComparedField,
   kind: ValueKind,
   operands: readonly Operand[],
 ): () => boolean {
   const texts = operands.map(({ text }) => text)
   const [first = ''] = texts
   const isOrdered = isOrder(comparison)
-  if (kind === 'boolean') {
-    const pairs = BOOLEAN_SPELLINGS.filter(
-      (pair) => ignoreCase || pair.some((it) => texts.includes(it)),
-    )
-    const words = [...new Set([...texts, ...pairs.flat()])].map((it) => new WantedString(it))
-    return () => words.some((word) => field.is(word))
-  }
+  if (kind === 'boolean') return () => BOOLEAN.test(field.text())
   if (kind === 'number' && (isOrdered || !texts.some((it) => NUMERIC_ID.test(it)))) {
     return () => {
       if (isLetter(field.byteAt(1))) return false
@@ -248,6 +238,7 @@ function stringTest(
       return (
         parseDecimal(text) !== undefined ||
         VERSION.test(text) ||
+        readingsOf(text).length > 0 ||
         (isOrdered && beginsLike(text, first))
       )
     }

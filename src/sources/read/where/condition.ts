@@ -1,10 +1,12 @@
 import { JsonField } from '../../../base/text/json-fields.ts'
 import type { ByteWindow } from '../../../base/text/json-loop.ts'
 import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
-import { comparisonTest, isOnlyText, isTime } from './comparison.ts'
+import { comparisonTest, isNumber, isOnlyText, isTime, operandsOf } from './comparison.ts'
 import { ConditionFindings, type RecordPlace } from './condition-findings.ts'
 import { type KindCheck, kindChecksOf } from './condition-kinds.ts'
 import type { Condition, Expression } from './condition-syntax.ts'
+import { formattedNumberTest } from './formatted-number.ts'
+import { WrongRecordsError } from '../wrong-records-error.ts'
 import { type CurrentType, type FieldType, typeAt } from '../field-type.ts'
 
 /** From this size on, a search for a text costs less than reading the JSON. */
@@ -12,6 +14,12 @@ const TEXT_SEARCH_FROM_BYTES = 256
 /** From this size on, it pays to copy a single value into WebAssembly's memory. */
 const LOOP_FROM_BYTES = 256
 const ANY_TEXT = (): boolean => true
+
+/** A field whose formatted number a comparison could not judge. */
+interface Doubt {
+  readonly path: string
+  readonly field: JsonField
+}
 
 /** The conditions of `--where`, compiled to run on the bytes of JSON values. `condition-syntax.ts` has the grammar. */
 export class ConditionTest {
@@ -25,11 +33,14 @@ export class ConditionTest {
   #hasMatch = false
   /** What its schema says about the value that was just read. */
   #type: FieldType | undefined
+  #doubt: Doubt | undefined
+  /** Whether a comparison that is in doubt counts for the record or against it. */
+  #selectsInDoubt = true
   readonly #currentType: CurrentType = () => this.#type
 
   /** @param known the {@link ConditionFindings.known} of the same conditions in another thread */
   constructor(conditions: readonly Condition[], known?: Uint8Array) {
-    this.#holds = allOf(conditions.map((it) => this.#compile(it.expression, it.ignoreCase)))
+    this.#holds = allOf(conditions.map((it) => this.#compile(it.expression, it)))
     const parts = conditions.filter((it) => !it.ignoreCase).map((it) => it.expression)
     this.#hasTexts = textSearch({ kind: 'and', parts })
     this.findings = new ConditionFindings(this.#fields, this.#checks, known)
@@ -42,7 +53,9 @@ export class ConditionTest {
     if (this.#lacksTexts(window.bytes, start, end)) return false
     if (!this.#root.readIn(window, start, end))
       return this.findings.isNewUnparsed(start < end ? window.bytes[start] : undefined)
-    return (this.#hasMatch = this.#holds()) || this.findings.isNew()
+    const holds = this.#judge()
+    this.#hasMatch = holds === true
+    return holds !== false || this.findings.isNew()
   }
 
   /** Whether the last value of {@link matters} is selected and would add no finding, so that {@link holds} need not read it again. */
@@ -50,7 +63,10 @@ export class ConditionTest {
     return this.#hasMatch && !this.findings.isNew()
   }
 
-  /** Whether a value meets all conditions. The value counts for the findings. */
+  /**
+   * Whether a value meets all conditions. The value counts for the findings.
+   * @throws WrongRecordsError if that depends on a formatted number
+   */
   holds(value: Buffer, place: RecordPlace, type?: FieldType): boolean {
     this.#type = type
     if (this.#lacksTexts(value, 0, value.length)) return false
@@ -59,7 +75,24 @@ export class ConditionTest {
       return false
     }
     this.findings.add(value)
-    return this.#holds()
+    const holds = this.#judge()
+    if (typeof holds === 'boolean') return holds
+    const { offset, partition = 'the log' } = place
+    throw new WrongRecordsError(
+      `--where cannot compare ${holds.path} at offset ${offset} of ${partition}, because ${JSON.stringify(holds.field.text())} is no plain number`,
+      { hint: `~ matches such texts as they are written, and ?${holds.path} passes over them` },
+    )
+  }
+
+  /** Whether the value that was just read meets all conditions, or the doubt on which that depends. */
+  #judge(): boolean | Doubt {
+    this.#doubt = undefined
+    this.#selectsInDoubt = true
+    if (!this.#holds()) return false
+    // The test has set it, which the compiler cannot know.
+    const doubt = this.#doubt as Doubt | undefined
+    this.#selectsInDoubt = false
+    return doubt === undefined || this.#holds() || doubt
   }
 
   #read(bytes: Buffer): boolean {
@@ -78,19 +111,27 @@ export class ConditionTest {
     return !this.#hasTexts(value) && !value.includes(BACKSLASH)
   }
 
-  #compile(expression: Expression, ignoreCase: boolean): () => boolean {
+  #compile(expression: Expression, condition: Condition, isNegated = false): () => boolean {
     if ('path' in expression) {
       const field = this.#root.fieldAt(expression.path.names)
       if (!expression.path.isOptional) this.#fields.set(field, expression.path.text)
       const type = typeAt(this.#currentType, expression.path.names)
-      this.#checks.push(...kindChecksOf({ comparison: expression, field, type, ignoreCase }))
-      return comparisonTest(expression, field, ignoreCase, type)
+      this.#checks.push(...kindChecksOf({ comparison: expression, field, type }))
+      const test = comparisonTest(expression, field, condition.ignoreCase, type)
+      if (!operandsOf(expression).some(isNumber)) return test
+      const onDoubt = (): boolean => {
+        this.#doubt = { path: expression.path.text, field }
+        return this.#selectsInDoubt !== isNegated
+      }
+      // The searches that check a user's condition have no text, and leave this error to the search itself.
+      const passesOver = expression.path.isOptional || condition.text === undefined
+      return formattedNumberTest(expression, field, test, passesOver ? undefined : onDoubt)
     }
     if (expression.kind === 'not') {
-      const test = this.#compile(expression.part, ignoreCase)
+      const test = this.#compile(expression.part, condition, !isNegated)
       return () => !test()
     }
-    const tests = expression.parts.map((part) => this.#compile(part, ignoreCase))
+    const tests = expression.parts.map((part) => this.#compile(part, condition, isNegated))
     return expression.kind === 'and' ? allOf(tests) : () => tests.some((test) => test())
   }
 }
