@@ -11,6 +11,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { listenForTest } from '../support/server/listening.ts'
 import { runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, SchemaLog } from '../support/schema-log.ts'
+import { served } from '../support/server/served.ts'
 import {
   exportDays,
   SCHEMA_FORMATS,
@@ -171,6 +172,16 @@ describe('an empty day', () => {
     const [full, empty] = [await exported(...words), await exported(...words, NOTHING)]
     expect(columnsOf(empty, 'key')).toBe('key:INT64 value n:INT32')
     expect(schemaOf(empty)).toEqual(schemaOf(full))
+  })
+
+  test('has the columns of the other days in a cluster', async () => {
+    const { bootstrapServers } = await served()
+    const log = new SchemaLog('avro', avroRecord({ a: 'int' }))
+    const topic = ['--bootstrap-server', bootstrapServers.join(), '--topic=orders']
+    await runCommand(Append, [...topic, '--value={"a":1}', '--value-schema', log.schema])
+    const words = [...topic, '--value-decoder=avro', '--value-schema', log.root]
+    expect(await valuesOf(await exported(...words))).toEqual([{ a: 1 }])
+    expect(columnsOf(await exported(...words, '--offset=1'))).toBe('value a:INT32')
   })
 
   test('is not told of records that it does not have', async () => {
