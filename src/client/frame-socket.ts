@@ -26,6 +26,13 @@ interface Pending {
 
 const NOTHING = Buffer.alloc(0)
 
+const READ_BYTES = 256 * 1024
+/**
+ * All sockets read into this buffer, and copy from it before the next one reads. A new buffer for each read would cause
+ * full garbage collections.
+ */
+let arrived: Buffer | undefined
+
 /** A connection with or without TLS that returns the frame of a response for the frame of each request, in their order. */
 export class FrameSocket {
   /** Resolves when requests can be sent. Like a request, it rejects with the error that has ended the connection. */
@@ -44,7 +51,13 @@ export class FrameSocket {
   /** @param timeoutMs how long connecting may take */
   constructor({ host, port }: HostPort, credentials: ClientCredentials, timeoutMs: number) {
     const { tlsCa, certificate, checksCertificate = true, checksHostName = true } = credentials
-    const address = { host, port, autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_MS }
+    const buffer = (arrived ??= Buffer.allocUnsafeSlow(READ_BYTES))
+    const callback = (length: number): true => {
+      this.#receive(buffer.subarray(0, length))
+      return true
+    }
+    const onread = { buffer, callback }
+    const address = { host, port, autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_MS, onread }
     this.#socket =
       tlsCa === undefined
         ? connect(address)
@@ -62,7 +75,6 @@ export class FrameSocket {
         this.#socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS)
         this.#settle(NOTHING)
       })
-      .on('data', (chunk: Buffer) => this.#receive(chunk))
       .on('error', (error: Error) => this.close(error))
       .on('end', () => this.close(new ClosedByNodeError()))
   }
