@@ -33,11 +33,17 @@ export class Kafka {
   readonly #inputs: Inputs
   readonly #filled = new Map<string, Topic>()
   #broker: RunningBroker | undefined
+  #other: Kafka | undefined
   #topicCount = 0
 
   constructor(dir: string, inputs: Inputs) {
     this.#dir = dir
     this.#inputs = inputs
+  }
+
+  /** A second cluster, which stops with this one. */
+  get other(): Kafka {
+    return (this.#other ??= new Kafka(join(this.#dir, 'other'), this.#inputs))
   }
 
   /** A new topic. */
@@ -64,6 +70,7 @@ export class Kafka {
   }
 
   async stop(): Promise<void> {
+    await this.#other?.stop()
     await this.#broker?.end('SIGKILL')
   }
 

@@ -676,6 +676,23 @@ export const COMMAND_ROWS: readonly CommandRow[] = [
     },
   },
   {
+    id: 'cluster-copy',
+    warmUps: 1,
+    work: '`copy` from one Kafka to another, 24 partitions',
+    args: async ({ kafka }) => {
+      const { bootstrap, name } = await kafka.filled('full', 24)
+      const from = ['--from-bootstrap-server', bootstrap, '--from-topic', name]
+      return ['copy', ...from, ...clusterArgs(await kafka.other.empty(24))]
+    },
+    peer: {
+      name: '`kcat -C` into `kcat -P`',
+      by: 'wall',
+      atMost: 1,
+      command: async ({ inputs, kafka }) =>
+        kcatPipe(await kafka.filled('full', 24), await kafka.other.empty(24), inputs.rows),
+    },
+  },
+  {
     id: 'cluster-follow',
     work: '`read --follow` of 50 partitions, delay of a record',
     args: async ({ kafka }) => [
