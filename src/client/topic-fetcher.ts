@@ -15,8 +15,10 @@ import type { TopicPartition } from './topic-partition.ts'
 
 export type Isolation = 'read_uncommitted' | 'read_committed'
 
-/** The partitions that are read at once share this many bytes for a response each. */
+/** The partitions of one request share so many bytes. */
 const FETCH_BYTES = 4 * 1024 * 1024
+/** The partitions that are read at once share so many bytes for a response each. They mostly ask one at a time. */
+const HELD_BYTES = 16 * 1024 * 1024
 /** A share holds a batch of a producer's default size. A larger batch comes when its partition is the first of a request. */
 const MIN_SHARE_BYTES = 32 * 1024
 const WAIT_MS = 500
@@ -132,7 +134,7 @@ export class TopicFetcher {
 
   /** A response that a quota has emptied is no failure, and the broker delays the next request by itself. */
   async #unthrottled(leader: number, ends: readonly CopyEnd[]): Promise<Responses> {
-    const share = Math.floor(FETCH_BYTES / Math.max(this.readers.size, ends.length))
+    const share = Math.floor(Math.min(FETCH_BYTES / ends.length, HELD_BYTES / this.readers.size))
     const limits = {
       maxWaitMs: Math.min(WAIT_MS, Math.floor(this.#cluster.settings.requestTimeoutMs / 2)),
       maxBytes: FETCH_BYTES,

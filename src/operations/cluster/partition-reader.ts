@@ -161,7 +161,7 @@ export class PartitionReader implements SourcePass {
         batch.baseOffset >= startOffset &&
         (endOffset === undefined || batch.lastOffset < endOffset) &&
         batch.isValid() &&
-        window.add(batch, false)
+        window.add(batch, true)
       )
     })
     return window.sizeInBytes > 0 ? window : undefined
