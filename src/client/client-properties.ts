@@ -138,11 +138,13 @@ function hasTokensOfAws(values: ConfigValues, options: ConfigValues): boolean {
   )
 }
 
-/** Java's producer ignores `partitioner.ignore.keys` beside a class. kcat also takes the settings of a topic with a prefix. */
+/** Java's producer ignores `partitioner.ignore.keys` beside a class. kcat also takes the prefix `topic.`. */
 function partitionerOf(get: Setting, file: string): ConfiguredPartitioner | undefined {
   const [setting] = Object.entries({
     'partitioner.class': get('partitioner.class'),
-    'partitioner.ignore.keys': get('partitioner.ignore.keys')?.toLowerCase().match(/^true$/)?.[0],
+    'partitioner.ignore.keys': get('partitioner.ignore.keys')
+      ?.toLowerCase()
+      .match(/^true$/)?.[0],
     partitioner: get('topic.partitioner') ?? get('partitioner'),
   }).flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`))
   return setting === undefined ? undefined : { setting, file }

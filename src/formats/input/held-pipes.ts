@@ -16,8 +16,8 @@ export interface HoldingOptions {
 }
 
 /**
- * Lets a command read ahead in the pipes among its inputs. A pipe is held only if a second reading begins before the first one has
- * come far, so one that never ends takes no more room. Close it.
+ * Lets a command read ahead in the pipes among its inputs. A pipe is held only if a second reading begins before
+ * the first one has come far, so one that never ends takes no more room. Close it.
  */
 export class HeldPipes {
   readonly #pipes = new Map<string, HeldPipe>()

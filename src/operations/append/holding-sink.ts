@@ -15,7 +15,10 @@ interface HeldRows {
   readonly defaultTimestamp: bigint
 }
 
-/** Holds rows back until a promise resolves, because `add` cannot wait. They keep their order, and are dropped if it rejects. */
+/**
+ * Holds rows back until a promise resolves, because `add` cannot wait. The rows keep their order, and are dropped if
+ * the promise rejects.
+ */
 export class HoldingSink implements RecordSink {
   readonly #sink: RecordSink
   readonly #hold: Hold

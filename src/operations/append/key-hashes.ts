@@ -13,7 +13,8 @@ const FNV_OFFSET_BASIS = 0x811c9dc5 | 0
 const FNV_PRIME = 0x01000193
 
 /**
- * Kafka: clients/producer/internals/BuiltInPartitioner.java; librdkafka: rdkafka_msg.c, rdfnv1a.c; sarama: partitioner.go
+ * Kafka: clients/producer/internals/BuiltInPartitioner.java; librdkafka: rdkafka_msg.c, rdfnv1a.c;
+ * sarama: partitioner.go
  */
 export const KEY_HASHES: Readonly<Record<HashName, KeyHash>> = {
   murmur2: (bytes, start, end) => murmur2(bytes, start, end) & 0x7fffffff,

@@ -7,14 +7,14 @@ import { partitionFolderName } from '../../storage/index.ts'
 import { hashOfRow, originFinder } from './exported-rows.ts'
 import { misplacedRecord } from './partitioner.ts'
 
-/** A slot has two hashes of a key, a number for its topic, the partition of its last row, and its newest time in two words. */
+/** A slot has two hashes of a key, a number for its topic, its last partition, and its newest time in two words. */
 const SLOT_WORDS = 6
 const PARTITION = 3
 const TIME = 4
 
 /**
- * Finds a row that would hide a newer value of its key, once the keys of several partitions are brought together. A key has rows in
- * two partitions if its topic has grown. Each key takes about 32 bytes.
+ * Finds a row that would hide a newer value of its key, once the keys of several partitions are brought together.
+ * A key has rows in two partitions if its topic has grown. Each key takes about 32 bytes.
  */
 export class KeyOrder {
   readonly #originOf = originFinder()

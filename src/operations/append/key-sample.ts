@@ -43,7 +43,7 @@ export class KeySample {
     return this.#keys.size === 0
   }
 
-  /** Takes the keys of a batch, and returns whether the partition should contribute more. A damaged batch shows nothing. */
+  /** Takes the keys of a batch, and returns whether its partition should give more. A damaged batch shows nothing. */
   add(partition: number, batch: Batch): boolean {
     let left = this.#counts.get(partition) ?? this.recordsPerPartition
     ifReadable(() => {

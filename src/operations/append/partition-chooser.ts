@@ -89,11 +89,12 @@ interface KeyRule {
  *
  *   1. `--partitioner`
  *   2. the partitioner in the client's file
- *   3. the row's own partition, if the topic has its name and all partitions of the input, and has not spread its keys anew
+ *   3. the row's own partition, if the topic has its name and all partitions of the input, and was not spread anew
  *   4. the hash that explains the last keys of the topic
  *   5. murmur2
  *
- * The topic is looked at for the first key, and the input is read again for the first row whose place depends on the others.
+ * The topic is looked at for the first key, and the input is read again for the first row whose place depends on
+ * the others.
  */
 export class PartitionChooser {
   readonly #options: ChooserOptions
@@ -111,7 +112,7 @@ export class PartitionChooser {
     this.#named = options.named
   }
 
-  /** The `--partitioner` that sends the rest of a copy to the same partitions, if the second run could choose otherwise. */
+  /** The `--partitioner` that places the rest of a copy alike, if a second run could choose otherwise. */
   get partitionerOfRest(): string | undefined {
     return this.#options.named?.name ?? this.#ofRest
   }
@@ -133,7 +134,7 @@ export class PartitionChooser {
     }
   }
 
-  /** Throws what the records of a file would be refused with, so that the topic need not be created or changed first. */
+  /** Throws what the records of a file would be refused with, before the topic is created or changed. */
   async check(to: Destination, facts: TopicFacts): Promise<void> {
     this.#configure(to, facts)
     if (this.#options.isPipe === true || this.#options.preview === undefined) return

@@ -44,8 +44,8 @@ export interface InputCheck {
 }
 
 /**
- * Throws what the topic or the chooser of its partitions would refuse a record of the input with. The input is read once more only if that
- * depends on compression.
+ * Throws what the topic or the chooser of its partitions would refuse a record of the input with. The input is read
+ * once more only if that depends on compression.
  *
  * @returns the options with which all of it is accepted
  */
@@ -78,11 +78,21 @@ export async function checkInput<
   return { ...options, batchBytes: Math.min(batchBytes, safeBytes) }
 }
 
-/** Reads an input, and tells where each record would go. @param placing undefined if the user has named the partition */
+/**
+ * Reads an input, and tells where each record would go.
+ * @param placing undefined if the user has named the partition
+ */
 export async function placeInput(
   preview: FeedPreview,
   placing: Placing | undefined,
-  { batchBytes = DEFAULT_BATCH_BYTES, ...to }: { readonly topic: string; readonly partitions: number; readonly batchBytes: number | undefined },
+  {
+    batchBytes = DEFAULT_BATCH_BYTES,
+    ...to
+  }: {
+    readonly topic: string
+    readonly partitions: number
+    readonly batchBytes: number | undefined
+  },
   onPlaced: OnPlaced,
 ): Promise<void> {
   // Two partitioners that draw the first and the last partition agree only where chance has no part.
