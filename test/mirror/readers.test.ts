@@ -5,10 +5,17 @@ import { describe, expect, it, vi } from 'vitest'
 import { runToCompletion } from '../../src/base/concurrency/steps.ts'
 import { CorruptBatchError } from '../../src/base/errors.ts'
 import { MirrorFolder } from '../../src/mirror/folder.ts'
+import { fillGap } from '../../src/mirror/gap.ts'
 import type { MirrorOptions } from '../../src/mirror/mirror.ts'
 import { readRecords } from '../../src/operations/index.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import type { Broker } from '../../src/server/index.ts'
-import { logFileName, MIRROR_STATE_NAME, REPLACED_TOPICS_FOLDER } from '../../src/storage/index.ts'
+import {
+  Log,
+  logFileName,
+  MIRROR_STATE_NAME,
+  REPLACED_TOPICS_FOLDER,
+} from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { once, source } from '../support/mirrored.ts'
 import { withPieces } from '../support/pieces.ts'
@@ -24,6 +31,12 @@ const fresh = (name: string): string => join(temporaryFolder(), name)
 async function kafkats(name: string, ...argv: string[]) {
   const { stdout, stderr, exitStatus } = await runCommand(await commandNamed(name), argv)
   return { exitStatus, stdout, stderr: stderr.replaceAll(/\s+/g, ' ') }
+}
+
+async function collected(records: AsyncIterable<unknown>): Promise<unknown[]> {
+  const all = []
+  for await (const each of records) all.push(each)
+  return all
 }
 
 /** A cluster with one topic, whose records each have a batch and a second of their own, and its mirror. */
@@ -46,14 +59,14 @@ async function scene(keepMs = Infinity, segmentMs = DAY_MS) {
     broker,
     root,
     run,
-    async fillTo(end: number) {
+    fillTo: async (end: number) => {
       for (let n = Number(partition().log.logEndOffset); n < end; n++)
         await broker.seed('orders', [{ key: `k${n}`, value: 'v', timestamp: FIRST_MS + n * 1000 }])
     },
     purge: (offset: bigint) => runToCompletion(replicas.deleteRecords(partition(), offset)),
     drop: () => metadata.image.topics.forEach((it) => it.name === 'orders' && topics.delete(it)),
     /** A run that is stopped at its first fetch. */
-    async stoppedRun(day: number) {
+    stoppedRun: async (day: number) => {
       const stop = new AbortController()
       const hook = broker.intercept('Fetch', () => (stop.abort(), 'close'))
       await run(day, { signal: stop.signal })
@@ -106,8 +119,8 @@ describe('a gap', () => {
       const { exitStatus, stderr } = await kafkats(name, ...argv)
       expect([name, exitStatus, stderr.split(GAP).length - 1]).toEqual([name, 3, 1])
     }
-    await expect(Array.fromAsync(readRecords(root))).rejects.toThrow('offsets 10 to 24')
-    expect(await Array.fromAsync(readRecords(root, { skipDamaged: true }))).toHaveLength(25)
+    await expect(collected(readRecords(root))).rejects.toThrow('offsets 10 to 24')
+    expect(await collected(readRecords(root, { skipDamaged: true }))).toHaveLength(25)
   })
 
   it('is found in a piece that a worker has read', async () => {
@@ -211,6 +224,24 @@ describe('a gap', () => {
     expect((await kafkats('read', dir)).exitStatus).toBe(0)
   })
 
+  it.each([
+    [2n, 'offset 1 is lost'],
+    [9n, 'offsets 1 to 8 are lost'],
+  ])('up to %d is named once, also where it ends a transaction', async (end, text) => {
+    const { root, run } = await scene()
+    await run(0)
+    rmSync(join(root, MIRROR_STATE_NAME))
+    const log = Log.open(join(root, 'orders-0'))
+    const producer = { producerId: 7n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
+    const builder = new BatchBuilder({ ...producer, partitionLeaderEpoch: 0 })
+    builder.append(BigInt(FIRST_MS), { key: null, value: null })
+    log.appendAsFollower(builder.build() ?? Buffer.alloc(0))
+    fillGap(log, end)
+    log.close()
+    const { exitStatus, stderr } = await kafkats('read', root)
+    expect([exitStatus, stderr.match(/offsets? [\d to]+ (is|are) lost/g)]).toEqual([3, [text]])
+  })
+
   it('does not count in a repartition topic of Kafka Streams', async () => {
     const { root, dir } = await withGap()
     renameSync(dir, join(root, 'app-repartition-0'))
@@ -248,7 +279,7 @@ describe('a topic that was never complete', () => {
       expect([name, exitStatus, stderr]).toEqual([name, 2, expect.stringContaining(UNFINISHED)])
     }
     expect(existsSync(output)).toBe(false)
-    await expect(Array.fromAsync(readRecords(path))).rejects.toThrow(UNFINISHED)
+    await expect(collected(readRecords(path))).rejects.toThrow(UNFINISHED)
     expect((await target.restore(path, '--skip-damaged')).exitStatus).toBe(0)
   }
 
