@@ -73,9 +73,11 @@ const CHOICES = [
   ['--latest-per-key', '--where', 'error.code = 5'],
 ].map((flags) => [flags.join(' '), flags] as const)
 
-/** `read` takes the first records of all partitions only in a merge. */
-const asRead = (flags: readonly string[]) =>
-  flags.includes('--max-messages') ? [...flags, '--merge', 'time'] : flags
+/** `read` takes the first records of all partitions only in a merge, and it prints keys in their encoding. */
+function asRead(flags: readonly string[]): readonly string[] {
+  if (flags.includes('--key-encoding')) return ['--key', 'k1']
+  return flags.includes('--max-messages') ? [...flags, '--merge', 'time'] : flags
+}
 
 describe.each(['a cluster', 'a directory', 'the directory of a running broker'])(
   'in %s',
