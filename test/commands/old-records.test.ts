@@ -195,6 +195,28 @@ describe.each(['append', 'import', 'copy', 'append of a pipe', 'import of a pipe
       expect((await send(broker, [row])).exitStatus).toBe(0)
   })
 
+  test('refuses records of a producer that an empty topic with hidden configs could delete', async () => {
+    const broker = await forProducer({
+      topics: { orders: { config: { 'retention.ms': String(DAY_MS) } } },
+    })
+    const { exitStatus, stderr } = await send(broker, [['a', 3]])
+    expect([exitStatus, await countIn(broker)]).toEqual([2, 0])
+    expect(stderr).toContain('DESCRIBE_CONFIGS')
+  })
+
+  test.each<[string, Row, Row, number]>([
+    ['follow a record of the same days', ['a', 2], ['a', 3], 0],
+    ['are younger than the last record of another partition', ['a', 3], ['d', 2], 0],
+    ['are older than the last record of another partition', ['a', 2], ['d', 3], 2],
+    ["follow a record that is at the end of Kafka's default", ['a', 6.9], ['a', 90], 2],
+  ])('judges records of a producer that %s', async (_, [key, age], row, status) => {
+    const broker = await forProducer({ topics: { orders: { partitions: 2 } } })
+    const stored = [`--key=${key}`, '--value=x', `--timestamp=${NOW - age * DAY_MS}`]
+    await runCommand(Append, [...argvFor(broker), ...stored])
+    expect((await send(broker, [row])).exitStatus).toBe(status)
+    expect(await countIn(broker)).toBe(status === 0 ? 2 : 1)
+  })
+
   test('refuses old records and --config of a producer for an empty topic', async () => {
     const broker = await forProducer({ topics: { orders: {} } })
     const { exitStatus, stderr } = await send(broker, [['a', 90]])
@@ -215,9 +237,10 @@ test('an old record that comes later in a pipe turns retention off, or ends the 
   async function* pipeTo(broker: Broker): AsyncGenerator<Buffer> {
     yield Buffer.from(lineOf(['a', 0]).repeat(100))
     await expect.poll(() => configsIn(broker), { timeout: 20_000 }).toBeDefined()
-    yield Buffer.from(lineOf(['a', 90]))
+    yield Buffer.from(lineOf(['a', 3]))
   }
-  const [free, limited] = [await served(), await forProducer()]
+  const brokerConfig = { 'log.retention.hours': '24' }
+  const [free, limited] = [await served({ brokerConfig }), await forProducer({ brokerConfig })]
   const send = (broker: Broker): Promise<CommandRun> =>
     runCommand(Append, [...argvFor(broker), '--input=ndjson'], { stdin: pipeTo(broker) })
   expect([(await send(free)).exitStatus, configsIn(free)]).toEqual([0, { 'retention.ms': '-1' }])

@@ -78,7 +78,7 @@ test("a user with a producer's ACLs and a quota loses no record in Kafka", async
     await runCommand(Import, to('piped'), { stdin: rowsOf(90) }),
     await load('live', 0),
     await load('live', 90),
-    await load('empty', 90),
+    await load('empty', 3),
     await load('empty', 90, '--config=retention.ms=-1'),
     await load('empty', 90, '--new-timestamps'),
   ]

@@ -66,9 +66,6 @@ export interface TopicPlan extends TopicState {
   readonly apply: () => Promise<TopicState | undefined>
 }
 
-/** A user who may not see the defaults of a cluster must expect the shortest retention that `log.retention.hours` can set. */
-const SHORTEST_RETENTION = { 'retention.ms': '3600000' }
-
 /** The configs of a topic, as far as they are known. */
 export function knownConfigs({ described, changes }: TopicState): ConfigProperties {
   return described?.effective ?? changes
@@ -118,7 +115,7 @@ async function planCreation(
   const mayCompact = compaction?.isGuess === false && !survey.hasKeyless
   const isCompacted = mayCompact && (await add(compaction.configs)) === undefined
 
-  const expected = describedNow()?.effective ?? { ...SHORTEST_RETENTION, ...changes }
+  const expected = describedNow()?.effective ?? changes
   const accepted = acceptedLimits(given, expected)
   const off = retentionOff(expected, given)
   const expires = new RetentionLimits(expected, accepted, 1, now).findExcess(survey) !== undefined

@@ -7,7 +7,7 @@ import {
 } from '../../internal-topics/placement/destination-configs.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
-import type { ConfigProperties } from '../../storage/index.ts'
+import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { HoldingSink } from '../append/holding-sink.ts'
 import type { RecordSink } from '../append/sink.ts'
 import {
@@ -177,7 +177,9 @@ export class DestinationTopic {
       partition: partition ?? index,
     }))
     const limits = this.#limits(Infinity)
-    const listed = await PrecedingRecords.list(this.#cluster, places, limits, !described)
+    const defaults = { 'retention.ms': String(parseLogConfig({}).retentionMs) }
+    const usual = described ? undefined : new RetentionLimits(defaults, {}, Infinity, now)
+    const listed = await PrecedingRecords.list(this.#cluster, places, limits, usual)
     this.#listedAtMs = now()
     this.#keeps = [...listed.keeps]
     return (this.#preceding = listed)
@@ -233,8 +235,9 @@ export class DestinationTopic {
   }
 
   #excessText({ name, value, reason }: Excess): string {
-    const has = name in this.#configs ? 'has' : 'may have the default'
-    return `${this.#name} ${has} ${name}=${value} and ${reason}`
+    return name in this.#configs
+      ? `${this.#name} has ${name}=${value} and ${reason}`
+      : `${this.#name} hides its ${name}, which may be as low as ${value}, and ${reason}`
   }
 
   #refusalOfRow(

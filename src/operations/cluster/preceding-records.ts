@@ -1,3 +1,4 @@
+import { lowest } from '../../base/collections/highest.ts'
 import type { Cluster } from '../../client/cluster.ts'
 import { listOffsets, LOG_START, nameOf, NEWEST, type Place } from '../../client/list-offsets.ts'
 import type { InputTable } from '../../records/input-table.ts'
@@ -22,30 +23,31 @@ export class PrecedingRecords {
 
   /**
    * Asks the leaders, which needs only the ACL DESCRIBE.
-   * @param isAssumed the user may not see the topic's retention, so the limits are Kafka's defaults
+   * @param usual the limits of Kafka's defaults, if the user may not see the topic's. Its records then show what it keeps.
    */
   static async list(
     cluster: Cluster,
     places: readonly Place[],
     limits: RetentionLimits,
-    isAssumed: boolean,
+    usual: RetentionLimits | undefined,
   ): Promise<PrecedingRecords> {
     const recent = { timestamp: limits.oldBefore }
     const listed = await listOffsets(cluster, places, [
       recent,
-      ...(isAssumed ? [NEWEST, LOG_START] : []),
+      ...(usual ? [NEWEST, LOG_START] : []),
     ])
     let oldBefore = recent.timestamp
     const keeps = places.map((place) => {
       const at = listed.get(nameOf(place))
       if (typeof at !== 'function') return false
       if (at(recent).offset >= 0n) return true
-      // Under the assumed limit, a broker would have emptied a partition whose newest record has expired.
       const { offset, timestamp } = at(NEWEST)
-      const hasExpired = timestamp >= 0n && timestamp < recent.timestamp - limits.marginMs
-      if (!hasExpired || offset < at(LOG_START).offset) return false
-      if (timestamp < oldBefore) oldBefore = timestamp
-      return true
+      if (usual === undefined || timestamp < 0n || offset < at(LOG_START).offset) return false
+      // A broker empties a partition whose newest record has expired, so the topic keeps records of that age.
+      const due = usual.oldBefore
+      const isDue = timestamp < due && timestamp >= due - usual.marginMs
+      oldBefore = lowest(oldBefore, isDue ? due : timestamp)
+      return !isDue
     })
     return new PrecedingRecords(oldBefore, keeps)
   }

@@ -1,9 +1,11 @@
 import { hasPolicy } from '../../internal-topics/placement/destination-configs.ts'
 import { timestampText } from '../../sources/scan/segment-age.ts'
-import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
+import type { ConfigProperties } from '../../storage/index.ts'
 import type { Extent } from './input-survey.ts'
 
 const DAY_MS = 86_400_000n
+/** A user who may not see the configs of a topic must expect the shortest retention that `log.retention.hours` can set. */
+const SHORTEST_RETENTION_MS = 3_600_000n
 
 /** A limit of retention that records are beyond. */
 export interface Excess {
@@ -22,7 +24,7 @@ export class RetentionLimits {
   #bytesLeft: number
 
   /**
-   * @param all the configs of the topic; Kafka's default stands in for an unknown one
+   * @param all the configs of the topic, as far as they are known
    * @param ignored the limits of these names are not judged
    * @param partitions how many partitions share the bytes; Infinity if their size is not judged
    */
@@ -35,7 +37,7 @@ export class RetentionLimits {
     const configs = { ...all, ...Object.fromEntries(Object.keys(ignored).map((it) => [it, '-1'])) }
     const deletes = hasPolicy(configs, 'delete')
     const keepsTimestamps = configs['message.timestamp.type'] !== 'LogAppendTime'
-    const retentionMs = BigInt(configs['retention.ms'] ?? parseLogConfig({}).retentionMs)
+    const retentionMs = BigInt(configs['retention.ms'] ?? SHORTEST_RETENTION_MS)
     this.#retentionMs = deletes && keepsTimestamps ? retentionMs : -1n
     this.#retentionBytes = deletes ? Number(configs['retention.bytes'] ?? -1) : -1
     this.#bytesLeft =
