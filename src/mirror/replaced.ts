@@ -122,7 +122,7 @@ export class EarlierCopies {
         folder.log(name, partition).truncateFullyAndStartAt(0n)
     })
     onNote(
-      `the cluster has removed tombstones of ${name} before they were copied, so the topic is copied anew; the earlier copy is in ${dir}`,
+      `the cluster has removed tombstones or transaction markers of ${name} before they were copied, so the topic is copied anew; the earlier copy is in ${dir}`,
     )
   }
 

@@ -16,12 +16,21 @@ import type { MirrorCopy } from './partition.ts'
 /** The cleaner may replace a record with a newer one before it is read, so the records that have arrived meanwhile are read too. */
 const ROUNDS = 4
 
+/** Replaces the offset of a key once the cluster has shown that record, or a later one. */
+const CONFIRMED = -1n
+
 /** Awaited after each batch, with the bytes that it has taken from the cluster. It throws to end the comparison. */
 export type Pace = (fetchedBytes: number) => Promise<void> | undefined
 
 /**
- * Whether a key has a value in a copy, while the cluster has no committed record of it. Only a tombstone can have removed
- * it, because the keys below the cluster's log start offset, which retention may have taken, do not count.
+ * Whether a copy lacks a tombstone or a transaction marker that changes its table. The cleaner removes both after
+ * `delete.retention.ms`.
+ *
+ * - A key has a value in the copy, and no committed record in the cluster. The keys below the cluster's log start offset do
+ *   not count, because retention may have taken them.
+ * - The last record of a key is later in the copy than in the cluster. It was aborted, and the copy has ended its transaction
+ *   with the producer's next marker.
+ * - A transaction is open in the copy, and the cluster has removed its first batch, so its marker may be gone too.
  *
  * Throws BrokerRefusedError, BrokerUnreachableError and CorruptBatchError.
  */
@@ -33,10 +42,17 @@ export async function hasStaleKeys(
   const { topic, topicId, partition } = copy
   const leaders = await cluster.leadersOf(topic)
   if (leaders.topicId !== topicId) throw new TopicGoneError(cluster.bootstrap, topic)
-  const keys = await keysOf(copy.log, (await rangeOf(cluster, copy)).startOffset, pace)
   const fetcher = new TopicFetcher(cluster, 'read_committed')
   const source = new TopicPartition(cluster, topic, partition, leaders)
   let range = await rangeOf(cluster, copy)
+  const { lastStableOffset: open, logEndOffset } = copy.log
+  if (open < logEndOffset && open < range.endOffset) {
+    if (open < range.startOffset) return true
+    const first = new BatchFetcher(fetcher, source, { startOffset: open, endOffset: open + 1n })
+    if (!(await beginsAtStart(first))) return true
+  }
+  const keys = await keysOf(copy.log, range.startOffset, pace)
+  range = await rangeOf(cluster, copy)
   let next = copy.log.logStartOffset
   for (let round = 0; round < ROUNDS && keys.keyCount > 0 && next < range.endOffset;) {
     const { startOffset, endOffset } = range
@@ -44,7 +60,7 @@ export async function hasStaleKeys(
       startOffset: highest(next, startOffset),
       endOffset,
     })
-    const failure = await leaveOutKeys(batches, keys, pace).catch(clusterError)
+    const failure = await confirmKeys(batches, keys, pace).catch(clusterError)
     range = await rangeOf(cluster, copy)
     if (failure === undefined) [next, round] = [endOffset, round + 1]
     // If retention has overtaken the read, it continues at the new start.
@@ -54,7 +70,23 @@ export async function hasStaleKeys(
   return indexFrom(stale, range.startOffset) < stale.to
 }
 
-/** The last committed record of each key from an offset on. Those with a tombstone are left out. */
+async function beginsAtStart(batches: BatchFetcher): Promise<boolean> {
+  try {
+    const found = await batches.next()
+    if (found?.kind !== 'batch') return false
+    if (found.error !== undefined) throw found.error
+    return found.batch.baseOffset <= batches.range.startOffset
+  } finally {
+    batches.close()
+  }
+}
+
+/** The offset of a tombstone is stored as a negative number, because the cluster need not have its key. This is its own inverse. */
+function flipped(offset: bigint): bigint {
+  return -2n - offset
+}
+
+/** The last committed record of each key from an offset on. */
 async function keysOf(log: Log, startOffset: bigint, pace: Pace): Promise<LatestOffsets> {
   const keys = new LatestOffsets(randomUUID())
   if (startOffset >= log.logEndOffset) return keys
@@ -64,14 +96,16 @@ async function keysOf(log: Log, startOffset: bigint, pace: Pace): Promise<Latest
     isolation: 'read_committed',
     reuseBuffer: true,
   })) {
-    for (const { key, value, offset } of recordsOf(batch))
-      if (key !== null) keys.put(key, 0, key.length, value === null || offset < start ? -1 : offset)
+    for (const { key, value, offset } of recordsOf(batch)) {
+      if (key !== null && offset >= start)
+        keys.put(key, 0, key.length, value === null ? flipped(offset) : offset)
+    }
     await pace(0)
   }
   return keys
 }
 
-async function leaveOutKeys(
+async function confirmKeys(
   batches: BatchFetcher,
   keys: LatestOffsets,
   pace: Pace,
@@ -80,8 +114,13 @@ async function leaveOutKeys(
     for (let found = await batches.next(); found !== undefined; found = await batches.next()) {
       if (found.kind !== 'batch') continue
       if (found.error !== undefined) throw found.error
-      for (const { key } of found.isAborted ? [] : recordsOf(found.batch))
-        if (key !== null) keys.put(key, 0, key.length, -1)
+      for (const { key, offset } of found.isAborted ? [] : recordsOf(found.batch)) {
+        if (key === null) continue
+        keys.update(key, (stored) => {
+          const last = stored < 0n ? flipped(stored) : stored
+          return offset < last ? last : CONFIRMED
+        })
+      }
       await pace(found.batch.sizeInBytes)
     }
   } finally {

@@ -5,6 +5,7 @@ import Compact from '../../src/commands/compact.ts'
 import Read from '../../src/commands/read.ts'
 import Verify from '../../src/commands/verify.ts'
 import { readMirrorState } from '../../src/internal-topics/placement/mirror-state.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import {
   diskFileSystem,
   MIRROR_STATE_NAME,
@@ -28,10 +29,34 @@ async function mirrored({ policy = 'compact', keepMs = Infinity, internal = fals
   let broker = await source({ topics: { orders: { partitions: 2, config } } })
   const [dir, root] = [broker.logs.root, temporaryFolder()]
   let timestamp = 0
-  /** Each pair, such as `a=1`, gets a segment of its own. A pair without a value is a tombstone. */
+  let baseSequence = 0
+  const putInTransaction = (word: string, value: string | null) => {
+    const { log } = broker.services.replicas.partition('orders', 0)
+    const header = {
+      ...{ producerId: 7n, producerEpoch: 0, timestamp: BigInt((timestamp += 10)) },
+      ...{ baseOffset: log.logEndOffset, partitionLeaderEpoch: log.leaderEpochs.latestEpoch },
+    }
+    if (word === 'COMMIT' || word === 'ABORT')
+      return log.appendAsFollower(
+        buildEndTransactionMarker({ type: word, coordinatorEpoch: 0 }, header),
+      )
+    const batch = new BatchBuilder({
+      ...header,
+      isTransactional: true,
+      baseSequence: baseSequence++,
+    })
+    batch.append(header.timestamp, { key: Buffer.from(word), value: value && Buffer.from(value) })
+    return log.appendAsFollower(batch.build())
+  }
+  /**
+   * Each pair, such as `a=1`, gets a segment of its own. A pair without a value is a tombstone. A pair after `+` is in a
+   * transaction, which `+COMMIT` or `+ABORT` ends.
+   */
   const put = async (pairs: string, partition = 0) => {
-    for (const [key, value = null] of pairs.split(' ').map((pair) => pair.split('=')))
-      await broker.seed('orders', [{ key, value, partition, timestamp: (timestamp += 10) }])
+    for (const [key, value = null] of pairs.split(' ').map((pair) => pair.split('='))) {
+      if (key.startsWith('+')) putInTransaction(key.slice(1), value)
+      else await broker.seed('orders', [{ key, value, partition, timestamp: (timestamp += 10) }])
+    }
   }
   const run = async (options, into = root) => {
     using fetches = broker.intercept('Fetch', ({ body }) => {
@@ -50,9 +75,9 @@ async function mirrored({ policy = 'compact', keepMs = Infinity, internal = fals
   return {
     ...{ root, put, run },
     broker: () => broker,
-    /** The first pass dates the tombstones, and the second removes them. */
-    compact: async () => {
-      for (const pass of [1, 2]) {
+    /** The first pass dates the tombstones, and the second removes them. A marker is dated once its records are gone. */
+    compact: async (passes = [1, 2]) => {
+      for (const pass of passes) {
         // A pass needs a closed segment that it has not seen.
         await put('z=1')
         await broker.close()
@@ -129,6 +154,44 @@ it.each([
   for (const dir of [root, aside]) await succeeds(Verify, dir, '--fail-on=warning')
   expect(await run(at(9000))).toEqual({ notes: [], reread: [] })
 })
+
+it.each([
+  // The next marker of the producer would commit the aborted records.
+  ['+a=2', '+ABORT +d=1 +COMMIT', 'a=1 b=1 c=1 d=1', 1],
+  ['+a', '+ABORT +d=1 +COMMIT', 'a=1 b=1 c=1 d=1', 1],
+  // The transaction would stay open, and hide the keys behind it from the comparison.
+  ['+a=2 d=1', '+COMMIT a=3 d', 'a=3 b=1 c=1', 1],
+  // These copies give the cluster's table.
+  ['+a=2', '+COMMIT +a=3 +COMMIT', 'a=1 a=2 a=3 b=1 c=1', 0],
+  ['+a=2', '+COMMIT b=2 b=3', 'a=1 a=2 b=1 b=3 c=1', 0],
+  ['+a=2 +ABORT b', 'a=3 a=4', 'a=1 a=4 b= b=1 c=1', 0],
+])('judges a copy that ends in %s, and is late for %s', async (copied, late, records, aside) => {
+  const { root, put, run, compact } = await mirrored()
+  await put(copied)
+  await run(at(1000))
+  await put(late)
+  await compact([1, 2, 3])
+  expect((await run(LATE)).reread).toEqual([0])
+  expect((await recordsIn(root)).replaceAll(' z=1', '')).toBe(records)
+  expect(copiesAside(root)).toHaveLength(aside)
+})
+
+it.each(['', '+COMMIT', '+ABORT'])(
+  'keeps a copy with a transaction that is followed by "%s" during the comparison',
+  async (end) => {
+    const { root, broker, put, run, compact } = await mirrored()
+    await put('a=2 a=3')
+    await compact()
+    await put('+b d=1')
+    const hook = broker().intercept('ListOffsets', () => {
+      hook.remove()
+      if (end !== '') void put(end)
+      return 'pass'
+    })
+    expect(await run(LATE)).toEqual({ notes: [], reread: [0] })
+    expect([hook.calls, stateOf(root).mayLackTombstones]).toEqual([1, false])
+  },
+)
 
 it('does not count the keys that retention may have taken', async () => {
   const { root, broker, put, run, compact } = await mirrored({ policy: 'compact,delete' })

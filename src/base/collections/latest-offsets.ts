@@ -56,17 +56,41 @@ export class LatestOffsets {
    * @param offset -1 leaves the key out, unless it is put again
    */
   put(bytes: Buffer, start: number, end: number, offset: number | bigint): void {
+    this.#setOffset(offset)
+    this.#hash(bytes, start, end)?.put(this.#slot, 0)
+  }
+
+  /** Replaces the offset of a key that was put. Other keys are ignored. */
+  update(key: Buffer, change: (offset: bigint) => bigint): void {
+    const table = this.#hash(key, 0, key.length)
+    const at = table?.find(this.#slot, 0) ?? 0
+    if (table === undefined || table.words[at] === 0) return
+    const high = BigInt(table.words[at + OFFSET_WORD] ?? 0)
+    this.#setOffset(change((high << 32n) | BigInt((table.words[at + OFFSET_WORD + 1] ?? 0) >>> 0)))
+    table.put(this.#slot, 0, at)
+  }
+
+  #setOffset(offset: number | bigint): void {
     const slot = this.#slot
     const isNumber = typeof offset === 'number'
     slot[OFFSET_WORD] = isNumber ? Math.floor(offset / 2 ** 32) : Number(offset >> 32n)
     slot[OFFSET_WORD + 1] = isNumber ? offset : Number(BigInt.asIntN(32, offset))
-    if (end - start <= MAX_TABULATED_BYTES) return this.#putHashed(bytes, start, end, 0)
-    // A string costs less than a new buffer.
-    this.#digest.write(hash('sha256', bytes.subarray(start, end), 'binary'), 'binary')
-    this.#putHashed(this.#digest, 0, DIGEST_BYTES, MAX_TABULATED_BYTES)
   }
 
-  #putHashed(bytes: Buffer, start: number, end: number, firstPosition: number): void {
+  /** Writes the hash of a key into the slot, and returns the table that it belongs in. */
+  #hash(bytes: Buffer, start: number, end: number): HashTable | undefined {
+    if (end - start <= MAX_TABULATED_BYTES) return this.#tabulate(bytes, start, end, 0)
+    // A string costs less than a new buffer.
+    this.#digest.write(hash('sha256', bytes.subarray(start, end), 'binary'), 'binary')
+    return this.#tabulate(this.#digest, 0, DIGEST_BYTES, MAX_TABULATED_BYTES)
+  }
+
+  #tabulate(
+    bytes: Buffer,
+    start: number,
+    end: number,
+    firstPosition: number,
+  ): HashTable | undefined {
     const random = this.#random
     let a = 0
     let b = 0
@@ -83,7 +107,7 @@ export class LatestOffsets {
     slot[0] = a | 1
     slot[1] = b
     slot[2] = c
-    this.#tables[d & (TABLE_COUNT - 1)]?.put(slot, 0)
+    return this.#tables[d & (TABLE_COUNT - 1)]
   }
 
   /** The hashes of all keys, including those that were left out. */
