@@ -154,7 +154,7 @@ function hasCell(row: SampleRow | undefined, name: string): boolean {
 
 /**
  * Whether a row such as `key,value` is the header, although the rows above it are as wide. A table of words can have that row too,
- * so something must set it apart: its place, the data below it, or the letter case of the titles.
+ * so something must set it apart: a blank line, the data below it, or its letter case.
  */
 function headsRecords(rows: readonly SampleRow[], index: number): boolean {
   const [header, ...below] = rows.slice(index)
@@ -162,10 +162,11 @@ function headsRecords(rows: readonly SampleRow[], index: number): boolean {
   if (below.length === 0) return false
   const above = rows.slice(0, index)
   const isCapital = ({ cells }: SampleRow): boolean => /^[#\p{Lu}]/u.test(cells[0] ?? '')
+  const isApart = header.followsBlankLine || above.every(isCapital) !== isCapital(header)
   const hasCapitals = above.every(isCapital) && ![header, ...below].every(isCapital)
   const beginsData = namesData(header, below) && !namesData(header, above.slice(1))
   return header.cells.every((cell) => RECORD_FIELD.test(cell.trim()))
-    ? index === 1 || hasCapitals || beginsData
+    ? (index === 1 && isApart) || hasCapitals || beginsData
     : hasCapitals && (header.followsBlankLine || beginsData)
 }
 
