@@ -36,6 +36,13 @@ test.each([
   expect(await read(text, 'json')).toEqual(lines.map((line) => `null=${line}`))
 })
 
+test.each(['{"scores":{"7":5,"9":2}}', '{"before":{},"after":{}}'])(
+  '%j with a line end is the same record alone as among others',
+  async (line) => {
+    expect(await read(`${line}\n`, 'ndjson', { isGuessed: true })).toEqual([`null=${line}`])
+  },
+)
+
 test('a line of NDJSON is never a table of columns', async () => {
   expect(await read('{"n":{"0":1}}', 'ndjson')).toEqual(['null={"n":{"0":1}}'])
 })

@@ -86,7 +86,10 @@ function findTable(bytes: Buffer): ColumnObject | undefined {
     if (!isWhole || !isAlike) return undefined
   }
   if (labels?.every((label) => LABEL.test(label)) !== true) return undefined
-  return { columns, isCounted: labels.every((label, row) => label === `"${row}"`) }
+  const isCounted = labels.every((label, row) => label === `"${row}"`)
+  // pandas writes no line end. With one, the object is the only line of NDJSON unless its labels show a table.
+  const isEvident = labels.length > 0 && (isCounted || columns.length > 1)
+  return isEvident || end === bytes.length ? { columns, isCounted } : undefined
 }
 
 /** Labels that say something get the empty name, which they have in the CSV of pandas too. */
