@@ -140,6 +140,10 @@ test.each([
   ['stauts != open', 'all of them lack it', '012'],
   ['NOT stauts ~ ^o', 'with a name such as "status"', '012'],
   ['tags = a', 'as in tags[0]', ''],
+  ['key.id = 5', 'no value has a field key', ''],
+  ['key IS NULL', 'no value has a field key', '012'],
+  ['offset > 1', 'no value has a field offset', ''],
+  ['headers["trace-id"] = a', 'no value has a field headers', ''],
   ['paid = no', 'paid is true or false', ''],
   ['price > cost', 'takes cost for a text', ''],
   ['shipped = ordered', 'takes ordered for a text', ''],
@@ -194,6 +198,9 @@ test.each([
   ["price != '7'", '012'],
   ['price = 7 AND tags = a', ''],
   ['value > 5', ''],
+  ['$.offset > 1', ''],
+  ['topic.name = a', ''],
+  ['keys[0] = a', ''],
   ['value.warning = 5', ''],
   ['?value.status = paid', ''],
   ['price > 3 AND NOT cost >= 5', '2'],
@@ -227,6 +234,26 @@ describe('outside the selected range', () => {
       '--until-offset=2',
     )
     expect(await succeeds(Read, folder, '--topic=u', '--count')).toBe('2\n')
+  })
+
+  test('a record spares a resumed export the note on its field', async () => {
+    const dir = await partitionOf(ORDERS)
+    const argv = [
+      dir,
+      '--where=error.code != 7',
+      '-o',
+      join(temporaryFolder(), 'a.csv'),
+      '--resume',
+    ]
+    await runCommand(Export, argv)
+    await runCommand(Append, [dir], { stdin: '{"status":"paid"}' })
+    const { stdout, stderr } = await runCommand(Export, argv)
+    expect(stdout + stderr).toMatch(/^1 record to [^\n]*\n$/)
+  })
+
+  test('a record shows that a name such as offset is a field', async () => {
+    const dir = await partitionOf([{ n: 1 }, { offset: 3 }])
+    expect(await offsets(dir, 'offset > 1', '--until-offset=1')).toBe('')
   })
 
   test('a mistake stays one', async () => {

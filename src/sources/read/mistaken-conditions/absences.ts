@@ -11,16 +11,25 @@ import { filterOf, type LookAhead } from './look-ahead.ts'
 import type { Suspect } from './suspect.ts'
 
 const VALUE_COLUMN = /^(\$?\.)?value(?:\.|$|(?=\[))/
+const RECORD_COLUMN = /^(?:(?:key|headers)(?=$|[.[])|(?:topic|partition|offset|timestamp)$)/
 
-/** An export calls the field `status` of the value `value.status`. */
+/** An export calls the field `status` of the value `value.status`, and has columns such as `key` that are no part of the value. */
 export async function findColumnName(
   { comparison }: Term,
   { all, selected }: LookAhead,
 ): Promise<Suspect | undefined> {
   const { path } = comparison
-  const [first, ...inside] = path.names
-  if (first !== 'value' || !VALUE_COLUMN.test(path.text)) return undefined
+  if (!VALUE_COLUMN.test(path.text) && !RECORD_COLUMN.test(path.text)) return undefined
+  const [first = '', ...inside] = path.names
   if (await all(filterOf([presence([[first]])]))) return undefined
+  if (first !== 'value') {
+    return {
+      comparison,
+      cause: `--where sees only the value of a record, and no value has a field ${first}`,
+      remedy:
+        'flags such as --key, --header, --offset and --timestamp select by the rest of a record',
+    }
+  }
   if (!(await selected(filterOf([presence([inside])])))) return undefined
   const meant = inside.length === 0 ? '$' : path.text.replace(VALUE_COLUMN, '$1')
   return {

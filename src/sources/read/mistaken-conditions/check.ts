@@ -37,10 +37,12 @@ export async function refuseMistakes(
   const newProbe = (): RecordFilter => filterOf(parts, ignoresCase(conditions))
   const probe = newProbe()
   const inRange = await findMistake(filter, probe, { ...records, all: selected }, erasing)
-  if (inRange === undefined) return probe.findings
-  const error = all === selected ? inRange : await findMistake(filter, newProbe(), records, erasing)
+  const error =
+    inRange &&
+    (all === selected ? inRange : await findMistake(filter, newProbe(), records, erasing))
   if (error) throw error
-  filter.findings?.excuseMissing()
+  // An export that is resumed searches less than the range.
+  if (inRange || probe.findings?.hasAllFields()) filter.findings?.excuseMissing()
   return probe.findings
 }
 
@@ -77,9 +79,9 @@ async function findMistake(
 
   const respelled = suspects.filter(({ isRespelled }) => isRespelled)
   if (respelled[0] !== undefined) {
-    const meant = edited(conditions, respelled).map((it) => parseCondition(it, { ignoreCase }))
-    if (await differ(written, both(...meant.map(({ expression }) => expression))))
-      return errorOf(respelled[0], edited(conditions, respelled), erasing)
+    const texts = edited(conditions, respelled)
+    const meant = texts.map((it) => parseCondition(it, { ignoreCase }).expression)
+    if (await differ(written, both(...meant))) return errorOf(respelled[0], texts, erasing)
   }
   const others = suspects.filter(({ isRespelled }) => !isRespelled)
   if (others[0] === undefined) return undefined
