@@ -17,7 +17,7 @@ const NODE_BYTES = 52
 /** What a key or value has become. `packages/loops/print.c` knows these numbers too. */
 export const STORED = 0
 export const TEXT = 1
-export const JSON_FORM = 2
+const JSON_FORM = 2
 export const DECLINED = -1
 
 let loop: DecodeLoop | undefined
