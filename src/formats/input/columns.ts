@@ -242,7 +242,10 @@ export function layoutOf(
     plainJson,
     areHeadersGuessed: isChosen && !isKcat && !names.includes('headers'),
     dropped,
-    dropsData: keepsAll && dropped.some((name) => name !== index && !lostTopic.includes(name)),
+    dropsData:
+      choice === undefined
+        ? !isFromLog && dropped.some((name) => foreign.includes(name))
+        : keepsAll && dropped.some((name) => name !== index && !lostTopic.includes(name)),
   }
 }
 

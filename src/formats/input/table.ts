@@ -133,7 +133,7 @@ export class Table {
    */
   announce(dropped = this.#layout.dropped, isFirst = true): void {
     if (this.#isAnnounced) return
-    if (this.#layout.dropsData) throw droppedData(this.#layout.dropped)
+    if (this.#layout.dropsData) throw this.#droppedData()
     const { isWholeRow, hasKeysAlone, key, value, timestamp, headers } = this.#layout
     const named = this.#options.columns
     const hasKeys = key !== -1 || named?.key !== undefined
@@ -172,9 +172,22 @@ export class Table {
   #noteDropped(names: readonly string[]): void {
     if (names.length === 0) return
     const what = `${columnsText(names)} ${names.length === 1 ? 'is' : 'are'}`
-    const flag =
-      this.#options.columns === undefined ? '"kafkats import --whole-row"' : '--whole-row'
-    this.#options.onNote(`${what} left out; ${flag} keeps all columns, as a JSON value`)
+    this.#options.onNote(
+      `${what} left out; ${this.#wholeRowFlag()} keeps all columns, as a JSON value`,
+    )
+  }
+
+  #droppedData(): InvalidArgumentError {
+    return new InvalidArgumentError(
+      `a record has no place for ${columnsText(this.#layout.dropped)}`,
+      {
+        hint: `${this.#wholeRowFlag()} makes a JSON value of each row, and --value-column value takes that column alone`,
+      },
+    )
+  }
+
+  #wholeRowFlag(): string {
+    return this.#options.columns === undefined ? '"kafkats import" with --whole-row' : '--whole-row'
   }
 
   /** Adds the record of a row. */
@@ -183,7 +196,7 @@ export class Table {
     const layout = this.#layout
     if (layout.isControl !== -1) this.#refuseControl(row)
     if (layout.index !== -1 && !/^\d*$/.test(this.#wordOf(row, layout.index) ?? ''))
-      throw droppedData(layout.dropped)
+      throw this.#droppedData()
     if (layout.offset !== -1) this.#refuseOtherOffset(row)
     if (this.#mayBeDecoded.length > 0) this.#refuseDecoded(row)
     const timestamp = this.#times.read(row, line, layout, this.#names, this.dates)
@@ -387,12 +400,6 @@ export class Table {
 
 function columnsText(names: readonly string[]): string {
   return `the ${names.length === 1 ? 'column' : 'columns'} ${listed(names)}`
-}
-
-function droppedData(names: readonly string[]): InvalidArgumentError {
-  return new InvalidArgumentError(`a record has no place for ${columnsText(names)}`, {
-    hint: '--whole-row makes a JSON value of each row, and --value-column value takes that column alone',
-  })
 }
 
 /** A null can still get the text of `--key`. */

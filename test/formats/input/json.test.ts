@@ -49,10 +49,10 @@ describe('a key', () => {
 })
 
 describe('a line', () => {
-  test('takes key, value, headers and timestamp, and ignores the rest', async () => {
+  test('takes key, value, headers and timestamp, and ignores the other fields of an export', async () => {
     const line =
       '{"offset":7,"timestamp":-1,"key":"a","value":"b","headers":[["h","1"],["h",null],' +
-      '[{"base64":"wyg="},""]],"producerId":9,"isControl":false,"extra":{"x":[1]}}'
+      '[{"base64":"wyg="},""]],"producerId":9,"isControl":false}'
     expect(await recordOf(line)).toEqual({
       timestamp: -1n,
       key: Buffer.from('a'),
@@ -78,6 +78,18 @@ describe('a line', () => {
   ])('refuses %s, in which a field is missing', async (line, message) => {
     await expect(recordOf(line)).rejects.toThrow(message)
   })
+
+  test.each(['kye', 'header', 'time_stamp', 'unit'])(
+    'is refused if its %s would be lost',
+    async (name) => {
+      await expect(recordOf(`{"value":"a","${name}":1}`)).rejects.toMatchObject({
+        message: `line 12: a record has no place for the column "${name}"`,
+        hint: expect.stringMatching(
+          /^"kafkats import" with --whole-row .* --value-column value/,
+        ) as unknown,
+      })
+    },
+  )
 
   test('names the way to append decoded records of an internal topic', async () => {
     const line = '{"key":{"type":"GroupMetadata","data":{"group":"g"}},"value":null}'

@@ -140,10 +140,6 @@ describe('columns beside value', () => {
     expect((await read(text, { columns: { value: 'value' } })).at(-1)).toMatch(/ 1$/)
     expect((await read(text, { columns: { isWholeRow: true } })).at(-1)).toContain('"unit":"C"')
   })
-
-  test('are left out where only records are accepted', async () => {
-    expect(await read('{"value":"1","unit":"C"}', { columns: undefined })).toEqual(['now null 1'])
-  })
 })
 
 describe('times', () => {
