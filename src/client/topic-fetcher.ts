@@ -34,6 +34,8 @@ export interface FetchStart {
   readonly lastEpoch?: number | undefined
   /** The epoch of the leader that last accepted the position. Any other leader is asked whether its log differs before it. */
   readonly agreedEpoch?: number | undefined
+  /** Each partition of the request may return at least so many bytes, while the response has room. */
+  readonly leastBytes?: number
 }
 
 export interface Fetched {
@@ -113,6 +115,7 @@ export class TopicFetcher {
     const responses = await this.#unthrottled(
       leader,
       inOrder.map((wish) => endOf(wish, version)),
+      wishes.reduce((most, { leastBytes = 0 }) => Math.max(most, leastBytes), MIN_SHARE_BYTES),
     )
     const filled = responses.filter((data) => recordsOf(data) !== undefined)
     const fetched = new Map<Wish, Fetched>()
@@ -133,12 +136,16 @@ export class TopicFetcher {
   }
 
   /** A response that a quota has emptied is no failure, and the broker delays the next request by itself. */
-  async #unthrottled(leader: number, ends: readonly CopyEnd[]): Promise<Responses> {
+  async #unthrottled(
+    leader: number,
+    ends: readonly CopyEnd[],
+    leastBytes: number,
+  ): Promise<Responses> {
     const share = Math.floor(Math.min(FETCH_BYTES / ends.length, HELD_BYTES / this.readers.size))
     const limits = {
       maxWaitMs: Math.min(WAIT_MS, Math.floor(this.#cluster.settings.requestTimeoutMs / 2)),
       maxBytes: FETCH_BYTES,
-      partitionMaxBytes: Math.max(MIN_SHARE_BYTES, share),
+      partitionMaxBytes: Math.max(leastBytes, share),
       isCommitted: this.isolation === 'read_committed',
     }
     const giveUpAt = performance.now() + THROTTLED_MS

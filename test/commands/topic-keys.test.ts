@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
+import Compact from '../../src/commands/compact.ts'
 import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
@@ -11,6 +12,7 @@ import {
   partitionByHash,
 } from '../../src/operations/append/key-hashes.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { clusterOf } from '../support/kafka/test-cluster.ts'
 import { addressOf } from '../support/mirrored.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
@@ -22,8 +24,22 @@ const linesOf = (value: string, keys = KEYS): string =>
 const placesBy = (hash: HashName, partitions = 6): string[] =>
   KEYS.map((key) => `${key} ${partitionByHash(hash, Buffer.from(key), partitions)}`).sort()
 
+/** A key that murmur2 and crc32 both put into a partition, of six. */
+function sharedKeyOf(partition: number): string {
+  for (let n = 0; ; n++) {
+    const key = `busy-${n}`
+    const isThere = (hash: HashName): boolean =>
+      partitionByHash(hash, Buffer.from(key), 6) === partition
+    if (isThere('murmur2') && isThere('crc32')) return key
+  }
+}
+
 async function append(argv: readonly string[], stdin: string): Promise<CommandRun> {
-  const run = await runCommand(Append, stdin.includes(':') ? [...argv, '--key-separator=:'] : argv, { stdin })
+  const run = await runCommand(
+    Append,
+    stdin.includes(':') ? [...argv, '--key-separator=:'] : argv,
+    { stdin },
+  )
   expect(run.exitStatus, run.stderr).toBe(0)
   return run
 }
@@ -129,10 +145,57 @@ describe.each([
   })
 
   test('large records show the hash', async () => {
-    const to = await filledBy('crc32', linesOf('x'.repeat(600_000), KEYS.slice(0, 12)))
+    const byPartition = Map.groupBy(KEYS, (key) => partitionByHash('crc32', Buffer.from(key), 6))
+    const keys = [sharedKeyOf(0), ...byPartition.values().flatMap((own) => own.slice(0, 1))]
+    expect(keys).toHaveLength(7)
+    const to = await filledBy('crc32', linesOf('x'.repeat(950_000), keys))
     await append(to, linesOf('new'))
     expect(await newPlacesIn(to)).toEqual(placesBy('crc32'))
   })
+
+  test.each([
+    ['busy keys that fit murmur2 too', sharedKeyOf],
+    ['records without a key', () => ''],
+  ])('%s at the ends of the partitions do not hide the hash', async (_, keyOf) => {
+    const to = await filledBy('crc32')
+    for (let partition = 0; partition < 6; partition++) {
+      const lines = `${keyOf(partition)}:busy\n`.repeat(1000)
+      await append([...to, `--partition=${partition}`, '-Z', '--batch-size=1KiB'], lines)
+    }
+    await append(to, linesOf('new'))
+    expect(await newPlacesIn(to)).toEqual(placesBy('crc32'))
+  })
+})
+
+test('ends that compaction has thinned out do not hide the hash', async () => {
+  const root = temporaryFolder()
+  const to = [root, '--topic=users']
+  await append([...to, '--partitions=6', '--partitioner=crc32'], linesOf('old'))
+  const busy = Array.from({ length: 6 }, (_, partition) => sharedKeyOf(partition))
+  await append([...to, '--partitioner=crc32'], linesOf('busy', busy).repeat(1000))
+  const rolling = ['--config=segment.ms=1', `--timestamp=${Date.now() + 60_000}`]
+  await append([...to, '--partitioner=crc32', ...rolling], linesOf('busy', busy))
+  const compacting = ['--config=cleanup.policy=compact', '--yes', '--no-backup']
+  for (let partition = 0; partition < 6; partition++)
+    await succeeds(Compact, join(root, `users-${partition}`), ...compacting)
+  const broker = await served({ dir: root })
+  const live = ['--bootstrap-server', addressOf(broker), '--topic=users']
+  expect(await broker.records('users')).toHaveLength(KEYS.length + 2 * busy.length)
+  await append(live, linesOf('new'))
+  expect(await newPlacesIn(live)).toEqual(placesBy('crc32'))
+})
+
+test('the keys of 1,000 partitions cost one fetch from each leader', async () => {
+  const topics = { users: { partitions: 1000, replicationFactor: 1 } }
+  const cluster = await clusterOf({ topics })
+  const to = ['--bootstrap-server', cluster.bootstrapServers.join(), '--topic=users']
+  const keys = Array.from({ length: 100 }, (_, n) => `user-${n}`)
+  await append([...to, '--partitioner=fnv1a'], linesOf('old', keys))
+  const fetchedFrom: number[] = []
+  for (const id of [1, 2, 3]) cluster.broker(id).intercept('Fetch', () => void fetchedFrom.push(id))
+  const stdout = await succeeds(Append, ...to, '--key=user-7', '--value=new')
+  expect(fetchedFrom.sort()).toEqual([1, 2, 3])
+  expect(stdout).toContain(`users-${partitionByHash('fnv1a', Buffer.from('user-7'), 1000)}:`)
 })
 
 test('transaction markers at the ends of the partitions do not hide the keys', async () => {

@@ -26,13 +26,19 @@ export interface KeyEvidence {
   readonly ofNewest?: HashName | undefined
 }
 
-/** The distinct keys of the last records of some partitions of a topic. */
+/** Which records of a partition a batch is of. */
+export type LogEnd = 'first' | 'last'
+
+/**
+ * The distinct keys of the last records of some partitions of a topic. A few busy keys may fit several hashes, or those records
+ * may have no keys. The first records of the highest partition then decide, because they are from after the topic's last growth.
+ */
 export class KeySample {
-  /** How many of its last records a partition contributes. */
+  /** How many of its records a partition contributes. */
   readonly recordsPerPartition: number
   readonly #partitions: number
-  readonly #keys = new Map<string, SampledKey>()
-  readonly #counts = new Map<number, number>()
+  readonly #keys = { first: new Map<string, SampledKey>(), last: new Map<string, SampledKey>() }
+  readonly #counts = new Map<string, number>()
 
   constructor(partitions: number) {
     this.#partitions = partitions
@@ -40,12 +46,18 @@ export class KeySample {
   }
 
   get isEmpty(): boolean {
-    return this.#keys.size === 0
+    return this.#keys.first.size === 0 && this.#keys.last.size === 0
+  }
+
+  /** Whether the last keys leave a choice among the hashes. */
+  get needsFirstKeys(): boolean {
+    return this.#evidenceOf('last', 'murmur2').explaining.length > 1
   }
 
   /** Takes the keys of a batch, and returns whether its partition should give more. A damaged batch shows nothing. */
-  add(partition: number, batch: Batch): boolean {
-    let left = this.#counts.get(partition) ?? this.recordsPerPartition
+  add(partition: number, end: LogEnd, batch: Batch): boolean {
+    const [keys, part] = [this.#keys[end], `${partition} ${end}`]
+    let left = this.#counts.get(part) ?? this.recordsPerPartition
     ifReadable(() => {
       if (batch.isControl || !batch.isValid()) return
       for (const { key, timestamp } of batch.records()) {
@@ -53,18 +65,27 @@ export class KeySample {
         if (key === null || key.length === 0) continue
         const own = Buffer.from(key)
         const name = `${partition} ${own.toString('latin1')}`
-        left -= Number(!this.#keys.has(name))
-        this.#keys.set(name, { key: own, partition, timestamp })
+        left -= Number(!keys.has(name))
+        keys.set(name, { key: own, partition, timestamp })
         if (left <= 0) return
       }
     })
-    this.#counts.set(partition, left)
+    this.#counts.set(part, left)
     return left > 0
   }
 
   /** @param preferred goes first among the hashes that explain the keys equally well */
   evidence(preferred: HashName): KeyEvidence {
-    const keys = [...this.#keys.values()].sort((a, b) => Number(b.timestamp - a.timestamp))
+    const first = this.#evidenceOf('first', preferred)
+    if (this.#keys.last.size === 0) return first
+    const last = this.#evidenceOf('last', preferred)
+    const explaining = last.explaining.filter((name) => first.explaining.includes(name))
+    return explaining.length > 0 ? { explaining } : last
+  }
+
+  /** Every hash explains an end without keys. */
+  #evidenceOf(end: LogEnd, preferred: HashName): KeyEvidence {
+    const keys = [...this.#keys[end].values()].sort((a, b) => Number(b.timestamp - a.timestamp))
     const bitsPerKey = Math.log2(this.#partitions)
     const scores = [...new Set([preferred, ...HASH_NAMES])].map((name) => {
       const hits = keys.map(

@@ -1,8 +1,9 @@
 import { join } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
+import type { Batch } from '../../records/batch.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import { diskFileSystem, holdsSegments, partitionFolderName } from '../../storage/index.ts'
-import { type KeySample, SAMPLED_PARTITIONS } from './key-sample.ts'
+import { type LogEnd, SAMPLED_PARTITIONS } from './key-sample.ts'
 import type { KeySearch } from './partition-chooser.ts'
 
 /** No more of a partition is read for its keys. */
@@ -12,27 +13,38 @@ const MAX_READ_BYTES = 8 * 1024 * 1024
 export function sampleStoredKeys(root: string, search: KeySearch): 'read' | 'unreadable' {
   const { topic, partitions, sample, appended } = search
   let [usedCount, isWhole] = [0, true]
-  for (let partition = 0; partition < partitions && usedCount < SAMPLED_PARTITIONS; partition++) {
+  /** Returns whether the partition has records. */
+  const look = (partition: number, end: LogEnd): boolean => {
     const dir = join(root, partitionFolderName(topic, partition))
-    if (!diskFileSystem.exists(dir) || !holdsSegments(diskFileSystem, dir)) continue
+    if (!diskFileSystem.exists(dir) || !holdsSegments(diskFileSystem, dir)) return false
     const last = sample.recordsPerPartition + (appended[partition] ?? 0)
-    const isUsed = ifReadable(() => sampleLog(dir, partition, last, sample))
+    const add = (batch: Batch): boolean => sample.add(partition, end, batch)
+    const isUsed = ifReadable(() => sampleLog(dir, end === 'last' ? { last } : {}, add))
     isWhole &&= isUsed !== undefined
-    if (isUsed === true) usedCount++
+    return isUsed === true
   }
+  for (let partition = 0; partition < partitions && usedCount < SAMPLED_PARTITIONS; partition++)
+    usedCount += Number(look(partition, 'last'))
+  if (usedCount > 0 && sample.needsFirstKeys)
+    for (let partition = partitions - 1; partition >= 0; partition--)
+      if (look(partition, 'first')) break
   return isWhole ? 'read' : 'unreadable'
 }
 
 /** Returns whether the log has records. */
-function sampleLog(dir: string, partition: number, last: number, sample: KeySample): boolean {
+function sampleLog(
+  dir: string,
+  selection: { readonly last?: number },
+  add: (batch: Batch) => boolean,
+): boolean {
   const reader = new RecordReader(dir, { fs: diskFileSystem })
   if (reader.logEndOffset <= reader.logStartOffset) return false
-  const pass = reader.read({ last })
+  const pass = reader.read(selection)
   try {
     let bytes = 0
     for (let event; bytes < MAX_READ_BYTES && (event = pass.next()) !== undefined;) {
       if (event.kind !== 'batch') continue
-      if (!sample.add(partition, event.batch)) break
+      if (!add(event.batch)) break
       bytes += event.batch.sizeInBytes
     }
     return true

@@ -2,13 +2,21 @@ import { highest } from '../../base/collections/highest.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import type { Cluster } from '../../client/cluster.ts'
-import { HIGH_WATERMARK, listOffsets, LOG_START } from '../../client/list-offsets.ts'
+import {
+  HIGH_WATERMARK,
+  listOffsets,
+  LOCAL_LOG_START,
+  LOG_START,
+} from '../../client/list-offsets.ts'
 import { clusterError } from '../../client/refusal.ts'
 import { TopicFetcher } from '../../client/topic-fetcher.ts'
-import { partitionsOfTopic } from '../../client/topic-partition.ts'
+import { partitionsOfTopic, type TopicPartition } from '../../client/topic-partition.ts'
 import { batchesIn } from '../../records/batches.ts'
-import { SAMPLED_PARTITIONS } from '../append/key-sample.ts'
+import { type LogEnd, SAMPLED_PARTITIONS } from '../append/key-sample.ts'
 import type { KeySearch, KeySearchEnd, TopicFacts } from '../append/partition-chooser.ts'
+
+/** A batch of Kafka's default limit fits, so that a topic of large records shows several keys. */
+const BATCH_BYTES = 1_048_588
 
 /** What a cluster tells about the producers of one of its topics. */
 export function topicFactsOf(cluster: Cluster, isMissing = false): TopicFacts {
@@ -22,23 +30,38 @@ export function topicFactsOf(cluster: Cluster, isMissing = false): TopicFacts {
 async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearchEnd> {
   const { topic, sample, appended } = search
   const partitions = await partitionsOfTopic(cluster, topic)
-  const listed = await listOffsets(cluster, partitions, [LOG_START, HIGH_WATERMARK])
+  const listed = await listOffsets(cluster, partitions, [
+    LOG_START,
+    LOCAL_LOG_START,
+    HIGH_WATERMARK,
+  ])
   const failures = [...listed.values()].filter((each) => each instanceof KafkatsError)
   const used = partitions.flatMap((from) => {
     const at = listed.get(from.name)
     if (typeof at !== 'function') return []
     const [start, end] = [at(LOG_START).offset, at(HIGH_WATERMARK).offset]
     const count = BigInt(sample.recordsPerPartition + (appended[from.partition] ?? 0))
-    return end > start ? { from, offset: highest(start, end - count) } : []
+    const last = highest(start, end - count)
+    // A fetch from remote storage would take long.
+    return end > start ? { from, last, first: highest(start, at(LOCAL_LOG_START).offset) } : []
   })
+  const looks: { from: TopicPartition; offset: bigint; end: LogEnd }[] = used
+    .slice(0, SAMPLED_PARTITIONS)
+    .map(({ from, last }) => ({ from, offset: last, end: 'last' }))
+  // A request names a partition only once, so the first records take the place of the last ones.
+  const { from, first = 0n, last = 0n } = used.at(-1) ?? {}
+  if (from !== undefined && used.length > 1 && first < last)
+    looks.splice(-1, 1, { from, offset: first, end: 'first' })
   const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
   await Promise.all(
-    used.slice(0, SAMPLED_PARTITIONS).map(async ({ from, offset }) => {
-      const fetched = await fetcher.fetch(from, { offset }).catch(clusterError)
+    looks.map(async ({ from, offset, end }) => {
+      const fetched = await fetcher
+        .fetch(from, { offset, leastBytes: BATCH_BYTES })
+        .catch(clusterError)
       if (fetched instanceof KafkatsError) return void failures.push(fetched)
       const { records } = fetched.data
       if (!Buffer.isBuffer(records)) return
-      ifReadable(() => batchesIn(records).every((batch) => sample.add(from.partition, batch)))
+      ifReadable(() => batchesIn(records).every((batch) => sample.add(from.partition, end, batch)))
     }),
   )
   if (failures.length === 0) return 'read'
