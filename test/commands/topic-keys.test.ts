@@ -122,6 +122,18 @@ describe.each([
     expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
   })
 
+  test('exported rows that return to their partitions get no note about a hash', async () => {
+    const [to, file] = [await filledBy('round-robin'), join(temporaryFolder(), 'rows.ndjson')]
+    const rows = KEYS.map((key, n) => {
+      const partition = (partitionByHash('murmur2', Buffer.from(key), 6) + n) % 6
+      return { topic: 'users', partition, offset: n, key, value: 'new' }
+    })
+    writeFileSync(file, rows.map((row) => `${JSON.stringify(row)}\n`).join(''))
+    const { stderr } = await runCommand(Import, [...to, file])
+    expect(stderr).not.toContain('no hash explains')
+    expect(await newPlacesIn(to)).toEqual(rows.map((it) => `${it.key} ${it.partition}`).sort())
+  })
+
   test('a few keys in other partitions do not hide the hash', async () => {
     const to = await filledBy('crc32')
     await append([...to, '--partitioner=murmur2'], linesOf('stray', KEYS.slice(0, 3)))

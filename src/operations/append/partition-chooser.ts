@@ -304,7 +304,7 @@ export class PartitionChooser {
         }
         if (isOwn && this.#returns(keys, table, row, from.partition, partitions))
           return returning.partitionFor(table, row, hasRoom)
-        if (!this.#isNoted) this.#noteHash(keys, table.partitionOf(row))
+        if (!this.#isNoted) this.#noteHash(keys, table, row)
         return (byKey ??= builtIn(keys.hash, options)).partitionFor(table, row, hasRoom)
       },
     }
@@ -322,10 +322,14 @@ export class PartitionChooser {
     return keys.explaining.some((name) => hashOfRow(name, table, row) % count === own)
   }
 
-  #noteHash({ explaining, note }: KeyRule, from: string | undefined): void {
+  #noteHash({ explaining, note }: KeyRule, table: InputTable, row: number): void {
+    // Until the rows are judged, an exported one passes only if it returns to its partition.
+    const isReturning = this.#mayReturn === undefined && this.#originOf(table, row) !== undefined
+    if (note !== undefined && isReturning) return
     this.#isNoted = true
     if (note !== undefined) this.#options.onNote?.(note)
-    else if (explaining.length === 0 && from === undefined) this.#options.onPreferred?.()
+    else if (explaining.length === 0 && table.partitionOf(row) === undefined)
+      this.#options.onPreferred?.()
   }
 }
 
