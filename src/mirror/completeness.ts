@@ -196,6 +196,11 @@ export class Completeness {
     }
   }
 
+  /** Marks all partitions of a topic that has missed tombstones, because a crash in {@link renew} may cut any of them short. */
+  markStale(topic: string): void {
+    this.#account.change(topic, { mayLackTombstones: true, uncheckedPartitions: undefined })
+  }
+
   /**
    * Records that a topic is copied anew. After a crash in `empty`, the topic is unfinished, and the next run compares the keys of
    * the partitions that are left.

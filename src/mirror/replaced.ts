@@ -4,7 +4,10 @@ import type { Cluster } from '../client/cluster.ts'
 import { listOffsets, LOG_START, nameOf } from '../client/list-offsets.ts'
 import { runToCompletion } from '../base/concurrency/steps.ts'
 import type { TopicImage } from '../internal-topics/metadata/image.ts'
-import { restoreCommand, UNFINISHED_TOPIC } from '../internal-topics/placement/mirror-directory.ts'
+import {
+  earlierRestoreCommand,
+  UNFINISHED_TOPIC,
+} from '../internal-topics/placement/mirror-directory.ts'
 import type { HeldTopic, RefilledPartition } from '../internal-topics/placement/mirror-holds.ts'
 import { copyFiles } from '../server/adopt/copy-partition.ts'
 import {
@@ -57,7 +60,7 @@ export class EarlierCopies {
       folder.remove(topic)
       replaced.add(name)
       onNote(
-        `${name} was deleted and created again; ${restoreCommand(dir, name)} restores the earlier topic`,
+        `${name} was deleted and created again; ${earlierRestoreCommand(fs, dir, name)} restores the earlier topic`,
       )
     }
     commits?.forget(({ topic }) => replaced.has(topic))
@@ -108,7 +111,7 @@ export class EarlierCopies {
     for (const [partition, start] of starts)
       folder.log(name, partition).truncateFullyAndStartAt(start)
     onNote(
-      `a restore has filled ${name} again, so the mirror begins with the restored records; the earlier copy is in ${dir}, and ${restoreCommand(dir, name)} restores it`,
+      `a restore has filled ${name} again, so the mirror begins with the restored records; the earlier copy is in ${dir}, and ${earlierRestoreCommand(fs, dir, name)} restores it`,
     )
   }
 
@@ -116,6 +119,7 @@ export class EarlierCopies {
   setAsideStale(topic: TopicImage): void {
     const { folder, completeness, onNote } = this.#options
     const { name, partitions } = topic
+    completeness.markStale(name)
     const dir = this.#copyAside(topic)
     completeness.renew(name, () => {
       for (const partition of partitions.keys())

@@ -1,20 +1,22 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import Compact from '../../src/commands/compact.ts'
 import Read from '../../src/commands/read.ts'
+import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
 import { readMirrorState } from '../../src/internal-topics/placement/mirror-state.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import {
   diskFileSystem,
+  Log,
   MIRROR_STATE_NAME,
   REPLACED_TOPICS_FOLDER,
 } from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, commit, committed, once, source } from '../support/mirrored.ts'
-import { runCommand } from '../support/run-command.ts'
+import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 const at = (ms: number) => ({ now: () => ms })
@@ -252,6 +254,31 @@ it('finishes the new copy after it was stopped', async () => {
     expect(await run(LATE, dir)).toEqual({ notes: [], reread: [] })
     expect([await recordsIn(dir), copiesAside(dir).length]).toEqual(['b=1 c=1 z=1 z=1', 1])
   }
+})
+
+it('compares all partitions after a failure while it emptied them', async () => {
+  const { root, put, run, compact } = await mirrored()
+  await put('a')
+  await compact()
+  using truncate = vi.spyOn(Log.prototype, 'truncateFullyAndStartAt')
+  truncate.mockThrowOnce(new Error('killed'))
+  await expect(run(LATE)).rejects.toThrow('killed')
+  // Any partition may have lost its end, which the cluster has compacted since.
+  expect(stateOf(root).mayLackTombstones).toBe(true)
+  expect(stateOf(root).uncheckedPartitions).toBeUndefined()
+})
+
+it('names a command that restores the earlier copy', async () => {
+  const { root, put, run, compact } = await mirrored()
+  await put('a')
+  await compact()
+  await run(LATE)
+  const note = (await runCommand(Read, [root, '--count'])).stderr.replaceAll('\n', ' ')
+  expect(note).toContain('an earlier copy of orders is left out')
+  const target = await source()
+  const command = /"kafkats restore (.*?)"/.exec(note)[1].replace('HOST:PORT', addressOf(target))
+  await succeeds(Restore, ...shellWords(command), '--yes')
+  expect(target.logs.logs.get('orders-old-0').log.logEndOffset).toBe(4n)
 })
 
 it('copies a topic anew while it keeps running', async () => {

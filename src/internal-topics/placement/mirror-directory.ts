@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { ifReadable } from '../../base/machine-failure.ts'
+import { isUnfinished, readMirrorState } from './mirror-state.ts'
 import { namesText } from './notes.ts'
 import {
   type FileSystem,
@@ -13,19 +14,6 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 /** The name of a replaced topic's log directory until it is complete. */
 export const UNFINISHED_TOPIC = 'unfinished'
-
-const MAX_FILE_BYTES = 256 * 1024 * 1024
-
-/** The unchecked fields of one of a mirror's JSON files; undefined if it is missing or cannot be read. */
-export function readMirrorFile(fs: FileSystem, path: string): Record<string, unknown> | undefined {
-  const text = ifReadable(() => fs.readFile(path, MAX_FILE_BYTES).toString())
-  try {
-    return (JSON.parse(text ?? 'null') as Record<string, unknown> | null) ?? undefined
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined
-    throw error
-  }
-}
 
 /** A log directory and its partition directories, with their paths as the user would write them. */
 interface NamedRoot {
@@ -63,10 +51,12 @@ export function replacedTopicNotes(
       const times = earlierTopics(fs, root.dir, name)
       const last = times.at(-1)
       if (last === undefined) return []
-      const command = restoreCommand(join(root.shown, last), name)
+      const command = earlierRestoreCommand(fs, join(root.dir, last), name, join(root.shown, last))
+      const hasCopies = times.some((each) => isStaleCopy(fs, join(root.dir, each)))
+      const [one, many] = hasCopies ? ['copy of', 'copies of'] : ['topic', 'topics']
       return times.length === 1
-        ? `an earlier topic ${name} is left out; ${command} restores it`
-        : `${times.length} earlier topics ${name} are left out; ${command} restores the last, and the others are beside it`
+        ? `an earlier ${one} ${name} is left out; ${command} restores it`
+        : `${times.length} earlier ${many} ${name} are left out; ${command} restores the last, and the others are beside it`
     })
 }
 
@@ -77,6 +67,26 @@ export function earlierTopics(fs: FileSystem, root: string, name: string): strin
     .filter((time) => time !== UNFINISHED_TOPIC)
     .map((time) => join(parent, time))
     .sort()
+}
+
+/** Whether a log directory was set aside because it had missed tombstones, so that it is no earlier topic. */
+export function isStaleCopy(fs: FileSystem, dir: string): boolean {
+  const state = readMirrorState(fs, dir)?.topics[0]
+  return state?.mayLackTombstones === true && state.records !== 'deleted'
+}
+
+/** The command for a log directory that was set aside. No run mends what that lacks, so the command accepts it. */
+export function earlierRestoreCommand(
+  fs: FileSystem,
+  dir: string,
+  topic: string,
+  shown = dir,
+): string {
+  const isLacking = readMirrorState(fs, dir)?.topics.some(
+    (each) =>
+      each.mayLackTombstones === true || each.lastGapTimestamp !== null || isUnfinished(each),
+  )
+  return restoreCommand(isLacking === true ? [shown, '--skip-damaged'] : shown, topic)
 }
 
 /**

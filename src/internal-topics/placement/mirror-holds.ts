@@ -7,7 +7,7 @@ import {
   mirrorHoldName,
   replaceFile,
 } from '../../storage/index.ts'
-import { readMirrorFile } from './mirror-directory.ts'
+import { readMirrorFile } from './mirror-state.ts'
 
 export const HOLD_DAYS = 7
 const HOLD_MS = HOLD_DAYS * 86_400_000

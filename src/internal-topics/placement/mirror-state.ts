@@ -6,7 +6,6 @@ import {
   REPLACED_TOPICS_FOLDER,
 } from '../../storage/index.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { readMirrorFile } from './mirror-directory.ts'
 import { namesText } from './notes.ts'
 
 /** What a mirror lacks of one topic. Times are milliseconds since 1970. */
@@ -74,6 +73,19 @@ export const UNKNOWN_STATE: MirrorState = {
   lastCompleteTimestamp: null,
   unreadGroups: null,
   topics: [],
+}
+
+const MAX_FILE_BYTES = 256 * 1024 * 1024
+
+/** The unchecked fields of one of a mirror's JSON files; undefined if it is missing or cannot be read. */
+export function readMirrorFile(fs: FileSystem, path: string): Record<string, unknown> | undefined {
+  const text = ifReadable(() => fs.readFile(path, MAX_FILE_BYTES).toString())
+  try {
+    return (JSON.parse(text ?? 'null') as Record<string, unknown> | null) ?? undefined
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined
+    throw error
+  }
 }
 
 /** Undefined unless the log directory is a mirror, or a topic that one has set aside. A damaged file tells nothing. */

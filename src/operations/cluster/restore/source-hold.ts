@@ -2,10 +2,8 @@ import { randomUUID } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { StorageIoError } from '../../../base/errors.ts'
 import { throwIfMachineFailure } from '../../../base/machine-failure.ts'
-import {
-  earlierTopics,
-  readMirrorFile,
-} from '../../../internal-topics/placement/mirror-directory.ts'
+import { earlierTopics, isStaleCopy } from '../../../internal-topics/placement/mirror-directory.ts'
+import { readMirrorFile } from '../../../internal-topics/placement/mirror-state.ts'
 import {
   hasLapsed,
   type HeldTopic,
@@ -178,7 +176,10 @@ export function selfComparisonNotes(plans: readonly TopicPlan[]): string[] {
     }) => {
       if (first?.root === undefined || !target.isOriginal || partitions.some(isIncomplete))
         return []
-      const last = earlierTopics(first.fs, first.root, name).at(-1)
+      const { fs, root } = first
+      const last = earlierTopics(fs, root, name).findLast(
+        (each) => !isStaleCopy(fs, join(root, each)),
+      )
       if (last === undefined) return []
       return `${name} in the mirror is a copy of the topic that the cluster has now, so nothing is sent; if that topic is empty or half restored, "kafkats restore ${shellQuoted(join(dirname(first.shown), last))} --bootstrap-server HOST:PORT" fills it from the earlier one`
     },
