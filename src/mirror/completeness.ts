@@ -63,7 +63,9 @@ export class Completeness {
   notes(): string[] {
     const { topics } = this.#account.state
     if (topics.length === 0)
-      return ['the cluster has no topics, or its ACLs hide them from the user']
+      return [
+        'no topics are copied: the cluster has none that is chosen, or its ACLs hide them from the user',
+      ]
     const unread = topics
       .filter(
         ({ records, configs }) => ['complete', 'behind'].includes(records) && configs !== 'read',

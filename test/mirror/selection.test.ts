@@ -30,4 +30,6 @@ it('leaves out excluded topics, also those that it has, and needs none to match'
   expect(await copied('tmp-1', 'gone')).toEqual(['orders-0', 'tmp-2-0'])
   expect(await copied('tmp-.*')).toEqual(['orders-0'])
   await expect(copied('tmp-*')).rejects.toThrow('--exclude-topic "tmp-*" is a regular expression')
+  const { notes } = await once(broker, temporaryFolder(), { excluded: ['.*'] })
+  expect(notes).toEqual([expect.stringContaining('none that is chosen')])
 })

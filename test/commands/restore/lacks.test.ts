@@ -48,6 +48,7 @@ test('a topic that may lack tombstones is restored only with --skip-damaged', as
   for (const argv of [[dir], [dir, '--dry-run'], [dir, '--json'], [join(dir, 't-0')]]) {
     const { exitStatus, stderr } = await target.restore(...argv)
     expect(stderr).toMatch(/Error: .*tombstones of t,.*1 record.*kafkats mirror.*--skip-damaged/s)
+    expect(stderr.match(/missed tombstones/g)).toHaveLength(1)
     expect(exitStatus).toBe(3)
   }
   expect([...target.broker.services.metadata.image.topics.keys()]).toEqual([])

@@ -72,7 +72,7 @@ export async function planRestore(
     lackNotes(mirror, {
       topics: chosen.map(({ name }) => name),
       groups: options.restoresGroups,
-      tombstones: options.skipDamaged,
+      tombstones: options.skipDamaged === true,
     })
   for (const text of lacks ?? []) onNote(text)
   const shared = await readTargetCluster(cluster)
