@@ -37,6 +37,8 @@ export type KeySearchEnd = 'read' | 'forbidden' | 'unreadable'
 export interface TopicFacts {
   /** The partitioner in the client's file. */
   readonly configured?: ConfiguredPartitioner | undefined
+  /** The command creates the topic, and nobody else can fill it meanwhile. No row then waits for a look at its keys. */
+  readonly isNew?: boolean
   readonly sampleKeys: (search: KeySearch) => Promise<KeySearchEnd>
 }
 
@@ -171,7 +173,7 @@ export class PartitionChooser {
   }
 
   /** Decides what needs neither the rows nor the keys of the topic. */
-  #configure({ topic, partitions }: Destination, { configured }: TopicFacts): void {
+  #configure({ topic, partitions }: Destination, { configured, isNew }: TopicFacts): void {
     const { copied, named, preferred = 'murmur2' } = this.#options
     if (named === undefined && copied?.isDestination === true)
       this.#named = namedBuiltIn('exported')
@@ -183,6 +185,7 @@ export class PartitionChooser {
       hash = ofFile.hash
     }
     if (hash !== undefined) this.#keys = { explaining: [hash], hash }
+    else if (isNew === true) this.#keys = { explaining: [], hash: preferred, isWithoutKeys: true }
     if (copied === undefined) return
     const isAlike = copied.keepsPartitions === true || copied.topic === topic
     this.#mayReturn = isAlike && copied.topic !== undefined && copied.partitions === partitions

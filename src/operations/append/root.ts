@@ -76,11 +76,14 @@ export async function appendToRoot(
 ): Promise<AppendOutcome<readonly PartitionTotals[]>> {
   const root = resolve(path)
   const isExported = destination === 'as-exported'
-  const partitions = isExported ? 0 : partitionCount(root, destination)
+  const stored = isExported ? [] : storedPartitions(root, destination.topic)
+  const partitions = isExported ? 0 : partitionCount(root, destination, stored)
   const placing = isExported
     ? undefined
     : destination.chooser.placing({
-        sampleKeys: async (search) => (await import('./stored-keys.ts')).sampleStoredKeys(root, search),
+        isNew: stored.length === 0,
+        sampleKeys: async (search) =>
+          (await import('./stored-keys.ts')).sampleStoredKeys(root, search),
       })
   const folderOf =
     isExported || placing === undefined
@@ -163,16 +166,21 @@ function chosenName(
     )
 }
 
-function partitionCount(
-  root: string,
-  { topic, partitions }: Exclude<RootDestination, 'as-exported'>,
-): number {
-  if (!isValidTopicName(topic)) throw new InvalidArgumentError(`"${topic}" is not a topic name`)
+/** The numbers of the partitions of a topic that a directory has. */
+function storedPartitions(root: string, topic: string): number[] {
   const names = diskFileSystem.exists(root) ? partitionFoldersIn(diskFileSystem, root) : []
-  const numbers = names
+  return names
     .map((name) => parsePartitionFolder(name))
     .filter((folder) => folder?.topic === topic && folder.suffix === undefined)
     .map((folder) => folder?.partition ?? 0)
+}
+
+function partitionCount(
+  root: string,
+  { topic, partitions }: Exclude<RootDestination, 'as-exported'>,
+  numbers: readonly number[],
+): number {
+  if (!isValidTopicName(topic)) throw new InvalidArgumentError(`"${topic}" is not a topic name`)
   // Keys go to other partitions if those on other disks and brokers are not counted.
   const known = new NodeLayout([root], { fs: diskFileSystem }).topic(topic)?.partitions.size ?? 0
   const count = Math.max(known - 1, ...numbers) + 1
