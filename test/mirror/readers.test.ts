@@ -166,7 +166,8 @@ describe('a gap', () => {
     expect([...target.broker.services.metadata.image.topics.keys()]).toEqual([])
     const early = [`--until-timestamp=${timeOf(9)}`, '--rename=orders=early']
     expect((await target.restore(root, ...early)).exitStatus).toBe(0)
-    expect((await target.restore(root, '--skip-damaged')).exitStatus).toBe(3)
+    const { exitStatus, stderr } = await target.restore(root, '--skip-damaged')
+    expect([exitStatus, stderr]).toEqual([3, expect.not.stringContaining('--skip-damaged')])
     expect(await target.records('orders')).toHaveLength(25)
   })
 

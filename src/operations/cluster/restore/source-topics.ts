@@ -170,7 +170,9 @@ export function sourceTopics(
       needOfTopics(source, around, topics, isWanted),
       ...(selection.restoresGroups && around !== undefined ? [NEED_OF_GROUPS] : []),
     ],
-    otherwise: `${SKIPPING}, and the other records cannot be added afterwards`,
+    otherwise: selection.skipDamaged
+      ? ''
+      : `${SKIPPING}, and the other records cannot be added afterwards`,
   })
   if (!selection.skipDamaged) source.omissions.refuse()
   // The user sees them before the question whether to begin.
