@@ -6,6 +6,7 @@ import Read from '../../src/commands/read.ts'
 import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
 import { readMirrorState } from '../../src/internal-topics/placement/mirror-state.ts'
+import type { MirrorOptions } from '../../src/mirror/mirror.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import {
   diskFileSystem,
@@ -33,7 +34,8 @@ async function mirrored({ policy = 'compact', keepMs = Infinity, internal = fals
   let timestamp = 0
   let baseSequence = 0
   const putInTransaction = (word: string, value: string | null) => {
-    const { log } = broker.services.replicas.partition('orders', 0)
+    const log = broker.logs.logs.get('orders-0')?.log
+    if (log === undefined) throw new Error('the broker has no orders-0')
     const header = {
       ...{ producerId: 7n, producerEpoch: 0, timestamp: BigInt((timestamp += 10)) },
       ...{ baseOffset: log.logEndOffset, partitionLeaderEpoch: log.leaderEpochs.latestEpoch },
@@ -60,7 +62,7 @@ async function mirrored({ policy = 'compact', keepMs = Infinity, internal = fals
       else await broker.seed('orders', [{ key, value, partition, timestamp: (timestamp += 10) }])
     }
   }
-  const run = async (options, into = root) => {
+  const run = async (options: MirrorOptions, into = root) => {
     using fetches = broker.intercept('Fetch', ({ body }) => {
       for (const each of body.isolationLevel === 1 ? body.topics[0].partitions : [])
         reread.add(each.partition)
