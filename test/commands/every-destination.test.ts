@@ -40,7 +40,8 @@ function isRefused(write: Write, isCluster: boolean): boolean {
   const { writer, destination, isOld, isKeyed, isUsed, isCompacted } = write
   if (isCompacted && !isKeyed) return true
   if (writer === 'adopt' || writer === 'restore') return isUsed
-  return isCluster ? isOld && destination !== 'new' && !isCompacted : destination === 'new'
+  // Old records may follow a recent one, because a broker deletes segments in order.
+  return isCluster ? isOld && destination === 'empty' : destination === 'new'
 }
 
 /** The one exception: an append to a directory does not judge the age of its records, so they expire as a producer's do. */

@@ -31,6 +31,10 @@ async function runnable(line: string): Promise<string> {
       .replace(/--records \d+/, '--records 100 --rounds 1')
   if (line.startsWith('kafkats serve'))
     return `${line.replaceAll(/ --listen \S+| -- .*/g, '')} --listen 127.0.0.1:0 -- echo done | cat`
+  if (line.includes('old.example')) {
+    const { address } = await served({ topics: { orders: {} } })
+    return runnable(line.replace(/old\.example:\d+/, `127.0.0.1:${address.port}`))
+  }
   if (line.includes('kafka.example')) {
     const topics = { orders: {}, ...(line.includes('orders.dlq') && { 'orders.dlq': {} }) }
     const { address } = await served({ topics: line.includes(' restore ') ? {} : topics })
