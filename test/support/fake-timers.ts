@@ -2,9 +2,10 @@ import { vi } from 'vitest'
 import { setTimerSource } from '../../src/base/platform/timers.ts'
 import { atEndOfTest } from './cleanup.ts'
 
-/** `vi.useFakeTimers` for the broker's code too, which otherwise ignores fake timers. */
+/** `vi.useFakeTimers` until the end of the test, and for the broker's code too, which otherwise ignores fake timers. */
 export function useFakeTimers(options?: Parameters<typeof vi.useFakeTimers>[0]): void {
   vi.useFakeTimers(options)
+  atEndOfTest(() => void vi.useRealTimers())
   followGlobalTimers()
 }
 
