@@ -238,6 +238,21 @@ it('fails while it cannot compare the keys, and mends the copy in the next run',
   expect(await recordsIn(root)).toBe('b=1 c=1 z=1 z=1')
 })
 
+it('gives no table with status 0 from a copy that has missed a tombstone', async () => {
+  const { root, put, run, compact } = await mirrored()
+  await put('a')
+  await compact()
+  await run(LATE)
+  const tableOf = async (...argv: string[]) => {
+    const flags = ['--latest-per-key', '--template=%k']
+    const { exitStatus, stdout } = await runCommand(Read, [...argv, ...flags])
+    return [exitStatus, stdout]
+  }
+  const [aside] = copiesAside(root)
+  expect(await tableOf(root, '--topic=orders')).toEqual([0, 'bzc'])
+  expect(await tableOf(aside, '--topic=orders')).toEqual([3, 'abzc'])
+})
+
 it('finishes the new copy after it was stopped', async () => {
   const { root, broker, put, run, compact } = await mirrored()
   await put('a')

@@ -73,6 +73,22 @@ function reachesEnd({ fs, dir, logNames }: PartitionPath, range: ReadRange): boo
   return endOffset > highest(base, segmentEndOf(fs, dir, base)?.nextOffset)
 }
 
+/** The omission of a table from a partition whose keys the mirror has not found to be the cluster's. Its records are still true. */
+export function missedTombstones(path: PartitionPath): Omission[] {
+  const { mayLackTombstones, uncheckedPartitions } = mirroredTopicAt(path) ?? {}
+  if (mayLackTombstones !== true || uncheckedPartitions?.includes(path.partition) === false)
+    return []
+  const error = new CorruptBatchError(
+    `the mirror may have missed tombstones of ${path.name}, so the table may have deleted keys`,
+    {
+      file: path.shown,
+      kafkaError: undefined,
+      hint: 'if the cluster still has the topic, read the mirror after its next run',
+    },
+  )
+  return [omissionOf(error, 'lost')]
+}
+
 /** An omission for each gap of a mirror in a range, for a command that takes logs without a pass over their records. */
 export function gapOmissions(
   partitions: readonly PartitionPath[],
