@@ -37,9 +37,9 @@ test('each night of a week leaves a whole backup, or fails', async () => {
       createPartitioner: Partitioners.DefaultPartitioner,
     }),
   )
-  const entriesOf = (configs) =>
+  const entriesOf = (configs: Record<string, string>) =>
     Object.entries({ 'segment.ms': '1000', ...configs }).map(([name, value]) => ({ name, value }))
-  const configure = (name: string, configs) =>
+  const configure = (name: string, configs: Record<string, string>) =>
     admin.alterConfigs({
       validateOnly: false,
       resources: [{ type: ConfigResourceTypes.TOPIC, name, configEntries: entriesOf(configs) }],
@@ -65,9 +65,9 @@ test('each night of a week leaves a whole backup, or fails', async () => {
         messages: [{ key, value, timestamp: `${(timestamp += 2000)}` }],
       })
   }
-  const pairsIn = async (cluster, topic: string) =>
-    (await cluster.records(topic)).map(({ key, value }) => [key, value])
-  const tableOf = (pairs) =>
+  const pairsIn = async (cluster: typeof live, topic: string) =>
+    (await cluster.records(topic)).map(({ key, value }) => [key, value] as const)
+  const tableOf = (pairs: (readonly [unknown, unknown])[]): unknown =>
     Object.fromEntries([...new Map(pairs)].filter(([, value]) => value !== null))
   const expire = async () => {
     await configure('events', { 'retention.ms': `${DAY_MS}` })

@@ -5,6 +5,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { PartitionCopy } from '../../src/client/replica-fetcher/partition-copy.ts'
 import { ProducerFencedError } from '../../src/base/errors.ts'
 import Mirror from '../../src/commands/mirror.ts'
+import type { PartitionData } from '../../src/protocol/messages/fetch-response.ts'
 import Recover from '../../src/commands/recover.ts'
 import Verify from '../../src/commands/verify.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -35,9 +36,12 @@ it.each([0, Infinity])(
 )
 
 /** Lets a function change the responses for the topic `bad`, or fail for them. */
-function tamper(change) {
-  const { take } = PartitionCopy.prototype
-  const spy = vi.spyOn(PartitionCopy.prototype, 'take').mockImplementation(function (data) {
+function tamper(change: (data: PartitionData) => PartitionData) {
+  const take = Reflect.get(PartitionCopy.prototype, 'take')
+  const spy = vi.spyOn(PartitionCopy.prototype, 'take').mockImplementation(function (
+    this: PartitionCopy,
+    data,
+  ) {
     return take.call(this, this.topic === 'bad' ? change(data) : data)
   })
   onTestFinished(() => spy.mockRestore())

@@ -83,7 +83,10 @@ const CONFIGURED = new Map<string, readonly [name: PartitionerName, hashesNull?:
   ['partitioner=fnv1a_random', ['fnv1a']],
   ['partitioner.ignore.keys=true', ['uniform-sticky']],
   ['partitioner.class=org.apache.kafka.clients.producer.internals.DefaultPartitioner', ['murmur2']],
-  ['partitioner.class=org.apache.kafka.clients.producer.UniformStickyPartitioner', ['uniform-sticky']],
+  [
+    'partitioner.class=org.apache.kafka.clients.producer.UniformStickyPartitioner',
+    ['uniform-sticky'],
+  ],
   ['partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner', ['round-robin']],
 ])
 

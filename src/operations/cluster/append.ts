@@ -173,7 +173,12 @@ class CopyChecks {
       place:
         preview &&
         ((partitions, onPlaced) =>
-          placeInput(preview, placingOf(this.#cluster, this.accepted), { topic, partitions, batchBytes: this.accepted.batchBytes }, onPlaced)),
+          placeInput(
+            preview,
+            placingOf(this.#cluster, this.accepted),
+            { topic, partitions, batchBytes: this.accepted.batchBytes },
+            onPlaced,
+          )),
     })
   }
 
