@@ -65,6 +65,8 @@ function read(
   })
   const found = []
   for (let event = pass.next(); event !== undefined; event = pass.next()) {
+    // An erased batch may look like a placeholder, which counts only in a mirror.
+    if (event.kind === 'gap' && event.isFilled === true) continue
     if (event.kind !== 'batch') {
       found.push(event)
       break

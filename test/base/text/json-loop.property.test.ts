@@ -30,10 +30,10 @@ function windowOf(bytes: Buffer) {
   return { bytes, end: bytes.length, generation: 0 }
 }
 
-/** The JSON without blanks. The loop leaves a string to TypeScript. */
+/** The JSON without blanks. The loop leaves a string and `null` to TypeScript. */
 function compacted(bytes: Buffer): string | undefined {
   const compact = isUtf8(bytes) ? compactJson(bytes)?.toString() : undefined
-  return compact?.startsWith('"') ? undefined : compact
+  return compact === 'null' || compact?.startsWith('"') ? undefined : compact
 }
 
 const PLAN = { kind: 'whole json' } as const

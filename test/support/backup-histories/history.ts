@@ -43,6 +43,8 @@ const EXPORT_APIS = APIS.slice(0, 3)
 const MIRROR_APIS = APIS.slice(0, 6)
 const CONFIG = { 'retention.ms': '-1', 'max.message.bytes': '500000' }
 const ROUNDS = 3
+const GAP = /deleted offsets (\d+) to (\d+) of t-(\d+) before they were copied/g
+const LOSS = /before they were copied|before the mirror had reached its end/
 
 interface Outcome extends CommandRun {
   /** A request has failed for good, or a signal has come. */
@@ -62,8 +64,13 @@ export class History {
   readonly #keeps: boolean
   readonly #backup = join(temporaryFolder(), 'backup')
   readonly #mirrored = new KeptRecords()
+  /** The topics that a mirror was run for. */
+  readonly #ledgers = new Set<Ledger>()
+  /** The last record of each gap for which a run has failed. */
+  readonly #reported = new Set<Entry | undefined>()
   /** What the last mirror has left, if it was compared. */
   #backedUp: Ledger | undefined
+  #hasGap = false
   #export = newExport()
   #ledger = new Ledger(2)
   #timestamp = 0
@@ -203,15 +210,34 @@ export class History {
     const argv = [this.#backup, '--once', '--keep', this.#keeps ? 'forever' : '0']
     const run = await this.#run(Mirror, argv, this.#live, mayFail ? MIRROR_APIS : [])
     this.#backedUp = undefined
+    this.#ledgers.add(ledger)
     if (/before they were copied/.test(run.stderr)) this.#mirrored.excuse(ledger)
-    if (run.isInterrupted || hasFailed(run)) return false
+    const hasLoss = this.#keeps && LOSS.test(run.stderr)
+    if (hasLoss) this.#judgeLoss(run)
+    if (run.isInterrupted || hasFailed(run, hasLoss ? 3 : 0)) return false
     const found = await contentsOf(this.#backup)
     if (this.#keeps) this.#mirrored.compare(found.entries, ledger)
     else expect(found.entries).toEqual(ledger.live)
     if (run.isDisturbed && /configs of|group/.test(run.stderr)) return false
     expect(found.commits).toEqual(ledger.commits)
+    this.#hasGap = [...ledger.deleted].some((each) => this.#reported.has(each))
     this.#backedUp = new Ledger(ledger.partitionCount, found)
     return true
+  }
+
+  /** Each loss fails one run, and only a deletion can cause one. */
+  #judgeLoss({ stderr, isInterrupted }: Outcome): void {
+    const gaps = [...stderr.matchAll(GAP)].map(([, first, last, partition]) => ({
+      ...{ partition: Number(partition), first: Number(first), last: Number(last) },
+    }))
+    for (const { partition, first, last } of gaps) {
+      const entry = this.#ledgers
+        .values()
+        .flatMap(({ deleted }) => deleted)
+        .find((it) => it.partition === partition && it.offset === last && !this.#reported.has(it))
+      expect(entry, `offsets ${first} to ${last} of t-${partition}`).toBeDefined()
+      if (!isInterrupted) this.#reported.add(entry)
+    }
   }
 
   async #exportTopic(mayFail: boolean): Promise<boolean> {
@@ -242,14 +268,20 @@ export class History {
   async #restore(target: Target): Promise<void> {
     if (this.#backedUp === undefined) return
     const expected = renumbered(this.#backedUp)
+    const hasGap = this.#hasGap
+    if (hasGap)
+      expect(
+        (await this.#run(Restore, [this.#backup, '--yes'], await newTarget(), [])).exitStatus,
+      ).toBe(3)
     if (target === this.#live) {
       this.steps.push('delete the topic')
       await this.#admin.deleteTopics({ topics: ['t'] })
       this.#ledger = new Ledger(this.#backedUp.partitionCount, expected)
     }
     await this.#attempts(async (mayFail) => {
-      const run = await this.#run(Restore, [this.#backup, '--yes'], target, mayFail ? APIS : [])
-      if (hasFailed(run)) return false
+      const argv = [this.#backup, '--yes', ...(hasGap ? ['--skip-damaged'] : [])]
+      const run = await this.#run(Restore, argv, target, mayFail ? APIS : [])
+      if (hasFailed(run, hasGap ? 3 : 0)) return false
       expect(await contentsOf(...target.flags)).toEqual(expected)
       expect(run.stderr).not.toContain('Retention cannot be turned off')
       expect(await target.configs()).toEqual(CONFIG)
