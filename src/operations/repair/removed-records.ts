@@ -51,6 +51,7 @@ function countRecords(
       event !== undefined && event.kind !== 'tail';
       event = pass.next()
     ) {
+      if (event.kind === 'gap' && event.isFilled === true) continue
       if (event.kind !== 'batch') return null
       count += event.count ?? [...event.records()].length
     }

@@ -126,3 +126,12 @@ it('drops an empty batch that is no longer needed, and leaves no gap in its plac
   await succeeds(Erase, dir, '--offset=9')
   expect(layoutOf(dir)).toEqual({ segments: [0, 4, 8, 11], empty: [] })
 })
+
+it('counts the records of a truncation beside an empty batch that has no timestamp', async () => {
+  const dir = join(temporaryFolder(), 't-0')
+  await succeeds(Append, dir, '--value=a')
+  await succeeds(Erase, dir, '--offset=0', '--yes', '--no-backup')
+  await succeeds(Append, dir, '--value=b', '--value=c')
+  const plan = await succeeds(Truncate, dir, '--to-offset=0', '--dry-run', '--json')
+  expect(JSON.parse(plan)).toMatchObject({ removed: { records: 2 } })
+})
