@@ -75,7 +75,7 @@ test('Kafka serves a mirror with a gap, and leaves its replaced topics alone', a
   expect(replaced()).toEqual(before)
 }, 400_000)
 
-test('import sets --config, and notes if the user may only write', async () => {
+test('import sets --config, and fails if the user may only write', async () => {
   expect(await send('prices')).toMatchObject({ exitStatus: 0, stderr: '' })
   expect((await send('prices', 'min.cleanable.dirty.ratio=.10')).stderr).toContain('it was 0.5')
   expect((await send('prices', 'retention.ms=soon')).exitStatus).toBe(1)
@@ -89,10 +89,9 @@ test('import sets --config, and notes if the user may only write', async () => {
     permissionType: kafkajs.AclPermissionTypes.ALLOW,
   }
   await admin.createAcls({ acl: [entry] })
-  await expect
-    .poll(async () => (await send('prices')).stderr, WAIT)
-    .toContain('--config has no effect')
-  expect((await send('prices')).exitStatus).toBe(0)
+  await expect.poll(async () => (await send('prices')).exitStatus, WAIT).toBe(1)
+  const argv = ['--bootstrap-server', source.bootstrap, '--topic', 'prices']
+  expect((await runCommand(Import, argv, { stdin: '{"value":"a"}\n' })).exitStatus).toBe(0)
 }, 200_000)
 
 test('a mirror tells a topic that was deleted with its ACLs from a hidden one', async () => {
