@@ -3,6 +3,7 @@ import * as fs from 'node:fs'
 import { release } from 'node:os'
 import { getSystemErrorName } from 'node:util'
 import { linuxCalls } from '../../base/platform/linux.ts'
+import { type DiskType, diskTypeOf } from './disk-type.ts'
 import type { OpenDisk } from './file-system.ts'
 import { attempt, syncError } from './io-errors.ts'
 
@@ -14,18 +15,13 @@ const REPORTS_FAILURES_SINCE = [5, 8] as const
  * the call on to its server, overlayfs does not see the failed writes of the layer below it, and
  * some versions of ZFS report success on a suspended pool. A network's disk is left out too.
  */
-const TRUSTED_TYPES = Object.values({
-  ext4: 0xef53,
-  xfs: 0x58465342,
-  btrfs: 0x9123683e,
-  tmpfs: 0x01021994,
-})
+const TRUSTED_TYPES: readonly DiskType[] = ['ext4', 'xfs', 'btrfs', 'tmpfs']
 
 /** `FileSystem.openDisk` of the real disk. */
 export function openDisk(path: string): OpenDisk | undefined {
   const calls = linuxCalls()
   if (calls === undefined || !isKernelSince(REPORTS_FAILURES_SINCE)) return undefined
-  const { type } = attempt('examine the disk of', path, () => fs.statfsSync(path))
+  const type = attempt('examine the disk of', path, () => diskTypeOf(path))
   if (!TRUSTED_TYPES.includes(type)) return undefined
   const device = deviceOf(path)
   const fd = attempt('open', path, () => fs.openSync(path, fs.constants.O_RDONLY))

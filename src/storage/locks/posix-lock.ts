@@ -1,7 +1,8 @@
-import { closeSync, constants as flags, openSync, readFileSync, statfsSync } from 'node:fs'
+import { closeSync, constants as flags, openSync, readFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { linuxCalls } from '../../base/platform/linux.ts'
 import { isSystemError } from '../../base/platform/system-errors.ts'
+import { type DiskType, diskTypeOf } from '../files/disk-type.ts'
 
 const { EACCES, EAGAIN, EINVAL } = constants.errno
 const F_SETLK = 6
@@ -10,13 +11,7 @@ const F_OFD_SETLK = 37
 const F_UNLCK = 2
 
 /** Types of statfs(2) that one kernel mounts at a time. The locks on a network's disk may be unknown to other machines. */
-const LOCAL_TYPES = Object.values({
-  ext4: 0xef53,
-  xfs: 0x58465342,
-  btrfs: 0x9123683e,
-  zfs: 0x2fc12fc1,
-  tmpfs: 0x01021994,
-})
+const LOCAL_TYPES: readonly DiskType[] = ['ext4', 'xfs', 'btrfs', 'zfs', 'tmpfs']
 
 /**
  * Tries to lock the whole file that `fd` is open on (for writing). That conflicts with the lock that a broker holds on
@@ -67,7 +62,7 @@ export function openLockFile(path: string): number | undefined {
 
 /** See {@link LOCAL_TYPES}; false if that is unknown. */
 export function isOnLocalDisk(path: string): boolean {
-  return unlessRefused(() => LOCAL_TYPES.includes(statfsSync(path).type)) === true
+  return unlessRefused(() => LOCAL_TYPES.includes(diskTypeOf(path))) === true
 }
 
 /** The result of a call; undefined if the system refuses it. */
