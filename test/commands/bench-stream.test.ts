@@ -21,6 +21,7 @@ it('measures every method, over TCP and unix sockets, with both kinds of readers
     expect(Object.keys(result)).toEqual([
       ...['bench', 'bytes', 'records', 'batches', 'seconds', 'mibPerSecond', 'recordsPerSecond'],
       ...['latencyMs', 'rounds', 'config', 'node', 'cpus', 'cpuSecondsPerGib', 'eventLoopDelayMs'],
+      ...['directory', 'fileSystem'],
     ])
     expect(result.bench).toBe('stream')
     expect(result.rounds.length).toBe(2)

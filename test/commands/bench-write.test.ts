@@ -35,10 +35,10 @@ async function lastValues(dir: string, count: number): Promise<string> {
   return (await runCommand(Read, [dir, `--last=${count}`, '--template=%s|'])).stdout
 }
 
-it('prints two lines', async () => {
+it('prints three lines', async () => {
   const { output } = await runCommand(BenchWrite, ['--records=20'])
   expect(output).toMatch(
-    /^\S+ records\/s, \S+ MiB\/s: 20 records of 1\.0 KiB, no fsync\nBatch latency .*\n$/,
+    /^\S+ records\/s, \S+ MiB\/s: 20 records of 1\.0 KiB, no fsync\nBatch latency .*\nDirectory: .*\n$/,
   )
 })
 

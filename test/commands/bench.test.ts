@@ -30,6 +30,8 @@ const FIELDS = [
   'config',
   'node',
   'cpus',
+  'directory',
+  'fileSystem',
 ]
 
 /** Seconds are rounded to microseconds, and a short run takes only some hundred of them. */
@@ -169,6 +171,7 @@ describe('bench open', () => {
 it('takes all for every value of a flag, each once', async () => {
   const { stdout } = await runCommand(BenchWrite, [
     ...['--from', 'batches,all', '--fsync', 'all', '--size', '16KiB', '--rounds', '1', '--json'],
+    ...['--dir', temporaryFolder()],
   ])
   const results = JSON.parse(stdout) as BenchResult[]
   expect(results.map(({ config }) => `${config.from} ${config.fsync}`)).toEqual([
@@ -185,6 +188,7 @@ it('prints an array if several modes are requested, in the order of the flags', 
   const run = await runCommand(BenchWrite, [
     ...['--from', 'records,batches', '--compression', 'none', '--compression', 'zstd'],
     ...['--fsync', 'never,batch', '--size', '64KiB', '--rounds', '1', '--json'],
+    ...['--dir', temporaryFolder()],
   ])
   const results = JSON.parse(run.stdout) as BenchResult[]
   results.forEach(expectSound)
@@ -207,6 +211,7 @@ it('shows a table with bars, and only what differs as a name', async () => {
     ...SMALL,
     '--fsync',
     'never,end',
+    `--dir=${temporaryFolder()}`,
     '--rounds',
     '2',
   ])
@@ -216,7 +221,8 @@ it('shows a table with bars, and only what differs as a name', async () => {
   expect(stdout).toMatch(/^write fsync never +[\d.]+ +[█▉▊▋▌▍▎▏]+ /m)
   expect(stdout).toMatch(/^write fsync end +[\d.]+ +[█▉▊▋▌▍▎▏]+ /m)
   expect(stdout).toMatch(/p50 +p95 +p99 +p99\.9 +max/)
-  expect(Math.max(...stdout.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80)
+  const lines = stdout.split('\n').filter((line) => !line.startsWith('Directory: '))
+  expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(80)
 })
 
 describe('--dir', () => {
@@ -320,7 +326,7 @@ describe('the temporary directory', () => {
     async (signal) => {
       needLinux()
       const tmp = temporaryFolder()
-      expect(await runIn(tmp, ['write', '--size', '1GiB', '--fsync', 'batch'], signal)).toEqual([
+      expect(await runIn(tmp, ['write', '--size', '1MiB', '--rounds', '1000000'], signal)).toEqual([
         null,
         signal,
       ])

@@ -1,17 +1,20 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError, StorageIoError } from '../../base/errors.ts'
 import {
   diskFileSystem,
+  diskTypeOf,
   isInEmptyFolder,
+  isInMemory,
   osErrorCode,
   storageIoError,
 } from '../../storage/index.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
+import type { BenchPlace } from './result.ts'
 
-/** Free space that a run leaves over, beside its own data. */
-const SPARE_BYTES = 64 * 1024 * 1024
+/** A run leaves as much free space as it takes, up to this size. */
+const MAX_SPARE_BYTES = 64 * 1024 * 1024
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /**
@@ -28,10 +31,20 @@ export class BenchFolder {
     if (isTemporary) for (const signal of SIGNALS) process.on(signal, this.#onSignal)
   }
 
-  /** Throws InvalidArgumentError for a directory of the caller's that is not empty, StorageIoError. */
-  static open(dir?: string): BenchFolder {
+  /**
+   * Throws InvalidArgumentError for a directory of the caller's that is not empty, StorageIoError.
+   * @param needsDisk the run measures fsync, so a directory in memory is refused unless the caller has named it
+   */
+  static open(dir?: string, needsDisk = false): BenchFolder {
     if (dir === undefined) {
-      return new BenchFolder(mkdtempSync(join(tmpdir(), 'kafkats-bench-')), true)
+      const folder = new BenchFolder(mkdtempSync(join(tmpdir(), 'kafkats-bench-')), true)
+      const { directory, fileSystem } = folder.place
+      if (!needsDisk || !isInMemory(fileSystem)) return folder
+      folder.close()
+      throw new InvalidArgumentError(
+        `--fsync would measure memory, because ${directory} is on a ${fileSystem}`,
+        { file: directory, hint: 'give --dir with a new directory on the disk to measure' },
+      )
     }
     const path = resolve(dir)
     refuseNewStranger(diskFileSystem, dir, '--dir')
@@ -47,6 +60,12 @@ export class BenchFolder {
       throw storageIoError('create', path, error)
     }
     return new BenchFolder(path, false)
+  }
+
+  /** What a result says about the directory. A temporary one is gone by then, so its parent is named. */
+  get place(): BenchPlace {
+    const { path } = this
+    return { directory: this.isTemporary ? dirname(path) : path, fileSystem: diskTypeOf(path) }
   }
 
   /** Path of a partition directory that does not exist yet. Throws StorageIoError if `bytes` would fill the disk. */
@@ -75,9 +94,10 @@ export class BenchFolder {
   #ensureRoom(bytes: number): void {
     const { bavail, bsize } = statfsSync(this.path)
     const free = bavail * bsize
-    if (free >= bytes + SPARE_BYTES) return
+    const spare = Math.min(bytes, MAX_SPARE_BYTES)
+    if (free >= bytes + spare) return
     throw new StorageIoError(
-      `${bytes} bytes are needed, ${free} are free on the disk of ${this.path}`,
+      `${bytes + spare} bytes are needed, ${free} are free on the disk of ${this.place.directory}; that includes a reserve of ${spare}`,
       { file: this.path, hint: 'give a smaller --size, or a directory on another disk with --dir' },
     )
   }

@@ -88,8 +88,16 @@ export interface ReplayedLog {
   readonly predictedBytes: number
 }
 
+/** Where a run has written. */
+export interface BenchPlace {
+  /** That of `--dir`, or the one that held the temporary directory. */
+  readonly directory: string
+  /** Such as `ext4` or `tmpfs`, or `unknown`. */
+  readonly fileSystem: string
+}
+
 /** What `bench … --json` prints. Amounts, time and rates are those of the median round, so they belong together. */
-export interface BenchResult {
+export interface BenchResult extends BenchPlace {
   readonly bench: Bench
   /** Of batches, as they are in the log. */
   readonly bytes: number
@@ -173,7 +181,7 @@ export function resultOf(
   rounds: readonly Round[],
   latency: LatencyHistogram,
   storedBytes = 0,
-): BenchResult {
+): Omit<BenchResult, keyof BenchPlace> {
   const { bench, payload, sample, headers, ...given } = mode
   const payloadDigest = (payload ?? sample)?.digest
   const { bytes, payloadBytes = 0, records, batches, ms, warmUpBytes, passes } = medianRound(rounds)

@@ -51,7 +51,8 @@ export async function runBenches(
   const enoughMs = options.rounds === undefined ? ENOUGH_MS : Infinity
   modes.forEach(ensureMeasurable)
   if (rounds < 1) throw new InvalidArgumentError('there is nothing to measure in 0 rounds')
-  const folder = BenchFolder.open(options.dir)
+  const isSynced = modes.some(({ fsync = 'never' }) => fsync !== 'never')
+  const folder = BenchFolder.open(options.dir, isSynced)
   const subjects: BenchSubject[] = []
   try {
     const workloads = new BenchWorkloads()
@@ -68,9 +69,10 @@ export async function runBenches(
         each.rounds.push(await each.subject.round(`round ${n} of ${rounds}`, each.latency))
       }
     }
-    return measured.map(({ subject, ...each }) =>
-      resultOf(subject.mode, each.rounds, each.latency, subject.storedBytes),
-    )
+    return measured.map(({ subject, ...each }) => ({
+      ...resultOf(subject.mode, each.rounds, each.latency, subject.storedBytes),
+      ...folder.place,
+    }))
   } finally {
     for (const subject of subjects) subject.close()
     folder.close()

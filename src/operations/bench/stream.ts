@@ -14,6 +14,7 @@ import { LatencyHistogram } from './latency.ts'
 import {
   resultOf,
   type BenchConfig,
+  type BenchPlace,
   type BenchResult,
   type BenchWatch,
   type Round,
@@ -104,7 +105,7 @@ export async function runStreamBenches(
       }
     }
     const results: StreamBenchResult[] = []
-    for (const subject of subjects) results.push(await subject.result())
+    for (const subject of subjects) results.push({ ...(await subject.result()), ...folder.place })
     return results
   } finally {
     for (const subject of subjects) subject.close()
@@ -221,7 +222,7 @@ class StreamSubject {
     this.#rounds.push({ bytes, records, batches, ms, warmUpBytes, cpuSeconds })
   }
 
-  async result(): Promise<StreamBenchResult> {
+  async result(): Promise<Omit<StreamBenchResult, keyof BenchPlace>> {
     const { size, recordSize, recordsPerBatch, compression, method, to, reader } = this.mode
     const sizes = { size, recordSize, recordsPerBatch, compression }
     const result = resultOf({ bench: 'read', ...sizes }, this.#rounds, this.#latency)

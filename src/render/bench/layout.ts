@@ -1,4 +1,5 @@
-import type { BenchConfig } from '../../operations/bench/result.ts'
+import type { BenchConfig, BenchPlace } from '../../operations/bench/result.ts'
+import { isInMemory } from '../../storage/index.ts'
 import { formatCount } from '../format.ts'
 
 /** How wide a table is, and whether it has colours. */
@@ -42,6 +43,12 @@ export function nameWith(run: NamedBench, keys: readonly string[]): string {
     return [key === 'fsync' ? `fsync ${value}` : value]
   })
   return [run.bench, parts.join(', ')].filter((part) => part !== '').join(' ')
+}
+
+/** `Directory: /tmp (tmpfs, in memory)` */
+export function placeText({ directory, fileSystem }: BenchPlace): string {
+  const type = isInMemory(fileSystem) ? `${fileSystem}, in memory` : fileSystem
+  return `Directory: ${directory}${fileSystem === 'unknown' ? '' : ` (${type})`}`
 }
 
 /** Columns that are left for a bar beside these texts. */

@@ -2,6 +2,7 @@ import type { StreamBenchResult } from '../../operations/bench/stream.ts'
 import { paint } from '../color.ts'
 import { bar } from '../bars.ts'
 import { formatBytes, formatDuration, renderTable } from '../table.ts'
+import { placeText } from './layout.ts'
 
 const TELLING = ['method', 'to', 'reader', 'compression'] as const
 const BAR_WIDTH = 16
@@ -42,7 +43,11 @@ export function renderStreamBenches(
     ...(first.rounds.length > 1 ? [`median of ${first.rounds.length} rounds in turn`] : []),
     `Node ${first.node}, ${first.cpus} cpus`,
   ]
-  const head = paint('dim', `${facts.join(' · ')}\n${machine.join(' · ')}`, options.color)
+  const head = paint(
+    'dim',
+    `${facts.join(' · ')}\n${machine.join(' · ')}\n${placeText(first)}`,
+    options.color,
+  )
   const foot = `delay: the longest event-loop delay, with ${first.config.stalledReaders} stalled readers connected`
   return `${head}\n\n${table}\n\n${paint('dim', foot, options.color)}\n`
 }

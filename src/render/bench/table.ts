@@ -10,6 +10,7 @@ import {
   formatMs,
   formatRecordRate,
   nameWith,
+  placeText,
   roomFor,
   TELLING,
   type TableOptions,
@@ -19,7 +20,7 @@ import { storedTables } from './stored-table.ts'
 const RIGHT = 'right' as const
 const LEFT = 'left' as const
 
-/** One run takes two lines. Several stand side by side, with bars of one scale. Openings always have a table of their times. */
+/** One run takes three lines. Several stand side by side, with bars of one scale. Openings always have a table of their times. */
 export function renderBenches(runs: readonly BenchResult[], options: TableOptions): string {
   const [first] = runs
   if (first === undefined) return ''
@@ -60,7 +61,7 @@ function singleRunText(run: BenchResult): string {
   const latencies = Object.entries({ p50, p95, p99, 'p99.9': p999, max }).map(
     ([name, ms]) => `${name} ${formatMs(ms)}`,
   )
-  return `${rates}: ${load.join(', ')}\nBatch latency (ms): ${latencies.join(', ')}`
+  return `${rates}: ${load.join(', ')}\nBatch latency (ms): ${latencies.join(', ')}\n${placeText(run)}`
 }
 
 function keysAndHeaders({ config: { keys, headers } }: BenchResult): string[] {
@@ -209,7 +210,9 @@ function headline(
   ]
   const line = facts.join(' · ')
   const fitted = line.length > textWidth(width) ? line.replace(' · ', '\n') : line
-  const lines = [fitted, load.join(' · '), machine.join(' · ')].filter((each) => each !== '')
+  const lines = [fitted, load.join(' · '), machine.join(' · '), placeText(run)].filter(
+    (each) => each !== '',
+  )
   return paint('dim', lines.join('\n'), color)
 }
 

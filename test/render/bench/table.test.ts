@@ -23,6 +23,8 @@ function runOf(given: Partial<BenchResult>): BenchResult {
     config: { ...SIZES, from: 'batches', compression: 'none', fsync: 'never' },
     node: 'v20.20.2',
     cpus: 2,
+    directory: '/tmp',
+    fileSystem: 'ext4',
     ...given,
   }
 }
@@ -32,10 +34,11 @@ const fsync = (mode: string): object => ({
 })
 const widest = (text: string): number => Math.max(...text.split('\n').map((line) => line.length))
 
-it('one run takes two lines', () => {
+it('one run takes three lines', () => {
   expect(renderBenches([runOf({})], PLAIN).split('\n')).toEqual([
     '128,000 records/s, 128.0 MiB/s: 64,000 records of 1.0 KiB, no fsync',
     'Batch latency (ms): p50 0.0301, p95 0.5000, p99 1.23, p99.9 12.3, max 123',
+    'Directory: /tmp (ext4)',
     '',
   ])
 })
@@ -64,6 +67,7 @@ describe('a table of runs', () => {
     expect(text).toMatchInlineSnapshot(`
       "write batches, none · 64.0 MiB of log · 16 records of 1.0 KiB a batch
       median of 3 rounds in turn · Node v20.20.2, 2 cpus
+      Directory: /tmp (ext4)
 
       run                MiB/s                        records/s  rounds, MiB/s
       ─────────────────  ─────  ────────────────────  ─────────  ─────────────
@@ -105,6 +109,7 @@ describe('a table of runs', () => {
     expect(renderBenches(runs, PLAIN)).toMatchInlineSnapshot(`
       "open none · 64.0 MiB of log · 16 records of 1.0 KiB a batch
       median of 3 rounds in turn · Node v20.20.2, 2 cpus
+      Directory: /tmp (ext4)
 
       an opening takes, ms   p50                         p95   max   MiB/s
       ────────────────────  ────  ────────────────────  ────  ────  ──────
