@@ -44,7 +44,7 @@ each run. Give the same --secret to keep the copies of two replicas comparable.`
       required: true,
     }),
     secret: Flags.string({
-      summary: 'Derive the letters from this secret, which must be long and random.',
+      summary: 'Derive the letters from this random secret of at least 16 characters.',
       helpValue: 'TEXT',
     }),
     ...topicFlags,

@@ -22,7 +22,7 @@ function alone(folder: string): string {
 
 async function redacted(folder: string): Promise<string> {
   const output = temporaryFolder()
-  const run = await runCommand(Redact, [folder, '-o', output, '--secret', 'tests'])
+  const run = await runCommand(Redact, [folder, '-o', output, '--secret', 'sixteen-letters!'])
   expect(run.exitStatus).toBe(0)
   expect(run.stderr).toMatch(
     folder.includes('missing-middle-log') ? /^Note: offsets 160 to 317 are lost/ : /^$/,
@@ -85,3 +85,14 @@ test('no text of the source is in the copy, damaged or not, nor in what compacti
     }
   }
 })
+
+test.each(['s', 'fifteen-letters', '🔑'.repeat(8)])(
+  'refuses the short secret %s',
+  async (secret) => {
+    const output = temporaryFolder()
+    const run = await runCommand(Redact, [fixture('keyed-0'), '-o', output, '--secret', secret])
+    expect(run.exitStatus).toBe(2)
+    expect(run.stderr).toContain('fewer than 16 characters')
+    expect(readdirSync(output)).toEqual([])
+  },
+)

@@ -1,3 +1,4 @@
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { crc32 } from '../../base/bytes/checksum.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
@@ -15,6 +16,8 @@ import { hmacSha256 } from './hmac.ts'
 
 const INT32_BYTES = 4
 
+const MIN_SECRET_LENGTH = 16
+
 /**
  * Replaces keys, values and headers by letters of the same length. The same bytes become the same letters, so that keys can still be
  * compared; without the secret nobody finds out what they were.
@@ -22,7 +25,16 @@ const INT32_BYTES = 4
 export class Redaction {
   readonly #digestOf: (bytes: Buffer) => string
 
+  /** Throws InvalidArgumentError for a secret that is too short to be random. */
   constructor(secret: string) {
+    if ([...secret].length < MIN_SECRET_LENGTH) {
+      throw new InvalidArgumentError(
+        `--secret has fewer than ${MIN_SECRET_LENGTH} characters, which would let anybody test guesses of the contents`,
+        {
+          hint: 'without --secret, a random one is taken; "openssl rand -base64 24" makes one for several runs',
+        },
+      )
+    }
     this.#digestOf = hmacSha256(secret)
   }
 
