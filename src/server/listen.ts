@@ -49,7 +49,6 @@ export async function listen(
 ): Promise<Listener> {
   const { connections } = descriptorShares()
   const reserved = options.schemaRegistry ? registryConnections(connections) : 0
-  const maxConnections = Math.min(config.number('max.connections'), connections - reserved)
   const listener: Listener = await Listener.open({
     host: options.host ?? DEFAULT_HOST,
     port: options.port ?? DEFAULT_PORT,
@@ -63,9 +62,14 @@ export async function listen(
       idleMs: config.number('connections.max.idle.ms'),
       stalledMs: STALLED_MS,
     },
-    // Clients can never take the descriptors that the logs need.
-    maxConnections: Math.ceil(maxConnections / count),
-    maxConnectionsPerAddress: config.number('max.connections.per.ip'),
+    // Both limits can be altered while the broker runs, so they are read for each connection.
+    get maxConnections() {
+      // Clients can never take the descriptors that the logs need.
+      return Math.ceil(Math.min(config.limit('max.connections'), connections - reserved) / count)
+    },
+    get maxConnectionsPerAddress() {
+      return config.limit('max.connections.per.ip')
+    },
     perAddress,
     budget,
     maxResponseBytes: config.number('kafkats.max.queued.response.bytes'),

@@ -27,6 +27,7 @@ import {
   askOwnCoordinator,
   TransactionVerification,
 } from './transactions/verification.ts'
+import type { NamedListener } from './pending-listener.ts'
 import { withPromptTimers } from './scheduling/test-clock.ts'
 
 /** The parts of the broker that handlers use. */
@@ -108,6 +109,8 @@ export interface OwnServices extends Pick<
 > {
   /** @internal */
   readonly mirrored?: MirroredContent | undefined
+  /** Those that clients use. */
+  readonly listeners: readonly NamedListener[]
   /** Sends the markers of transactions to other leaders. A single node writes them all itself. */
   readonly writeMarkers?: WriteMarkers
   /** Finds the coordinator that verifies a transaction. On a single node that is always its own. */
@@ -117,7 +120,7 @@ export interface OwnServices extends Pick<
 /** Adds the services that are the same in every broker. The caller starts the two coordinators. */
 export function createServices(
   options: Pick<BrokerOptions, 'clock' | 'lenientReplication' | 'onTaskFailure' | 'readOnly'>,
-  { writeMarkers, coordinatorOf = askOwnCoordinator, ...own }: OwnServices,
+  { listeners, writeMarkers, coordinatorOf = askOwnCoordinator, ...own }: OwnServices,
 ): BrokerServices {
   const { config, logs, metadata, producerIds, replicas } = own
   const clock = options.clock && withPromptTimers(options.clock)
@@ -143,7 +146,7 @@ export function createServices(
     transactions,
     lenientReplication,
     readOnly,
-    configs: new ConfigManager({ config, metadata, logs }),
+    configs: new ConfigManager({ config, metadata, logs, listeners }),
     descriptions: new ConfigDescriber(config, image),
     fetchSessions: fetchSessionsOf(config),
     fetchObservers: new Set(),

@@ -14,6 +14,7 @@ import { type Forward, forwardedAlterationHandlers } from '../handlers/forwarded
 import type { ApiHandler } from '../network/api-handler.ts'
 import type { Answer } from '../network/connection.ts'
 import type { RequestContext } from '../network/request-context.ts'
+import type { NamedListener } from '../pending-listener.ts'
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
@@ -57,6 +58,7 @@ const PRINCIPAL_VERSION = 0
 export function forwardingHandlers(
   channel: ControllerChannel,
   image: () => MetadataImage,
+  listeners: readonly NamedListener[],
 ): ApiHandler[] {
   // Clients are not offered a version that the controllers would reject.
   const lastVersion = (api: Api): number =>
@@ -65,7 +67,7 @@ export function forwardingHandlers(
   const forward: Forward = (context, frame) => sendToControllers(channel, context, frame)
   const handlers = [
     ...FORWARDED.map((api) => unreadHandler(api, withinBudget(channel))),
-    ...forwardedAlterationHandlers(image, forward),
+    ...forwardedAlterationHandlers(image, listeners, forward),
   ]
   return handlers.map((handler) => ({
     ...handler,

@@ -75,6 +75,8 @@ export interface BrokerSetup {
   readonly dirs: readonly string[]
   /** The inter-broker listener comes first. */
   readonly listeners: readonly NamedListener[]
+  /** Those that the settings of access apply to, which leaves out a hidden inter-broker listener. */
+  readonly forClients: readonly NamedListener[]
   /** Judges the listeners with what the metadata adds to the options. */
   readonly checkAccess: (stored: StoredAccess) => void
   readonly listenerName: string
@@ -109,6 +111,7 @@ export function setupOf(options: ClusterBrokerOptions): BrokerSetup {
     options,
     config,
     listeners,
+    forClients,
     checkAccess: (stored) => checkAccess(forClients, config, options, stored),
     listenerName,
     credentials,

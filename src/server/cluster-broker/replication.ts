@@ -110,6 +110,7 @@ export class Replication {
     return createServices(options, {
       authorizer,
       config,
+      listeners: this.#setup.forClients,
       logs,
       metadata,
       replicas,

@@ -202,7 +202,7 @@ function register(
 }
 
 function dispatcherOf(
-  { options, listenerName: interBroker }: BrokerSetup,
+  { options, forClients, listenerName: interBroker }: BrokerSetup,
   listener: NamedListener,
   shared: {
     readonly now: () => ClusterImage
@@ -223,7 +223,7 @@ function dispatcherOf(
     ...(isHidden && { authorizer: undefined }),
   }
   const forwarded = [
-    ...forwardingHandlers(forwarding, () => now().image),
+    ...forwardingHandlers(forwarding, () => now().image, forClients),
     coordinatorsHandler({ now, listenerName, autoTopics }),
   ]
   return createDispatcher(

@@ -135,6 +135,13 @@ export class BrokerConfig {
     return value
   }
 
+  /** A limit of connections. A dynamic 0, which only Kafka stores, would keep everybody out and does not count. */
+  limit(name: 'max.connections' | 'max.connections.per.ip'): number {
+    return (
+      this.number(name) || Number(this.#values.get(name) ?? defaultOf(name, BROKER_SETTINGS[name]))
+    )
+  }
+
   list(name: BrokerSetting): readonly string[] {
     const names = this.get(name).split(',')
     return names.map((each) => each.trim()).filter((each) => each !== '')

@@ -134,7 +134,7 @@ export class Controller implements Controls {
       topics: this.topics,
       lenientReplication: false,
       authorizer: this.#authorizer,
-      configs: new ConfigManager({ config, metadata, logs }),
+      configs: new ConfigManager({ config, metadata, logs, listeners: [] }),
       descriptions: new ConfigDescriber(config, () => metadata.image),
       brokerIds: () => [...this.log.state.brokers.keys()],
     }

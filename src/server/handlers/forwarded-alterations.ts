@@ -12,7 +12,9 @@ import { brokerSettingsAt } from '../../internal-topics/configs/kafka-broker-set
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { CLOSE_CONNECTION } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'
+import type { NamedListener } from '../pending-listener.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
+import { unenforcedRefusal } from '../security/unenforced-configs.ts'
 import { kafkaBrokerFault } from '../topics/config-checks.ts'
 import { type AlteredResources, keyOf, type Resource, targetsOf } from './alter-resources.ts'
 import { OPERATIONS } from './incremental-alter-configs.ts'
@@ -40,6 +42,7 @@ const NOTHING_ASKED: AlteredResources = { throttleTimeMs: 0, responses: [] }
  */
 export function forwardedAlterationHandlers(
   image: () => MetadataImage,
+  listeners: readonly NamedListener[],
   forward: Forward,
 ): ApiHandler[] {
   return [
@@ -76,7 +79,7 @@ export function forwardedAlterationHandlers(
         namesPartitions: true,
       },
       handle: async (body, context) => {
-        const refusals = await context.schedule.run(refusalsOf(body.resources, image()))
+        const refusals = await context.schedule.run(refusalsOf(body.resources, image(), listeners))
         const resources = body.resources.filter((resource) => !refusals.has(resource))
         const answer = await ask({ ...body, resources }, context)
         if (answer === undefined) return CLOSE_CONNECTION
@@ -86,7 +89,11 @@ export function forwardedAlterationHandlers(
   }
 }
 
-function* refusalsOf(resources: Resources, { nodeId, features }: MetadataImage): Steps<Refusals> {
+function* refusalsOf(
+  resources: Resources,
+  { nodeId, features }: MetadataImage,
+  listeners: readonly NamedListener[],
+): Steps<Refusals> {
   const needsValue = ({ configOperation }: Config): boolean => configOperation !== OPERATIONS.delete
   const find = yield* targetsOf(resources, nodeId, needsValue)
   const refusals = new Map<Resource<Config>, ApiError>()
@@ -95,7 +102,12 @@ function* refusalsOf(resources: Resources, { nodeId, features }: MetadataImage):
     yield
     if ('errorCode' in target) refusals.set(resource, target)
     else if (target.type === 'broker') {
-      const refusal = yield* checkChanges(target.name, resource.configs, metadataLevel(features))
+      const refusal = yield* checkChanges(
+        target.name,
+        resource.configs,
+        metadataLevel(features),
+        listeners,
+      )
       if (refusal !== undefined) refusals.set(resource, refusal)
     }
   }
@@ -107,6 +119,7 @@ function* checkChanges(
   node: string,
   configs: readonly Config[],
   level: number,
+  listeners: readonly NamedListener[],
 ): Steps<ApiError | undefined> {
   const added = new Map<string, string>()
   for (const { name, value, configOperation = OPERATIONS.set } of configs) {
@@ -135,7 +148,9 @@ function* checkChanges(
     }
   }
   const fault = yield* kafkaBrokerFault(node, added, level)
-  return fault === undefined ? undefined : apiError('INVALID_REQUEST', fault)
+  return fault === undefined
+    ? unenforcedRefusal(listeners, added)
+    : apiError('INVALID_REQUEST', fault)
 }
 
 /** The controllers answer in an order of their own. */

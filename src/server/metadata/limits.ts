@@ -103,10 +103,6 @@ function checkBrokerValues(
   before: ConfigValues,
   changes: ReadonlyMap<string, string | undefined>,
 ): void {
-  for (const name of ['max.connections', 'max.connections.per.ip']) {
-    // After the next start nobody could take it back.
-    if (Number(changes.get(name)) < 1) throw new PolicyViolationError(`${name} must be at least 1`)
-  }
   for (const [name, value = ''] of changes) {
     // Each topic that is described repeats it.
     if (!isServed(name) || value.length <= LONG_VALUE_CHARS || value === before.get(name)) continue

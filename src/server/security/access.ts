@@ -9,7 +9,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { DEFAULT_HOST } from '../listen.ts'
 import type { NamedListener } from '../pending-listener.ts'
 import { STANDARD_AUTHORIZER } from './authorizer.ts'
-import { refuseUnenforced } from './unenforced-configs.ts'
+import { findUnenforced } from './unenforced-configs.ts'
 
 const EVERY_ADDRESS: readonly string[] = ['0.0.0.0', '::', '']
 
@@ -43,11 +43,12 @@ export function checkAccess(
     ({ host = DEFAULT_HOST, sasl }) => !isLoopback(host) || sasl !== undefined,
   )
   for (const listener of listeners) {
-    refuseUnenforced(listener, {
+    const error = findUnenforced([listener], {
       given: config.given,
       inFile: unservedConfig,
       stored: isGuarded || listener.tls !== undefined ? configs : undefined,
     })
+    if (error !== undefined) throw error
   }
   for (const listener of listeners) checkListener(listener, listeners, allowAnonymous)
   if (aclCount > 0 && isGuarded && !config.given.has('authorizer.class.name')) {

@@ -2,6 +2,7 @@
 import { InvalidConfigError } from '../../base/errors.ts'
 import { isServed } from '../config/broker-config.ts'
 import type { NamedListener } from '../pending-listener.ts'
+import { apiError, type ApiError } from '../replicas/api-error.ts'
 
 type Configs = ReadonlyMap<string, string>
 
@@ -73,37 +74,67 @@ const RULES: ReadonlyMap<string, Rule> = new Map(
 const PREFIXED =
   /^listener\.name\.(?<listener>[^.]+)\.(?:(?<mechanism>[^.]+)\.(?=sasl\.))?(?<base>.*)$/
 
+/** The limits that apply to all clients. Kafka exempts those in the overrides and its own brokers, so only there 0 is of use. */
+const CONNECTION_LIMITS = ['max.connections', 'max.connections.per.ip'] as const
+
 /**
+ * The refusal of the first config that the listeners would ignore, or with which they would take no connection.
+ *
  * @param configs.given by a flag or an option; no file says which listeners they mean, so they count for all
  * @param configs.stored the dynamic configs, which an empty value of the others overrides
- * @throws InvalidConfigError for a config that the listener would ignore
  */
-export function refuseUnenforced(
-  listener: NamedListener,
+export function findUnenforced(
+  listeners: readonly NamedListener[],
   configs: {
     readonly given: Configs
-    readonly inFile: Configs | undefined
+    readonly inFile?: Configs | undefined
     readonly stored: Configs | undefined
   },
-): void {
-  const { given, inFile = [], stored = [] } = configs
+): InvalidConfigError | undefined {
+  const { given, inFile = [], stored } = configs
   const own = new Map([...inFile, ...given])
-  const merged = new Map([...own, ...stored].filter(([name]) => own.get(name)?.trim() !== ''))
-  const hasGivenUsers = listener.sasl !== undefined && listener.sasl.isOfFile !== true
-  for (const [name, text] of merged) {
-    const rule = RULES.get(PREFIXED.exec(name)?.groups?.['base'] ?? name)
-    if (rule === undefined || isServed(name) || text.trim() === '') continue
-    if (rule.harmless?.test(text.trim()) === true || (rule.isOfLogin && hasGivenUsers)) continue
-    if (!given.has(name) && !isFor(listener, name, rule, merged)) continue
-    const where = own.get(name) === text ? '' : ', a dynamic config in the metadata,'
-    const users = rule.isOfLogin
-      ? 'authenticate the clients of that listener with --sasl-users FILE, or the option sasl; '
-      : ''
-    throw new InvalidConfigError(
-      `${name}${where} would have no effect on the listener ${listener.name}, which is unsafe: kafkats ${rule.reason}`,
-      { hint: `${users}--broker-config ${name}= goes without the config` },
+  const merged = new Map(
+    [...own, ...(stored ?? [])].filter(([name]) => own.get(name)?.trim() !== ''),
+  )
+  const named = (name: string, text: string): string =>
+    own.get(name) === text ? name : `${name}, a dynamic config in the metadata,`
+  for (const name of CONNECTION_LIMITS) {
+    // A listener takes the given limit in place of a stored 0.
+    const text = given.get(name) ?? stored?.get(name)
+    if (text === undefined || Number(text) !== 0) continue
+    return new InvalidConfigError(
+      `${named(name, text)} is 0, so nobody could connect: kafkats exempts no address and no listener`,
+      { hint: `--broker-config ${name}=N lets every address connect, up to that limit` },
     )
   }
+  for (const listener of listeners) {
+    const hasGivenUsers = listener.sasl !== undefined && listener.sasl.isOfFile !== true
+    for (const [name, text] of merged) {
+      const rule = RULES.get(PREFIXED.exec(name)?.groups?.['base'] ?? name)
+      if (rule === undefined || isServed(name) || text.trim() === '') continue
+      if (rule.harmless?.test(text.trim()) === true || (rule.isOfLogin && hasGivenUsers)) continue
+      if (!given.has(name) && !isFor(listener, name, rule, merged)) continue
+      const users = rule.isOfLogin
+        ? 'authenticate the clients of that listener with --sasl-users FILE, or the option sasl; '
+        : ''
+      return new InvalidConfigError(
+        `${named(name, text)} would have no effect on the listener ${listener.name}, which is unsafe: kafkats ${rule.reason}`,
+        { hint: `${users}--broker-config ${name}= goes without the config` },
+      )
+    }
+  }
+  return undefined
+}
+
+/** The answer to a client that sets such a config on a running broker. */
+export function unenforcedRefusal(
+  listeners: readonly NamedListener[],
+  changes: ReadonlyMap<string, string | undefined>,
+): ApiError | undefined {
+  const set = new Map<string, string>()
+  for (const [name, text] of changes) if (text !== undefined) set.set(name, text)
+  const error = findUnenforced(listeners, { given: new Map(), inFile: set, stored: set })
+  return error && apiError('INVALID_CONFIG', error.message)
 }
 
 function isFor(listener: NamedListener, name: string, rule: Rule, all: Configs): boolean {

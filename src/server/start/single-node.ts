@@ -237,6 +237,7 @@ async function startOnce(
     const services = createServices(options, {
       authorizer,
       config,
+      listeners: listenersOf(options, options.listenerName),
       logs,
       replicas,
       producerIds,

@@ -19,6 +19,8 @@ import type {
 } from '../../internal-topics/metadata/image.ts'
 import { checkTopicConfigs } from '../../internal-topics/configs/topic-config-table.ts'
 import { ELR_FEATURE, metadataLevel } from '../../internal-topics/metadata/releases.ts'
+import type { NamedListener } from '../pending-listener.ts'
+import { unenforcedRefusal } from '../security/unenforced-configs.ts'
 import { checkBroker } from './config-checks.ts'
 import { topicProperties } from './topic-manager.ts'
 import { topicNameFault } from './names.ts'
@@ -46,15 +48,19 @@ export class ConfigManager {
   readonly #config: BrokerConfig
   readonly #metadata: MetadataStore
   readonly #logs: Pick<BrokerLogs, 'updateConfig'>
+  readonly #listeners: readonly NamedListener[]
 
   constructor(options: {
     readonly config: BrokerConfig
     readonly metadata: MetadataStore
     readonly logs: Pick<BrokerLogs, 'updateConfig'>
+    /** Those that the broker's settings apply to. */
+    readonly listeners: readonly NamedListener[]
   }) {
     this.#config = options.config
     this.#metadata = options.metadata
     this.#logs = options.logs
+    this.#listeners = options.listeners
   }
 
   /** The settings of a resource itself. */
@@ -140,6 +146,7 @@ export class ConfigManager {
       case 'broker':
         return (
           checkBroker(name, next, changes, this.#level) ??
+          unenforcedRefusal(this.#listeners, changes) ??
           this.#checkMinInsyncReplicas(name, changes)
         )
       case 'group':

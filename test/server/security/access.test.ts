@@ -38,6 +38,10 @@ const NODE = {
 const JAAS = 'listener.name.sasl_ssl.plain.sasl.jaas.config'
 const FILE_USERS = { 'sasl.enabled.mechanisms': 'PLAIN', [JAAS]: 'X required user_ada="ada";' }
 const STARTS = 'starts'
+const ALLOW_LIST = {
+  'max.connections.per.ip': '0',
+  'max.connections.per.ip.overrides': '127.0.0.1:5',
+}
 
 function saved(content: string): string {
   const file = join(temporaryFolder(), 'file')
@@ -95,6 +99,10 @@ async function serving(
 async function metadataAt(client: RawClient): Promise<JsonObject> {
   const request = { topics: [{ name: 'orders' }], allowAutoTopicCreation: false }
   return callJson(client, 'Metadata', 4, request).finally(() => client.close())
+}
+
+function portOf({ bootstrapServers }: { readonly bootstrapServers: readonly string[] }): number {
+  return Number(bootstrapServers[0]?.split(':').at(-1))
 }
 
 describe("each of Kafka's configs about authentication, authorization and listeners", () => {
@@ -281,6 +289,9 @@ describe('a config file', () => {
     ['PLAINTEXT', required, TLS, 'no certificates'],
     ['PLAINTEXT', { 'listener.name.plaintext.max.connections': '0' }, [], 'same limit'],
     ['PLAINTEXT', { 'max.connections.per.ip.overrides': '10.0.0.1:100' }, [], STARTS],
+    ['PLAINTEXT', ALLOW_LIST, [], 'nobody could connect'],
+    ['PLAINTEXT', ALLOW_LIST, flagsOf({ 'max.connections.per.ip': '5' }), STARTS],
+    ['PLAINTEXT', { 'max.connections': '0' }, [], 'nobody could connect'],
     [
       'PLAINTEXT',
       {
@@ -381,6 +392,35 @@ it('a test cluster refuses such a config before it makes its directory', async (
   expect(existsSync(dir)).toBe(false)
 })
 
+describe.each([
+  ['a single node', () => startBroker()],
+  ['a cluster', () => startCluster({ brokers: 1 })],
+])('a config that a client sets on %s', (_, start) => {
+  it('is refused if a start would refuse it, and otherwise holds at once', async () => {
+    await using served = await start()
+    const admin = await RawClient.connect(portOf(served))
+    const set = async (name: string, value: string): Promise<unknown> => {
+      const configs = [{ name, value, configOperation: 0 }]
+      const { responses } = await callJson(admin, 'IncrementalAlterConfigs', 1, {
+        resources: [{ resourceType: 4, resourceName: '', configs }],
+        validateOnly: false,
+      })
+      return (responses as JsonObject[])[0]?.['errorCode']
+    }
+    for (const [name, value] of [
+      ['max.connections.per.ip.overrides', '127.0.0.1:0'],
+      ['max.connections.per.ip', '0'],
+    ] as const)
+      expect(await set(name, value)).toBe(ERROR_CODES.INVALID_CONFIG)
+    expect(await set('max.connections.per.ip', '1')).toBe(0)
+    // A broker of a cluster learns of the change a moment after the controller's answer.
+    await vi.waitFor(async () => {
+      await expect(metadataAt(await RawClient.connect(portOf(served)))).rejects.toThrow()
+    }, 10_000)
+    admin.close()
+  })
+})
+
 describe('what the metadata log has', () => {
   const acl = (
     resourceType: number,
@@ -444,6 +484,16 @@ describe('what the metadata log has', () => {
     expect(await by(...TLS)).toContain(`${name}, a dynamic config`)
     expect(await by(...TLS, '--broker-config', `${name}=`)).toBe(STARTS)
     expect(await by()).toBe(STARTS)
+  })
+
+  it('a stored limit of 0 for all addresses is refused with users, and ignored on loopback', async () => {
+    const dir = await stored([], ALLOW_LIST)
+    const by = (...flags: string[]): Promise<string> =>
+      verdict((port) => [...onLoopback(port), ...USERS, ...flags], dir)
+    expect(await by()).toContain('max.connections.per.ip, a dynamic config')
+    expect(await by('--broker-config', 'max.connections.per.ip=5')).toBe(STARTS)
+    await using broker = await startBroker({ dir })
+    expect(await metadataAt(await RawClient.connect(portOf(broker)))).toHaveProperty('brokers')
   })
 
   it('a new log directory gets all ACLs, and serve --adopt refuses before it copies', async () => {
