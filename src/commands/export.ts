@@ -115,8 +115,7 @@ whose records are partly in another log directory of the node, or in tiered stor
     })
     const request = await this.requestOf(source, { argv, flags })
     const { resume, force } = flags
-    const output = outputPathOf(flags.output, [
-      ...source.inputPaths,
+    const output = outputPathOf(flags.output, source, [
       ...filesOfFlags(flags, Export.flags, ['output']),
       ...(await decoderFiles(decodingOptionsOf(flags))),
     ])

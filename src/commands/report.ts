@@ -89,7 +89,7 @@ The page reveals the names of topics, groups, clients and hosts, and the configs
     const { argv, flags } = await this.parse(Report)
     const source = await this.open(argv, flags)
     const { html: path, force, samples } = flags
-    const output = outputPathOf(path, source.inputPaths)
+    const output = outputPathOf(path, source)
     const isPiped = output === undefined
     if (isPiped && this.jsonEnabled())
       throw new InvalidArgumentError('--json and the page cannot share stdout: give --html FILE')

@@ -38,7 +38,11 @@ const TESTS: readonly (readonly [string, ...(readonly [string, string])[]])[] = 
     ['docs/pipes', 'a signal ends the wait for a stream'],
     ['sources/objects/archives', 'follows no link'],
   ],
-  ['A partition that `copy`', ['commands/private-copies', '%s is no more readable']],
+  [
+    'A new copy, export',
+    ['commands/private-copies', '%s is no more readable'],
+    ['commands/private-copies', '%s writes a file that is no more'],
+  ],
   ['Commands escape control', ['cli/control-characters', 'no command prints the control']],
   [
     'JSON and CSV stay exact',

@@ -15,10 +15,10 @@ export async function addressFilesOf(
 ): Promise<Partial<Record<'readyFile' | 'controlFile', OutputPath | undefined>>> {
   const paths = FLAGS.map((name) => flags[name])
   if (paths.every((path) => path === undefined)) return {}
-  const { OutputPath } = await import('../../formats/output/output-path.ts')
+  const { NO_LOG, OutputPath } = await import('../../formats/output/output-path.ts')
   const inputs = new Inputs([...read, ...filesOfFlags(flags, serveFlags, FLAGS)])
   const [readyFile, controlFile] = paths.map((path) =>
-    path === undefined ? undefined : new OutputPath(path, inputs),
+    path === undefined ? undefined : new OutputPath(path, inputs, NO_LOG),
   )
   return { readyFile, controlFile }
 }

@@ -8,6 +8,7 @@ import {
   linkChain,
 } from '../../base/platform/file-identity.ts'
 import { inputError, type Inputs } from '../../sources/locate/inputs.ts'
+import { type Origin, Readers } from '../../storage/index.ts'
 import { DirectOutput, findDescriptor, lacksRedirection } from './direct-output.ts'
 import { isJoinedByName, isLogFile } from './log-files.ts'
 import { haveSameStart, PartialFile, partialPathOf } from './partial-file.ts'
@@ -28,20 +29,33 @@ export interface OutputOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+/** What an output is made of. */
+export interface OutputSource {
+  origins(): readonly Origin[]
+}
+
+/** For an output that has nothing of a log. */
+export const NO_LOG: OutputSource = { origins: () => [] }
+
 /** The one place that decides whether and how a command writes a file that the user has named. */
 export class OutputPath {
   readonly path: string
   /** It is a pipe, a device or an open descriptor, which is written into and never replaced or removed. */
   readonly isDirect: boolean
   readonly #inputs: Inputs
+  readonly #source: OutputSource
   /** What the path led to when the command began. */
   readonly #found: BigIntStats | undefined
 
-  /** Changes nothing. Throws InvalidArgumentError for an input and for a file of a log. */
-  constructor(path: string, inputs: Inputs) {
+  /**
+   * Changes nothing. Throws InvalidArgumentError for an input and for a file of a log.
+   * @param source a new file is no more readable than its logs
+   */
+  constructor(path: string, inputs: Inputs, source: OutputSource) {
     const found = findFile(path)
     this.path = path
     this.#inputs = inputs
+    this.#source = source
     this.#found = found
     this.isDirect =
       found !== undefined &&
@@ -91,7 +105,7 @@ export class OutputPath {
         existing === path ? 'exists already' : 'is an unfinished export',
         isResumable,
       )
-    return PartialFile.create(path, this.#found)
+    return PartialFile.create(path, this.#found, this.#readersAt(path))
   }
 
   /** Writes a text that is made after the opening, so that nobody waits for it in vain. An error leaves nothing behind. */
@@ -155,11 +169,16 @@ export class OutputPath {
     const target = last === undefined ? path : inRealDirectory(last)
     const begun = partialPathOf(path)
     this.#refuse([...linkChain(partialPathOf(target)), ...linkChain(begun)])
-    if (target === path || findFile(begun) === undefined) return PartialFile.resume(target)
+    if (target === path || findFile(begun) === undefined)
+      return PartialFile.resume(target, this.#readersAt(target))
     // `force` and earlier releases leave their partial file beside the link. One with other records was meant to replace the link.
     return haveSameStart(begun, target)
-      ? PartialFile.resume(target, path)
-      : PartialFile.resume(path)
+      ? PartialFile.resume(target, this.#readersAt(target), path)
+      : PartialFile.resume(path, this.#readersAt(path))
+  }
+
+  #readersAt(path: string): Readers {
+    return new Readers(this.#source.origins(), path)
   }
 }
 

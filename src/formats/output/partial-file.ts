@@ -23,6 +23,7 @@ import { findEntry, findFile, ifReachable, isSameFile } from '../../base/platfor
 import { errorCodeOf } from '../../base/platform/system-errors.ts'
 import {
   diskFileSystem,
+  type Readers,
   setPermissions,
   syncDescriptor,
   tryPosixLock,
@@ -54,13 +55,16 @@ export class PartialFile {
   #position = 0
   /** The file whose owner and mode this one gets. */
   readonly #replaced: BigIntStats | undefined
+  /** Undefined if a complete file is replaced, whose mode the user has chosen. */
+  readonly #readers: Readers | undefined
 
   /** Holds the partial file that exists, without changing it. */
-  private constructor(path: string, replaced: BigIntStats | undefined) {
+  private constructor(path: string, replaced: BigIntStats | undefined, readers?: Readers) {
     this.path = path
     this.partialPath = partialPathOf(path)
     const left = findEntry(this.partialPath)
     this.#replaced = [replaced, left].find((each) => each?.isFile())
+    this.#readers = replaced?.isFile() === true ? undefined : readers
     if (left === undefined || left.isSymbolicLink()) return
     if (!left.isFile()) {
       throw new StorageIoError(`cannot write ${this.partialPath}: it is not a regular file`, {
@@ -75,8 +79,8 @@ export class PartialFile {
   }
 
   /** Begins an empty file. Throws StorageIoError if another command is writing it. */
-  static create(path: string, replaced: BigIntStats | undefined): PartialFile {
-    const file = new PartialFile(path, replaced)
+  static create(path: string, replaced: BigIntStats | undefined, readers: Readers): PartialFile {
+    const file = new PartialFile(path, replaced, readers)
     return file.#orClose(() => file.#renew())
   }
 
@@ -84,10 +88,10 @@ export class PartialFile {
    * Continues the partial file, or else a copy of the complete one. Throws as {@link create} does.
    * @param link a link to `path`, whose partial file is taken over
    */
-  static resume(path: string, link?: string): PartialFile {
+  static resume(path: string, readers: Readers, link?: string): PartialFile {
     const begun = link === undefined ? undefined : new PartialFile(link, undefined)
     try {
-      const file = new PartialFile(path, findFile(path))
+      const file = new PartialFile(path, findFile(path), readers)
       return file.#orClose(() => {
         file.#continue(begun?.partialPath ?? file.partialPath)
         begun?.discard()
@@ -221,7 +225,8 @@ export class PartialFile {
   /** Opens and locks a file. */
   #hold(name: string, flags: number): void {
     try {
-      this.#fd = openSync(name, O_RDWR | flags, this.#replaced === undefined ? 0o666 : OWNER_ONLY)
+      const mode = this.#replaced === undefined ? this.#readers?.fileMode : OWNER_ONLY
+      this.#fd = openSync(name, O_RDWR | flags, mode ?? OWNER_ONLY)
     } catch (error) {
       throw errorCodeOf(error) === 'EEXIST' ? busyError(this.path) : error
     }
@@ -244,13 +249,15 @@ export class PartialFile {
 
   /** @param added bits without which the owner could not continue the file */
   #keepPermissions(added: number): void {
-    if (this.#replaced === undefined) return
-    const { uid, gid, mode } = this.#replaced
-    setPermissions(this.#openFd, {
-      uid: Number(uid),
-      gid: Number(gid),
-      mode: (Number(mode) & 0o777) | added,
-    })
+    if (this.#replaced !== undefined) {
+      const { uid, gid, mode } = this.#replaced
+      setPermissions(this.#openFd, {
+        uid: Number(uid),
+        gid: Number(gid),
+        mode: (Number(mode) & (this.#readers?.fileMode ?? 0o777)) | added,
+      })
+    }
+    this.#readers?.limit(this.#openFd)
   }
 
   #orClose(work: () => void): this {

@@ -70,6 +70,8 @@ export interface FolderAppendOptions {
   readonly listed?: ListedAppend | undefined
   /** The input can be given again, so a failed sync removes all its records, and not only those that were not synced. */
   readonly isRepeatable?: boolean | undefined
+  /** Called with each partition directory that is created in a directory of partitions, before it gets a record. */
+  readonly onCreated?: ((dir: string) => void) | undefined
   /** Called with what opening the log repaired, and the path that keeps the bytes that it cut. */
   readonly onNote: (text: string) => void
 }

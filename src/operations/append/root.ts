@@ -295,14 +295,18 @@ class RootSink implements RecordSink {
 
   #open(name: string): FolderAppender {
     const isFirst = this.#folders.size === 0
+    const dir = this.#writable(name)
+    const { onCreated } = this.#options
+    const isNew = onCreated !== undefined && !diskFileSystem.exists(dir)
     const folder = FolderAppender.open(
-      this.#writable(name),
+      dir,
       { ...this.#options, checked: this.#checked.get(name) },
       this.#session,
       isFirst,
       this.#nodes,
     )
     this.#folders.set(name, folder)
+    if (isNew) onCreated(dir)
     return folder
   }
 

@@ -7,7 +7,9 @@ import {
   diskTypeOf,
   isInEmptyFolder,
   isInMemory,
+  type Origin,
   osErrorCode,
+  Readers,
   storageIoError,
 } from '../../storage/index.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
@@ -24,6 +26,7 @@ export class BenchFolder {
   readonly path: string
   readonly isTemporary: boolean
   #partitions = 0
+  #readers: Readers | undefined
 
   private constructor(path: string, isTemporary: boolean) {
     this.path = path
@@ -68,16 +71,24 @@ export class BenchFolder {
     return { directory: this.isTemporary ? dirname(path) : path, fileSystem: diskTypeOf(path) }
   }
 
-  /** Path of a partition directory that does not exist yet. Throws StorageIoError if `bytes` would fill the disk. */
+  /** Makes the partitions no more readable than the logs whose records they get. */
+  limitTo(origins: readonly Origin[]): void {
+    if (origins.length > 0) this.#readers = new Readers(origins, join(this.path, 'bench-0'))
+  }
+
+  /** Path of a partition directory that has no files yet. Throws StorageIoError if `bytes` would fill the disk. */
   nextPartition(bytes: number): string {
     this.#ensureRoom(bytes)
-    return join(this.path, `bench-${this.#partitions++}`)
+    const partition = join(this.path, `bench-${this.#partitions++}`)
+    this.#limit(partition)
+    return partition
   }
 
   /** Removes the partitions that an earlier round wrote, for the next one. Throws as {@link nextPartition} does. */
   renew(partitions: readonly string[], bytes: number): void {
     for (const partition of partitions) rmSync(partition, { recursive: true, force: true })
     this.#ensureRoom(bytes)
+    for (const partition of partitions) this.#limit(partition)
   }
 
   /** Removes a partition of a temporary directory, to make space for the next run. */
@@ -89,6 +100,12 @@ export class BenchFolder {
     if (!this.isTemporary) return
     for (const signal of SIGNALS) process.off(signal, this.#onSignal)
     rmSync(this.path, { recursive: true, force: true })
+  }
+
+  #limit(partition: string): void {
+    if (this.#readers === undefined) return
+    diskFileSystem.makeDirectory(partition)
+    this.#readers.limitDirectory(partition)
   }
 
   #ensureRoom(bytes: number): void {

@@ -55,6 +55,7 @@ export async function runBenches(
   const folder = BenchFolder.open(options.dir, isSynced)
   const subjects: BenchSubject[] = []
   try {
+    folder.limitTo(modes.flatMap(({ sample }) => sample?.origins ?? []))
     const workloads = new BenchWorkloads()
     for (const mode of modes) subjects.push(subjectOf(mode, { folder, workloads, watch }))
     for (const subject of subjects) await subject.prepare()

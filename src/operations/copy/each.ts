@@ -9,9 +9,11 @@ import {
   isDataRoot,
   isFolder,
   isListedIn,
+  isOfBrokerGroup,
   isValidTopicName,
   parsePartitionFolder,
   partitionFolderName,
+  Readers,
   unfinishedIn,
 } from '../../storage/index.ts'
 import { isPartitionName, refuseTopicInLog } from '../../sources/locate/destination.ts'
@@ -91,7 +93,8 @@ export async function copyEach<
 /**
  * Fills a topic like {@link copyEach}, if it is new and not in a log directory. Otherwise it is an append in place.
  * Throws InvalidArgumentError if the topic is among the sources, unless the user has named the topic that is read.
- * @param append writes the topic into the directory that it is given. It gets a file system if that directory is staged.
+ * @param append writes the topic into the directory that it is given. It gets a file system if that directory is staged, and
+ *   otherwise what to call with each partition that it creates.
  */
 export async function copyToTopic(
   from: {
@@ -106,7 +109,10 @@ export async function copyToTopic(
     readonly partitions: number | undefined
     readonly isDryRun: boolean
   },
-  append: (root: string, staged?: FileSystem) => Promise<AppendOutcome<AppendedTotals>>,
+  append: (
+    root: string,
+    writing: { readonly fs?: FileSystem; readonly onCreated?: (dir: string) => void },
+  ) => Promise<AppendOutcome<AppendedTotals>>,
 ): Promise<AppendOutcome<AppendedTotals>> {
   const fs = diskFileSystem
   const { root, topic, partitions = 0 } = to
@@ -126,20 +132,24 @@ export async function copyToTopic(
   const isOfTopic = (name: string): boolean =>
     parsePartitionFolder(name)?.topic === topic && !copies.some((copy) => isListedIn(copy, name))
   const isNew = !isFolder(fs, root) || (!isDataRoot(fs, root) && !fs.list(root).some(isOfTopic))
-  if (to.isDryRun || !isNew || partitions === 0 || !isValidTopicName(topic)) return append(root)
+  const origins = from.sources.flatMap(({ folder }) => folder ?? [])
+  if (to.isDryRun) return append(root, {})
+  if (!isNew || partitions === 0 || !isValidTopicName(topic)) {
+    let readers: Readers | undefined
+    const onCreated = (dir: string): void =>
+      (readers ??= new Readers(origins, dir)).limitDirectory(dir, isOfBrokerGroup(fs, root))
+    return append(root, { onCreated })
+  }
   const dirs = Array.from({ length: partitions }, (_, n) =>
     join(root, partitionFolderName(topic, n)),
   )
   const created = newCopies(fs, dirs, inputs)
   try {
-    const staged = created.begin(
-      dirs,
-      from.sources.flatMap(({ folder }) => folder ?? []),
-    )
+    const staged = created.begin(dirs, origins)
     const writing = created.fileSystemOf(staged)
     // An append creates the log of a partition that gets no record only if its directory is missing.
     for (const dir of staged) fs.removeDirectory(dir)
-    const outcome = await append(dirname(staged[0] ?? ''), writing)
+    const outcome = await append(dirname(staged[0] ?? ''), { fs: writing })
     if (outcome.failure !== undefined) return { ...outcome, totals: [] }
     created.finish()
     return outcome

@@ -14,9 +14,8 @@ import {
   type ConfigProperties,
   diskFileSystem,
   type FileSystem,
-  isDataRoot,
   isLivePartitionFolder,
-  limitForCopy,
+  isOfBrokerGroup,
   lockDataRoot,
   type Log,
   LOG_SUFFIX,
@@ -24,6 +23,7 @@ import {
   LogManager,
   makeDurableDirectory,
   NewPartitions,
+  Readers,
   partitionFolderName,
   readRootCheckpoint,
   removeTree,
@@ -191,7 +191,7 @@ export function* adoptInSteps(
   try {
     makeDurableDirectory(diskFileSystem, root)
     // Its metadata log will have the configs and the ACLs of the sources.
-    if (namesBefore === undefined) limitForCopy(sources, root)(root)
+    if (namesBefore === undefined) new Readers(sources, root).limitDirectory(root)
     const staged = yield* stage(copies, root, topics, link)
     const damage: CopiedDamage[] = []
     // Links are made without reading the segments, which is what they are for.
@@ -278,8 +278,7 @@ function* stage(
   topics: readonly PlannedTopic[],
   link: boolean,
 ): Steps<ReadonlyMap<string, string>> {
-  // A group that may write to a log directory is that of its broker.
-  const isOfGroup = isDataRoot(diskFileSystem, root) && (statSync(root).mode & 0o020) !== 0
+  const isOfGroup = isOfBrokerGroup(diskFileSystem, root)
   const staged = new Map<string, string>()
   const lock = lockDataRoot(diskFileSystem, root, {})
   try {

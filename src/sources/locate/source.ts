@@ -504,6 +504,11 @@ export class Source implements TopicChoice {
       .concat(this.clusters.map(({ layout }) => layout))
   }
 
+  /** The partitions whose records an output may have, with all their replicas. It is no more readable than they are. */
+  origins(): readonly PartitionPath[] {
+    return this.named.flatMap((found) => this.#chosenAt(found))
+  }
+
   /** The chosen partitions that are named as a whole, with all their replicas. */
   wholePartitions(): readonly PartitionPath[] {
     return this.named

@@ -209,6 +209,10 @@ export class MountedPaths implements Mounts {
     return this.#stores.withoutFailure(look)
   }
 
+  get keyFiles(): readonly string[] {
+    return [...this.#options.keyFiles.values()]
+  }
+
   get s3Flags(): readonly string[] {
     const { s3Endpoint, noSignRequest } = this.#options
     return [

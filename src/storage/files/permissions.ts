@@ -18,6 +18,7 @@ const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = fs.constants
 
 /** A file with such a name is renamed over the one without the suffix. */
 const REPLACING = /\.(?:cleaned|swap|tmp)$/
+const SET_GROUP_ID = 0o2000
 const FILES_OF_A_LOG_DIRECTORY = ['recovery-point-offset-checkpoint', 'meta.properties']
 
 export interface Permissions {
@@ -74,69 +75,101 @@ export function limitPermissions(path: string, { original }: { readonly original
   })
 }
 
-/**
- * Finds who cannot read some partitions, which may be in an archive or made of renamed files. The function that it returns closes a
- * directory of their copy, and the files in it, to those users. The copy keeps its owner.
- *
- * @param place an existing directory that the copy is in
- * @param keepsGroup the group of the copy stays as it is, because a broker depends on it
- */
-export function limitForCopy(
-  sources: readonly { readonly fs: FileSystem; readonly dir: string }[],
-  place: string,
-  keepsGroup = false,
-): (dir: string) => void {
+/** A partition whose records are copied. It may be in an archive, in tiered storage or made of renamed files. */
+export interface Origin {
+  readonly fs: FileSystem
+  readonly dir: string
+}
+
+/** Who can read all files of some partitions. Whatever gets their records is closed to everybody else, and keeps its owner. */
+export class Readers {
   /** The groups that can read one file or another, where not everybody can. Undefined stands for no group. */
-  const groups = new Set<number | undefined>()
-  for (const [dir, files] of Map.groupBy(sources.flatMap(originalsOf), dirname)) {
-    const passed = new Map<number, number>()
-    for (const file of files) {
-      ifAllowed(() => {
-        const stats = fs.statSync(file)
-        const { gid } = stats
-        passed.set(gid, passed.get(gid) ?? passedBits(dir, place, gid))
-        const allowed = stats.mode & (passed.get(gid) ?? 0)
-        if (stats.isFile() && (allowed & 0o004) === 0)
-          groups.add((allowed & 0o040) === 0 ? undefined : gid)
-      })
+  readonly #groups = new Set<number | undefined>()
+  readonly #place: string
+
+  /** @param place the copy, in an existing directory. The directories above both it and an origin protect the two alike. */
+  constructor(origins: readonly Origin[], place: string) {
+    this.#place = place
+    for (const [dir, files] of Map.groupBy(new Set(origins.flatMap(originalsOf)), dirname)) {
+      const passed = new Map<number, number>()
+      for (const file of files) {
+        ifAllowed(() => {
+          const stats = fs.statSync(file)
+          const { gid } = stats
+          // The directories above the file that a link leads to keep users out as well.
+          const linked = fs.lstatSync(file).isSymbolicLink()
+            ? passedBits(dirname(fs.realpathSync(file)), place, gid)
+            : 0o777
+          passed.set(gid, passed.get(gid) ?? passedBits(dir, place, gid))
+          const allowed = stats.mode & linked & (passed.get(gid) ?? 0)
+          if (stats.isFile() && (allowed & 0o004) === 0)
+            this.#groups.add((allowed & 0o040) === 0 ? undefined : gid)
+        })
+      }
     }
   }
-  const close = (path: string): void =>
-    withFile(path, (fd) => {
+
+  /** The mode to create the copy with, if it is a file. A later change would not keep out a user who has opened it meanwhile. */
+  get fileMode(): number {
+    if (this.#groups.size === 0) return 0o666
+    const folder = fs.statSync(dirname(this.#place))
+    const isInherited = process.platform !== 'linux' || (folder.mode & SET_GROUP_ID) !== 0
+    return this.#includes(isInherited ? folder.gid : process.getegid?.()) ? 0o660 : 0o600
+  }
+
+  /** Closes an open file or directory. @param keepsGroup its group keeps its rights, because a broker depends on it */
+  limit(fd: number, keepsGroup = false): void {
+    if (this.#groups.size === 0) return
+    ifAllowed(() => {
       const own = fs.fstatSync(fd)
       // A hard link is the original itself.
       if (own.isFile() && own.nlink > 1) return
-      const isOfGroup = keepsGroup || (groups.size === 1 && groups.has(own.gid))
-      fs.fchmodSync(fd, own.mode & (isOfGroup ? 0o7770 : 0o7700))
+      fs.fchmodSync(fd, own.mode & (keepsGroup || this.#includes(own.gid) ? 0o7770 : 0o7700))
     })
-  return (dir) => {
-    if (groups.size === 0) return
+  }
+
+  /** Closes a directory and the files in it, as {@link limit} does. */
+  limitDirectory(dir: string, keepsGroup = false): void {
+    if (this.#groups.size === 0) return
     ifAllowed(() => {
+      const close = (path: string): void => withFile(path, (fd) => this.limit(fd, keepsGroup))
       close(dir)
       for (const entry of fs.readdirSync(dir, { withFileTypes: true }))
         if (entry.isFile()) close(join(dir, entry.name))
     })
   }
+
+  #includes(gid: number | undefined): boolean {
+    return gid !== undefined && this.#groups.size === 1 && this.#groups.has(gid)
+  }
 }
 
-/** The files on the disk that have the records of a partition. */
-function originalsOf(source: { readonly fs: FileSystem; readonly dir: string }): string[] {
-  const {
-    dir,
-    fs: { mounts },
-  } = source
+/** The files on the disk that one needs to read the records of a partition. */
+function originalsOf({ fs: source, dir }: Origin): string[] {
+  const { mounts } = source
   const archive = mounts?.archiveOf?.(dir)
-  if (archive !== undefined) return [archive]
-  // A broker may have deleted it meanwhile, which the copy reports.
-  const names = ifReadable(() => source.fs.list(dir)) ?? []
-  return names
+  const keys = mounts?.keyFiles ?? []
+  if (archive !== undefined) return [archive, ...keys]
+  const isRemote = mounts?.isOverNetwork(dir) === true
+  let names: readonly string[] = []
+  // A bucket has no modes, so it is not asked. A broker may have deleted the directory meanwhile, which the copy reports.
+  ifAllowed(
+    () => (names = isRemote ? fs.readdirSync(dir) : (ifReadable(() => source.list(dir)) ?? [])),
+  )
+  const files = names
     .filter((name) => name.endsWith(LOG_SUFFIX))
-    .map((name) => mounts?.looseFileAt?.(join(dir, name))?.shown ?? join(dir, name))
+    .map((name) => {
+      const path = join(dir, name)
+      if (isRemote) return path
+      const file = mounts?.looseFileAt?.(path)?.shown ?? mounts?.objectOf?.(path) ?? path
+      return mounts?.archiveOf?.(file) ?? file
+    })
+  return [...files, ...keys]
 }
 
-/** The mode bits of those who can pass the directories that are above `original` and not above `backup`. */
-function passedBits(original: string, backup: string, gid: number): number {
-  const place = fs.realpathSync(backup)
+/** The mode bits of those who can pass `original` and the directories above it, except those that are above `copy` too. */
+function passedBits(original: string, copy: string, gid: number): number {
+  const place = join(fs.realpathSync(dirname(copy)), basename(copy))
   let bits = 0o777
   for (
     let dir = fs.realpathSync(original);

@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert'
+import { statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { crc32 } from '../../base/bytes/checksum.ts'
 import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../../base/errors.ts'
@@ -15,7 +16,7 @@ import {
   TMP_SUFFIX,
   UNFINISHED_NAME,
 } from '../files/names.ts'
-import { limitForCopy } from '../files/permissions.ts'
+import { type Origin, Readers } from '../files/permissions.ts'
 import { removeTree, tryRemoveTree } from '../files/remove-tree.ts'
 import { hasLiveWriter } from '../locks/data-root-guard.ts'
 import { isDataRoot } from '../locks/data-root.ts'
@@ -41,6 +42,11 @@ export function requireEmpty(fs: FileSystem, dir: string): void {
     file: dir,
     hint: 'name a directory that does not exist yet, so that nothing is overwritten',
   })
+}
+
+/** Whether the group of a new partition must keep its rights. A group that may write to a log directory is that of its broker. */
+export function isOfBrokerGroup(fs: FileSystem, root: string): boolean {
+  return isDataRoot(fs, root) && (statSync(root).mode & 0o020) !== 0
 }
 
 function isBesideData(name: string): boolean {
@@ -193,18 +199,15 @@ export class NewPartitions {
   /**
    * An empty directory in which to write each of some of them.
    * @param sources the partitions that their records come from; they are no more readable than those
-   * @param keepsGroup see `limitForCopy`
+   * @param keepsGroup see {@link isOfBrokerGroup}
    */
-  begin(
-    dirs: readonly string[],
-    sources: Parameters<typeof limitForCopy>[0],
-    keepsGroup = false,
-  ): string[] {
+  begin(dirs: readonly string[], sources: readonly Origin[], keepsGroup = false): string[] {
     this.#removeUnfinished()
     if (this.#isAdoption) this.#lockHolder()
     const staged = dirs.map((dir) => this.#makeEmpty(dir))
     const holders = [...new Set(staged.map((dir) => dirname(dir)))]
-    const limit = limitForCopy(sources, holders[0] ?? '', keepsGroup)
+    const readers = new Readers(sources, holders[0] ?? '')
+    const limit = (dir: string): void => readers.limitDirectory(dir, keepsGroup)
     for (const holder of holders) limit(holder)
     for (const dir of staged) this.#limits.set(dir, limit)
     return staged

@@ -6,7 +6,7 @@ import {
   type ExportFileOptions,
   type ExportResult,
 } from '../../../src/formats/export/destination.ts'
-import { OutputPath } from '../../../src/formats/output/output-path.ts'
+import { NO_LOG, OutputPath } from '../../../src/formats/output/output-path.ts'
 import { Inputs } from '../../../src/sources/locate/inputs.ts'
 import { sourcesOf } from '../../../src/sources/read/record-source.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
@@ -21,7 +21,7 @@ async function exported(
 ): Promise<{ readonly result: ExportResult; readonly notes: readonly string[] }> {
   const notes: string[] = []
   const result = await exportToFile(sourcesOf(sourceAt([DIR])), {
-    output: new OutputPath(path, new Inputs([DIR])),
+    output: new OutputPath(path, new Inputs([DIR]), NO_LOG),
     encodings: { key: 'utf8', value: 'utf8' },
     parquet: { key: 'bytes', value: 'bytes', codec: 'snappy' },
     resume: false,

@@ -3,6 +3,7 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, it } from 'vitest'
 import {
+  NO_LOG,
   type OutputFile,
   type OutputOptions,
   OutputPath,
@@ -18,7 +19,7 @@ const RESUME = { force: false, resume: true }
 let top = ''
 const at = (name: string): string => join(top, name)
 const open = (options: OutputOptions): Promise<OutputFile> =>
-  new OutputPath(at('out'), new Inputs([])).open(options)
+  new OutputPath(at('out'), new Inputs([]), NO_LOG).open(options)
 const contents = (): Record<string, string> =>
   Object.fromEntries(fs.readdirSync(top).map((name) => [name, fs.readFileSync(at(name), 'utf8')]))
 
@@ -118,7 +119,7 @@ it.each([
 ])('resumes a file that %s', async (_, name, mode) => {
   fs.writeFileSync(at(name), 'a')
   fs.chmodSync(at(name), mode)
-  await finish(await new OutputPath(at(name), new Inputs([])).open(RESUME))
+  await finish(await new OutputPath(at(name), new Inputs([]), NO_LOG).open(RESUME))
   expect(contents()).toEqual({ [name]: 'a!' })
   expect(fs.statSync(at(name)).mode & 0o777).toBe(mode)
 })
@@ -134,7 +135,7 @@ it('refuses the event queues and pipes of Node.js', () => {
   const pipes = named('pipe:').filter((path) => modesOf(path).size === 2)
   expect(pipes).not.toEqual([])
   for (const path of [...pipes, ...named('anon_inode:')])
-    expect(() => new OutputPath(path, new Inputs([]))).toThrow('not opened for output')
+    expect(() => new OutputPath(path, new Inputs([]), NO_LOG)).toThrow('not opened for output')
 })
 
 it('stops waiting for a pipe at the signal, and fails when its reader leaves', async () => {
