@@ -3,7 +3,7 @@ import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import type { BrokerRefusedError } from '../base/errors.ts'
 import type { Cluster } from './cluster.ts'
 import { FIND_COORDINATOR, OFFSET_COMMIT } from './exchanges.ts'
-import { nameOf, type Place } from './list-offsets.ts'
+import { nameOf, type Place } from './place.ts'
 import { refusal } from './refusal.ts'
 
 const GROUP_KEY = 0

@@ -1,25 +1,17 @@
 import { ERROR_CODES, errorName, RETRIABLE_ERRORS } from '../base/error-codes.ts'
-import { KafkatsError } from '../base/errors.ts'
+import type { KafkatsError } from '../base/errors.ts'
 import type { ListOffsetsPartitionResponse } from '../protocol/messages/list-offsets-response.ts'
 import { MAX_TIMESTAMP } from '../storage/index.ts'
+import { askLeaders } from './ask-leaders.ts'
 import { byPartitionName } from './by-partition-name.ts'
-import { topicFailure } from './catalog.ts'
-import { type Cluster, isRetriable, metadataRequest } from './cluster.ts'
-import { LIST_OFFSETS, METADATA } from './exchanges.ts'
+import type { Cluster } from './cluster.ts'
+import { LIST_OFFSETS } from './exchanges.ts'
+import { nameOf, type Place } from './place.ts'
 import { refusal, unlessRefused } from './refusal.ts'
 
 /** Names in ListOffsets for the end and the start of a log. */
 export const LATEST = -1n
 export const EARLIEST = -2n
-
-export interface Place {
-  readonly topic: string
-  readonly partition: number
-}
-
-export function nameOf({ topic, partition }: Place): string {
-  return `${topic}-${partition}`
-}
 
 /** What ListOffsets is asked for. */
 export interface OffsetTarget {
@@ -54,47 +46,15 @@ const CONSUMER = -1
 const DEBUGGING = -2
 
 /**
- * Asks the leaders of partitions for offsets, with one request to each leader for each target in turn. A partition without a leader
- * fails at once, because it should not hold up the others; other retriable failures are repeated.
- *
+ * Asks the leaders of partitions for offsets by {@link askLeaders}, with one request to each leader for each target in turn.
  * @returns by {@link nameOf}, the offsets of each partition or why it has none
  */
-export async function listOffsets(
+export function listOffsets(
   cluster: Cluster,
   places: readonly Place[],
   targets: readonly OffsetTarget[],
 ): Promise<ReadonlyMap<string, ListedOffsets | KafkatsError>> {
-  const results = new Map<string, ListedOffsets | KafkatsError>()
-  let open = places
-  const attempt = async (): Promise<KafkatsError[]> => {
-    const names = [...new Set(open.map(({ topic }) => topic))]
-    const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
-    const known = byPartitionName(topics)
-    const undescribed = new Map(topics.map((topic) => [topic.name, topicFailure(cluster, topic)]))
-    const failed = new Map<Place, KafkatsError>()
-    const fromLeader = async ([leader, own]: [number, Place[]]): Promise<void> => {
-      const resultOf = leader < 0 ? undefined : await listAt(cluster, leader, own, targets)
-      for (const place of own) {
-        const result = resultOf?.(place) ?? undescribed.get(place.topic)
-        results.set(nameOf(place), result ?? withoutLeader(place))
-        if (result instanceof KafkatsError && isRetriable(result)) failed.set(place, result)
-      }
-    }
-    await Promise.all(
-      Array.from(
-        Map.groupBy(open, (place) => known.get(nameOf(place))?.leaderId ?? -1),
-        fromLeader,
-      ),
-    )
-    open = [...failed.keys()]
-    return [...failed.values()]
-  }
-  if (places.length > 0) await cluster.retryingParts(attempt, (failures) => failures)
-  return results
-}
-
-function withoutLeader(place: Place): KafkatsError {
-  return refusal('LEADER_NOT_AVAILABLE', `${nameOf(place)} has no leader`)
+  return askLeaders(cluster, places, (leader, own) => listAt(cluster, leader, own, targets))
 }
 
 async function listAt(
@@ -104,31 +64,26 @@ async function listAt(
   targets: readonly OffsetTarget[],
 ): Promise<(place: Place) => ListedOffsets | KafkatsError> {
   const responses = new Map<OffsetTarget, Map<string, ListOffsetsPartitionResponse>>()
-  try {
-    for (const target of targets) {
-      const { timestamp, isCommitted = false, isUnreplicated = false, isOptional = false } = target
-      const request = cluster.send(leader, listOffsetsFor(timestamp), {
-        replicaId: isUnreplicated ? DEBUGGING : CONSUMER,
-        isolationLevel: Number(isCommitted),
-        timeoutMs: 0,
-        topics: Array.from(
-          Map.groupBy(places, ({ topic }) => topic),
-          ([name, own]) => ({
-            name,
-            partitions: own.map(({ partition }) => ({
-              partitionIndex: partition,
-              currentLeaderEpoch: -1,
-              timestamp,
-            })),
-          }),
-        ),
-      })
-      const { topics = [] } = (await (isOptional ? unlessRefused(request) : request)) ?? {}
-      responses.set(target, byPartitionName(topics))
-    }
-  } catch (error) {
-    if (error instanceof KafkatsError) return () => error
-    throw error
+  for (const target of targets) {
+    const { timestamp, isCommitted = false, isUnreplicated = false, isOptional = false } = target
+    const request = cluster.send(leader, listOffsetsFor(timestamp), {
+      replicaId: isUnreplicated ? DEBUGGING : CONSUMER,
+      isolationLevel: Number(isCommitted),
+      timeoutMs: 0,
+      topics: Array.from(
+        Map.groupBy(places, ({ topic }) => topic),
+        ([name, own]) => ({
+          name,
+          partitions: own.map(({ partition }) => ({
+            partitionIndex: partition,
+            currentLeaderEpoch: -1,
+            timestamp,
+          })),
+        }),
+      ),
+    })
+    const { topics = [] } = (await (isOptional ? unlessRefused(request) : request)) ?? {}
+    responses.set(target, byPartitionName(topics))
   }
   return (place) => {
     const name = nameOf(place)

@@ -1,6 +1,6 @@
 import type { Cluster } from '../client/cluster.ts'
 import { type GroupCommit, type GroupCommits, readGroupCommits } from '../client/group-offsets.ts'
-import { nameOf, type Place } from '../client/list-offsets.ts'
+import { nameOf, type Place } from '../client/place.ts'
 import type { KafkatsError } from '../base/errors.ts'
 import type { Log } from '../storage/index.ts'
 import type { Deletions } from './deletions.ts'

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { type Catalog, type ClusterTopic, readSettings } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
-import { nameOf } from '../client/list-offsets.ts'
+import { nameOf } from '../client/place.ts'
 import { refusal } from '../client/refusal.ts'
 import type { ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
 import { type KafkatsError, PartitionLockedError } from '../base/errors.ts'

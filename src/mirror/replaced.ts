@@ -1,7 +1,8 @@
 import { basename, dirname, join } from 'node:path'
 import type { ClusterTopic } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
-import { listOffsets, LOG_START, nameOf } from '../client/list-offsets.ts'
+import { listOffsets, LOG_START } from '../client/list-offsets.ts'
+import { nameOf } from '../client/place.ts'
 import { runToCompletion } from '../base/concurrency/steps.ts'
 import type { TopicImage } from '../internal-topics/metadata/image.ts'
 import {

@@ -1,6 +1,6 @@
 import { readAllMetadata } from '../../client/catalog.ts'
 import { type Cluster, isRetriable } from '../../client/cluster.ts'
-import type { Place } from '../../client/list-offsets.ts'
+import type { Place } from '../../client/place.ts'
 import { isOfCluster, refusal, TopicGoneError } from '../../client/refusal.ts'
 import { partitionsOfTopic, TopicPartition } from '../../client/topic-partition.ts'
 import type { TopicSelection } from '../../sources/locate/topic-selection.ts'

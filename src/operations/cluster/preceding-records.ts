@@ -1,6 +1,7 @@
 import { lowest } from '../../base/collections/highest.ts'
 import type { Cluster } from '../../client/cluster.ts'
-import { listOffsets, LOG_START, nameOf, NEWEST, type Place } from '../../client/list-offsets.ts'
+import { listOffsets, LOG_START, NEWEST } from '../../client/list-offsets.ts'
+import { nameOf, type Place } from '../../client/place.ts'
 import type { InputTable } from '../../records/input-table.ts'
 import type { RetentionLimits } from './retention-limits.ts'
 

@@ -1,6 +1,6 @@
 import type { Cluster } from '../../../client/cluster.ts'
 import { offlineCoordinators } from '../../../client/group-listing.ts'
-import { nameOf, type Place } from '../../../client/list-offsets.ts'
+import { nameOf, type Place } from '../../../client/place.ts'
 import type { KafkatsError } from '../../../base/errors.ts'
 import { GroupReplay } from '../../../internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'

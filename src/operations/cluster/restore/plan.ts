@@ -1,6 +1,6 @@
 import { KafkatsError } from '../../../base/errors.ts'
 import type { Cluster } from '../../../client/cluster.ts'
-import { nameOf } from '../../../client/list-offsets.ts'
+import { nameOf } from '../../../client/place.ts'
 import { mapInChunks } from '../../../base/concurrency/map-in-chunks.ts'
 import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
 import { lackNotes } from '../../../internal-topics/placement/mirror-state.ts'

@@ -1,5 +1,5 @@
 /** A topic that retention has emptied looks like one that was never restored, although groups have read its records. */
-import { nameOf } from '../../../client/list-offsets.ts'
+import { nameOf } from '../../../client/place.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import type { JournalEntry } from './journal.ts'

@@ -1,13 +1,8 @@
 import { SCHEMAS_TOPIC } from '../../../internal-topics/internal-topics.ts'
 import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
 import { type Cluster, reworded } from '../../../client/cluster.ts'
-import {
-  HIGH_WATERMARK,
-  listOffsets,
-  LOG_END,
-  LOG_START,
-  nameOf,
-} from '../../../client/list-offsets.ts'
+import { HIGH_WATERMARK, listOffsets, LOG_END, LOG_START } from '../../../client/list-offsets.ts'
+import { nameOf } from '../../../client/place.ts'
 import { refusal } from '../../../client/refusal.ts'
 import {
   alterTopicConfigs,

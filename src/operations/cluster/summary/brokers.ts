@@ -1,5 +1,5 @@
 import { type ClusterOptions, reworded, withCluster } from '../../../client/cluster.ts'
-import { nameOf } from '../../../client/list-offsets.ts'
+import { nameOf } from '../../../client/place.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../../sources/locate/source.ts'
 import { passErrors, type SummaryOptions } from '../../../sources/operation.ts'

@@ -12,7 +12,7 @@ import {
   SHARE_GROUP_DESCRIBE,
   STREAMS_GROUP_DESCRIBE,
 } from './exchanges.ts'
-import type { Place } from '../../../client/list-offsets.ts'
+import type { Place } from '../../../client/place.ts'
 
 /** A group, and the broker that coordinates it. */
 export interface GroupAt {

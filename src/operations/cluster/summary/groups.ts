@@ -19,9 +19,8 @@ import {
   type ListedOffsets,
   listOffsets,
   LOG_START,
-  nameOf,
-  type Place,
 } from '../../../client/list-offsets.ts'
+import { nameOf, type Place } from '../../../client/place.ts'
 import { placesOf, readTopics } from './partitions.ts'
 
 const TYPES: readonly GroupAt['type'][] = ['Classic', 'Consumer', 'Share', 'Streams']

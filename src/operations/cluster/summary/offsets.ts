@@ -11,9 +11,9 @@ import {
   LOCAL_LOG_START,
   LOG_END,
   LOG_START,
-  nameOf,
   type OffsetTarget,
 } from '../../../client/list-offsets.ts'
+import { nameOf } from '../../../client/place.ts'
 import { placesOf, readTopics } from './partitions.ts'
 
 /**

@@ -5,7 +5,7 @@ import type {
 } from '../../../protocol/messages/metadata-response.ts'
 import { readAllMetadata } from '../../../client/catalog.ts'
 import type { Cluster } from '../../../client/cluster.ts'
-import type { Place } from '../../../client/list-offsets.ts'
+import type { Place } from '../../../client/place.ts'
 
 export type NamedTopic = MetadataResponseTopic & { readonly name: string }
 

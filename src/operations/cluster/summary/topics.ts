@@ -30,10 +30,10 @@ import {
   listOffsets,
   LOCAL_LOG_START,
   LOG_START,
-  nameOf,
   type OffsetTarget,
   NEWEST,
 } from '../../../client/list-offsets.ts'
+import { nameOf } from '../../../client/place.ts'
 import { type NamedTopic, placesOf, readTopics } from './partitions.ts'
 import { clusterError, unlessRefused } from '../../../client/refusal.ts'
 
