@@ -19,7 +19,7 @@ import type { BrokerServices } from '../services.ts'
 import { shortenedName, topicNameFault } from '../topics/names.ts'
 
 /**
- * The producers that partitions know, and their open transactions.
+ * The producers that partitions know, and their open transactions. A follower answers too, for `kafka-transactions.sh --broker-id`.
  *
  * Kafka: core/server/KafkaApis.scala, handleDescribeProducersRequest; core/cluster/Partition.scala, activeProducerState
  */
@@ -41,7 +41,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
   ): ApiError | Log['producerState'] => {
     const error = topicError(topic, rights)
     if (error !== undefined) return error
-    const partition = replicas.partition(topic, partitionIndex)
+    const partition = replicas.readable(topic, partitionIndex)
     if (typeof partition === 'string') return apiError(partition)
     if (!replicas.scans.hasProducers(partition.log)) return apiError('NOT_LEADER_OR_FOLLOWER')
     return partition.log.producerState
