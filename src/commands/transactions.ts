@@ -7,11 +7,8 @@ import type { Source } from '../sources/locate/source.ts'
 import { walkToEnd } from '../sources/operation.ts'
 import { doubtText } from '../sources/outcomes/lost-marker.ts'
 import type { CompletedTransaction } from '../sources/scan/open-transactions.ts'
-import {
-  transactionalIdsOf,
-  TRANSACTIONS_TOPIC,
-  type TransactionalId,
-} from '../operations/summary/transactional-ids.ts'
+import { transactionalIdsOf, type TransactionalId } from '../operations/summary/transactional-ids.ts'
+import { TRANSACTIONS_TOPIC } from '../internal-topics/internal-topics.ts'
 import {
   lastTransactions,
   transactionState,

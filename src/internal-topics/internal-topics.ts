@@ -1,6 +1,7 @@
 import { naturalOrder } from '../base/text/natural-order.ts'
 
 export const OFFSETS_TOPIC = '__consumer_offsets'
+export const TRANSACTIONS_TOPIC = '__transaction_state'
 
 /** The topics that Kafka keeps for itself, and what decodes their records. */
 const DECODERS = {

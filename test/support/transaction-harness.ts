@@ -1,4 +1,4 @@
-import { OFFSETS_TOPIC } from '../../src/internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../src/internal-topics/internal-topics.ts'
 import { randomUuid } from '../../src/base/bytes/uuid.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../../src/base/error-codes.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
@@ -14,7 +14,6 @@ import { ProducerIdManager } from '../../src/server/replicas/producer-id-manager
 import { TopicManager } from '../../src/server/topics/topic-manager.ts'
 import { TransactionCoordinator } from '../../src/server/transactions/coordinator.ts'
 import type { ProducerIdAndEpoch } from '../../src/server/transactions/transitions.ts'
-import { TRANSACTIONS_TOPIC } from '../../src/server/transactions/log.ts'
 import {
   askOwnCoordinator,
   type TransactionalAppend,

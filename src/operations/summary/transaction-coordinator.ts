@@ -2,11 +2,8 @@ import { isDataError } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { livePartitions, needDataRoot } from '../../sources/locate/nodes.ts'
 import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
-import {
-  type TransactionalId,
-  transactionalIdsOf,
-  TRANSACTIONS_TOPIC,
-} from './transactional-ids.ts'
+import { type TransactionalId, transactionalIdsOf } from './transactional-ids.ts'
+import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 
 /** What `__transaction_state` says of the producer of an open transaction. */

@@ -7,8 +7,6 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { intactBatches } from '../../sources/locate/intact-batches.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
 
-export const TRANSACTIONS_TOPIC = '__transaction_state'
-
 /** A transactional id as its coordinator keeps it. */
 export interface TransactionalId {
   readonly transactionalId: string

@@ -1,11 +1,10 @@
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { type Api, APIS } from '../../protocol/api-keys.ts'
 import type { BrokerServices } from '../services.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
 import { whenReplicated } from '../replicas/delayed-produce.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import type { Partition } from '../replicas/partition.ts'
-import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 
 /** The APIs that change or reveal the state of groups and their offsets. */
 const OF_GROUPS: ReadonlySet<Api> = new Set([

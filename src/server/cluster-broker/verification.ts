@@ -5,7 +5,7 @@ import type { AddPartitionsToTxnResult } from '../../protocol/messages/add-parti
 import type { BrokerServices } from '../services.ts'
 import { inLaterTurn } from '../../base/concurrency/run-steps.ts'
 import { partitionKey } from '../replicas/partition.ts'
-import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
+import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import {
   byTopic,
   type CoordinatorQuestion,

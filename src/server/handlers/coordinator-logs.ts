@@ -1,7 +1,6 @@
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { type Api, APIS } from '../../protocol/api-keys.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
-import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 import type { BrokerServices } from '../services.ts'
 
 /** The topic to which the coordinator appends, for each API that names one group or transactional id. */

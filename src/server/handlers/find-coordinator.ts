@@ -1,4 +1,4 @@
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
@@ -12,7 +12,6 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
-import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { DEFAULT_MESSAGES } from '../replicas/api-error.ts'

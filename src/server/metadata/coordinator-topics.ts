@@ -1,9 +1,8 @@
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { readGroupRecord, readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { LogManager, ManagedLog } from '../../storage/index.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
-import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 
 /** Kafka's default of `offsets.topic.num.partitions` and `transaction.state.log.num.partitions`. */
 const USUAL_COUNT = 50

@@ -1,8 +1,7 @@
-import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { InitialTopic } from '../broker-options.ts'
 import { unusedNotes } from '../config/unused-configs.ts'
 import type { BrokerServices } from '../services.ts'
-import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 
 export type WantedTopics = Readonly<
   Record<string, InitialTopic & { readonly replicationFactor?: number | undefined }>

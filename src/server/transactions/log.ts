@@ -7,8 +7,7 @@ import { type CoordinatorLogReader, weightOf } from '../coordinator/log-reader.t
 import { readTransaction, transactionTombstone, type ReadTransaction } from './records.ts'
 import type { Transaction } from './transaction.ts'
 import { CoordinatorLog, type CoordinatorLogOptions } from '../coordinator/log.ts'
-
-export const TRANSACTIONS_TOPIC = '__transaction_state'
+import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 
 /** The one type of key there is; records of others are skipped. */
 const TRANSACTION_KEY = 0

@@ -6,7 +6,7 @@ import type { ObservedMetadata } from '../../../src/server/cluster-broker/metada
 import { clusterCoordinator } from '../../../src/server/cluster-broker/verification.ts'
 import type { AddPartitionsToTxnRequest } from '../../../src/protocol/messages/add-partitions-to-txn-request.ts'
 import { type Partition, partitionKey } from '../../../src/server/replicas/partition.ts'
-import { TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
+import { TRANSACTIONS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
 import type { Verdict } from '../../../src/server/transactions/verification.ts'
 import { followerOf, NODE, started } from '../../support/kafka/mini-cluster.ts'
 import { MiniController } from '../../support/kafka/mini-controller.ts'

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
-import { TransactionLog, TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import { TransactionLog } from '../../../src/server/transactions/log.ts'
 import { ProducerLimit } from '../../../src/server/replicas/producer-limit.ts'
 import { writeTransactionRecord } from '../../../src/protocol/coordinator-record.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'

@@ -1,8 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { OFFSETS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../src/internal-topics/internal-topics.ts'
 import { writeRecordBatchHeader } from '../../../src/records/batch-builder.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../src/records/layout.ts'
-import { TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 
