@@ -35,6 +35,7 @@ const MODES: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
     '--bootstrap-server': /^readonly ListedTopic\[\]$/,
     '--by': /^readonly BrokerSummary\[\]$/,
   },
+  transactions: { '--bootstrap-server': /^ClusterTransactions$/ },
 }
 
 type Schema = Readonly<Record<string, unknown>>

@@ -1,5 +1,6 @@
-import { Flags } from '@oclif/core'
+import { Args, Flags } from '@oclif/core'
 import { atBothEnds, PartitionsCommand } from '../cli/base/partitions-command.ts'
+import { type Connection, connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withOperationProgress } from '../cli/progress.ts'
 import { logBytesOf, type PartitionPath } from '../sources/locate/resolve-path.ts'
@@ -7,7 +8,10 @@ import type { Source } from '../sources/locate/source.ts'
 import { walkToEnd } from '../sources/operation.ts'
 import { doubtText } from '../sources/outcomes/lost-marker.ts'
 import type { CompletedTransaction } from '../sources/scan/open-transactions.ts'
-import { transactionalIdsOf, type TransactionalId } from '../operations/summary/transactional-ids.ts'
+import {
+  transactionalIdsOf,
+  type TransactionalId,
+} from '../operations/summary/transactional-ids.ts'
 import { TRANSACTIONS_TOPIC } from '../internal-topics/internal-topics.ts'
 import {
   lastTransactions,
@@ -16,6 +20,9 @@ import {
   type LastTransactions,
   type OpenTransaction,
 } from '../operations/summary/transactions.ts'
+import type { ClusterTransactions } from '../operations/cluster/transactions/transactions.ts'
+import type { KafkatsError } from '../base/errors.ts'
+import { clusterTransactionsText } from '../render/summary/cluster-transactions.ts'
 import { plural } from '../render/format.ts'
 import { transactionsOverview } from '../render/summary/root.ts'
 import { transactionsText } from '../render/summary/transactions.ts'
@@ -36,8 +43,12 @@ interface Result {
 
 interface NamedResult extends RowName, Result {}
 
-export default class Transactions extends PartitionsCommand<Result, NamedResult> {
-  static override summary = 'List transactions, and show which one blocks consumers.'
+export default class Transactions extends PartitionsCommand<
+  Result,
+  NamedResult,
+  ClusterTransactions
+> {
+  static override summary = 'List transactions, and abort those that hang.'
   static override description = `A read_committed consumer stops at the last stable offset, which is the first \
 offset of the oldest open transaction. The first line names that transaction and when it began.
 
@@ -45,7 +56,15 @@ For a log directory, the command prints a line for each blocked partition, and t
 __transaction_state. --all lists the transactions of every partition.
 
 Open transactions come from the producer state, and completed ones from a scan of the whole log. Markers that end \
-no transaction are ignored. The command is read-only.
+no transaction are ignored. A directory is only read.
+
+--bootstrap-server lists the open transactions of a running cluster, with their first offset, their age and the \
+number of offsets that they block. A transaction is live if its coordinator has it open for that partition, and \
+hanging if no coordinator has. It is unknown, and the exit status is 1, if a coordinator does not answer or the user \
+may not ask. The age of one that is not live counts from its last record.
+
+--abort-hanging prints the hanging ones. With --execute it asks the coordinators again, and aborts those that still \
+hang. That hides their records from read_committed consumers, and cannot be undone.
 
 With --json, a partition directory prints one result with all completed transactions. A log directory or several \
 paths print a list of results, each with "partition".`
@@ -62,17 +81,47 @@ paths print a list of results, each with "partition".`
       description: 'Print the same as JSON.',
       command: '<%= config.bin %> transactions data/payments-0 --json',
     },
+    {
+      description: 'Plan to abort what hangs in a running cluster; add --execute to do it.',
+      command:
+        '<%= config.bin %> transactions --bootstrap-server kafka.example:9092 --abort-hanging',
+    },
   ]
+  static override args = {
+    dir: Args.string({
+      description: 'One or more partition directories or log directories.',
+      ignoreStdin: true,
+    }),
+  }
   static override flags = {
-    all: Flags.boolean({ summary: `List all completed transactions, not only the last ${SHOWN}.` }),
+    all: Flags.boolean({
+      summary: `List all completed transactions, not only the last ${SHOWN}.`,
+      exclusive: ['bootstrap-server'],
+    }),
+    'abort-hanging': Flags.boolean({
+      summary: 'Plan to abort the hanging transactions of a running cluster.',
+      dependsOn: ['bootstrap-server'],
+    }),
+    execute: Flags.boolean({
+      summary: 'Abort the planned transactions.',
+      dependsOn: ['abort-hanging'],
+    }),
     ...topicFlags,
+    ...summaryFlags,
   }
 
   protected override readonly joinsFiles = true
 
-  override async run(): Promise<Result | readonly (NamedResult | RowError)[]> {
+  override async run(): Promise<
+    Result | readonly (NamedResult | RowError)[] | ClusterTransactions
+  > {
     const { argv, flags } = await this.parse(Transactions)
     const source = await this.open(argv, flags)
+    const connection = connectionInsteadOf(argv, flags)
+    if (connection !== undefined) {
+      const mode = flags.execute ? 'execute' : flags['abort-hanging'] ? 'plan' : 'list'
+      return this.#ofCluster(connection, source, mode)
+    }
     if (source.isList && !this.jsonEnabled() && !flags.all) return this.#overview(source)
     const keep = this.jsonEnabled() || flags.all ? Infinity : SHOWN
 
@@ -115,6 +164,29 @@ paths print a list of results, each with "partition".`
       this.print(`${shown === 0 ? '' : '\n'}${partitions} no transactions.`)
     }
     return this.resultOf(source, outcomes, (name, result) => ({ ...name, ...result }))
+  }
+
+  async #ofCluster(
+    connection: Connection,
+    { topic, partition }: Source,
+    mode: 'list' | 'plan' | 'execute',
+  ): Promise<ClusterTransactions> {
+    const { transactionsOfCluster } =
+      await import('../operations/cluster/transactions/transactions.ts')
+    const errors: KafkatsError[] = []
+    const found = await transactionsOfCluster(connection, {
+      topic,
+      partition,
+      beforeAbort: mode === 'execute' ? () => this.interruption.hold() : undefined,
+      onNote: (text) => this.note(text),
+      onError: (error) => errors.push(error),
+    })
+    const { tableWidth: width, color } = this
+    this.print(
+      clusterTransactionsText(found, { mode, isComplete: errors.length === 0, width, color }),
+    )
+    for (const error of errors) this.reportError(error)
+    return found
   }
 
   /** Without a walk over the logs: completed transactions are not listed. */

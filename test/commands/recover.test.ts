@@ -58,8 +58,8 @@ describe('recover', () => {
     expect(run.stdout.replaceAll(dir, 'ledger-0')).toMatchInlineSnapshot(`
       "ledger-0: offsets 0 to 317, 3 segments
         00000000000000000318.log: truncated at byte 0: the last batch is not complete (454 bytes)
-        ledger-0: the transaction of producer 2 is open and may have lost its marker, so read_committed consumers cannot pass offset 288; if "kafka-transactions.sh find-hanging" lists it in the running cluster, "kafka-transactions.sh abort" ends it, and hides its records
-        ledger-0: the transaction of producer 1 is open and may have lost its marker, so read_committed consumers cannot pass offset 293; if "kafka-transactions.sh find-hanging" lists it in the running cluster, "kafka-transactions.sh abort" ends it, and hides its records
+        ledger-0: the transaction of producer 2 is open and may have lost its marker, so read_committed consumers cannot pass offset 288; if it still hangs in the running cluster, "kafkats transactions --bootstrap-server HOST:PORT --abort-hanging --execute" ends it, and hides its records
+        ledger-0: the transaction of producer 1 is open and may have lost its marker, so read_committed consumers cannot pass offset 293; if it still hangs in the running cluster, "kafkats transactions --bootstrap-server HOST:PORT --abort-hanging --execute" ends it, and hides its records
 
       Files that would change:
         00000000000000000318.index      truncated  1024 -> 0 bytes

@@ -53,8 +53,8 @@ export const partitionArgs = {
  * A read-only command over partitions. `--json` prints the result itself for one partition directory, and a list of results
  * with their names for a log directory or several paths: the shape depends on what is named, not on what is found.
  */
-export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
-  R | readonly (Named | PartitionError)[]
+export abstract class PartitionsCommand<R, Named, OfCluster = never> extends ReadingCommand<
+  R | readonly (Named | PartitionError)[] | OfCluster
 > {
   static override enableJsonFlag = true
   static override strict = false

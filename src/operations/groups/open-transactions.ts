@@ -24,7 +24,7 @@ export function openTransactionText(
   const append = markerCommand(shown, producerId, producerEpoch)
   const stop = `read_committed consumers cannot pass offset ${firstOffset}`
   if (own === null && coordinator === undefined) {
-    return `the transaction of producer ${producerId} is open and may have lost its marker, so ${stop}; if "kafka-transactions.sh find-hanging" lists it in the running cluster, "kafka-transactions.sh abort" ends it, and hides its records`
+    return `the transaction of producer ${producerId} is open and may have lost its marker, so ${stop}; if it still hangs in the running cluster, "kafkats transactions --bootstrap-server HOST:PORT --abort-hanging --execute" ends it, and hides its records`
   }
   const outcome = own ?? OUTCOMES[coordinator?.state ?? ''] ?? null
   const ended = outcome === 'commit' ? 'committed' : 'aborted'

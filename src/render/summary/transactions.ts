@@ -74,7 +74,7 @@ export function transactionsText(
 const ENDED =
   'The producer state is wrong: it has a transaction open whose marker is in the\nlog. Stop the broker, and rebuild the state with:'
 const HANGING =
-  'A hanging transaction never gets a marker, because its coordinator has already\nended it or never knew this partition. On a running cluster, end it with\nkafka-transactions.sh abort. On a stopped broker, use:'
+  'A hanging transaction never gets a marker, because its coordinator has already\nended it or never knew this partition. On a running cluster, end it with:\n  kafkats transactions --bootstrap-server HOST:PORT --abort-hanging --execute\nOn a stopped broker, use:'
 
 /** An abort on top of a wrong producer state would hide committed records, so that state is rebuilt first. */
 function remedies(

@@ -112,7 +112,7 @@ it('advises no marker if nothing tells whether the transaction had ended', async
   const alone = join(temporaryFolder(), 'payments-0')
   cpSync(dir, alone, { recursive: true })
   const text = await succeeds(`recover ${shellQuoted(alone)}`)
-  expect(text).toContain('find-hanging')
+  expect(text).toContain('--abort-hanging')
   expect(text).not.toContain('kafkats append')
 })
 

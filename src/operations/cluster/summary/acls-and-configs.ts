@@ -3,7 +3,11 @@ import type { Cluster } from '../../../client/cluster.ts'
 import { DESCRIBE_CONFIGS } from '../../../client/exchanges.ts'
 import { refusal } from '../../../client/refusal.ts'
 import { RESOURCE_TYPES } from '../../../internal-topics/metadata/state.ts'
-import { PATTERNS } from '../../../internal-topics/metadata/access-control-list.ts'
+import {
+  PATTERNS,
+  type Resource,
+  RESOURCES,
+} from '../../../internal-topics/metadata/access-control-list.ts'
 import { aclSummaries, type AclSummary } from '../../summary/acls.ts'
 import {
   brokerConfig,
@@ -20,24 +24,27 @@ const DYNAMIC_DEFAULT_BROKER_CONFIG = 3
 
 /** Throws BrokerRefusedError if the user may not see the ACLs, or the cluster has no authorizer. */
 export function aclsOfCluster(cluster: Cluster): Promise<AclSummary[]> {
-  return cluster.retrying(async () => {
-    const { errorCode, resources } = await cluster.sendToAny(DESCRIBE_ACLS, {
-      resourceTypeFilter: ANY,
-      resourceNameFilter: null,
-      patternTypeFilter: ANY,
-      principalFilter: null,
-      hostFilter: null,
-      operation: ANY,
-      permissionType: ANY,
-    })
-    if (errorCode !== ERROR_CODES.NONE)
-      throw refusal(errorName(errorCode), 'the cluster does not describe its ACLs')
-    return aclSummaries(
-      resources.flatMap(({ acls, patternType = PATTERNS.literal, ...resource }) =>
-        acls.map((acl) => ({ ...resource, patternType, ...acl })),
-      ),
-    )
+  return cluster.retrying(() => readAcls(cluster))
+}
+
+/** One attempt of {@link aclsOfCluster}, by default for all types of resources. */
+export async function readAcls(cluster: Cluster, type?: Resource): Promise<AclSummary[]> {
+  const { errorCode, resources } = await cluster.sendToAny(DESCRIBE_ACLS, {
+    resourceTypeFilter: type === undefined ? ANY : RESOURCES[type],
+    resourceNameFilter: null,
+    patternTypeFilter: ANY,
+    principalFilter: null,
+    hostFilter: null,
+    operation: ANY,
+    permissionType: ANY,
   })
+  if (errorCode !== ERROR_CODES.NONE)
+    throw refusal(errorName(errorCode), 'the cluster does not describe its ACLs')
+  return aclSummaries(
+    resources.flatMap(({ acls, patternType = PATTERNS.literal, ...resource }) =>
+      acls.map((acl) => ({ ...resource, patternType, ...acl })),
+    ),
+  )
 }
 
 /** The dynamic defaults, and the dynamic configs of some brokers. Throws BrokerRefusedError. */

@@ -1,0 +1,169 @@
+import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
+import type { KafkatsError } from '../../../base/errors.ts'
+import { topicFailure } from '../../../client/catalog.ts'
+import { type Cluster, metadataRequest } from '../../../client/cluster.ts'
+import { METADATA } from '../../../client/exchanges.ts'
+import { clusterError, noBrokers, refusal } from '../../../client/refusal.ts'
+import { TRANSACTIONS_TOPIC } from '../../../internal-topics/internal-topics.ts'
+import type { TransactionState } from '../../../protocol/messages/describe-transactions-response.ts'
+import type { MetadataResponseTopic } from '../../../protocol/messages/metadata-response.ts'
+import { inRequests, LIST_TRANSACTIONS } from './exchanges.ts'
+import { ACL_HINT, describeTransactions, provenComplete } from './probes.ts'
+import type { PartitionProducer } from './producers.ts'
+
+/** What the coordinators say of a transaction that a partition has open. */
+export type CoordinatorAnswer = {
+  /** The producer's transactional id as its coordinator describes it; undefined if none does. */
+  readonly described: TransactionState | undefined
+} & (
+  | { readonly kind: 'has-partition' | 'lacks-partition' }
+  | { readonly kind: 'unknown'; readonly error: KafkatsError }
+)
+
+/** In these states a coordinator is writing markers. After a failover it would write them again, so its list proves nothing yet. */
+const ENDING_STATES = new Set(['PrepareCommit', 'PrepareAbort', 'PrepareEpochFence'])
+
+/** What the brokers have returned, and the error of one that has not. */
+interface Gathered<T> {
+  readonly items: readonly T[]
+  readonly failure: KafkatsError | undefined
+}
+
+/** A transactional id that a broker lists. During a failover two brokers may list the same one. */
+interface Listed {
+  readonly broker: number
+  readonly transactionalId: string
+  readonly producerId: bigint
+}
+
+/**
+ * Asks all brokers, in one attempt, whether they have these transactions open. The answer is `lacks-partition` only with a proof:
+ * every broker has answered, and either one of them lists the producer or their lists are {@link provenComplete}.
+ */
+export async function askCoordinators(
+  cluster: Cluster,
+  open: readonly PartitionProducer[],
+): Promise<(transaction: PartitionProducer) => CoordinatorAnswer> {
+  const producerIds = [...new Set(open.map(({ producerId }) => producerId))]
+  const { listing, unproven } = await listProducers(cluster, producerIds)
+  const byBroker = Map.groupBy(listing.items, ({ broker }) => broker)
+  const descriptions = await gather([...byBroker], ([broker, own]) =>
+    describeAt(cluster, broker, own),
+  )
+  const listed = new Set(listing.items.map(({ producerId }) => producerId))
+  const states = Map.groupBy(descriptions.items, ({ producerId }) => producerId)
+  const failure = listing.failure ?? descriptions.failure
+  return ({ topic, partition, producerId }) => {
+    const own = states.get(producerId) ?? []
+    const holder = own.find(({ topics }) =>
+      topics.some((each) => each.topic === topic && each.partitions.includes(partition)),
+    )
+    if (holder !== undefined) return { kind: 'has-partition', described: holder }
+    const [described] = own
+    const error = failure ?? (listed.has(producerId) ? endingError(own) : unproven)
+    return error === undefined
+      ? { kind: 'lacks-partition', described }
+      : { kind: 'unknown', described, error }
+  }
+}
+
+/** @returns with `unproven` why a producer that is not listed may still have a coordinator */
+async function listProducers(
+  cluster: Cluster,
+  producerIds: readonly bigint[],
+): Promise<{ readonly listing: Gathered<Listed>; readonly unproven?: KafkatsError }> {
+  let listing: Gathered<Listed> = { items: [], failure: undefined }
+  try {
+    const { brokers, topic } = await readCoordinators(cluster)
+    const list = (): Promise<Gathered<Listed>> =>
+      gather(brokers, (broker) => listAt(cluster, broker, producerIds))
+    listing = await list()
+    const listed = new Set(listing.items.map(({ producerId }) => producerId))
+    if (listing.failure !== undefined || producerIds.every((id) => listed.has(id)))
+      return { listing }
+    const partitionCount = partitionCountOf(cluster, topic)
+    return { listing: await provenComplete(cluster, { brokers, partitionCount }, list) }
+  } catch (error) {
+    return { listing, unproven: clusterError(error) }
+  }
+}
+
+async function readCoordinators(
+  cluster: Cluster,
+): Promise<{ brokers: number[]; topic: MetadataResponseTopic }> {
+  const { brokers, topics } = await cluster.sendToAny(
+    METADATA,
+    metadataRequest([TRANSACTIONS_TOPIC]),
+  )
+  const [topic] = topics
+  if (brokers.length === 0 || topic === undefined) throw noBrokers(cluster.bootstrap)
+  return { brokers: brokers.map(({ nodeId }) => nodeId), topic }
+}
+
+function partitionCountOf(cluster: Cluster, topic: MetadataResponseTopic): number {
+  if (topic.errorCode === ERROR_CODES.TOPIC_AUTHORIZATION_FAILED) {
+    throw refusal('TOPIC_AUTHORIZATION_FAILED', 'the coordinators cannot be counted', {
+      hint: ACL_HINT,
+    })
+  }
+  const failure = topicFailure(cluster, topic)
+  if (failure !== undefined) throw failure
+  return topic.partitions.length
+}
+
+function endingError(states: readonly TransactionState[]): KafkatsError | undefined {
+  const ending = states.find(({ transactionState }) => ENDING_STATES.has(transactionState))
+  if (ending === undefined) return undefined
+  const { transactionalId, transactionState } = ending
+  return refusal('CONCURRENT_TRANSACTIONS', `${transactionalId} is still in ${transactionState}`)
+}
+
+async function gather<Broker, T>(
+  brokers: readonly Broker[],
+  ask: (broker: Broker) => Promise<readonly T[]>,
+): Promise<Gathered<T>> {
+  let failure: KafkatsError | undefined
+  const lists = await Promise.all(
+    brokers.map((broker) =>
+      ask(broker).catch((error: unknown) => {
+        const own = clusterError(error)
+        failure ??= own
+        return []
+      }),
+    ),
+  )
+  return { items: lists.flat(), failure }
+}
+
+function listAt(
+  cluster: Cluster,
+  broker: number,
+  producerIds: readonly bigint[],
+): Promise<Listed[]> {
+  return inRequests(producerIds, async (producerIdFilters) => {
+    const { errorCode, transactionStates } = await cluster.send(broker, LIST_TRANSACTIONS, {
+      stateFilters: [],
+      producerIdFilters,
+      durationFilter: -1n,
+      transactionalIdPattern: null,
+    })
+    if (errorCode === ERROR_CODES.NONE)
+      return transactionStates.map((each) => ({ ...each, broker }))
+    throw refusal(errorName(errorCode), `broker ${broker} does not list its transactions`)
+  })
+}
+
+/** Leaves out an id that has expired since it was listed, because it has no transaction open. */
+async function describeAt(
+  cluster: Cluster,
+  broker: number,
+  listed: readonly Listed[],
+): Promise<TransactionState[]> {
+  const ids = [...new Set(listed.map(({ transactionalId }) => transactionalId))]
+  const states = await describeTransactions(cluster, broker, ids)
+  return states.filter(({ errorCode, transactionalId }) => {
+    if (errorCode === ERROR_CODES.TRANSACTIONAL_ID_NOT_FOUND) return false
+    if (errorCode === ERROR_CODES.NONE) return true
+    throw refusal(errorName(errorCode), `broker ${broker} does not describe ${transactionalId}`)
+  })
+}

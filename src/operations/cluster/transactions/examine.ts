@@ -1,0 +1,91 @@
+import { KafkatsError } from '../../../base/errors.ts'
+import type { Cluster } from '../../../client/cluster.ts'
+import type { TransactionState } from '../../../protocol/messages/describe-transactions-response.ts'
+import { askCoordinators, type CoordinatorAnswer } from './coordinators.ts'
+import { describeAgain, keyOf, type PartitionProducer } from './producers.ts'
+
+/**
+ *   live      its coordinator has it open for this partition, and is going to end it
+ *   hanging   no coordinator has it open for this partition
+ *   unknown   a broker has not answered, or the user may not ask
+ *   aborted   it hung, and this command has written its marker
+ */
+export type TransactionStatus = 'live' | 'hanging' | 'unknown' | 'aborted'
+
+/** What is known of a transaction that a partition had open. */
+export interface Examined {
+  readonly transaction: PartitionProducer
+  readonly described: TransactionState | undefined
+  /** `ended` if it got a marker while it was examined. */
+  readonly status: TransactionStatus | 'ended'
+  /** Why it is unknown, or what went wrong in its abort. */
+  readonly error?: KafkatsError
+}
+
+/**
+ * Finds out which transactions hang. A coordinator learns of a partition before the first record, and forgets it after the
+ * marker. So a transaction hangs if no coordinator has the partition at a moment before and after which the partition has it open.
+ */
+export function examine(
+  cluster: Cluster,
+  open: readonly PartitionProducer[],
+): Promise<readonly Examined[]> {
+  return untilSettled(cluster, open, async (pending) => {
+    const answerOf = await askCoordinators(cluster, pending)
+    const answered = pending.map((transaction) => examinedBy(answerOf(transaction), transaction))
+    const [live, others] = [answered.filter(isLive), answered.filter((each) => !isLive(each))]
+    return [...live, ...(await withEnds(cluster, others))]
+  })
+}
+
+const isLive = ({ status }: Examined): boolean => status === 'live'
+
+/** The status by the coordinators alone. A `hanging` one may still turn out to have ended. */
+export function examinedBy(answer: CoordinatorAnswer, transaction: PartitionProducer): Examined {
+  const { described } = answer
+  if (answer.kind === 'unknown')
+    return { transaction, described, status: 'unknown', error: answer.error }
+  return { transaction, described, status: answer.kind === 'has-partition' ? 'live' : 'hanging' }
+}
+
+/** Asks the leaders again. A transaction keeps its status only if it is still open at the same offset. */
+export async function withEnds(cluster: Cluster, all: readonly Examined[]): Promise<Examined[]> {
+  const currentOf = await describeAgain(
+    cluster,
+    all.map(({ transaction }) => transaction),
+  )
+  return all.map((each) => {
+    const { transaction, described } = each
+    const current = currentOf(transaction)
+    if (current instanceof KafkatsError) return { ...each, status: 'unknown', error: current }
+    return current?.firstOffset === transaction.firstOffset
+      ? { ...each, transaction: current }
+      : { transaction, described, status: 'ended' }
+  })
+}
+
+/** Repeats an attempt for the transactions that have an error, while one of those is retriable. The results keep the order of `open`. */
+export async function untilSettled(
+  cluster: Cluster,
+  open: readonly PartitionProducer[],
+  attempt: (pending: readonly PartitionProducer[]) => Promise<readonly Examined[]>,
+  mayRepeat?: () => boolean,
+): Promise<readonly Examined[]> {
+  const results = new Map<string, Examined>()
+  let pending = open
+  const once = async (): Promise<readonly Examined[]> => {
+    const found = await attempt(pending)
+    for (const each of found) results.set(keyOf(each.transaction), each)
+    const failed = found.filter(({ error }) => error !== undefined)
+    pending = failed.map(({ transaction }) => transaction)
+    return failed
+  }
+  if (open.length > 0) {
+    await cluster.retryingParts(
+      once,
+      (failed) => failed.flatMap(({ error }) => error ?? []),
+      mayRepeat,
+    )
+  }
+  return open.flatMap((each) => results.get(keyOf(each)) ?? [])
+}

@@ -1,0 +1,122 @@
+/**
+ * ListTransactions does not say what it leaves out: the ids that the user may not describe, and the partitions of
+ * `__transaction_state` that no broker has loaded. DescribeTransactions does answer with an error in both cases, also for an id
+ * that does not exist. Such made-up ids, the probes, therefore show whether a listing is complete. They create nothing.
+ */
+import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
+import { KafkatsError } from '../../../base/errors.ts'
+import type { Cluster } from '../../../client/cluster.ts'
+import { refusal } from '../../../client/refusal.ts'
+import { coordinatorPartition } from '../../../internal-topics/coordinator-partition.ts'
+import { TRANSACTIONS_TOPIC } from '../../../internal-topics/internal-topics.ts'
+import type { TransactionState } from '../../../protocol/messages/describe-transactions-response.ts'
+import type { AclSummary } from '../../summary/acls.ts'
+import { readAcls } from '../summary/acls-and-configs.ts'
+import { DESCRIBE_TRANSACTIONS, inRequests } from './exchanges.ts'
+
+export const ACL_HINT = `the cluster's ACLs must allow the user to DESCRIBE all transactional ids, the cluster and the topic ${TRANSACTIONS_TOPIC}`
+
+/** The brokers that run, and the number of partitions of `__transaction_state`, which is 0 without that topic. */
+export interface Coordinators {
+  readonly brokers: readonly number[]
+  readonly partitionCount: number
+}
+
+/**
+ * Runs `list`, and throws BrokerRefusedError unless the brokers have shown that it can have left out no transactional id.
+ * Each partition must be loaded at the same broker before and after, because one that moves meanwhile may be in neither list.
+ */
+export async function provenComplete<T>(
+  cluster: Cluster,
+  { brokers, partitionCount }: Coordinators,
+  list: () => Promise<T>,
+): Promise<T> {
+  const { unnamed, ofAcls } = probesOfAcls(await transactionalIdAcls(cluster))
+  const ofPartitions = probesOfPartitions(unnamed, partitionCount)
+  const probe = (ids: readonly string[]): Promise<ReadonlySet<string>[]> =>
+    Promise.all(brokers.map((broker) => coordinatedBy(cluster, broker, ids)))
+  const before = await probe([...ofAcls, ...ofPartitions])
+  const listed = await list()
+  const after = await probe(ofPartitions)
+  const missing = ofPartitions.flatMap((id, partition) =>
+    before.some((own, at) => own.has(id) && after[at]?.has(id) === true) ? [] : partition,
+  )
+  if (missing.length === 0) return listed
+  throw refusal(
+    'COORDINATOR_NOT_AVAILABLE',
+    `these partitions of ${TRANSACTIONS_TOPIC} have no coordinator: ${missing.join(', ')}`,
+  )
+}
+
+async function transactionalIdAcls(cluster: Cluster): Promise<readonly AclSummary[]> {
+  try {
+    return await readAcls(cluster, 'transactionalId')
+  } catch (error) {
+    if (!(error instanceof KafkatsError)) throw error
+    if (error.kafkaError === 'SECURITY_DISABLED') return []
+    if (error.kafkaError !== 'CLUSTER_AUTHORIZATION_FAILED') throw error
+    const message = 'the user may not see which transactional ids the ACLs hide'
+    throw refusal(error.kafkaError, message, { hint: ACL_HINT })
+  }
+}
+
+/**
+ * An authorizer treats all ids alike that match the same ACLs. So a user may describe every id if that holds for each literal name,
+ * for one id below each prefix, and for one that no ACL names. The broker decides, so super users and hosts need no rule here.
+ */
+function probesOfAcls(acls: readonly AclSummary[]): { unnamed: string; ofAcls: string[] } {
+  // No longer prefix can match an id that continues with a character which no ACL has.
+  const used = new Set(acls.flatMap(({ resourceName }) => Array.from(resourceName)))
+  let code = '~'.charCodeAt(0)
+  while (used.has(String.fromCodePoint(code))) code++
+  const unnamed = `${String.fromCodePoint(code)}kafkats-probe`
+  const named = acls.map(({ resourceName, patternType }) =>
+    patternType === 'PREFIXED' ? resourceName + unnamed : resourceName,
+  )
+  return { unnamed, ofAcls: [...new Set([unnamed, ...named])] }
+}
+
+/** An id for each partition of `__transaction_state`, in their order. */
+function probesOfPartitions(prefix: string, partitionCount: number): string[] {
+  const ids = new Map<number, string>()
+  for (let number = 0; ids.size < partitionCount; number++) {
+    const id = `${prefix}-${number}`
+    ids.set(coordinatorPartition(id, partitionCount), id)
+  }
+  return [...ids].sort(([a], [b]) => a - b).map(([, id]) => id)
+}
+
+/** The ids whose partitions the broker has loaded. Throws BrokerRefusedError if the user may not describe one. */
+async function coordinatedBy(
+  cluster: Cluster,
+  broker: number,
+  ids: readonly string[],
+): Promise<ReadonlySet<string>> {
+  const states = await describeTransactions(cluster, broker, ids)
+  const own = states.filter(({ errorCode }) => errorCode !== ERROR_CODES.NOT_COORDINATOR)
+  for (const { errorCode } of own) {
+    if (errorCode === ERROR_CODES.NONE || errorCode === ERROR_CODES.TRANSACTIONAL_ID_NOT_FOUND)
+      continue
+    throw errorCode === ERROR_CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+      ? refusal(errorName(errorCode), 'the user may not describe every transactional id', {
+          hint: ACL_HINT,
+        })
+      : refusal(errorName(errorCode), `broker ${broker} does not describe its transactions`)
+  }
+  return new Set(own.map(({ transactionalId }) => transactionalId))
+}
+
+/** Returns an entry for each id, which may have an error. Throws BrokerRefusedError for a response that lacks one. */
+export function describeTransactions(
+  cluster: Cluster,
+  broker: number,
+  ids: readonly string[],
+): Promise<TransactionState[]> {
+  return inRequests(ids, async (transactionalIds) => {
+    const { transactionStates } = await cluster.send(broker, DESCRIBE_TRANSACTIONS, {
+      transactionalIds,
+    })
+    if (transactionStates.length === transactionalIds.length) return transactionStates
+    throw refusal('UNKNOWN_SERVER_ERROR', `broker ${broker} describes only some transactions`)
+  })
+}

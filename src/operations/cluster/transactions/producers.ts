@@ -1,0 +1,110 @@
+import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
+import { KafkatsError } from '../../../base/errors.ts'
+import { askLeaders } from '../../../client/ask-leaders.ts'
+import { byPartitionName } from '../../../client/by-partition-name.ts'
+import type { Cluster } from '../../../client/cluster.ts'
+import { nameOf, type Place } from '../../../client/place.ts'
+import { refusal } from '../../../client/refusal.ts'
+import { DESCRIBE_PRODUCERS, inRequests } from './exchanges.ts'
+
+/** A producer as the leader of one partition knows it. */
+export interface PartitionProducer extends Place {
+  /** The broker that has described it. */
+  readonly leader: number
+  readonly producerId: bigint
+  readonly producerEpoch: number
+  readonly coordinatorEpoch: number
+  readonly lastSequence: number
+  readonly lastTimestamp: bigint
+  /** Where its open transaction begins; -1 without one. */
+  readonly firstOffset: bigint
+}
+
+/**
+ * Asks the leaders of partitions for their producers. Only the wanted ones are kept, because a partition may know very many.
+ * @returns by the name of each partition, its producers or why they are not known
+ */
+export function describeProducers(
+  cluster: Cluster,
+  places: readonly Place[],
+  isWanted: (producer: PartitionProducer) => boolean,
+): Promise<ReadonlyMap<string, readonly PartitionProducer[] | KafkatsError>> {
+  return askLeaders(cluster, places, async (leader, own) => {
+    const answers = new Map(
+      await inRequests(own, (some) => describeAt(cluster, leader, some, isWanted)),
+    )
+    return (place) => answers.get(place) ?? []
+  })
+}
+
+async function describeAt(
+  cluster: Cluster,
+  leader: number,
+  places: readonly Place[],
+  isWanted: (producer: PartitionProducer) => boolean,
+): Promise<(readonly [Place, readonly PartitionProducer[] | KafkatsError])[]> {
+  const { topics } = await cluster.send(leader, DESCRIBE_PRODUCERS, {
+    topics: Array.from(
+      Map.groupBy(places, ({ topic }) => topic),
+      ([name, own]) => ({ name, partitionIndexes: own.map(({ partition }) => partition) }),
+    ),
+  })
+  const described = byPartitionName(topics)
+  return places.map((place) => {
+    const { topic, partition } = place
+    const { errorCode = ERROR_CODES.UNKNOWN_SERVER_ERROR, activeProducers = [] } =
+      described.get(nameOf(place)) ?? {}
+    if (errorCode !== ERROR_CODES.NONE) return [place, notDescribed(errorCode, leader, place)]
+    const producers = activeProducers.map((each) => ({
+      topic,
+      partition,
+      leader,
+      producerId: each.producerId,
+      producerEpoch: each.producerEpoch,
+      coordinatorEpoch: each.coordinatorEpoch,
+      lastSequence: each.lastSequence ?? -1,
+      lastTimestamp: each.lastTimestamp ?? -1n,
+      firstOffset: each.currentTxnStartOffset ?? -1n,
+    }))
+    return [place, producers.filter(isWanted)]
+  })
+}
+
+function notDescribed(errorCode: number, leader: number, place: Place): KafkatsError {
+  const name = errorName(errorCode)
+  return name === 'TOPIC_AUTHORIZATION_FAILED'
+    ? unreadableTopic(place.topic)
+    : refusal(name, `broker ${leader} does not describe the producers of ${nameOf(place)}`)
+}
+
+export function unreadableTopic(topic: string): KafkatsError {
+  return refusal('TOPIC_AUTHORIZATION_FAILED', `the transactions in ${topic} are left out`, {
+    hint: "the cluster's ACLs must allow the user to READ the topic; --topic chooses another one",
+  })
+}
+
+/** Describes producers again. The function returns undefined for one that its partition has forgotten. */
+export async function describeAgain(
+  cluster: Cluster,
+  producers: readonly PartitionProducer[],
+): Promise<(producer: PartitionProducer) => PartitionProducer | KafkatsError | undefined> {
+  const keys = new Set(producers.map(keyOf))
+  const described = await describeProducers(cluster, placesOf(producers), (each) =>
+    keys.has(keyOf(each)),
+  )
+  return (producer) => {
+    const found = described.get(nameOf(producer))
+    if (found instanceof KafkatsError) return found
+    return found?.find(({ producerId }) => producerId === producer.producerId)
+  }
+}
+
+/** Tells apart the producers of all partitions. */
+export function keyOf(producer: Place & { readonly producerId: bigint }): string {
+  return `${nameOf(producer)} ${producer.producerId}`
+}
+
+/** Each partition once. */
+export function placesOf(producers: readonly PartitionProducer[]): Place[] {
+  return [...new Map(producers.map((each) => [nameOf(each), each])).values()]
+}

@@ -1,0 +1,167 @@
+import { ERROR_CODES } from '../../../base/error-codes.ts'
+import { KafkatsError } from '../../../base/errors.ts'
+import {
+  type Cluster,
+  type ClusterOptions,
+  metadataRequest,
+  reworded,
+  withCluster,
+} from '../../../client/cluster.ts'
+import { METADATA } from '../../../client/exchanges.ts'
+import {
+  HIGH_WATERMARK,
+  LAST_STABLE,
+  type ListedOffsets,
+  listOffsets,
+} from '../../../client/list-offsets.ts'
+import { nameOf, type Place } from '../../../client/place.ts'
+import { partitionsOfTopic } from '../../../client/topic-partition.ts'
+import { OFFSETS_TOPIC } from '../../../internal-topics/internal-topics.ts'
+import type { TopicChoice } from '../../../sources/locate/source.ts'
+import { passErrors, type SummaryOptions } from '../../../sources/operation.ts'
+import { placesOf as placesOfTopic, readTopics } from '../summary/partitions.ts'
+import { abortHanging } from './abort.ts'
+import { examine, type Examined, type TransactionStatus } from './examine.ts'
+import { describeProducers, keyOf, placesOf, unreadableTopic } from './producers.ts'
+
+/** A transaction that is open in one partition of a cluster. */
+export interface ClusterTransaction {
+  readonly topic: string
+  readonly partition: number
+  readonly producerId: bigint
+  readonly producerEpoch: number
+  readonly firstOffset: bigint
+  readonly status: TransactionStatus
+  /** What a coordinator says of the producer; null if none lists it. */
+  readonly coordinator: { readonly transactionalId: string; readonly state: string } | null
+  /** The timestamp of the producer's last record in the partition. */
+  readonly lastTimestamp: bigint
+  /** Since a live one began. For the others it counts from `lastTimestamp`, because only a coordinator knows the start. */
+  readonly ageMs: number | null
+  /** Of the partition, before any abort. */
+  readonly lastStableOffset: bigint | null
+  /** The offsets from its first one to the high watermark, which `read_committed` consumers cannot read. */
+  readonly blockedOffsets: bigint | null
+}
+
+export interface ClusterTransactions {
+  /** In the order of their partitions, and in each partition the oldest first. */
+  readonly transactions: readonly ClusterTransaction[]
+}
+
+export interface ClusterTransactionsOptions extends SummaryOptions, TopicChoice {
+  /** Aborts the hanging transactions. It is called before the first marker, and its signal ends the retries. */
+  readonly beforeAbort?: (() => AbortSignal) | undefined
+}
+
+/** The open transactions of the topics that the user may see. `onError` takes each partition that is missing, and each doubt. */
+export function transactionsOfCluster(
+  connection: ClusterOptions,
+  options: ClusterTransactionsOptions,
+): Promise<ClusterTransactions> {
+  return withCluster(connection, async (cluster) => {
+    const { places, hidden } = await chosenPlaces(cluster, options)
+    const described = await describeProducers(cluster, places, (each) => each.firstOffset >= 0n)
+    const answers = places.map((place) => described.get(nameOf(place)) ?? [])
+    const open = answers.flatMap((each) =>
+      each instanceof KafkatsError
+        ? []
+        : each.toSorted((a, b) => Number(a.firstOffset - b.firstOffset)),
+    )
+    const offsets = await listOffsets(cluster, placesOf(open), [LAST_STABLE, HIGH_WATERMARK])
+    const found = await examine(cluster, open)
+    const all = await afterAborts(cluster, found, options)
+    const errors = [
+      ...hidden,
+      ...[...answers, ...offsets.values()].filter((each) => each instanceof KafkatsError),
+      ...all.flatMap(errorOf),
+    ]
+    // A broker that is down, or a topic that may not be read, gives many partitions the same error.
+    passErrors([...new Map(errors.map((each) => [each.message, each])).values()], options)
+    const nowMs = Date.now()
+    return { transactions: all.flatMap((each) => rowOf(each, offsets, nowMs)) }
+  })
+}
+
+/** Metadata leaves out the topics that the user may not describe. The one that matters most is asked for by its name. */
+async function chosenPlaces(
+  cluster: Cluster,
+  { topic, partition }: TopicChoice,
+): Promise<{ readonly places: readonly Place[]; readonly hidden: readonly KafkatsError[] }> {
+  if (topic !== undefined)
+    return { places: await partitionsOfTopic(cluster, topic, { partition }), hidden: [] }
+  // No transaction writes to the other internal topics, so the user needs no right to read them.
+  const places = (await readTopics(cluster)).topics
+    .filter(({ name, isInternal }) => isInternal !== true || name === OFFSETS_TOPIC)
+    .flatMap(placesOfTopic)
+  if (places.some((each) => each.topic === OFFSETS_TOPIC)) return { places, hidden: [] }
+  const { topics } = await cluster.retrying(() =>
+    cluster.sendToAny(METADATA, metadataRequest([OFFSETS_TOPIC])),
+  )
+  const isHidden = topics[0]?.errorCode === ERROR_CODES.TOPIC_AUTHORIZATION_FAILED
+  return { places, hidden: isHidden ? [unreadableTopic(OFFSETS_TOPIC)] : [] }
+}
+
+async function afterAborts(
+  cluster: Cluster,
+  found: readonly Examined[],
+  { beforeAbort, onNote }: ClusterTransactionsOptions,
+): Promise<readonly Examined[]> {
+  const hanging = found.filter(({ status }) => status === 'hanging')
+  if (beforeAbort === undefined || hanging.length === 0) return found
+  const tried = await abortHanging(
+    cluster,
+    hanging.map(({ transaction }) => transaction),
+    beforeAbort(),
+  )
+  for (const { status, transaction } of tried) {
+    const which = `the transaction of producer ${transaction.producerId} in ${nameOf(transaction)}`
+    if (status === 'ended') onNote?.(`${which} has ended meanwhile`)
+    if (status === 'live') onNote?.(`${which} is not aborted, because its coordinator has it now`)
+  }
+  const results = new Map(tried.map((each) => [keyOf(each.transaction), each]))
+  return found.map((each) => results.get(keyOf(each.transaction)) ?? each)
+}
+
+function errorOf({ status, error }: Examined): KafkatsError[] {
+  if (error === undefined) return []
+  if (status !== 'unknown') return [error]
+  return [reworded(error, `some transactions may hang or not: ${error.message}`, error.hint)]
+}
+
+function rowOf(
+  { transaction, described, status }: Examined,
+  offsets: ReadonlyMap<string, ListedOffsets | KafkatsError>,
+  nowMs: number,
+): ClusterTransaction[] {
+  if (status === 'ended') return []
+  const { topic, partition, producerId, producerEpoch, firstOffset, lastTimestamp } = transaction
+  const since = (status === 'live' ? described?.transactionStartTimeMs : undefined) ?? lastTimestamp
+  const at = offsets.get(nameOf(transaction))
+  const stable = typeof at === 'function' ? at(LAST_STABLE).offset : null
+  const end = typeof at === 'function' ? at(HIGH_WATERMARK).offset : null
+  return [
+    {
+      topic,
+      partition,
+      producerId,
+      producerEpoch,
+      firstOffset,
+      status,
+      coordinator:
+        described === undefined
+          ? null
+          : { transactionalId: described.transactionalId, state: described.transactionState },
+      lastTimestamp,
+      ageMs: since < 0n ? null : Math.max(0, nowMs - Number(since)),
+      lastStableOffset: stable,
+      // The last stable offset is above the first one if the log start has passed that.
+      blockedOffsets:
+        stable === null || end === null ? null : larger(0n, end - larger(stable, firstOffset)),
+    },
+  ]
+}
+
+function larger(a: bigint, b: bigint): bigint {
+  return a > b ? a : b
+}

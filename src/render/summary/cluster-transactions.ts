@@ -1,0 +1,66 @@
+import { escapeLine } from '../../base/text/escape.ts'
+import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import type {
+  ClusterTransaction,
+  ClusterTransactions,
+} from '../../operations/cluster/transactions/transactions.ts'
+import { formatCount, formatDuration, plural, renderTable, textWidth } from '../table.ts'
+import { wrap } from '../wrap.ts'
+
+interface Options {
+  /** What the command was asked to do with hanging transactions. */
+  readonly mode: 'list' | 'plan' | 'execute'
+  /** An error says what the list lacks, so the text does not claim that there is nothing. */
+  readonly isComplete: boolean
+  readonly width: number
+  readonly color: boolean
+}
+
+/** The open transactions of a cluster. A plan and an abort leave out the live ones. */
+export function clusterTransactionsText(
+  { transactions }: ClusterTransactions,
+  options: Options,
+): string {
+  const { mode, width, color } = options
+  const shown = transactions.filter(({ status }) => mode === 'list' || status !== 'live')
+  const summary = wrap(sentences(transactions, options).join(' '), textWidth(width))
+  if (shown.length === 0) return `${summary}\n`
+  const table = renderTable({
+    head: ['partition', 'producer', 'offset', 'blocks', 'age', 'status', 'transactional id'],
+    align: ['left', 'right', 'right', 'right', 'right', 'left', 'left'],
+    names: [0, 6],
+    rows: shown.map((each) => [
+      `${each.topic}-${each.partition}`,
+      each.producerId.toString(),
+      each.firstOffset.toString(),
+      each.blockedOffsets === null ? '' : formatCount(each.blockedOffsets),
+      each.ageMs === null ? '' : formatDuration(each.ageMs),
+      each.status,
+      escapeLine(each.coordinator?.transactionalId ?? ''),
+    ]),
+    width,
+    color,
+  })
+  return `${table}\n\n${summary}\n`
+}
+
+function sentences(all: readonly ClusterTransaction[], { mode, isComplete }: Options): string[] {
+  const having = (status: ClusterTransaction['status']): readonly ClusterTransaction[] =>
+    all.filter((each) => each.status === status)
+  const [hanging, aborted] = [having('hanging'), having('aborted')]
+  const said: string[] = []
+  if (aborted.length > 0)
+    said.push(`${plural(aborted.length, 'transaction was', 'transactions were')} aborted.`)
+  if (hanging.length > 0) {
+    said.push(`${plural(hanging.length, 'transaction hangs', 'transactions hang')}.`)
+    if (hanging.some(({ topic }) => topic === OFFSETS_TOPIC)) said.push(OF_OFFSETS)
+    const them = hanging.length === 1 ? 'it' : 'them'
+    if (mode === 'list') said.push(`--abort-hanging --execute aborts ${them}.`)
+    if (mode === 'plan') said.push(`Nothing was changed. --execute aborts ${them}.`)
+  }
+  if (said.length > 0) return said
+  if (!isComplete) return ['No transaction is known to hang.']
+  return [all.length === 0 ? 'No open transactions.' : 'No transaction hangs.']
+}
+
+const OF_OFFSETS = `In ${OFFSETS_TOPIC} that stops compaction, and consumers that wait for its offsets cannot start.`
