@@ -40,8 +40,8 @@ topic, the command names the keys whose older value becomes current again. \
 If no record matches, nothing is changed.
 
 The old segments are backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" puts them \
-back. With --no-backup, the older backups and the .deleted files in that directory are searched too, and so are the \
-partition's -stray, -delete and -future directories. If they have such records, the command names them and exits \
+back. With --no-backup, the older backups and other copies of segments in that directory are searched too, and so are the \
+backups below a --backup-dir and the partition's -stray, -delete and -future directories. If they have such records, the command names them and exits \
 with 1. In a mirror, --topic also erases from the earlier copies of the topic. Brokers do not replicate an \
 erasure, so each replica needs the same command. A topic with tiered storage is refused.`
   static override examples = [

@@ -1,35 +1,23 @@
 /** With `--no-backup` the records must be gone, so the files that earlier commands or a broker have left beside the log are searched too. */
-import { join, resolve } from 'node:path'
+import { isAbsolute, join, resolve } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import { repairCommand } from '../../sources/hints.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Decoding } from '../../sources/read/decoding.ts'
 import { findEncoded } from '../../sources/read/mistaken-conditions/unparsed.ts'
 import type { SourcesWrapper } from '../../sources/read/record-source.ts'
-import {
-  BACKUP_FOLDER_PREFIX,
-  isFolder,
-  LOG_SUFFIX,
-  SWAP_SUFFIX,
-  topicIdIn,
-} from '../../storage/index.ts'
-import { copySource } from './erase-copy-source.ts'
+import { type OpenFile, topicIdIn } from '../../storage/index.ts'
+import { copySource, unpack } from './erase-copy-source.ts'
+import { copiesOf, type CopyFile, type CopyForm, isClearedByRecovery } from './erase-places.ts'
 import { countMatches, type EraseSelection, searchOf } from './erase-search.ts'
 import { OffsetSet } from './offset-set.ts'
 
-/** A segment under any of its names, or the tail of one in a backup. */
-const LOG_COPY = /^\d{20}\.log(\.(deleted|cleaned|swap))?(\.from-\d+)?$/
-
 /** A file beside the log that has selected records, or may have. */
-export interface RemainingCopy {
+export interface RemainingCopy extends CopyFile {
   /** The path of the stray, future or deleted directory of the partition that has it; absent for the partition directory itself. */
   readonly directory?: string
-  /** Its name in the partition directory, or in the backup. */
-  readonly file: string
-  /** The name of that backup; null for a file of the partition directory itself. */
-  readonly backup: string | null
   readonly records: number
-  /** Damaged or undecoded bytes may hold further records. */
+  /** Damaged, packed or undecoded bytes may hold further records. */
   readonly hasUnsearched: boolean
 }
 
@@ -53,17 +41,31 @@ export async function findRemaining(
   // The offsets of a copy are not those of the log, so the whole file is read.
   const whole = { ...selection, offsets: [] }
   const remaining: RemainingCopy[] = []
-  const copies = [...copiesIn(target, isDamaged), ...copiesSetAside(target, setAside, offsets)]
-  for (const copy of copies) {
+  const copies: (Place & { readonly form: CopyForm })[] = [
+    ...copiesOf(target, isDamaged),
+    ...copiesSetAside(target, setAside, offsets),
+  ]
+  for (const { form, ...copy } of copies) {
+    if (form === 'packed') {
+      remaining.push({ ...copy, records: 0, hasUnsearched: true })
+      continue
+    }
     const path = resolve(copy.directory ?? target.dir, copy.backup ?? '', copy.file)
-    for (const source of decoded([copySource(target, path, offsets)])) {
-      const { records, hasDamage } = await countMatches(source, whole, offsets)
-      const { filter } = selection
-      const hasUnsearched =
-        hasDamage ||
-        (filter?.hasUnparsed === true &&
-          (await findEncoded(filter, searchOf([source], whole), decoding)) !== undefined)
-      if (records > 0 || hasUnsearched) remaining.push({ ...copy, records, hasUnsearched })
+    const unpacked = form === 'gzipped' ? await unpack(target.fs, path) : undefined
+    try {
+      const open = unpacked?.open ?? ((): OpenFile => target.fs.open(path, 'read'))
+      for (const source of decoded([copySource(target, open, offsets)])) {
+        const { records, hasDamage } = await countMatches(source, whole, offsets)
+        const { filter } = selection
+        const hasUnsearched =
+          hasDamage ||
+          unpacked?.isDamaged === true ||
+          (filter?.hasUnparsed === true &&
+            (await findEncoded(filter, searchOf([source], whole), decoding)) !== undefined)
+        if (records > 0 || hasUnsearched) remaining.push({ ...copy, records, hasUnsearched })
+      }
+    } finally {
+      unpacked?.close()
     }
   }
   return remaining
@@ -75,7 +77,7 @@ function copiesSetAside(
   { fs, dir }: PartitionPath,
   setAside: readonly string[],
   offsets: OffsetSet,
-): Place[] {
+): (Place & { readonly form: CopyForm })[] {
   const ownId = topicIdIn(fs, dir)
   // In an earlier topic of the same name, the same offsets are those of other records.
   const isOfOtherTopic = (other: string): boolean =>
@@ -83,60 +85,41 @@ function copiesSetAside(
   return setAside
     .filter((directory) => offsets.runCount === 0 || !isOfOtherTopic(directory))
     .flatMap((directory) =>
-      copiesIn({ fs, dir: resolve(directory) }, true).map((copy) => ({ directory, ...copy })),
+      copiesOf({ fs, dir: resolve(directory) }, true).map((copy) => ({ directory, ...copy })),
     )
 }
 
-/** @param withSegments the segments with their usual names count too */
-function copiesIn({ fs, dir }: Pick<PartitionPath, 'fs' | 'dir'>, withSegments: boolean): Place[] {
-  const names = fs.list(dir).sort()
-  // What a recovery would cut, and what an unfinished swap replaces, is in segments with their usual names.
-  const takesSegments =
-    withSegments || names.some((name) => name.endsWith(LOG_SUFFIX + SWAP_SUFFIX))
-  const beside = names
-    .filter((name) => takesSegments || !name.endsWith(LOG_SUFFIX))
-    .map((file) => ({ file, backup: null }))
-  const kept = names
-    .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX) && isFolder(fs, join(dir, name)))
-    .flatMap((backup) =>
-      fs
-        .list(join(dir, backup))
-        .sort()
-        .map((file) => ({ file, backup })),
-    )
-  return [...beside, ...kept].filter(({ file }) => LOG_COPY.test(file))
-}
-
-/** One error for each backup or other directory that still has selected records, and one for the leftover files. */
+/** One error for each backup or other directory that still has selected records, and one for each kind of leftover files. */
 export function remainingErrors(
   partition: string,
   copies: readonly RemainingCopy[],
 ): KafkatsError[] {
-  return Array.from(
-    Map.groupBy(copies, ({ directory = partition, backup }) => join(directory, backup ?? '')),
-    ([dir, own]) => {
-      const count = own.reduce((sum, { records }) => sum + records, 0)
-      const what =
-        count === 0
-          ? 'selected records may be among damaged or undecoded bytes'
-          : count === 1
-            ? '1 selected record is still'
-            : `${count} selected records are still`
-      return new KafkatsError(
-        'KAFKATS_POLICY_VIOLATION',
-        `${what} in ${dir}: ${own.map(({ file }) => file).join(', ')}`,
-        {
-          file: dir,
-          hint: removalHint(partition, own[0]),
-        },
-      )
-    },
-  )
+  const dirOf = ({ directory = partition, backup }: Place): string =>
+    backup !== null && isAbsolute(backup) ? backup : join(directory, backup ?? '')
+  const groups = Map.groupBy(copies, (copy) => `${dirOf(copy)}\0${removalHint(partition, copy)}`)
+  return [...groups.values()].flatMap((own) => {
+    const [first] = own
+    if (first === undefined) return []
+    const count = own.reduce((sum, { records }) => sum + records, 0)
+    const what =
+      count === 0
+        ? 'selected records may be among damaged, packed or undecoded bytes'
+        : count === 1
+          ? '1 selected record is still'
+          : `${count} selected records are still`
+    return new KafkatsError(
+      'KAFKATS_POLICY_VIOLATION',
+      `${what} in ${dirOf(first)}: ${own.map(({ file }) => file).join(', ')}`,
+      { file: dirOf(first), hint: removalHint(partition, first) },
+    )
+  })
 }
 
-function removalHint(partition: string, { directory, backup = null }: Partial<Place> = {}): string {
+function removalHint(partition: string, { directory, backup, file }: Place): string {
   if (backup !== null)
     return 'delete that backup once you no longer need its other records, or the repair that it can undo'
+  if (!isClearedByRecovery(file))
+    return 'those files are no part of the log; delete them once you no longer need their other records'
   if (directory !== undefined)
     return 'run the same command on that directory, without --topic, or delete it if you do not need its other records'
   return `"${repairCommand('recover', partition, '--no-backup')}" removes them`

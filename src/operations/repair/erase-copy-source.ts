@@ -1,13 +1,14 @@
-/** Reads a file beside a log as it is: a kept segment, the cut tail of one, or one that is renamed for deletion. */
+/** Reads a file beside a log as it is: a kept segment, the cut tail of one, or one that is renamed or gzipped. */
 import { basename } from 'node:path'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { resultOf } from '../../sources/operation.ts'
 import { knownBaseOffset } from '../../sources/read/damage.ts'
 import type { ReadEvent, SourceSelection } from '../../sources/read/record-pass.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { RecordWindow } from '../../sources/read/record-window.ts'
 import { mayHoldSelected, SelectedRecords } from '../../sources/read/selected-records.ts'
-import { type LogWalk, type OpenFile, openWalk } from '../../storage/index.ts'
+import { type FileSystem, type LogWalk, type OpenFile, openWalk } from '../../storage/index.ts'
 import { mayHoldRecord } from './erase-damaged-bytes.ts'
 import type { OffsetSet } from './offset-set.ts'
 
@@ -17,7 +18,7 @@ import type { OffsetSet } from './offset-set.ts'
  */
 export function copySource(
   partition: PartitionPath,
-  path: string,
+  openFile: () => OpenFile,
   offsets: OffsetSet,
 ): RecordSource {
   return {
@@ -29,7 +30,7 @@ export function copySource(
     sizeInBytes: undefined,
     isBeingWritten: () => false,
     open: (selection) => {
-      const file = partition.fs.open(path, 'read')
+      const file = openFile()
       const walk = openWalk(file, { read: 'checked' })
       const events = eventsOf({ file, walk }, selection, offsets, isKafkasOwn(partition.topic))
       return {
@@ -43,6 +44,38 @@ export function copySource(
         },
       }
     },
+  }
+}
+
+/** A gzipped file, decompressed. Close it. */
+interface Unpacked {
+  readonly open: () => OpenFile
+  /** Only its beginning could be decompressed. */
+  readonly isDamaged: boolean
+  readonly close: () => void
+}
+
+/** Throws StoreError if the temporary directory has no room. */
+export async function unpack(fs: FileSystem, path: string): Promise<Unpacked> {
+  const [{ LooseContents }, { ReadOnlyFile }] = await Promise.all([
+    import('../../sources/mount/loose-contents.ts'),
+    import('../../sources/objects/read-only-mount.ts'),
+  ])
+  const contents = new LooseContents(
+    (walk) => Promise.resolve(resultOf(walk)),
+    undefined,
+    () => undefined,
+  )
+  try {
+    const { bytes, damage } = await contents.read(fs, { shown: path, file: path })
+    return {
+      open: () => new ReadOnlyFile(path, bytes),
+      isDamaged: damage !== undefined,
+      close: () => contents.close(),
+    }
+  } catch (error) {
+    contents.close()
+    throw error
   }
 }
 

@@ -1,12 +1,13 @@
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
-  BACKUP_FOLDER_PREFIX,
-  isFolder,
+  backupsElsewhere,
   LOG_SUFFIX,
   parseFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
+import { backupFoldersOf, shownBackup } from '../../sources/locate/backup-manifests.ts'
+import { foreignCopiesIn } from './erase-places.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 import { isUtf8 } from 'node:buffer'
@@ -44,19 +45,28 @@ export function leftovers({ dir, shown }: RepairTarget, { fs, backup }: RepairOp
   ]
 }
 
-/** Backups of earlier commands, and directories of the same partition that a broker has set aside or is moving, unless they were searched. */
+/** Backups of earlier commands, other copies, and directories of the same partition that a broker has set aside or is moving, unless they were searched. */
 export function unsearchedCopies(
-  { dir, shown }: RepairTarget,
+  target: RepairTarget,
   { fs, backup }: RepairOptions,
   setAside: readonly string[],
 ): string[] {
-  const backups = fs
-    .list(dir)
-    .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
-    .filter((name) => backup || !isFolder(fs, join(dir, name)))
-  const paths = [...backups.map((name) => join(shown, name)), ...(backup ? setAside : [])]
-  if (paths.length === 0) return []
-  return [`older copies of the partition's segments were not searched: ${namesText(paths)}`]
+  const { dir, shown } = target
+  const paths = backup
+    ? [
+        ...backupFoldersOf(fs, dir).map(({ path }) => shownBackup(target, path)),
+        ...foreignCopiesIn({ fs, dir }).map((name) => join(shown, name)),
+        ...setAside,
+      ]
+    : []
+  // A deleted backup leaves the directory above it, and a disk that is not mounted does not.
+  const absent = backup ? [] : backupsElsewhere(fs, dir).filter((it) => !fs.exists(dirname(it)))
+  return [
+    paths.length > 0 &&
+      `older copies of the partition's segments were not searched: ${namesText(paths)}`,
+    absent.length > 0 &&
+      `these backups are deleted, moved or not mounted, and were not searched: ${namesText(absent)}`,
+  ].filter((note) => note !== false)
 }
 
 const MAX_NAMED_KEYS = 20

@@ -1,6 +1,6 @@
 /** Decides whether a repair takes anything from a partition that somebody could want back. */
 import { basename, join } from 'node:path'
-import { backupsIn } from '../../sources/locate/backup-manifests.ts'
+import { backupsIn, backupsOf } from '../../sources/locate/backup-manifests.ts'
 import {
   DELETED_SUFFIX,
   type FileChange,
@@ -18,7 +18,7 @@ import { writtenSince } from './written-since.ts'
  * files into it, so that undoing gives the partition as it was.
  *
  * @param changes in the order of `plan.filesChanged`
- * @param backupDir has backups too, besides the partition directory
+ * @param backupDir may have backups of earlier releases, which left no pointers
  */
 export function needsBackup(
   plan: Pick<RepairResult, 'filesChanged'>,
@@ -55,8 +55,10 @@ function tellsOfRecords(
 /** An earlier backup may have only the end of an index, so it needs the files as they are now. */
 function canUndo({ before: fs, dir }: RoutineContext, backupDir: string | undefined): boolean {
   const elsewhere = backupDir === undefined ? [] : [join(backupDir, basename(dir))]
-  return [dir, ...elsewhere.filter((parent) => fs.stat(parent)?.isDirectory === true)]
+  return elsewhere
+    .filter((parent) => fs.stat(parent)?.isDirectory === true)
     .flatMap((parent) => backupsIn(fs, parent))
+    .concat(backupsOf(fs, dir))
     .some(
       (each) => writtenSince(fs, { dir, backupDir: each.backupDir }, each.manifest) === undefined,
     )

@@ -25,6 +25,7 @@ import {
   OverlayFileSystem,
   parseFileName,
   PartitionLock,
+  removeBackupPointer,
   readStoredStart,
   RECOVERY_POINT_CHECKPOINT_NAME,
   RootSession,
@@ -35,6 +36,7 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import {
   type Backup,
   backupsIn,
+  shownBackup,
   isUnfinished,
   readManifest,
   RESTORED_NAME,
@@ -137,7 +139,10 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
       for (const later of expectingEndOf(fs, manifest, laterBackups(fs, dir, own)))
         updateLaterBackup(fs, dir, { own, later })
       if (isHidden) markRestored(fs, backupDir)
-      else removeBackup(fs, backupDir, stored)
+      else {
+        removeBackup(fs, backupDir, stored)
+        removeBackupPointer(fs, dir, backupDir)
+      }
     } finally {
       // The interrupted command may have left indexes half written. Its lock makes the next opening rebuild them.
       if (wasInterrupted && lock.tookOver) lock.abandon()
@@ -340,8 +345,7 @@ function refuseOutOfOrder(
   const later = laterBackups(fs, dir, { backupDir, manifest })
   const first = findFirstToUndo(fs, dir, { backupDir, manifest }, { later, isIncomplete })
   if (first === undefined) return
-  const next =
-    dirname(first.backupDir) === dir ? join(shown, basename(first.backupDir)) : first.backupDir
+  const next = shownBackup({ dir, shown }, first.backupDir)
   throw new RestoreRefusedError(
     `${shown} was written to after ${manifest.time}, so the backup cannot be restored until the later "${first.manifest.command}" is undone`,
     {

@@ -3,6 +3,7 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import {
   BACKUP_FOLDER_PREFIX,
+  isBackupPointer,
   type FileSuffix,
   type FileSystem,
   foreignNameReason,
@@ -105,7 +106,8 @@ export function listPartition(
       continue
     }
     if (stat.isDirectory || parsed === undefined) {
-      const isKnown = KNOWN_NAMES.has(name) || offsetOfPassMark(name) !== undefined
+      const isKnown =
+        KNOWN_NAMES.has(name) || isBackupPointer(name) || offsetOfPassMark(name) !== undefined
       if (!isKnown && !(stat.isDirectory && name.startsWith(BACKUP_FOLDER_PREFIX))) {
         reportUnknown(name, path, stat.isFile, reporter)
         if (stat.isDirectory) reportUnchecked(fileSystem, path, reporter)

@@ -1,5 +1,5 @@
 /** Finds the backups of repairs, and reads their manifests. */
-import { basename, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { InvalidInputError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
@@ -8,9 +8,11 @@ import {
   BACKUP_UNFINISHED_NAME,
   type BackupEntry,
   type BackupManifest,
+  backupsElsewhere,
   type CheckpointedOffsets,
   compareBackups,
   type FileSystem,
+  isFolder,
   ROOT_CHECKPOINTS,
 } from '../../storage/index.ts'
 
@@ -23,17 +25,50 @@ export interface Backup {
   readonly manifest: BackupManifest
 }
 
-/** The backups that are still to be restored. */
+/** The directories of a partition's backups that still exist, with or without a manifest: those inside it, and those that it points to. */
+export function backupFoldersOf(
+  fs: FileSystem,
+  dir: string,
+): { readonly path: string; readonly isInside: boolean }[] {
+  return [
+    ...foldersIn(fs, dir).map((path) => ({ path, isInside: true })),
+    ...backupsElsewhere(fs, dir).map((path) => ({ path, isInside: false })),
+  ].filter(({ path }) => isFolder(fs, path))
+}
+
+/** The backups of a partition that are still to be restored, wherever they are. */
+export function backupsOf(fs: FileSystem, dir: string): Backup[] {
+  // A copy of a partition has the pointers of the original, whose backups do not fit it.
+  const elsewhere = toRestore(fs, backupsElsewhere(fs, dir)).filter(
+    ({ manifest }) => manifest.partition === resolve(dir),
+  )
+  return [...backupsIn(fs, dir), ...elsewhere]
+}
+
+/** The backups in a directory that are still to be restored. */
 export function backupsIn(fs: FileSystem, parent: string): Backup[] {
-  return fs
-    .list(parent)
-    .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
-    .flatMap((name) => {
-      const backupDir = join(parent, name)
-      const manifest = ifReadable(() => readManifest(fs, backupDir))
-      if (manifest === undefined || fs.exists(join(backupDir, RESTORED_NAME))) return []
-      return { backupDir, manifest }
-    })
+  return toRestore(fs, foldersIn(fs, parent))
+}
+
+function foldersIn(fs: FileSystem, parent: string): string[] {
+  const names = fs.list(parent).filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
+  return names.sort().map((name) => join(parent, name))
+}
+
+function toRestore(fs: FileSystem, folders: readonly string[]): Backup[] {
+  return folders.flatMap((backupDir) => {
+    const manifest = ifReadable(() => readManifest(fs, backupDir))
+    if (manifest === undefined || fs.exists(join(backupDir, RESTORED_NAME))) return []
+    return { backupDir, manifest }
+  })
+}
+
+/** The path of a backup for the user, who has named its partition as `shown`. */
+export function shownBackup(
+  { dir, shown }: { readonly dir: string; readonly shown: string },
+  backupDir: string,
+): string {
+  return dirname(resolve(backupDir)) === resolve(dir) ? join(shown, basename(backupDir)) : backupDir
 }
 
 /** Whether the command that made a backup, or its undoing, has begun and not ended. */

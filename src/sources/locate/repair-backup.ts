@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
@@ -7,7 +7,7 @@ import {
   type FileSystem,
   LOG_SUFFIX,
 } from '../../storage/index.ts'
-import { backupsIn, isUnfinished } from './backup-manifests.ts'
+import { backupsOf, isUnfinished, shownBackup } from './backup-manifests.ts'
 
 interface Place {
   readonly fs: FileSystem
@@ -36,9 +36,9 @@ export function interruptionHint({
   dir,
   shown,
 }: Place & { readonly shown: string }): string | undefined {
-  const backups = ifReadable(() => backupsIn(fs, dir)) ?? []
+  const backups = ifReadable(() => backupsOf(fs, dir)) ?? []
   const last = backups.sort((a, b) => compareBackups(a.backupDir, b.backupDir)).at(-1)
   if (last === undefined || !isUnfinished(fs, last.backupDir)) return undefined
-  const backup = join(shown, basename(last.backupDir))
+  const backup = shownBackup({ dir, shown }, last.backupDir)
   return `"${last.manifest.command}" or its undoing was interrupted here, and "kafkats restore ${shellQuoted(backup)}" puts back what it removed`
 }

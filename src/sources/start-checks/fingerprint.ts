@@ -1,11 +1,16 @@
 import { join } from 'node:path'
-import { type FileSystem, PARTITION_LOCK_NAME, UNSHARED_DRAFT_END } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  isBackupPointer,
+  PARTITION_LOCK_NAME,
+  UNSHARED_DRAFT_END,
+} from '../../storage/index.ts'
 
 /** Names, sizes and times of the files of a partition: the same if nothing was written in between. */
 export function fingerprint(fs: FileSystem, dir: string): string {
   return fs
     .list(dir)
-    .filter((name) => !UNSHARED_DRAFT_END.test(name))
+    .filter((name) => !UNSHARED_DRAFT_END.test(name) && !isBackupPointer(name))
     .map((name) => ({ name, stat: fs.stat(join(dir, name)) }))
     .filter(({ name, stat }) => stat?.isFile === true && name !== PARTITION_LOCK_NAME)
     .map(({ name, stat }) => `${name} ${stat?.size} ${stat?.mtimeMs}`)

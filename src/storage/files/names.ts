@@ -43,6 +43,8 @@ export const PARTITION_LOCK_NAME = '.lock'
 export const OWN_CHECKPOINT_NAME = 'kafkats-checkpoint'
 /** Begins the name of a directory in a partition that has the backup of a repair. */
 export const BACKUP_FOLDER_PREFIX = 'kafkats-cut-'
+/** Begins the name of a file in a partition that has the path of a backup elsewhere. */
+export const BACKUP_POINTER_PREFIX = 'kafkats-backup-'
 /** The directory with the staged partitions and the lists of commands that have not finished. */
 export const UNFINISHED_NAME = 'kafkats-unfinished'
 /** This file makes a log directory a mirror. */
@@ -70,15 +72,22 @@ const OWN_FILE_NAMES = [
 
 /** Whether kafkats stores data under this name in a partition or a log directory, so that no output may replace it. */
 export function isOwnFileName(name: string): boolean {
-  return OWN_FILE_NAMES.includes(name) || isMirrorHoldName(name)
+  return OWN_FILE_NAMES.includes(name) || isMirrorHoldName(name) || isBackupPointer(name)
 }
 
-/** Whether a writer leaves this entry in a partition: its lock, its checkpoint, a draft of either, or a backup. */
+/** Whether a name is that of the pointer to a backup, or of its draft. */
+export function isBackupPointer(name: string): boolean {
+  return /^kafkats-backup-[\d+]+T\d{6}Z(-\d+)?(\.tmp)?$/i.test(name)
+}
+
+/** Whether a writer leaves this entry in a partition: its lock, its checkpoint, a draft of either, a backup, or the pointer to one. */
 export function isLeftByWriter(name: string): boolean {
   return (
     [PARTITION_LOCK_NAME, OWN_CHECKPOINT_NAME].some(
       (own) => name === own || name.startsWith(`${own}.`),
-    ) || name.startsWith(BACKUP_FOLDER_PREFIX)
+    ) ||
+    name.startsWith(BACKUP_FOLDER_PREFIX) ||
+    isBackupPointer(name)
   )
 }
 

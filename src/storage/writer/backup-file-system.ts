@@ -9,7 +9,7 @@ import {
   replacesAnother,
   TIME_INDEX_SUFFIX,
 } from '../files/names.ts'
-import { osErrorCode } from '../files/io-errors.ts'
+import { isOutOfSpace, osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
 import { ForwardingFileSystem } from '../files/forwarding.ts'
@@ -17,6 +17,7 @@ import { ensureRoomToUnshare, truncatedPaths } from '../files/hard-links.ts'
 import { limitPermissions } from '../files/permissions.ts'
 import { copyWithHoles, isZero, usedSlots } from '../files/zeros.ts'
 import type { FileChange } from '../files/overlay-file-system.ts'
+import { backupsElsewhere, removeBackupPointer, writeBackupPointer } from './backup-pointers.ts'
 
 /**
  * `manifest.json` in a backup directory: what was taken away, for putting it back by hand or by program.
@@ -98,6 +99,8 @@ export interface BackupOptions {
  * or else {@link finish} writes the manifest. The command then works through this file system, which notes whether it has
  * replaced a segment.
  *
+ * A backup outside the partition directory gets a pointer there before it has any byte.
+ *
  * The writer's lock and temporary files are not data, and are not kept.
  */
 export class BackupFileSystem extends ForwardingFileSystem {
@@ -108,6 +111,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
   /** Sizes that files will have, null for those that go. */
   readonly #sizesAfter = new Map<string, number | null>()
   #folderIsThere = false
+  /** The partition's disk had no space for it. */
+  #lacksPointer = false
   #hasBegun = false
   #hasReplacedLog = false
 
@@ -177,11 +182,13 @@ export class BackupFileSystem extends ForwardingFileSystem {
 
   /** Removes the backup directory again, for when nothing was changed after all. */
   discard(): void {
-    if (!this.#folderIsThere) return
     const { backupDir } = this.#options
-    for (const name of this.below.list(backupDir)) this.below.remove(join(backupDir, name))
-    this.below.removeDirectory(backupDir)
-    this.#folderIsThere = false
+    if (this.#folderIsThere) {
+      for (const name of this.below.list(backupDir)) this.below.remove(join(backupDir, name))
+      this.below.removeDirectory(backupDir)
+    }
+    if (this.#isElsewhere) removeBackupPointer(this.below, this.#dir, backupDir)
+    this.#folderIsThere = this.#lacksPointer = false
     this.#kept = []
   }
 
@@ -199,7 +206,23 @@ export class BackupFileSystem extends ForwardingFileSystem {
       this.below.remove(join(backupDir, BACKUP_UNFINISHED_NAME))
       this.below.syncDirectory(backupDir)
     } else this.#writeManifest()
+    if (this.#lacksPointer) writeBackupPointer(this.below, this.#dir, backupDir)
     return backupDir
+  }
+
+  get #isElsewhere(): boolean {
+    return dirname(resolve(this.#options.backupDir)) !== this.#dir
+  }
+
+  /** A backup goes elsewhere because the disk is full, so the pointer may have to wait until a segment is removed. */
+  #writePointerIfRoom(): void {
+    try {
+      writeBackupPointer(this.below, this.#dir, this.#options.backupDir)
+      this.#lacksPointer = false
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error
+      this.#lacksPointer = true
+    }
   }
 
   #isNeeded(): boolean {
@@ -293,6 +316,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
 
   #makeFolder(): void {
     if (this.#folderIsThere) return
+    if (this.#isElsewhere) this.#writePointerIfRoom()
     makeDurableDirectory(this.below, this.#options.backupDir)
     limitPermissions(this.#options.backupDir, { original: this.#dir })
     this.#folderIsThere = true
@@ -370,6 +394,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
   override remove(path: string): void {
     this.#beforeRemoval(path)
     this.below.remove(path)
+    if (this.#lacksPointer) this.#writePointerIfRoom()
   }
 }
 
@@ -397,7 +422,7 @@ export function compareBackups(a: string, b: string): number {
  * A name for the directory of a backup, `kafkats-cut-20260101T000000Z`, that is not taken in `parent`. Names give the order of
  * undoing, so one that would not come last gets the time of the newest backup and the next number.
  * @param now milliseconds since 1970
- * @param partitionDir has backups of the same log
+ * @param partitionDir has backups of the same log, and the pointers to others
  */
 export function backupFolderIn(
   fs: FileSystem,
@@ -407,7 +432,8 @@ export function backupFolderIn(
 ): string {
   const own = BACKUP_FOLDER_PREFIX + isoTime(now).replace(/\.\d+/, '').replaceAll(/[-:]/g, '')
   const newest = [...new Set([parent, partitionDir])]
-    .flatMap((dir) => (fs.stat(dir)?.isDirectory === true ? fs.list(dir) : []))
+    .filter((dir) => fs.stat(dir)?.isDirectory === true)
+    .flatMap((dir) => [...fs.list(dir), ...backupsElsewhere(fs, dir).map((it) => basename(it))])
     .filter((name) => BACKUP_NAME.test(name) && compareBackups(name, own) >= 0)
     .sort(compareBackups)
     .at(-1)

@@ -2,6 +2,7 @@ import {
   appendFileSync,
   copyFileSync,
   cpSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -9,7 +10,8 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { gzipSync, zstdCompressSync } from 'node:zlib'
 import { expect, it } from 'vitest'
 import Append from '../../../src/commands/append.ts'
 import Erase from '../../../src/commands/erase.ts'
@@ -110,6 +112,36 @@ it.each(['deleted', 'cleaned'])(
     expect((await forGood(dir, '--key=eve')).exitStatus).toBe(0)
   },
 )
+
+it.each<[string, (bytes: Buffer) => Buffer]>([
+  [`${LOG}.bak`, (bytes) => bytes],
+  [`${LOG}.tmp`, (bytes) => bytes],
+  [`${LOG}.gz`, (bytes) => gzipSync(bytes)],
+  ['before-repair', (bytes) => bytes],
+  [join('old', LOG), (bytes) => bytes],
+])('fails for the copy %s, also in the run that erases from the log', async (name, stored) => {
+  const dir = await partition('lz4')
+  mkdirSync(dirname(join(dir, name)), { recursive: true })
+  writeFileSync(join(dir, name), stored(readFileSync(join(dir, LOG))))
+  writeFileSync(join(dir, 'notes.txt'), 'eve has asked for it\n')
+  expect((await forGood(dir, '--key=zed')).exitStatus).toBe(0)
+  expect((await runCommand(Erase, [dir, '--key=zed'])).stdout).toContain(`searched: ${dir}`)
+  for (const said of ['1 record was erased', 'No record']) {
+    const { exitStatus, stdout, stderr } = await forGood(dir, '--key=eve')
+    expect([exitStatus, stdout]).toEqual([1, expect.stringContaining(said)])
+    expect(stderr).toContain(`1 selected record is still in ${dir}: ${name}\n`)
+    expect(stderr).toContain('delete them')
+  }
+  rmSync(join(dir, name))
+  expect((await forGood(dir, '--key=eve')).exitStatus).toBe(0)
+})
+
+it('fails for a copy that only another program can unpack', async () => {
+  const dir = await partition()
+  writeFileSync(join(dir, `${LOG}.zst`), zstdCompressSync(readFileSync(join(dir, LOG))))
+  const { exitStatus, stderr } = await forGood(dir, '--key=eve')
+  expect([exitStatus, stderr]).toEqual([1, expect.stringMatching(/may be among.*packed.*\.zst/)])
+})
 
 const UNIQUE_ID = '0123456789abcdef'.repeat(2)
 

@@ -42,9 +42,9 @@ const OTHER = '/other/events-0'
 /** The files that recovery cannot rebuild, and the transaction indexes, which it rebuilds to the same bytes. */
 const DATA =
   /^\/data\/(events-0\/(\d+\.(log|txnindex)|leader-epoch-checkpoint)|(replication|log-start|cleaner)-offset-checkpoint)$/
-/** All but temporary files, and the recovery point, which an interruption may leave lower. */
+/** All but temporary files, the pointer that outlives a half-removed backup, and the recovery point, which an interruption may leave lower. */
 const ALL =
-  /^\/data\/(events-0\/[^/]+(?<!\.tmp)|(replication|log-start|cleaner)-offset-checkpoint)$/
+  /^\/data\/(events-0\/(?!kafkats-backup-)[^/]+(?<!\.tmp)|(replication|log-start|cleaner)-offset-checkpoint)$/
 const LOGS = /^\/data\/events-0\/\d+\.log$/
 
 interface Repair {

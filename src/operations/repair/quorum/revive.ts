@@ -1,4 +1,4 @@
-import { basename, dirname, join } from 'node:path'
+import { dirname } from 'node:path'
 import { InvalidArgumentError, LossNotAcceptedError } from '../../../base/errors.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
@@ -11,7 +11,7 @@ import {
   offsetOfFileName,
   OverlayFileSystem,
 } from '../../../storage/index.ts'
-import { backupsIn, isUnfinished } from '../../../sources/locate/backup-manifests.ts'
+import { backupsOf, shownBackup, isUnfinished } from '../../../sources/locate/backup-manifests.ts'
 import type { RepairResult } from '../result.ts'
 import { type RepairOptions, runRepair } from '../run.ts'
 import { withLocks } from '../locks.ts'
@@ -128,7 +128,7 @@ function lossesOf(
 
 /** A log whose replacement was interrupted looks like an older copy. It counts only if the best copy is as long as the one that was to come. */
 function refuseHalfReplaced({ target: { fs, dir, shown }, log }: RevivalPlan): void {
-  const unfinished = (fs.exists(dir) ? backupsIn(fs, dir) : []).find(
+  const unfinished = (fs.exists(dir) ? backupsOf(fs, dir) : []).find(
     ({ backupDir, manifest: { command, after } }) =>
       command === COMMAND &&
       isUnfinished(fs, backupDir) &&
@@ -139,7 +139,7 @@ function refuseHalfReplaced({ target: { fs, dir, shown }, log }: RevivalPlan): v
     `an earlier repair of ${shown} with newer metadata was interrupted`,
     {
       file: shown,
-      hint: `give the same --from again, or undo it with "kafkats restore ${shellQuoted(join(shown, basename(unfinished.backupDir)))}"`,
+      hint: `give the same --from again, or undo it with "kafkats restore ${shellQuoted(shownBackup({ dir, shown }, unfinished.backupDir))}"`,
     },
   )
 }

@@ -1,12 +1,11 @@
 /** Lists the places of a log that a repair may have to fill. */
-import { join } from 'node:path'
 import { highest } from '../../../base/collections/highest.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
-import { BACKUP_FOLDER_PREFIX, LOG_SUFFIX } from '../../../storage/index.ts'
+import { LOG_SUFFIX } from '../../../storage/index.ts'
 import type { Absence } from '../../../sources/locate/losses/absence.ts'
 import { type FormerLog, offsetsOf } from '../../../sources/locate/former-log.ts'
 import { MissingOffsets } from '../../../sources/locate/losses/missing-offsets.ts'
-import { readManifest } from '../../../sources/locate/backup-manifests.ts'
+import { backupFoldersOf, readManifest } from '../../../sources/locate/backup-manifests.ts'
 import type { RepairOptions } from '../run.ts'
 import type { Replica } from './replica.ts'
 import type { Gap, Survey } from './survey.ts'
@@ -80,12 +79,10 @@ function gapAtStart({ log, former, survey }: Examined, start: Absence | undefine
   return [{ ...bytes, ...range, before: undefined, after: survey.first }]
 }
 
-/** The base offsets of the segments that `erase` has rewritten, as far as its backups are here. */
+/** The base offsets of the segments that `erase` has rewritten, as far as its backups still exist. */
 export function erasedBases({ fs, dir }: Replica): readonly bigint[] {
-  const files = fs
-    .list(dir)
-    .filter((name) => name.startsWith(BACKUP_FOLDER_PREFIX))
-    .map((name) => ifReadable(() => readManifest(fs, join(dir, name))))
+  const files = backupFoldersOf(fs, dir)
+    .map(({ path }) => ifReadable(() => readManifest(fs, path)))
     .flatMap((backup) => (backup?.command === 'erase' ? backup.files : []))
   return offsetsOf(
     files.map(({ file }) => file),

@@ -18,7 +18,7 @@ import {
 } from '../../../storage/index.ts'
 import { endsWithAddedMarker, isRewrittenSegment, segmentEndOf } from '../../scan/segment-probes.ts'
 import type { OffsetSpan } from './absence.ts'
-import { type Backup, backupsIn } from '../backup-manifests.ts'
+import { type Backup, backupsOf } from '../backup-manifests.ts'
 import { hasProducerFrom } from './edge-facts.ts'
 import type { FormerLog } from '../former-log.ts'
 import { findCleanerLimit } from './repeated-key.ts'
@@ -66,7 +66,7 @@ export class GapEvidence {
   /** The backup that has a segment as it was before `erase` gave it its present size. */
   #backupBeforeErasures(name: string): string | undefined {
     const { fs, dir } = this.#former
-    this.#erasures ??= backupsIn(fs, dir)
+    this.#erasures ??= backupsOf(fs, dir)
       .filter(({ manifest }) => manifest.command === 'erase')
       .sort((a, b) => compareBackups(b.backupDir, a.backupDir))
     let found: string | undefined

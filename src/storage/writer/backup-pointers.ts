@@ -1,0 +1,46 @@
+/** A partition names each backup that lies outside its directory in a file of its own, so that later commands find the backup. */
+import { basename, isAbsolute, join, resolve } from 'node:path'
+import { replaceFile } from '../files/file-operations.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { BACKUP_FOLDER_PREFIX, BACKUP_POINTER_PREFIX, TMP_SUFFIX } from '../files/names.ts'
+
+const MAX_POINTER_BYTES = 64 * 1024
+
+/** The pointer has the time and the number of its backup in its name. */
+function pointerPath(partitionDir: string, backupDir: string): string {
+  const name = basename(backupDir).replace(BACKUP_FOLDER_PREFIX, BACKUP_POINTER_PREFIX)
+  return join(partitionDir, name)
+}
+
+/** Writes a pointer durably. Throws StorageIoError. */
+export function writeBackupPointer(fs: FileSystem, partitionDir: string, backupDir: string): void {
+  replaceFile(fs, pointerPath(partitionDir, backupDir), Buffer.from(`${resolve(backupDir)}\n`))
+}
+
+/** Removes the pointer to a backup and its draft, if there are any. */
+export function removeBackupPointer(fs: FileSystem, partitionDir: string, backupDir: string): void {
+  if (!basename(backupDir).startsWith(BACKUP_FOLDER_PREFIX)) return
+  const path = pointerPath(partitionDir, backupDir)
+  const present = [path, path + TMP_SUFFIX].filter((each) => fs.exists(each))
+  for (const each of present) fs.remove(each)
+  if (present.length > 0) fs.syncDirectory(partitionDir)
+}
+
+/** The absolute paths that the pointers of a partition name. Those backups may be gone. Throws StorageIoError. */
+export function backupsElsewhere(fs: FileSystem, partitionDir: string): string[] {
+  return fs
+    .list(partitionDir)
+    .filter((name) => name.startsWith(BACKUP_POINTER_PREFIX))
+    .sort()
+    .flatMap((name) => {
+      const path = join(partitionDir, name)
+      const stat = fs.stat(path)
+      if (stat?.isFile !== true || stat.size > MAX_POINTER_BYTES) return []
+      const backupDir = fs
+        .readFile(path, MAX_POINTER_BYTES)
+        .toString()
+        .replace(/\r?\n$/, '')
+      const isValid = isAbsolute(backupDir) && !backupDir.includes('\0')
+      return isValid && pointerPath(partitionDir, backupDir) === path ? backupDir : []
+    })
+}
