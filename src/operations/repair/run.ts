@@ -48,7 +48,7 @@ import { followsAnyCrash } from './after-crash.ts'
 import { type BackupPlan, beginBackup, isCheckpoint } from './backup.ts'
 import { changesOnlySideFiles, deferralOf } from './deferral.ts'
 import { endOfBatches } from './end-of-batches.ts'
-import { needsBackup } from './needs-backup.ts'
+import { changesToKeep } from './needs-backup.ts'
 import { isRoutine, type RoutineContext } from './routine.ts'
 import { opensAsTiered } from './tiered.ts'
 import { removedOffsets, withRecordCount } from './removed-records.ts'
@@ -321,12 +321,15 @@ function describe(
     deferralOf({ ...facts, hasBackup }, work.defers?.(loadFindings) ?? 'nothing')
   const isSideOnly = (): boolean => giveUp === undefined && changesOnlySideFiles(facts)
   const { command, createsDirectory } = work
-  const keeps =
-    options.backup &&
-    !dryRun &&
-    (giveUp !== undefined ||
-      (changes.length > 0 && needsBackup(plan, changes, context, options.backupDir)))
-  const backup = keeps ? { command, changes, findings, createsDirectory } : undefined
+  const keeps = options.backup && !dryRun
+  const kept =
+    keeps && giveUp === undefined && changes.length > 0
+      ? changesToKeep(plan, changes, context, options.backupDir)
+      : changes
+  const backup =
+    keeps && (giveUp !== undefined || kept.length > 0)
+      ? { command, changes: kept, findings, createsDirectory }
+      : undefined
   return { result, plan: { ...trial, permit, changes, isRepeated, backup, deferral, isSideOnly } }
 }
 

@@ -52,6 +52,8 @@ const newEpochAt =
 const straySnapshot: Change = (fs) =>
   fs.copy(beside(fs, -1, 'snapshot'), join(dir, snapshotFileName(END - 1n)))
 
+const deletedSegment: Change = (fs) => fs.copy(beside(fs, 0, 'log'), beside(fs, 0, 'log.deleted'))
+
 function killed(...changes: readonly Change[]): FaultFileSystem {
   const fs = killedDozen()
   for (const change of changes) change(fs)
@@ -64,6 +66,7 @@ describe('after a crash', () => {
     ['an index with entries', (fs) => replaceFile(fs, beside(fs, -1, 'index'), Buffer.of(7), 80)],
     ['a stray snapshot', straySnapshot],
     ['an unused leader epoch', newEpochAt(END)],
+    ['a deleted segment', deletedSegment],
     ['a deleted index', (fs) => replaceFile(fs, beside(fs, 0, 'index.deleted'), Buffer.of(1))],
     [
       'a wrong index above the recovery point',
@@ -96,7 +99,6 @@ describe('after a crash', () => {
     ['a torn end', (fs) => DAMAGES['a torn end'](fs, dir)],
     ['a lost end', (fs) => DAMAGES['a lost end'](fs, dir)],
     ['a leader epoch beyond the end', newEpochAt(END + 1n)],
-    ['a deleted segment', (fs) => fs.copy(beside(fs, 0, 'log'), beside(fs, 0, 'log.deleted'))],
     ['a wrong snapshot', (fs) => replaceFile(fs, beside(fs, -1, 'snapshot'), Buffer.alloc(9, 1))],
     ['a clean marker that is wrong', (fs) => replaceFile(fs, CLEAN_MARKER, Buffer.alloc(0))],
     [
@@ -123,6 +125,17 @@ describe('after a crash', () => {
     const first = recover(fs, { config: { 'index.interval.bytes': '1' } })
     const second = recover(fs, { config: { 'index.interval.bytes': '9999' } })
     expect(hasWork(second)).toBe(false)
+    for (const { backup } of [second, first]) restoreBackup(backup ?? '', repairOptions(fs))
+    expect(filesOf(fs, OWN_FILES)).toEqual(before)
+  })
+
+  it('that next backup has no deleted segment', () => {
+    const fs = killed((disk) => DAMAGES['a torn end'](disk, dir))
+    const before = filesOf(fs, OWN_FILES)
+    const first = recover(fs, { config: { 'index.interval.bytes': '1' } })
+    deletedSegment(fs)
+    const second = recover(fs, { config: { 'index.interval.bytes': '9999' } })
+    expect(fs.list(second.backup ?? '').filter((name) => name.includes('.log'))).toEqual([])
     for (const { backup } of [second, first]) restoreBackup(backup ?? '', repairOptions(fs))
     expect(filesOf(fs, OWN_FILES)).toEqual(before)
   })
