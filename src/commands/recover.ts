@@ -16,7 +16,7 @@ import { startErrors } from '../operations/repair/start-errors.ts'
 import { takeBackAt } from '../operations/repair/take-back.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { isDamagedPartition } from '../operations/verify/run.ts'
-import { salvageText } from '../render/repair/salvage.ts'
+import { replacementText, salvageText } from '../render/repair/salvage.ts'
 import type { PartitionError } from '../sources/error-json.ts'
 import { eachPartition } from '../operations/repair/each.ts'
 import { requireEmpty } from '../storage/index.ts'
@@ -26,7 +26,6 @@ import { planRevival, type RevivalPlan } from '../operations/repair/quorum/plan.
 import { type QuorumRevival, reviveQuorum } from '../operations/repair/quorum/revive.ts'
 import { revivalText } from '../render/repair/quorum.ts'
 import type { TextLength } from '../render/repair/result.ts'
-import { storedStartOf } from '../sources/locate/log-start.ts'
 import { damageInResult } from '../sources/omission.ts'
 import { survey } from '../sources/locate/survey.ts'
 
@@ -51,7 +50,7 @@ unless you give --verbose.
 a mirror or a backup with the same history. It rebuilds a lost partition directory too. If some offsets are in none of them, it names these, changes nothing and \
 exits with 3. With --accept-loss it then repairs the rest, and keeps every intact batch.
 
---salvage DIR leaves the source unchanged. It copies every valid batch, before and after the damage, to a new \
+--salvage DIR leaves the source unchanged. It copies every valid batch from the log start on, before and after the damage, to a new \
 partition in DIR and reports what is missing. For a log directory, it copies the partitions in which verify finds \
 errors or warnings.
 
@@ -174,7 +173,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
   }
 
   /** Of a log directory the damaged partitions are copied, of partition directories all. */
-  #salvage(
+  async #salvage(
     source: Source,
     folder: string,
     options: RepairOptions,
@@ -193,20 +192,20 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
       this.setExitStatus(EXIT.failed)
     } else if (intact > 0) this.note(`intact partitions, not copied: ${intact}`)
     const isOne = paths.length === 1 && targets[0] !== undefined && named.has(targets[0].dir)
+    const usable: SalvageResult[] = []
     const salvage = (target: PartitionPath): SalvageResult => {
       const to = isOne ? folder : join(folder, salvagedName(target))
       const result = salvagePartition(target, to, options)
       this.print(salvageText(result))
-      const start = storedStartOf(target) ?? 0n
-      if (start > result.logStartOffset && result.batches > 0) {
-        this.note(
-          `${result.salvaged} also has the deleted records below the log start offset ${start}, because the copy does not store that offset`,
-        )
-      }
       if (result.batches === 0 && result.lostBytes.length > 0)
         this.omissions.add(damageInResult(`${target.shown} has no valid batch to salvage`))
+      else if (!options.dryRun) usable.push(result)
       return result
     }
-    return this.printFailures((observers) => eachPartition(paths, targets, salvage, observers))
+    const results = await this.printFailures((observers) =>
+      eachPartition(paths, targets, salvage, observers),
+    )
+    if (usable.length > 0) this.print(replacementText(usable))
+    return results
   }
 }

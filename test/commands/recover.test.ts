@@ -350,7 +350,7 @@ describe('recover --salvage', () => {
   })
 
   it('copies an intact partition as it is, with its shape', async () => {
-    const source = join(FIXTURES, 'broker-4.1.0/trimmed-0')
+    const source = join(FIXTURES, 'broker-4.1.0/orders-none-0')
     const folder = join(temporaryFolder(), 'copy-3')
     const run = await runCommand(Recover, [source, '--salvage', folder, ...NOW])
     expect(run.stdout).toContain('Nothing is missing.')

@@ -160,7 +160,20 @@ export function* dumpLog(
             error: new CorruptBatchError(`a batch's ${problem.text}`, batch.place),
           }
           if (!skipDamaged) return
-          if (problem.kind !== 'doubt') continue
+          if (problem.kind !== 'doubt') {
+            const whole = walk.whole(batch)
+            const misplaced = misplacementOf(check, whole, place, before)
+            if (misplaced !== undefined)
+              yield {
+                kind: 'batch',
+                position,
+                batch: whole,
+                valid: true,
+                unproven: whole,
+                misplaced,
+              }
+            continue
+          }
         }
         if (!overlaps(walk.whole(batch), range)) {
           nextOffset = batch.lastOffset + 1n

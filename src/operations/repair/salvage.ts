@@ -5,6 +5,7 @@ import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
 import {
+  batchFrom,
   copyAndSync,
   type FileSystem,
   Log,
@@ -41,6 +42,8 @@ import { countUnproven } from '../../sources/scan/unproven-batches.ts'
 import { shownPath, type RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
+import { storedStartOf } from '../../sources/locate/log-start.ts'
+import { partitionPath } from '../../sources/locate/resolve-path.ts'
 import { newCopies } from '../../sources/locate/new-copies.ts'
 import { isDamage } from '../../sources/read/damage.ts'
 
@@ -84,6 +87,8 @@ export interface SalvageResult {
   readonly lostBytes: readonly LostBytes[]
   /** How many records in those bytes can be read, although nothing proves their bytes or offsets: see {@link unprovenBatches}. */
   readonly unprovenRecords: number
+  /** The ranges of offsets in which `dump` finds those records. */
+  readonly unprovenOffsets: readonly MissingOffsets[]
   readonly missingOffsets: readonly MissingOffsets[]
   readonly correctedFields: readonly CorrectedField[]
   readonly addedMarkers: readonly AddedMarker[]
@@ -94,8 +99,8 @@ export interface SalvageResult {
 /**
  * Copies every valid batch of a partition to a new one: the checksum is right, its offsets fit to those of the batches around
  * it, and the engine takes it as a follower would. No checksum covers base offset, size and leader epoch: false ones are
- * corrected if the batches around them leave no choice, else the batch is left out. Lost transaction markers are replaced. The
- * source is only read.
+ * corrected if the batches around them leave no choice, else the batch is left out. Lost transaction markers are replaced, and
+ * the deleted records below the log start are left out. The source is only read.
  *
  * @param folder absent or empty; it becomes the partition if it is named like one, else contains it
  *
@@ -133,7 +138,11 @@ function salvageInto(
 ): SalvageResult {
   const { fs } = options
   const source = withRightNames(SwapView.over(fs, target.dir), target.dir)
-  const bases = segmentBases(source, target.dir)
+  const all = segmentBases(source, target.dir)
+  const stored = storedStartOf(partitionPath(fs, target.dir, target.shown, target.node)) ?? 0n
+  const first = all.find((base) => source.exists(join(target.dir, logFileName(base))))
+  const start = highest(stored, first)
+  const bases = all.filter((_, i) => (all[i + 1] ?? stored + 1n) > stored)
   const config = parseLogConfig(options.config)
   const log =
     dir === undefined
@@ -147,7 +156,7 @@ function salvageInto(
           maxDecompressedBytes: undefined,
         })
   log?.leaderEpochs.assignAllLater()
-  const salvage = new Salvage(target, { ...options, fs: source }, log)
+  const salvage = new Salvage(target, { ...options, fs: source }, log, start)
   try {
     for (const baseOffset of bases) salvage.segment(baseOffset)
     salvage.finish()
@@ -205,10 +214,17 @@ class Salvage {
   readonly #log: Log | undefined
   readonly #lost: LostBytes[] = []
   #unproven = 0
+  /** How much was lost before the last valid batch. */
+  #lostBefore = { ranges: 0, unproven: 0 }
+  /** The last one has no end until a batch follows it. */
+  readonly #unprovenOffsets: MissingOffsets[] = []
+  /** What lost segments had before the first one that is left. */
+  readonly #missingAtStart: MissingOffsets[] = []
   readonly #missing: MissingOffsets[] = []
   /** The latest offsets that were skipped without damage, as compaction leaves them. */
   #gap = { first: 0n, last: -1n }
-  #logStartOffset: bigint | undefined
+  readonly #logStartOffset: bigint
+  #hasBegun = false
   /** The least offset that the next batch may have. */
   #nextOffset = 0n
   #batches = 0
@@ -221,8 +237,14 @@ class Salvage {
   /** Something was lost since the last batch that was kept. */
   #isBroken = false
 
-  constructor(target: RepairTarget, { fs, config }: RepairOptions, log: Log | undefined) {
+  constructor(
+    target: RepairTarget,
+    { fs, config }: RepairOptions,
+    log: Log | undefined,
+    logStartOffset: bigint,
+  ) {
     this.#target = target
+    this.#logStartOffset = logStartOffset
     this.#fs = fs
     this.#log = log
     this.#check = HeaderCheck.ofPartition(fs, target.dir)
@@ -251,7 +273,7 @@ class Salvage {
         }
         const correction = withRightSize(file, { position, end: event.end, logEnd: walk.end })
         if (correction === undefined) {
-          this.#unproven += countUnproven(file, event)
+          this.#addUnproven(countUnproven(file, event))
           this.#lose(path, position, event.end - position, event.problem.error.message)
           continue
         }
@@ -272,12 +294,13 @@ class Salvage {
 
   #beginSegment(baseOffset: bigint, isEmpty: boolean): void {
     const log = this.#log
-    if (this.#logStartOffset === undefined) {
-      this.#logStartOffset = baseOffset
-      this.#nextOffset = baseOffset
-      log?.truncateFullyAndStartAt(baseOffset)
+    if (!this.#hasBegun) {
+      this.#hasBegun = true
+      this.#nextOffset = baseOffset < this.#logStartOffset ? baseOffset : this.#logStartOffset
+      log?.truncateFullyAndStartAt(this.#logStartOffset)
       const before = this.#absences.atStart()
-      if (before?.fate === 'lost') this.#missing.push({ first: before.from, last: before.to - 1n })
+      if (before?.fate === 'lost')
+        this.#missingAtStart.push({ first: before.from, last: before.to - 1n })
     }
     this.#pass(this.#absences.between({ from: this.#nextOffset, to: baseOffset }))
     this.#replace(this.#outcomes.lostBefore({ baseOffset }))
@@ -299,6 +322,7 @@ class Salvage {
   #replace(markers: readonly LostMarker[]): void {
     for (const marker of markers) {
       const { producerId, firstOffset, lastOffset: offset, outcome } = marker
+      if (offset < this.#logStartOffset) continue
       if (this.#log !== undefined) appendMarker(this.#log, marker)
       this.#markers.push({ offset, producerId, firstOffset, outcome })
       this.#isBroken = true
@@ -332,11 +356,12 @@ class Salvage {
     const before = { nextOffset: this.#nextOffset, isAdjacent: position === 0 || !this.#isBroken }
     const problem = this.#check.offsetProblem(claimOf(found), place, before)
     const batch = problem === undefined ? found : this.#withRightOffset(found, place)
+    const kept = batch && this.#undeleted(batch)
     const { sizeInBytes, lastOffset, baseOffset } = batch ?? found
     if (batch !== undefined) this.#replace(this.#outcomes.lostBefore(batch))
-    const refusal = batch === undefined ? `its ${problem?.text}` : this.#append(batch, place)
+    const refusal = batch === undefined ? `its ${problem?.text}` : kept && this.#append(kept, place)
     if (refusal !== undefined) {
-      if (!found.isControl) this.#unproven += found.count ?? 0
+      if (!found.isControl) this.#addUnproven(found.count ?? 0)
       this.#lose(path, position, sizeInBytes, refusal)
       // It has changed places with the batch before it.
       if (found.baseOffset >= this.#gap.first && found.lastOffset <= this.#gap.last) {
@@ -348,13 +373,51 @@ class Salvage {
       const gap = { first: this.#nextOffset, last: baseOffset - 1n }
       if (this.#isBroken) this.#missing.push(gap)
       else this.#gap = gap
+      if (gap.last < this.#logStartOffset) this.#forgetDeleted()
     }
     // A dry run has no engine to refuse a marker that cannot be read.
     ifReadable(() => this.#outcomes.observe(batch ?? found))
     this.#isBroken = false
+    this.#endUnproven(baseOffset)
+    this.#lostBefore = { ranges: this.#lost.length, unproven: this.#unproven }
     this.#nextOffset = lastOffset + 1n
+    if (kept === undefined) return
     this.#batches++
-    this.#bytes += sizeInBytes
+    this.#bytes += kept.sizeInBytes
+  }
+
+  /** The part of a batch from the log start on; undefined if it ends before. */
+  #undeleted(batch: Batch): Batch | undefined {
+    const start = this.#logStartOffset
+    if (batch.lastOffset < start) return undefined
+    if (batch.baseOffset >= start) return batch
+    // Records that cannot be decoded cannot be taken out, and the engine refuses the whole batch.
+    return ifReadable(() => batchFrom(batch, start)) ?? batch
+  }
+
+  /** The bytes since the last valid batch had only deleted records, so they are no loss. */
+  #forgetDeleted(): void {
+    this.#lost.length = this.#lostBefore.ranges
+    this.#unproven = this.#lostBefore.unproven
+    if (this.#unprovenOffsets.at(-1)?.last === null) this.#unprovenOffsets.pop()
+  }
+
+  #addUnproven(records: number): void {
+    this.#unproven += records
+    if (records > 0 && this.#unprovenOffsets.at(-1)?.last !== null)
+      this.#unprovenOffsets.push({ first: this.#nextOffset, last: null })
+  }
+
+  /** @param baseOffset of the batch that follows the damage */
+  #endUnproven(baseOffset: bigint): void {
+    const open = this.#unprovenOffsets.at(-1)
+    if (open?.last !== null) return
+    // Where no offset is missing, a range must have the batches on both sides to have the bytes between them.
+    const range =
+      open.first < baseOffset
+        ? { first: open.first, last: baseOffset - 1n }
+        : { first: highest(baseOffset - 1n, 0n), last: baseOffset }
+    this.#unprovenOffsets.splice(-1, 1, range)
   }
 
   /** The bytes to append: the batch's, with the leader epoch that the batches around it allow. */
@@ -389,22 +452,32 @@ class Salvage {
   }
 
   result(salvaged: string): SalvageResult {
-    const missingOffsets = this.#isBroken
+    const start = this.#logStartOffset
+    const missing = this.#isBroken
       ? [...this.#missing, { first: this.#nextOffset, last: null }]
       : this.#missing
     return {
       partition: this.#target.shown,
       salvaged,
-      logStartOffset: this.#logStartOffset ?? 0n,
-      logEndOffset: highest(this.#nextOffset - 1n, this.#markers.at(-1)?.offset) + 1n,
+      logStartOffset: start,
+      logEndOffset: highest(
+        start,
+        highest(this.#nextOffset - 1n, this.#markers.at(-1)?.offset) + 1n,
+      ),
       batches: this.#batches,
       bytes: this.#bytes,
       lostBytes: this.#lost,
       unprovenRecords: this.#unproven,
-      missingOffsets,
+      unprovenOffsets: this.#unprovenOffsets,
+      missingOffsets: [
+        ...this.#missingAtStart,
+        ...missing
+          .filter(({ last }) => (last ?? start) >= start)
+          .map(({ first, last }) => ({ first: highest(first, start), last })),
+      ],
       correctedFields: this.#corrected,
       addedMarkers: this.#markers,
-      transactionsInDoubt: this.#outcomes.doubts,
+      transactionsInDoubt: this.#outcomes.doubts.filter(({ lastOffset }) => lastOffset >= start),
     }
   }
 

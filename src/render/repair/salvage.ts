@@ -1,7 +1,10 @@
-import { basename } from 'node:path'
+import { basename, resolve } from 'node:path'
 import type { SalvageResult } from '../../operations/repair/salvage.ts'
 import { formatLogOffsets, plural } from '../format.ts'
+import { repairCommand } from '../../sources/hints.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+
+const MAX_DUMP_COMMANDS = 5
 
 /** What was copied and what is missing. */
 export function salvageText(result: SalvageResult): string {
@@ -20,7 +23,7 @@ export function salvageText(result: SalvageResult): string {
     lines.push(
       '',
       `${plural(unproven, 'record')} in these bytes can still be read, but no checksum confirms them:`,
-      `  kafkats dump ${shellQuoted(result.partition)} --skip-damaged --print-data-log`,
+      ...dumpCommands(result),
     )
   }
   if (missingOffsets.length > 0) {
@@ -55,4 +58,33 @@ export function salvageText(result: SalvageResult): string {
   if (lostBytes.length + missingOffsets.length + transactionsInDoubt.length === 0)
     lines.push('', 'Nothing is missing.')
   return `${lines.join('\n')}\n`
+}
+
+function dumpCommands({ partition, unprovenOffsets }: SalvageResult): string[] {
+  const commands = unprovenOffsets.slice(0, MAX_DUMP_COMMANDS).map(({ first, last }) => {
+    const range = `--offset ${first}${last === null ? '' : ` --until-offset ${last + 1n}`}`
+    return `  kafkats dump ${shellQuoted(partition)} ${range} --skip-damaged --print-data-log`
+  })
+  const more = unprovenOffsets.length - commands.length
+  return more === 0 ? commands : [...commands, `  and likewise for ${plural(more, 'other range')}`]
+}
+
+/** The commands that put the copies in the place of their sources, which stay beside where the copies were. */
+export function replacementText(results: readonly SalvageResult[]): string {
+  const commands = results.flatMap(({ partition, salvaged }) => {
+    const [source, copy] = [movable(partition), movable(salvaged)]
+    return [
+      `mv ${shellQuoted(source)} ${shellQuoted(`${copy}.damaged`)}`,
+      `mv ${shellQuoted(copy)} ${shellQuoted(source)}`,
+      repairCommand('recover', source),
+    ]
+  })
+  const what = results.length === 1 ? 'the copy' : 'the copies'
+  const lines = commands.map((command) => `  ${command}\n`)
+  return `\nTo use ${what}, stop the broker, and run:\n${lines.join('')}`
+}
+
+/** A path that ends with the name of its directory, and that `mv` does not take for a flag. */
+function movable(path: string): string {
+  return path.endsWith(basename(resolve(path))) && !path.startsWith('-') ? path : resolve(path)
 }
