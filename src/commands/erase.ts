@@ -5,7 +5,7 @@ import { filterFlags, filterOf } from '../cli/flags/filter.ts'
 import { parseOffset } from '../cli/flags/parse.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { emptyError } from '../cli/flags/roles.ts'
-import { topicFlags } from '../cli/flags/topic.ts'
+import { severalTopicFlags } from '../cli/flags/topic.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { decodingOf } from '../formats/decode/decoding.ts'
 import {
@@ -25,6 +25,7 @@ import { termsOf } from '../sources/read/where/condition-terms.ts'
 import type { Condition } from '../sources/read/where/condition-syntax.ts'
 import { ensureAccepted } from '../operations/repair/stakes.ts'
 import { earlierPartitions } from '../operations/repair/erase-set-aside.ts'
+import { TopicSelection } from '../sources/locate/topic-selection.ts'
 import { survey } from '../sources/locate/survey.ts'
 
 export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
@@ -32,7 +33,8 @@ export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
   static override description = `Removes the records that match --offset and all filters, such as a message that \
 crashes its consumers, or the data of one person. Run "kafkats read" with the same filters to see the records \
 first. Aborted records and those below the log start offset are erased too, but transaction markers never are. \
-DIR is a partition directory, or with --topic the log directories of a node. All partitions are checked before the first is changed.
+DIR is a partition directory, or with --topic the log directories of a node. As in "kafkats read", --topic is \
+repeatable and takes expressions, which leave out the internal topics. All partitions are searched before the first is changed.
 
 The affected segments are rewritten as in compaction, including the active one. All other records keep their \
 offsets, and the log end, producers, leader epochs and the outcomes of transactions are unchanged. For a compacted \
@@ -42,7 +44,7 @@ If no record matches, nothing is changed.
 The old segments are backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" puts them \
 back. With --no-backup, the older backups and other copies of segments in that directory are searched too, and so are the \
 backups below a --backup-dir and the partition's -stray, -delete and -future directories. If they have such records, the command names them and exits \
-with 1. In a mirror, --topic also erases from the earlier copies of the topic. Brokers do not replicate an \
+with 1. In a mirror, --topic also erases from the earlier copies of the topics. Brokers do not replicate an \
 erasure, so each replica needs the same command. A topic with tiered storage is refused.`
   static override examples = [
     {
@@ -52,6 +54,10 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     {
       description: 'Remove all records of a key from a topic for good.',
       command: '<%= config.bin %> erase data --topic payments --key customer-38 --no-backup',
+    },
+    {
+      description: 'Show where all topics have that key.',
+      command: "<%= config.bin %> erase data --topic '.*' --key customer-38 --dry-run",
     },
   ]
   static override strict = false
@@ -63,12 +69,7 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     }),
   }
   static override flags = {
-    topic: Flags.string({
-      summary: 'Erase from the partitions of this topic.',
-      helpValue: 'NAME',
-      helpGroup: 'TOPIC',
-    }),
-    partition: topicFlags.partition,
+    ...severalTopicFlags,
     offset: Flags.string({
       summary: 'Select only records at these offsets; a range includes both ends. Repeatable.',
       helpValue: 'N[-M][,…]',
@@ -105,7 +106,12 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
 
     // Agreeing to an erasure is not agreeing to lose the valid records that follow damage.
     const options = { ...this.optionsOf(flags), acceptsCut: false }
-    const source = this.sourceOf(paths, flags, options)
+    const topics = flags.topic && (await TopicSelection.of(flags.topic))
+    const source = this.sourceOf(
+      paths,
+      { topics, partition: flags.partition, takesFreeLogs: true },
+      options,
+    )
     const own = topicTargets(source)
     const earlier = earlierPartitions(source, selection.offsets.length > 0)
     const targets = [...new Map([...own, ...earlier].map((each) => [each.dir, each])).values()]

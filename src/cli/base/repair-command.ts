@@ -71,13 +71,15 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
   /** Repairs take their paths as they are on the disk. */
   protected sourceOf(
     paths: readonly unknown[],
-    { topic, partition, takesLost }: SourceOptions,
+    { topic, topics, partition, takesLost, takesFreeLogs }: SourceOptions,
     { fs }: RepairOptions,
   ): Source {
     return new Source(fs, paths.map(String), {
       topic,
+      topics,
       partition,
       takesLost,
+      takesFreeLogs,
       onNote: (text) => this.note(text),
       omissions: this.omissions,
     })

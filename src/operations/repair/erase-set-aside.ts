@@ -12,15 +12,17 @@ import {
 } from '../../storage/index.ts'
 
 /**
- * The partitions of the earlier copies that the named mirrors have set aside of the chosen topic. A restore would bring their records back.
+ * The partitions of the earlier copies that the named mirrors have set aside of the chosen topics. A restore would bring their records back.
  * @param byOffset the records are selected by offsets, which mean other records in an earlier topic of the same name
  */
 export function earlierPartitions(source: Source, byOffset: boolean): PartitionPath[] {
-  const { fs, topic } = source
+  const { fs, topics } = source
   return source.chosen.flatMap((root) => {
-    if (root.kind !== 'data-root' || topic === undefined) return []
+    if (root.kind !== 'data-root' || topics === undefined) return []
     const ids = new Set(root.partitions.map(({ dir }) => topicIdIn(fs, dir)))
-    return earlierTopics(fs, root.dir, topic)
+    return topics
+      .chosenOf(ifReadable(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
+      .flatMap((topic) => earlierTopics(fs, root.dir, topic))
       .flatMap(
         (dir) => ifReadable(() => partitionsAt(resolvePath(join(root.shown, dir), fs))) ?? [],
       )

@@ -58,16 +58,16 @@ export function repairTarget(path: string, fs: FileSystem = diskFileSystem): Par
 }
 
 /**
- * The named partition directories, and those of one topic in the named log directories, each once.
+ * The named partition directories, and those of the chosen topics in the named log directories, each once.
  *
  * Throws InvalidArgumentError for a log directory without a topic, and as {@link repairTargets}.
  */
 export function topicTargets(source: Source): readonly PartitionPath[] {
   const root = source.named.find(({ kind }) => kind === 'data-root')
-  if (root !== undefined && source.topic === undefined) {
+  if (root !== undefined && source.topics === undefined) {
     throw new InvalidArgumentError(
-      `${root.shown} is a log directory; this command works on one topic of it`,
-      { file: root.shown, hint: 'name the topic with --topic, or name partition directories' },
+      `${root.shown} is a log directory; this command works on chosen topics of it`,
+      { file: root.shown, hint: 'name the topics with --topic, or name partition directories' },
     )
   }
   return [...new Map(repairTargets(source).map((each) => [each.dir, each])).values()]

@@ -147,7 +147,7 @@ function unmatchedHint(expression: Expression, topics: readonly string[]): strin
   if (matched.length > 0) return `without --partition it chooses ${namesText(matched)}`
   const internal = topics.find(matches)
   if (internal !== undefined)
-    return `an expression leaves out the internal topics; --topic ${internal} reads one`
+    return `an expression leaves out the internal topics; --topic ${internal} chooses one`
   if (/,(?!\d*\})/.test(text)) return 'give --topic once for each name or expression'
   const others = topics.filter((topic) => !isKafkasOwn(topic))
   return others.length === 0

@@ -17,6 +17,8 @@ import { findOtherMeaning, findSecondField } from './words.ts'
 /** What `erase` has found with the filter. */
 export interface Erasing {
   readonly selectsAll: boolean
+  /** The records are those of one topic among several, which have shown together what the words of the conditions mean. */
+  readonly isPart?: boolean
 }
 
 /**
@@ -65,7 +67,7 @@ async function findMistake(
   erasing: Erasing | undefined,
 ): Promise<InvalidArgumentError | undefined> {
   const { conditions } = options
-  const broken = await findBrokenGrammar(conditions, records)
+  const broken = erasing?.isPart === true ? undefined : await findBrokenGrammar(conditions, records)
   if (broken) return broken
   const suspects = await findSuspects(conditions, probe, records, erasing)
   const ignoreCase = ignoresCase(conditions)
@@ -117,9 +119,11 @@ async function findSuspects(
     exampleNames: probe.findings?.exampleNames() ?? '',
   }
   const all: (Suspect | undefined)[] = []
-  for (const term of terms) all.push(await findColumnName(term, records))
+  const isWhole = erasing?.isPart !== true
+  if (isWhole) for (const term of terms) all.push(await findColumnName(term, records))
   for (const term of terms) all.push(await findAbsentField(term, records, facts))
-  all.push(...(await findWords(conditions, records)), ...mismatches)
+  if (isWhole) all.push(...(await findWords(conditions, records)))
+  all.push(...mismatches)
   if (erasing?.selectsAll === true)
     for (const term of terms)
       all.push(await findAbsentValue(term, ignoresCase(conditions), records))

@@ -1,0 +1,101 @@
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import Append from '../../../src/commands/append.ts'
+import Erase from '../../../src/commands/erase.ts'
+import Read from '../../../src/commands/read.ts'
+import { logFileName, REPLACED_TOPICS_FOLDER } from '../../../src/storage/index.ts'
+import { folderState } from '../../support/folders/state.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
+
+/** Each log has one record with the key a, and one with the key e. */
+const VALUES = {
+  'orders-0': ['{"user":"ann","status":"paid","id":5}', '{"user":"eve","status":"open","id":6}'],
+  'visits-0': ['{"key":"ann","id":"5"}', '{"key":"eve","id":"6"}'],
+  '__consumer_offsets-0': ['ann', 'eve'],
+  'words-0': ['ann', 'eve'],
+  outbox: ['{"user":"ann"}', '{"user":"eve"}'],
+}
+const LOGS = Object.keys(VALUES)
+const original = temporaryFolder()
+for (const [name, [ann, eve]] of Object.entries(VALUES)) {
+  const dir = join(temporaryFolder(), 't-0')
+  await runCommand(Append, [dir, '-K', '|'], { stdin: `a|${ann}\ne|${eve}` })
+  cpSync(dir, join(original, name), { recursive: true })
+}
+
+function newRoot(): string {
+  const root = temporaryFolder()
+  cpSync(original, root, { recursive: true })
+  return root
+}
+
+const keysIn = (dir: string): Promise<string> =>
+  succeeds(Read, dir, '--template=%k', '--decoder=none')
+
+async function erasedIn(root: string): Promise<string[]> {
+  const erased = []
+  for (const name of LOGS) if ((await keysIn(join(root, name))) === 'a') erased.push(name)
+  return erased
+}
+
+it.each([
+  ['--topic=orders --topic=words --key=e', ['orders-0', 'words-0']],
+  ['--topic=.* --key=e', ['orders-0', 'visits-0', 'words-0', 'outbox']],
+  ['--topic=v.* --topic=__consumer_offsets --key=e', ['visits-0', '__consumer_offsets-0']],
+  ['--topic=orders,visits --where=user=eve', ['orders-0']],
+  ['--topic=orders,visits --where=key=eve', ['visits-0']],
+  ['--topic=orders,visits --where=id=6', ['orders-0', 'visits-0']],
+])('%s erases from %j, and nothing in a second run', async (flags, logs) => {
+  const root = newRoot()
+  const argv = [root, ...flags.split(' '), '--no-backup']
+  await succeeds(Erase, ...argv)
+  expect(await erasedIn(root)).toEqual(logs)
+  expect(await succeeds(Erase, ...argv)).toMatch(/^No record/)
+})
+
+it.each([
+  ['--topic=orders --topic=lost --key=e', 'no records of the topic lost'],
+  ['--topic=orders --topic=x.* --key=e', 'no topic that matches "x.*"'],
+  ['--topic=__.* --key=e', 'leaves out the internal topics'],
+  ['--topic=orders,visits --where=status!=paid', 'in visits, --where selects records that lack'],
+  ["--topic=orders,visits --where=id='6'", 'in orders, id is compared with a text'],
+  ['--topic=orders,words --where=user=eve', 'no value of words is JSON'],
+])('refuses %s, and changes no topic', async (flags, cause) => {
+  const root = newRoot()
+  const before = folderState(root)
+  const { exitStatus, stderr } = await runCommand(Erase, [root, ...flags.split(' ')])
+  expect([exitStatus, stderr]).toEqual([2, expect.stringContaining(cause)])
+  expect(folderState(root)).toEqual(before)
+})
+
+it('changes no topic if the last one is damaged', async () => {
+  const root = newRoot()
+  await succeeds(Append, join(root, 'words-0'), '--key=z', '--value=z')
+  const path = join(root, 'words-0', logFileName(0n))
+  writeFileSync(path, readFileSync(path).fill(1, 30, 34))
+  const before = folderState(root)
+  expect((await runCommand(Erase, [root, '--topic=.*', '--key=e', '--yes'])).exitStatus).toBe(3)
+  expect(folderState(root)).toEqual(before)
+})
+
+it('notes the one topic that loses every record', async () => {
+  const argv = [newRoot(), '--topic=orders,visits', '--where=user IS NOT NULL']
+  expect((await runCommand(Erase, argv)).stderr).toContain('in orders, --where selects every')
+})
+
+it('erases from the earlier copies of each chosen topic, also of one that is gone', async () => {
+  const root = newRoot()
+  const earlier = ['orders', 'old', 'words'].map((topic) => {
+    const dir = join(root, REPLACED_TOPICS_FOLDER, topic, '20260101T000000Z', `${topic}-0`)
+    mkdirSync(dir, { recursive: true })
+    cpSync(join(root, 'orders-0'), dir, { recursive: true })
+    return dir
+  })
+  await succeeds(Erase, root, '--topic=o.*', '--key=e', '--no-backup')
+  const keys = []
+  for (const dir of earlier) keys.push(await keysIn(dir))
+  expect(keys).toEqual(['a', 'a', 'ae'])
+})
