@@ -2,15 +2,20 @@
  * Keys for numbers and texts that a client chooses. V8 hashes numbers without a secret, so 24,000 that were chosen to collide make a Map take
  * seconds.
  */
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash, randomFillSync } from 'node:crypto'
 
-const SECRET = randomBytes(8)
-const MASK = SECRET.readInt32BE(0)
-const FACTOR = SECRET.readInt32BE(4) | 1
+/** A mask and an odd factor. They are drawn at the first use, because most commands never need `node:crypto`. */
+const secret = new Int32Array(2)
+
+function drawFactor(): number {
+  randomFillSync(secret)
+  return (secret[1] = (secret[1] ?? 0) | 1)
+}
 
 /** Another key for each int32, and one that nobody can foresee. */
 export function int32Key(value: number): number {
-  return Math.imul(value ^ MASK, FACTOR)
+  const factor = secret[1] || drawFactor()
+  return Math.imul(value ^ (secret[0] ?? 0), factor)
 }
 
 /** Texts have a secret hash, unless they are only digits. */

@@ -32,7 +32,8 @@ const REAL: TimerSource = {
   setInterval: unfaked(globalThis, 'setInterval'),
   setTimeout: unfaked(globalThis, 'setTimeout'),
   Date: { now: realNow.bind(RealDate) },
-  performance: realPerformance,
+  // Most commands never ask, and so need not load the module.
+  performance: { now: () => realPerformance.now() },
 }
 
 let source = REAL
@@ -57,7 +58,9 @@ export const queueMicrotask = (run: () => void): void => source.queueMicrotask(r
 /** `now()` counts milliseconds from `timeOrigin`, and never goes back. */
 export const performance = {
   now: (): number => source.performance.now(),
-  timeOrigin: realPerformance.timeOrigin,
+  get timeOrigin(): number {
+    return realPerformance.timeOrigin
+  },
 }
 
 /** Milliseconds since 1970. */

@@ -1,6 +1,5 @@
-import { randomInt } from 'node:crypto'
 import { ChurnedMap } from '../../base/collections/churned-map.ts'
-import { textKey } from '../../base/collections/safe-key.ts'
+import { int32Key, textKey } from '../../base/collections/safe-key.ts'
 import { parseAddressRange, parseIpAddress, rangeKey } from '../../base/text/address-range.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
@@ -195,7 +194,7 @@ export class AccessControlList {
       .map((each) => ({ key: keyOf('literal', type, each) }))
       .filter(({ key }) => this.#counts.has(key))
     const longest = Math.min(name.length, this.#longestPrefix)
-    for (let length = 0, hash = SEED; length <= longest; length++) {
+    for (let length = 0, hash = emptyHash(); length <= longest; length++) {
       this.#prefixes.get(hash)?.forEach((prefixed, key) => {
         if (prefixed.resourceType === type) found.push({ key, prefixed })
       })
@@ -282,8 +281,8 @@ function count<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {
   else counts.set(key, sum)
 }
 
-/** So that no client can choose names whose beginnings all have known hashes. No answer depends on it. */
-const SEED = randomInt(2 ** 30)
+/** The first hash is secret, so that no client can choose names whose beginnings all have known hashes. No answer depends on it. */
+const emptyHash = (): number => int32Key(0) >>> 2
 
 /** FNV-1a, cut to the integers that V8 keeps without an object. */
 function nextHash(hash: number, character: number): number {
@@ -291,7 +290,7 @@ function nextHash(hash: number, character: number): number {
 }
 
 function hashOf(name: string): number {
-  let hash = SEED
+  let hash = emptyHash()
   for (let i = 0; i < name.length; i++) hash = nextHash(hash, name.charCodeAt(i))
   return hash
 }
