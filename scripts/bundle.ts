@@ -1,7 +1,7 @@
 /**
  * Bundles the library and the command line, so that they start with a few files instead of hundreds. The library's entry points
- * have the same paths in `dist` as in `src`. `dist/bundle` has `run-cli.js`, a file for each command and each worker, and chunks
- * of what they all share. It is the first step of `npm run build`; `bin/dev.js` does it for the sources as they are.
+ * have the same paths in `dist` as in `src`. `dist/bundle` has `start.cjs`, a file for each command and each worker, and chunks
+ * of what they share: ES modules for the library and the workers, and CommonJS for the command line. It is the first step of `npm run build`; `bin/dev.js` does it for the sources as they are.
  *
  * Native modules are not bundled: the sources load them on first use, and they are installed as dependencies. Other packages that
  * few commands need have files of their own here, loaded on first use, too.
@@ -14,13 +14,15 @@
  *     fixtures/broker-4.1.0/orders-none-0/00000000000000000000.index
  */
 import { Plugin } from '@oclif/core'
-import { build, type Metafile, type Plugin as BuildPlugin } from 'esbuild'
+import { build, type Metafile, type OutputFile, type Plugin as BuildPlugin } from 'esbuild'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { basename, dirname, join, sep } from 'node:path'
+import { basename, dirname, join, resolve, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { bundledWorker, WORKERS } from '../src/base/platform/worker-entry.ts'
+import { IMPORTER } from '../src/cli/start/bundle-loader.ts'
 import { moduleGroups, ownModules } from './bundle-chunks.ts'
+import { asCommonJs, type Chunk, IMPORTER_TEXT } from './bundle-commonjs.ts'
 import { writeSbom } from './bundle-sbom.ts'
 import { LIBRARY_ENTRIES } from './library-entries.ts'
 import { licenceTexts, NOTICES } from './licences.ts'
@@ -79,16 +81,19 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
     sourcemap: true,
     sourcesContent: false,
   } as const
+  const ofPrograms = Object.fromEntries(
+    LIBRARY_ENTRIES.map(({ module }) => [module, `src/${module}.ts`]),
+  )
+  const ofCommandLine = {
+    'bundle/run-cli': 'src/cli/run-cli.ts',
+    'bundle/help': 'src/cli/help.ts',
+    ...commandEntries(),
+  }
   const main = await build({
     ...modules,
     outdir: dirname(outdir),
     chunkNames: 'bundle/[name]-[hash]',
-    entryPoints: {
-      ...Object.fromEntries(LIBRARY_ENTRIES.map(({ module }) => [module, `src/${module}.ts`])),
-      'bundle/run-cli': 'src/cli/run-cli.ts',
-      'bundle/help': 'src/cli/help.ts',
-      ...commandEntries(),
-    },
+    entryPoints: { ...ofPrograms, ...ofCommandLine },
     plugins: [ownModules(moduleGroups()), loadOnFirstUse],
   })
   // Workers need little of a group, so they have chunks of their own.
@@ -106,21 +111,68 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
   // The workers for pieces and plans share much with the others, and would split their chunks into many small ones.
   const { piece, plan, ...others } = WORKERS
   const workers = await Promise.all([others, { piece }, { plan }].map(buildWorkers))
-  for (const { path, text } of [main, ...workers].flatMap(({ outputFiles }) => outputFiles)) {
-    mkdirSync(dirname(path), { recursive: true })
-    const first = /\b__require=/.test(text) ? REQUIRE : ''
-    writeFileSync(
-      path,
-      path.endsWith('.js') ? first + hiddenFromWebpack(withClassNames(text)) : text,
+  const start = await build({
+    ...common,
+    entryPoints: { start: 'src/cli/start/start.ts' },
+    format: 'cjs',
+    outExtension: { '.js': '.cjs' },
+    define: { 'import.meta.dirname': '__dirname', 'import.meta.filename': '__filename' },
+    minifySyntax: true,
+    minifyWhitespace: true,
+  })
+  const chunks = chunksOf(main, ...workers)
+  const loadedFrom = (entries: object): Set<string> =>
+    withImports(
+      main.metafile,
+      Object.keys(entries).map((name) => join(outdir, '..', `${name}.js`)),
     )
+  const [ofLibrary, ofCommands] = [loadedFrom(ofPrograms), loadedFrom(ofCommandLine)]
+  const commonJs = await asCommonJs(
+    new Map(chunks.entries().filter(([path]) => ofCommands.has(path))),
+  )
+  for (const [path, chunk] of commonJs) writeChunk(path, chunk)
+  writeFileSync(join(outdir, IMPORTER), IMPORTER_TEXT)
+  for (const [path, { code, map }] of chunks) {
+    if (ofCommands.has(path) && !ofLibrary.has(path)) continue
+    const first = /\b__require=/.test(code) ? REQUIRE : ''
+    writeChunk(path, { code: first + hiddenFromWebpack(code), map })
   }
   const all: Metafile = { inputs: {}, outputs: {} }
-  for (const { metafile } of [seldom, main, ...workers]) {
+  for (const { metafile } of [seldom, start, main, ...workers]) {
     Object.assign(all.inputs, metafile.inputs)
     Object.assign(all.outputs, metafile.outputs)
   }
   writeFileSync(join(outdir, NOTICES), notices(all))
   return all
+}
+
+/** The JavaScript files of some builds, by their absolute paths. */
+function chunksOf(...builds: { outputFiles: readonly OutputFile[] }[]): Map<string, Chunk> {
+  const files = builds.flatMap(({ outputFiles }) => outputFiles)
+  const texts = new Map(files.map(({ path, text }) => [path, text]))
+  const chunks = new Map<string, Chunk>()
+  for (const [path, text] of texts) {
+    const map = texts.get(`${path}.map`)
+    if (map !== undefined) chunks.set(path, { code: withClassNames(text), map })
+  }
+  return chunks
+}
+
+/** The absolute paths of some files of a build, and of all that they may import, at once or later. */
+function withImports({ outputs }: Metafile, paths: readonly string[]): Set<string> {
+  const byPath = new Map(Object.entries(outputs).map(([path, file]) => [resolve(ROOT, path), file]))
+  const found = new Set(paths.map((path) => resolve(path)))
+  for (const each of found) {
+    for (const { path, external } of byPath.get(each)?.imports ?? [])
+      if (external !== true) found.add(resolve(ROOT, path))
+  }
+  return found
+}
+
+function writeChunk(path: string, { code, map }: Chunk): void {
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, code)
+  writeFileSync(`${path}.map`, map)
 }
 
 /**
@@ -148,7 +200,7 @@ function seldomPath(name: string): string {
 
 /** The file of the bundle that holds a command, by the path of its module below the directory of commands, without `.ts`. */
 export function bundledCommand(path: string): string {
-  return `command-${path.split(/[\\/]/).join('-')}.js`
+  return `command-${path.split(/[\\/]/).join('-')}.cjs`
 }
 
 /** The modules of all commands, below their directory and without `.ts`. */
@@ -160,7 +212,7 @@ function commandPaths(): string[] {
 function commandEntries(): Record<string, string> {
   return Object.fromEntries(
     commandPaths().map((path) => [
-      `bundle/${basename(bundledCommand(path), '.js')}`,
+      `bundle/${basename(bundledCommand(path), '.cjs')}`,
       join(COMMANDS, `${path}.ts`),
     ]),
   )
@@ -183,6 +235,15 @@ const REPLACED: Readonly<Record<string, readonly (readonly [from: string, to: st
       "(() => { try { return os_1.getHomeDir() } catch { return '/' } })()",
     ],
   ],
+  // The package debug loads node:tty, and prints nothing without this variable.
+  'logger.js': [
+    [
+      '(0, debug_1.default)(namespace)',
+      'process.env.DEBUG ? debug_1.default(namespace) : () => {}',
+    ],
+  ],
+  // Reading the manifest at once needs neither node:fs/promises nor its threads.
+  'util/fs.js': [['await (0, promises_1.readFile)(', '(0, node_fs_1.readFileSync)(']],
   // Detecting WSL loads node:child_process, for a field that nothing here reads. Skipping it saves 21 million instructions.
   'util/os.js': [
     [
@@ -249,7 +310,7 @@ function notices(metafile: Metafile): string {
 }
 
 /** A module that exports all commands of the bundle by id, for oclif to describe them. */
-const ALL_COMMANDS = 'all-commands.js'
+const ALL_COMMANDS = 'all-commands.cjs'
 
 /** Writes `folder/oclif.manifest.json`: what oclif has to know of the commands without loading them. */
 async function writeManifest(folder: string): Promise<void> {
@@ -263,8 +324,8 @@ async function writeManifest(folder: string): Promise<void> {
     ]),
   )
   const all = join(folder, FOLDER, ALL_COMMANDS)
-  const lines = Array.from(files, ([id, file]) => `'${id}': (await import('./${file}')).default,`)
-  writeFileSync(all, `export default {\n${lines.join('\n')}\n}\n`)
+  const lines = Array.from(files, ([id, file]) => `'${id}': require('./${file}').default,`)
+  writeFileSync(all, `exports.default = {\n${lines.join('\n')}\n}\n`)
   const pjson = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { oclif: object }
   const commands = { strategy: 'explicit', target: `./${FOLDER}/${ALL_COMMANDS}` }
   const plugin = new Plugin({
@@ -279,7 +340,7 @@ async function writeManifest(folder: string): Promise<void> {
   rmSync(all)
   const { manifest } = plugin
   for (const [id, command] of Object.entries(manifest.commands)) {
-    Object.assign(command, { isESM: true, relativePath: [...FOLDER.split('/'), files.get(id)] })
+    Object.assign(command, { isESM: false, relativePath: [...FOLDER.split('/'), files.get(id)] })
   }
   writeFileSync(join(folder, 'oclif.manifest.json'), `${JSON.stringify(manifest)}\n`)
 }

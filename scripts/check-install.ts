@@ -76,6 +76,7 @@ function useCommands(env: NodeJS.ProcessEnv, cwd: string): void {
   )
   assert(fs.existsSync(join(cwd, 'killed/.lock')), 'the broker was not killed')
   kafkats('serve killed --listen 127.0.0.1:0 -- true')
+  assert.match(kafkats('version --verbose'), /^compiled code: in use/m)
 }
 
 function useLibrary(env: NodeJS.ProcessEnv, modules: string, cwd: string): void {

@@ -29,7 +29,7 @@ const { devBundle } = (await import(new URL('dev-bundle.js', import.meta.url).hr
   readonly devBundle: () => string
 }
 const { runCli } = (await import(
-  pathToFileURL(join(devBundle(), 'dist/bundle/run-cli.js')).href
+  pathToFileURL(join(devBundle(), 'dist/bundle/run-cli.cjs')).href
 )) as { runCli: typeof run }
 
 const FIXTURES = fileURLToPath(new URL('../fixtures', import.meta.url))

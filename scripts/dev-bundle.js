@@ -31,6 +31,7 @@ function fingerprint() {
     'package-lock.json',
     'scripts/bundle.ts',
     'scripts/bundle-chunks.ts',
+    'scripts/bundle-commonjs.ts',
   ]
   const hash = createHash('sha256')
   for (const name of [...files, ...sources.sort().map((source) => join('src', source))]) {

@@ -18,7 +18,7 @@ const { devBundle } = (await import(new URL('dev-bundle.js', import.meta.url).hr
   readonly devBundle: () => string
 }
 const { runCli } = (await import(
-  pathToFileURL(join(devBundle(), 'dist/bundle/run-cli.js')).href
+  pathToFileURL(join(devBundle(), 'dist/bundle/run-cli.cjs')).href
 )) as { runCli: typeof run }
 
 const PICTURE = fileURLToPath(new URL('../docs/terminal.svg', import.meta.url))

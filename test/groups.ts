@@ -35,7 +35,7 @@ const LONG_TESTS = [
   'compatibility/reports.test.ts',
   // Benchmarks and other programs, which start many processes.
   'benchmarks/*.test.ts',
-  'cli/bundle.test.ts',
+  'cli/{bundle,stored-code}.test.ts',
   'commands/{bench,bench-stream}.test.ts',
   'demo.test.ts',
   'jest/jest.test.ts',

@@ -11,7 +11,8 @@ export default class Version extends BaseCommand {
   ]
   static override flags = {
     verbose: Flags.boolean({
-      summary: 'Also show what computes checksums, and where the docs are.',
+      summary:
+        'Also show what computes checksums, where the docs are, and whether compiled code is in use.',
     }),
   }
 
@@ -19,6 +20,7 @@ export default class Version extends BaseCommand {
     const { flags } = await this.parse(Version)
     if (!flags.verbose) return this.print(this.config.userAgent)
     const { verboseVersion } = await import('../render/version.ts')
-    this.print(verboseVersion(this.config.pjson, packagedFile('./')))
+    const { findCodeStatus } = await import('../cli/start/code-status.ts')
+    this.print(verboseVersion(this.config.pjson, packagedFile('./'), findCodeStatus()))
   }
 }

@@ -48,7 +48,7 @@ beforeAll(async () => {
     const relativePath = ['dist', 'bundle', bundledCommand(path)]
     return [
       id,
-      { id, aliases: [], args: { path: { name: 'path' } }, flags: {}, isESM: true, relativePath },
+      { id, aliases: [], args: { path: { name: 'path' } }, flags: {}, isESM: false, relativePath },
     ]
   })
   writeFileSync(
@@ -76,7 +76,7 @@ function filesOf(entry: string): string[][] {
   const byPath = new Map(
     Object.entries(metafile.outputs).map(([path, output]) => [resolve(ROOT, path), output]),
   )
-  const waiting = [join(folder, 'dist/bundle', entry)]
+  const waiting = [join(folder, 'dist/bundle', entry.replace(/\.cjs$/, '.js'))]
   const seen = new Set<string>()
   for (let name = waiting.pop(); name !== undefined; name = waiting.pop()) {
     if (seen.has(name)) continue
@@ -104,13 +104,15 @@ describe('what is loaded', () => {
     })
   })
 
-  test('for dump-index: no native module, and no CommonJS one outside the bundle', () => {
+  test('for dump-index: no module outside the bundle but the checksum of the stored code', () => {
     const { stdout, stderr, status, loaded } = run(['dump-index', INDEX])
     expect(stdout).toContain('offset index')
     expect({ stderr, status }).toEqual({ stderr: '', status: 0 })
     expect(loaded).toContain('fs')
-    expect(loaded.filter((path) => path.includes('/'))).toEqual([])
-    expect(loaded).not.toContain('child_process')
+    expect(
+      loaded.filter((path) => /\//.test(path) && !/\/start\.cjs$|\/crc32c\//.test(path)),
+    ).toEqual([])
+    for (const name of ['child_process', 'crypto', 'zlib']) expect(loaded).not.toContain(name)
     // Node itself loads worker_threads for an import of node:util.
     const imported = inputsOf(bundledCommand('dump-index')).flatMap(
       (input) => metafile.inputs[input]?.imports.map(({ path }) => path) ?? [],
@@ -119,11 +121,12 @@ describe('what is loaded', () => {
     expect(imported).not.toContain('node:worker_threads')
   })
 
-  test('for read: the native checksum, because it is needed', () => {
+  test('for read: the native checksum, and no other module that takes long to load', () => {
     const { loaded, status } = run(['read', PARTITION, '-n', '1'])
     expect(status).toBe(0)
     expect(loaded.join('\n')).toMatch(/\/crc32c\/prebuilt\/.*\.node|\/@node-rs\/crc32\//)
     expect(loaded.join('\n')).not.toContain('/linux/prebuilt/')
+    for (const name of ['crypto', 'zlib']) expect(loaded).not.toContain(name)
   })
 
   test('for read: a few files, because each costs about a millisecond', () => {
@@ -310,6 +313,18 @@ describe('the bundle', () => {
       ]),
     )
     expect(text).not.toMatch(/node_modules\/|download_url|"timestamp"/)
+  })
+
+  test('has CommonJS files that all run, and give each name that they export a value', () => {
+    const program = `
+      for (const name of fs.readdirSync('.').filter((name) => /^(?!absent-).*\\.cjs$/.test(name))) {
+        const members = Object.entries(Object.getOwnPropertyDescriptors(require('./' + name)))
+        for (const [member, { value, get }] of members)
+          if (!get && value === undefined && !name.startsWith('seldom-')) console.log(name, member)
+      }`
+    const options = { cwd: join(folder, 'dist/bundle'), encoding: 'utf8' } as const
+    const loaded = spawnSync(process.execPath, ['--input-type=commonjs', '-e', program], options)
+    expect(loaded).toMatchObject({ stdout: '', stderr: '', status: 0 })
   })
 
   test('has a file for every command', () => {
