@@ -97,6 +97,8 @@ try {
     return run.stdout
   }
   runJobs(kafkats, cwd)
+  if (emulator.length === 0)
+    assert.match(kafkats('version --verbose'), /^compiled code: in use for \d+ commands$/m)
   const who =
     user === undefined
       ? 'this user, who cannot take another uid here'

@@ -17,7 +17,8 @@ import type { PortableNode, Target } from './node.ts'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const LOCK = 'package-lock.json'
 const LAUNCHER = 'bin/kafkats'
-const NODE = 'libexec/node'
+export const NODE = 'libexec/node'
+export const PACKAGE = 'lib/kafkats'
 export const PROGRAMS = [LAUNCHER, NODE]
 
 interface LockedPackage {
@@ -38,7 +39,7 @@ export function writeContents(
   dir: string,
   { tarball, node }: { tarball: string; node: PortableNode },
 ): void {
-  const own = join(dir, 'lib/kafkats')
+  const own = join(dir, PACKAGE)
   fs.mkdirSync(own, { recursive: true })
   extractSync({ file: tarball, cwd: own, strip: 1 })
   const notices = join(own, 'dist/bundle', NOTICES)

@@ -7,6 +7,7 @@ import { parseArgs } from 'node:util'
 import { create } from 'tar'
 import { InvalidArgumentError } from '../../src/base/errors.ts'
 import { messageOf } from '../../src/base/platform/system-errors.ts'
+import { storeCodeOfMainCommands } from './code.ts'
 import { packClone, PROGRAMS, writeContents } from './contents.ts'
 import { portableNode, TARGETS } from './node.ts'
 
@@ -90,8 +91,10 @@ async function main(): Promise<string> {
   const work = removedAtExit(fs.mkdtempSync(join(fs.realpathSync(tmpdir()), 'kafkats-archive-')))
   const tarball = values.package === undefined ? packClone(work) : typedPath(values.package)
   writeContents(join(work, TOP_DIRECTORY), { tarball, node })
+  const hasCode = storeCodeOfMainCommands(join(work, TOP_DIRECTORY), join(work, 'data'))
   await writeArchive(output, work)
-  return `${output} holds kafkats and Node ${node.version} for ${node.target.name}`
+  const holds = `${output} holds kafkats and Node ${node.version} for ${node.target.name}`
+  return hasCode ? holds : `${holds}, but no compiled code, because that Node does not run here`
 }
 
 // Without a listener, a signal would end the process before the temporary files are removed.
