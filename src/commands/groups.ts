@@ -10,6 +10,7 @@ import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { groupsText, groupText, resetText } from '../render/summary/groups.ts'
 import { resetFlags, resetRequestOf, topicChoicesOf } from '../cli/flags/reset-offsets.ts'
 import { offsetsCsv } from '../operations/groups/offsets-file.ts'
+import { DryRunDisk } from '../sources/dry-run/disk.ts'
 import { type OffsetReset, resetOffsets } from '../operations/groups/reset-offsets.ts'
 import { notedNodeOf } from '../sources/locate/survey.ts'
 
@@ -73,7 +74,12 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
 
   override async run(): Promise<readonly GroupSummary[] | OffsetReset> {
     const { argv, flags } = await this.parse(Groups)
-    const source = await this.open(argv, { ...flags, topic: undefined })
+    const onNote = (text: string): void => this.note(text)
+    const isDryRun = flags['reset-offsets'] && !flags.execute
+    const disk = isDryRun
+      ? this.resources.use(new DryRunDisk({ onNote, isRepair: false }))
+      : undefined
+    const source = await this.open(argv, { ...flags, topic: undefined }, { disk })
     const connection = connectionInsteadOf(argv, flags)
     if (flags['all-groups'] && flags.group !== undefined) {
       this.note('--group overrides --all-groups, so the other groups are left out')

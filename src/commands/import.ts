@@ -15,7 +15,7 @@ import { importFlags, importOptionsOf, newLogOf } from '../cli/flags/import.ts'
 import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
 import { withProgress } from '../cli/progress.ts'
 import { printText } from '../cli/terminal.ts'
-import { countRecords, dryRunDisk } from '../operations/append/dry-run.ts'
+import { countRecords } from '../operations/append/dry-run.ts'
 import { type FeedOptions, recordFeed } from '../operations/append/feed.ts'
 import { pacedFeed } from '../operations/append/paced-feed.ts'
 import { PartitionChooser } from '../operations/append/partition-chooser.ts'
@@ -159,7 +159,7 @@ into a directory is killed, the directory is refused until the same command has 
       })
       const feed = pacedFeed(records, limit, feeding.now)
       if (target.kind !== 'cluster') {
-        const disk = flags['dry-run'] ? dryRunDisk() : undefined
+        const disk = flags['dry-run'] ? this.inMemory() : undefined
         const log = input.isWithoutTopic ? newLogOf(target) : undefined
         const followLinks = flags['follow-links']
         const to =

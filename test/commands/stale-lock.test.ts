@@ -65,12 +65,15 @@ test.each(LINES)('after a crash, %s needs the flag, and its dry run says so', as
   expect(folderState(root)).toEqual(before)
 })
 
-test.each(LINES)('beside a broker, the dry run of %s is refused', async (line) => {
+test.each(LINES)('beside a broker, %s is refused, and its dry run says so', async (line) => {
   const root = crashed()
   const fd = openSync(join(root, '.lock'), 'r+')
   onTestFinished(() => closeSync(fd))
   expect(tryPosixLock(fd)).toBe('acquired')
-  const { exitStatus, stderr } = await run(`${line} --dry-run`, root)
+  const dry = await run(`${line} --dry-run`, root)
+  expect([0, 3]).toContain(dry.exitStatus)
+  expect(dry.stderr.split('must be stopped for the real run')).toHaveLength(2)
+  const { exitStatus, stderr } = await run(line, root)
   expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('a broker is running')])
   expect((await run('verify @', root)).output).not.toContain(FLAG)
 })

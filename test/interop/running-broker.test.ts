@@ -3,82 +3,21 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Kafka, logLevel } from 'kafkajs'
-import { expect, onTestFinished, test } from 'vitest'
-import { temporaryFolder } from '../support/folders/temporary.ts'
-import { adminOf } from '../support/follower.ts'
-import { KafkaBroker } from '../support/kafka/broker.ts'
+import { expect, test } from 'vitest'
+import { busyKafka, KEY_COUNT } from '../support/kafka/busy-kafka.ts'
 import { BIN, runBin } from '../support/run-bin.ts'
 
-const SETTINGS = [
-  'log.roll.ms=1000',
-  'log.index.size.max.bytes=131072',
-  'log.initial.task.delay.ms=500',
-  'log.retention.check.interval.ms=500',
-  'log.segment.delete.delay.ms=1000',
-  'log.cleaner.enable=true',
-  'log.cleaner.backoff.ms=500',
-  'log.cleaner.dedupe.buffer.size=8388608',
-  'log.cleaner.min.cleanable.ratio=0.05',
-]
-const TOPICS = {
-  kept: {},
-  short: { 'retention.ms': '3000' },
-  compact: { 'cleanup.policy': 'compact' },
-  both: { 'cleanup.policy': 'compact,delete', 'retention.ms': '6000' },
-}
 const LINES = [
   ...['verify', 'read', 'read --last 3', 'read --topic compact --latest-per-key', 'export'],
   ...['stats', 'segments', 'topics', 'offsets', 'info', 'dump', 'dump-index', 'report --html OUT'],
 ]
 
-const KEY_COUNT = 30
 const EXPORT_COUNT = 50
 /** Longer than the topic `short` keeps a record, and than the cleaner needs for a pass. */
 const PAUSE_MS = 6000
 
-/** Starts a broker to which every topic gets traffic until the test ends, and resolves once retention is at work. */
-async function busyKafka(): Promise<string> {
-  const folder = temporaryFolder()
-  const broker = await KafkaBroker.format(folder, { settings: SETTINGS })
-  await broker.start()
-  onTestFinished(async () => void (await broker.stop()))
-  const admin = await adminOf(broker.bootstrap)
-  await admin.createTopics({
-    waitForLeaders: false,
-    topics: Object.entries(TOPICS).map(([topic, configs]) => ({
-      topic,
-      numPartitions: topic === 'kept' ? 1 : 3,
-      configEntries: Object.entries(configs).map(([name, value]) => ({ name, value })),
-    })),
-  })
-  const producer = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING }).producer()
-  await producer.connect()
-  const stop = new AbortController()
-  const traffic = (async () => {
-    for (let n = 0; !stop.signal.aborted; n += 5) {
-      const messages = [0, 1, 2, 3, 4].map((i) => ({
-        key: `k${(n + i) % KEY_COUNT}`,
-        value: `${n + i}`.padEnd(400),
-      }))
-      await producer.sendBatch({
-        topicMessages: Object.keys(TOPICS).map((topic) => ({ topic, messages })),
-      })
-      await sleep(50)
-    }
-    await producer.disconnect()
-  })()
-  onTestFinished(() => (stop.abort(), traffic))
-  const startOfShort = async (): Promise<number> =>
-    Number((await admin.fetchTopicOffsets('short'))[0]?.low)
-  await expect
-    .poll(() => startOfShort().catch(() => 0), { timeout: 120_000, interval: 500 })
-    .toBeGreaterThan(0)
-  return folder
-}
-
 test('read-only commands are right while Kafka rolls, deletes and compacts segments', async () => {
-  const folder = await busyKafka()
+  const { folder } = await busyKafka()
   const run = (line: string) => {
     const [command = '', ...flags] = line
       .split(' ')
@@ -114,7 +53,7 @@ async function slowExport(dir: string, pauseMs: number) {
 }
 
 test(`${EXPORT_COUNT} slow exports of the directory are whole`, async () => {
-  const dir = join(await busyKafka(), 'data')
+  const dir = join((await busyKafka()).folder, 'data')
   const exports = []
   for (let n = 0; n < EXPORT_COUNT; n++) {
     exports.push(slowExport(dir, PAUSE_MS))

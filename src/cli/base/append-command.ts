@@ -5,7 +5,7 @@ import {
   type FolderAppendOptions,
   type FolderFeed,
 } from '../../operations/append/folder.ts'
-import { isDryRun } from '../../operations/append/dry-run.ts'
+import { isDryRun, withoutBatches } from '../../operations/append/dry-run.ts'
 import type { PartitionChooser } from '../../operations/append/partition-chooser.ts'
 import { appendToRoot, type RootAppendOptions } from '../../operations/append/root.ts'
 import type { AppendedTotals, AppendOutcome, RecordFeed } from '../../operations/append/sink.ts'
@@ -17,6 +17,7 @@ import type { Destination } from '../flags/append.ts'
 import { errorToJson } from '../errors.ts'
 import type { ErrorJson } from '../../sources/error-json.ts'
 import { abandonedSoonAfter, InterruptedError } from '../signals.ts'
+import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import { redpandaNote } from '../../sources/locate/below.ts'
 import { freelyNamed, partitionNameFor } from '../../sources/locate/destination.ts'
 
@@ -56,6 +57,12 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     if (!flags['dry-run'])
       beginAgain(dir, words, flags, { brokerIsStopped: flags['broker-is-stopped'], onNote })
     return words
+  }
+
+  /** What a dry run writes with. */
+  protected inMemory(): Pick<Writing, 'fs'> {
+    const onNote = (text: string): void => this.note(text)
+    return { fs: withoutBatches(this.resources.use(new DryRunDisk({ onNote, isRepair: false }))) }
   }
 
   /** Appends to a partition directory, or to several of a log directory. */

@@ -17,7 +17,7 @@ import {
   type RepairTarget,
   takesRecords,
 } from '../../operations/repair/result.ts'
-import { onDisk, type RepairOptions } from '../../operations/repair/run.ts'
+import { leaveDisk, onDisk, type RepairOptions } from '../../operations/repair/run.ts'
 import { ensureAccepted } from '../../operations/repair/stakes.ts'
 import { repairTarget } from '../../operations/repair/target.ts'
 import type { EachObservers, OneOrList, RepairObservers } from '../../operations/repair/each.ts'
@@ -47,7 +47,7 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
   }
 
   protected optionsOf(flags: RepairFlags): RepairOptions {
-    return onDisk(
+    const options = onDisk(
       {
         config: parseConfig(flags.config ?? []),
         now: nowOf(flags.now),
@@ -66,6 +66,7 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
       },
       this.noteOnce,
     )
+    return this.resources.adopt(options, leaveDisk)
   }
 
   /** Repairs take their paths as they are on the disk. */
@@ -168,8 +169,8 @@ export abstract class PartitionRepairCommand<
     flags: RepairFlags,
     { refuse, settings, repair, text = repairText }: PartitionRepair<R>,
   ): Promise<R> {
-    const target = repairTarget(path)
     const given = this.optionsOf(flags)
+    const target = repairTarget(path, given.fs)
     this.sourceOf([path], {}, given).notePassedOver()
     const known = topicSettings(given.fs)(target.dir, given.config)
     const options = { ...given, config: known.applied }

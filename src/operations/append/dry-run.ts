@@ -1,10 +1,8 @@
+import type { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import {
-  diskFileSystem,
-  dryRunProbe,
   type FileSystem,
   ForwardingFile,
   ForwardingFileSystem,
-  type LockProbe,
   LOG_SUFFIX,
   type OpenFile,
   type OpenMode,
@@ -16,16 +14,12 @@ import { type RecordFeed, walkFeed } from './sink.ts'
  * The disk for an append that changes nothing. The append itself runs on it, so it refuses what the real one would. Changes stay
  * in memory, and of the batches only their size, because they can be many gigabytes.
  */
-export function dryRunDisk(): { readonly fs: FileSystem; readonly lockProbe: LockProbe } {
-  return {
-    fs: new WithoutBatches(new OverlayFileSystem(diskFileSystem)),
-    // The real append takes over a lock that a crash has left.
-    lockProbe: dryRunProbe(() => undefined),
-  }
+export function withoutBatches(disk: DryRunDisk): FileSystem {
+  return new WithoutBatches(new OverlayFileSystem(disk))
 }
 
 export function isDryRun({ fs }: { readonly fs?: FileSystem | undefined }): boolean {
-  return fs instanceof WithoutBatches
+  return fs?.dryRun !== undefined
 }
 
 /** Reads all records of a feed and keeps none of them. */

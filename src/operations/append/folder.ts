@@ -11,7 +11,6 @@ import {
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
   type ListedAppend,
-  type LockProbe,
   type Log,
   nextSequenceOf,
   type PartitionWriter,
@@ -53,7 +52,6 @@ export interface FolderAppendOptions {
   readonly topicId?: string | undefined
   readonly maxDecompressedBytes?: number | undefined
   readonly brokerIsStopped: boolean
-  readonly lockProbe?: LockProbe | undefined
   /** Open the log even if that removes valid records, or the proof of a loss. */
   readonly acceptLoss?: boolean | undefined
   /** What an earlier look at the log has checked. */
@@ -244,7 +242,6 @@ export function leaderOptionsOf(
     topicId: options.topicId,
     maxDecompressedBytes: options.maxDecompressedBytes,
     brokerIsStopped: options.brokerIsStopped,
-    lockProbe: options.lockProbe,
     keepCutsFor: options.command,
     acceptLoss: options.acceptLoss,
     verifiedLogs: options.verifiedLogs,

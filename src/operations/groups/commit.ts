@@ -61,6 +61,7 @@ export function commitOffsets(
     )
     const { opening, notes } = appendLosses(home)
     const writing = {
+      fs: home.fs.dryRun === undefined ? diskFileSystem : home.fs,
       config,
       now: () => options.now,
       create: false,

@@ -4,6 +4,7 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { THREAD_JOBS } from '../../base/platform/thread-budget.ts'
 import { WorkAhead } from '../../base/platform/work-ahead.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import {
@@ -66,7 +67,8 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan | un
       (sum: number, each) => sum + (each ?? 0),
       0,
     )
-    const hasWorkers = fs === diskFileSystem && records <= MAX_METADATA_RECORDS
+    const isOnDisk = fs === diskFileSystem || fs instanceof DryRunDisk
+    const hasWorkers = isOnDisk && records <= MAX_METADATA_RECORDS
     super({
       count: targets.length,
       task: sidePlanner(kind, job, { fs, nodes }),
@@ -98,7 +100,9 @@ function plannableRoot(
   node: NodeLayout,
   options: RepairOptions,
 ): RootFiles | undefined {
-  if (node.metadata.error !== undefined) return undefined
+  // Workers read the disk itself, where a writer goes on.
+  if (node.metadata.error !== undefined || options.fs.dryRun?.hasWriter(dir) === true)
+    return undefined
   try {
     // The plans do not see the lock, so it is tried here in memory, as a repair first does.
     lockDataRoot(new OverlayFileSystem(options.fs), dir, options).release()

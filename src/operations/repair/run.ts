@@ -7,7 +7,6 @@ import {
   type Consent,
   type Deferral,
   diskFileSystem,
-  dryRunProbe,
   ensureRoomToUnshare,
   type FileChange,
   type FileSystem,
@@ -31,6 +30,7 @@ import {
   truncatedPaths,
   type VerifiedLogs,
 } from '../../storage/index.ts'
+import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
 import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
@@ -43,6 +43,7 @@ import {
   type RepairFinding,
   type RepairResult,
   type RepairTarget,
+  shownPath,
 } from './result.ts'
 import { followsAnyCrash } from './after-crash.ts'
 import { type BackupPlan, beginBackup, isCheckpoint } from './backup.ts'
@@ -55,6 +56,7 @@ import { removedOffsets, withRecordCount } from './removed-records.ts'
 import { transactionsLeftOpen } from './left-open.ts'
 import { refuseLostStart } from './metadata-snapshots.ts'
 import { judgePlan, type Removal } from './stakes.ts'
+import { isWritersOwn } from './beside-writer.ts'
 import { withLocks } from './locks.ts'
 
 /** Options of all commands that repair. */
@@ -105,7 +107,10 @@ export function carryingDryRun<O extends RepairOptions>(options: O): O {
   return options.dryRun ? { ...options, fs: new OverlayFileSystem(options.fs) } : options
 }
 
-/** Options for work on the disk. @param onNote is told what only a dry run may do */
+/**
+ * Options for work on the disk, which a dry run can only read. The owner calls {@link leaveDisk}.
+ * @param onNote is told what the real run needs first
+ */
 export function onDisk(
   options: Omit<RepairOptions, 'fs' | 'kafkaVersion'> & {
     /** As on the command line: `4.4` or `4.4.0`. */
@@ -115,16 +120,13 @@ export function onDisk(
 ): RepairOptions {
   const { kafkaVersion: version } = options
   const kafkaVersion = version === undefined ? undefined : parseKafkaVersion(version)
-  const noted = new Set<string>()
-  const onStaleLock = (root: string): void => {
-    if (!noted.has(root))
-      onNote?.(
-        `${root} was not shut down cleanly, so without --dry-run this needs --broker-is-stopped`,
-      )
-    noted.add(root)
-  }
-  const lockProbe = options.dryRun ? dryRunProbe(onStaleLock) : undefined
-  return { fs: diskFileSystem, lockProbe, ...options, kafkaVersion, givenConfig: options.config }
+  const fs = options.dryRun ? new DryRunDisk({ onNote, isRepair: true }) : diskFileSystem
+  return { fs, ...options, kafkaVersion, givenConfig: options.config }
+}
+
+/** Closes the files that a dry run has held beside a writer. */
+export function leaveDisk({ fs }: RepairOptions): void {
+  if (fs instanceof DryRunDisk) fs[Symbol.dispose]()
 }
 
 /** What the work reports when it is done. */
@@ -262,8 +264,12 @@ function describe(
   const permit = dryRun ? undefined : permitFor(judged, options)
   for (const text of losses?.notes ?? []) onLoss?.(text)
   const all = overlay.changes()
+  const context = { dir: target.dir, before: fs, after: overlay, ...after, now: options.now }
+  const writers = new Set(all.filter((change) => isWritersOwn(change, context)))
+  const writersFiles = new Set(Array.from(writers, ({ path }) => shownPath(target, path)))
   const reported = all.filter(
-    (change) => isReported(target, change) && work.concerns?.(change) !== false,
+    (change) =>
+      isReported(target, change) && !writers.has(change) && work.concerns?.(change) !== false,
   )
   const before = readableEnd(fs, target.dir, {
     isIntact: loaded?.length === 0,
@@ -280,13 +286,15 @@ function describe(
           { logStartOffset: logStartOffsetBefore, logEndOffset: logEndOffsetBefore },
           after,
         )
-  const context = { dir: target.dir, before: fs, after: overlay, ...after, now: options.now }
   const isRepeated = all.some(({ path }) => path === join(target.dir, PARTITION_LOCK_NAME))
   const isLeft =
     isNeedless === true && !isRepeated && reported.every((change) => isRoutine(change, context))
   const changes = isLeft ? [] : reported
   const loadFindings = isLeft ? [] : (loaded ?? [])
-  const findings = [...loadFindings.map((finding) => repairFinding(target, finding)), ...found]
+  const findings = [
+    ...loadFindings.map((finding) => repairFinding(target, finding)),
+    ...found,
+  ].filter(({ file }) => !writersFiles.has(file))
   const filesChanged = changes.map((change) => ({
     ...changedFile(target, change),
     ...(work.isRoutine?.(change, context) === true && { isRoutine: true as const }),

@@ -72,7 +72,9 @@ export class RepairThreads {
   /** Without threads if they would not pay. */
   static start(dir: string, options: RepairThreadsOptions): RepairThreads {
     const { chunkBytes = CHUNK_BYTES } = options
-    const logs = options.threads === 1 ? [] : logsToWalk(dir, options)
+    // The workers would read files that a writer has replaced since a dry run has held them.
+    const isAlone = options.threads === 1 || options.fs.dryRun?.hasWriter(dir) === true
+    const logs = isAlone ? [] : logsToWalk(dir, options)
     const threads = areLarge(logs, options) ? allowedThreads('repair', options.threads) : 1
     if (threads === 1) return new RepairThreads([], 0)
     // Segments without an index are recovered while they are loaded, the others after that.

@@ -21,6 +21,8 @@ import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { FindingReporter, isAtLeast } from '../../sources/finding.ts'
 import { resultOf } from '../../sources/operation.ts'
 import { verifyPartition } from '../verify/partition.ts'
+import { BesideWriter } from '../verify/writer-steps.ts'
+import { isBesideWriter } from './beside-writer.ts'
 import { followsAnyCrash, isWholeAfterCrash } from './after-crash.ts'
 import { type RoutineContext, segmentsOf } from './routine.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -74,11 +76,12 @@ export class ValidFiles {
   }
 }
 
-/** Whether recovery keeps every byte of the segments, and the log has what closing it leaves. */
+/** Whether recovery keeps every byte of the segments, and the log has what closing it leaves, or will get that from its writer. */
 function isClosed(dir: string, context: RoutineContext): boolean {
   const { before, logEndOffset } = context
   const { bases, areKept } = segmentsOf(context)
   if (!areKept) return false
+  if (isBesideWriter(context)) return true
   if (staysUntrimmed(dir) && before.exists(join(dir, snapshotFileName(logEndOffset)))) return true
   const base = bases.at(-1) ?? 0n
   const [index, entryBytes] = isBeforeTimeIndexes(before, dir)
@@ -130,8 +133,10 @@ function endsWithZeros(fs: FileSystem, path: string, entryBytes: number): boolea
 function faultyFiles(
   dir: string,
   onlySegment: bigint | undefined,
-  { before, logStartOffset }: RoutineContext,
+  context: RoutineContext,
 ): ReadonlySet<string> {
+  const { before, logStartOffset } = context
+  const isOpen = isBesideWriter(context)
   const files = new Set<string>()
   const reporter = new FindingReporter(({ file, severity }) => {
     if (isAtLeast(severity, 'warning')) files.add(file)
@@ -139,10 +144,13 @@ function faultyFiles(
   const root = {
     logStartOffset,
     recoveryPoint: undefined,
-    cleanShutdown: true,
-    wasClosed: !staysUntrimmed(dir),
+    cleanShutdown: !isOpen,
+    wasClosed: !isOpen && !staysUntrimmed(dir),
     mayLackTimeIndexes: isBeforeTimeIndexes(before, dir),
   }
-  resultOf(verifyPartition(before, { dir, deep: false, load: false, root, onlySegment }, reporter))
+  const task = { dir, deep: false, load: false, root, onlySegment }
+  resultOf(
+    verifyPartition(before, task, isOpen ? new BesideWriter(before, dir, reporter) : reporter),
+  )
   return files
 }

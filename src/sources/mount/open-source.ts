@@ -2,6 +2,7 @@ import { basename, dirname, resolve } from 'node:path'
 import { CorruptBatchError, InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import {
   diskFileSystem,
+  type FileSystem,
   inStoredCase,
   isDataRoot,
   parseFileName,
@@ -28,7 +29,10 @@ export interface OpenOptions
   extends
     SourceOptions,
     Pick<MountOptions, 'remote' | 's3Endpoint' | 'noSignRequest' | 'skipsDamage' | 'runWalk'>,
-    Partial<Pick<MountOptions, 'keyFiles' | 'readsLittle' | 'signal' | 'byNameOnly'>> {}
+    Partial<Pick<MountOptions, 'keyFiles' | 'readsLittle' | 'signal' | 'byNameOnly'>> {
+  /** What the paths of the disk are read with, in a dry run. */
+  readonly disk?: FileSystem | undefined
+}
 
 /** A source with the buckets and archives behind its paths. Any number of them can be open at once. Close it. */
 export class OpenedSource extends Source {
@@ -44,7 +48,7 @@ export class OpenedSource extends Source {
     options: Omit<OpenOptions, 'runWalk'> = {},
     mounted?: MountedPaths,
   ) {
-    super(mounted?.fileSystem() ?? diskFileSystem, mounted?.paths ?? paths, options)
+    super(mounted?.fileSystem() ?? options.disk ?? diskFileSystem, mounted?.paths ?? paths, options)
     const { remote, keyFiles = [] } = options
     this.mounted = mounted
     this.kept = []

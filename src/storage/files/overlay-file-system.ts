@@ -4,7 +4,14 @@ import type { ByteRange } from '../../base/platform/file-holes.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { writeEach } from './forwarding.ts'
 import { storageIoError } from './io-errors.ts'
-import type { FileStat, FileSystem, Mounts, OpenFile, OpenMode } from './file-system.ts'
+import type {
+  DryRunLocks,
+  FileStat,
+  FileSystem,
+  Mounts,
+  OpenFile,
+  OpenMode,
+} from './file-system.ts'
 import { readWhole } from './file-operations.ts'
 
 /** What an overlay would do to one file. */
@@ -74,6 +81,11 @@ export class OverlayFileSystem implements FileSystem {
 
   get mounts(): Mounts | undefined {
     return this.#below.mounts
+  }
+
+  /** @internal */
+  get dryRun(): DryRunLocks | undefined {
+    return this.#below.dryRun
   }
 
   #put(path: string, node: Node | undefined): void {

@@ -22,11 +22,6 @@ export interface LockProbe {
   readonly inode: (path: string) => bigint
   /** Takes an OS lock on an open file, see {@link tryPosixLock}. */
   readonly lock: (fd: number) => 'acquired' | 'held' | 'unavailable'
-  /**
-   * See {@link dryRunProbe}.
-   * @internal
-   */
-  readonly onStaleLock?: (root: string) => void
 }
 
 const SYSTEM: LockProbe = {
@@ -34,11 +29,6 @@ const SYSTEM: LockProbe = {
   locks: () => readProc('locks'),
   inode: (path) => statSync(path, { bigint: true }).ino,
   lock: tryPosixLock,
-}
-
-/** For a dry run, which goes on beside a {@link hasStaleLock stale lock}, and reports it. */
-export function dryRunProbe(onStaleLock: (root: string) => void): LockProbe {
-  return { ...SYSTEM, onStaleLock }
 }
 
 /**
@@ -76,7 +66,7 @@ export function hasStaleLock(fs: FileSystem, root: string, probe: LockProbe = SY
 }
 
 /**
- * Throws PartitionLockedError if a broker writes in a log directory, or might.
+ * Throws PartitionLockedError if a broker writes in a log directory, or might. A dry run only notes that.
  *
  * After a crash, a writer such as `append` goes on if it can take the system's lock. A repair is
  * stricter, and needs `brokerIsStopped`: it removes data, and a free lock proves too little,
@@ -90,7 +80,8 @@ export function ensureNoBroker(
   root: string,
   options: { readonly brokerIsStopped?: boolean; readonly probe?: LockProbe } = {},
 ): void {
-  againIfRemoved(() => refuseBroker(fs, root, options))
+  if (fs.dryRun === undefined) againIfRemoved(() => refuseBroker(fs, root, options))
+  else fs.dryRun.noteLock(root, options.brokerIsStopped === true)
 }
 
 function refuseBroker(
@@ -117,8 +108,6 @@ function refuseBroker(
           // unknown, because Kafka often runs in a virtual machine here, whose locks may not show.
           if (isUsed === false && readLockOwner(fs, file) !== undefined) return
           if (options.brokerIsStopped === true) return
-          if (options.probe?.onStaleLock !== undefined && hasStaleLock(fs, root, options.probe))
-            return options.probe.onStaleLock(root)
         }
       }
       throw new BrokerMayRunError(
@@ -237,6 +226,7 @@ export function hasLiveWriter(
   root: string | undefined,
   probe: LockProbe = SYSTEM,
 ): boolean {
+  if (fs.dryRun !== undefined) return fs.dryRun.hasWriter(dir)
   const locks = [join(dir, PARTITION_LOCK_NAME)]
   if (root !== undefined) locks.push(join(root, ROOT_LOCK_NAME))
   const namesLiving = locks.some((path) => namesLivingWriter(fs, path))

@@ -78,7 +78,7 @@ export function readRootState(
     return fs.exists(path) ? read(fs, path).get(name) : undefined
   }
   const hasStarts = !isBlankCheckpoint(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
-  return {
+  const state = {
     root,
     recoveryPoint: offsetIn(RECOVERY_POINT_CHECKPOINT_NAME),
     logStartOffset: hasStarts
@@ -87,4 +87,8 @@ export function readRootState(
     highWatermark: offsetIn(REPLICATION_OFFSET_CHECKPOINT_NAME),
     cleanShutdown: fs.exists(join(root, CLEAN_SHUTDOWN_NAME)),
   }
+  // A running broker's checkpoint lags by seconds, and it will write a later one when it stops.
+  return fs.dryRun?.hasWriter(partitionDir) === true
+    ? { ...state, highWatermark: undefined }
+    : state
 }

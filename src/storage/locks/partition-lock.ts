@@ -99,6 +99,7 @@ export class PartitionLock {
 
   /** Throws PartitionLockedError if another writer has the directory. */
   static acquire(fs: FileSystem, dir: string, options: AcquireOptions = {}): PartitionLock {
+    fs.dryRun?.noteLock(dir, true)
     return againIfRemoved(() => PartitionLock.#acquire(fs, dir, options))
   }
 

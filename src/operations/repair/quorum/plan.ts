@@ -95,7 +95,7 @@ export function planRevival(
     (found) => found.kind === 'data-root',
   )
   const roots = [...new Map(all.map((each) => [each.dir, each])).values()]
-  const copies = otherCopies(others, target)
+  const copies = otherCopies(others, target, options)
   const ranking = new MetadataChoice([target, ...copies], roots)
   clusterIdOf(ranking, 'a new controller must be formatted with the old cluster id')
   const outdated = findOutdatedRevival(ranking, target)
@@ -135,7 +135,11 @@ function beforeRevival(copy: MetadataCopy): MetadataCopy {
   return isRevived ? new MetadataCopy(copy.path, { lastEpoch, endOffset }) : copy
 }
 
-function otherCopies(others: Source | undefined, target: PartitionPath): readonly PartitionPath[] {
+function otherCopies(
+  others: Source | undefined,
+  target: PartitionPath,
+  { fs: own }: RepairOptions,
+): readonly PartitionPath[] {
   if (others === undefined) return []
   const copies = copiesIn(others)
   if (copies.length === 0) {
@@ -145,7 +149,8 @@ function otherCopies(others: Source | undefined, target: PartitionPath): readonl
   }
   // A running node may still get newer metadata. The lock that a crashed one has left is no obstacle to reading.
   for (const { fs, root } of copies)
-    if (root !== undefined) ensureNoBroker(fs, root, { brokerIsStopped: true })
+    if (root !== undefined)
+      ensureNoBroker(own.dryRun && !fs.mounts ? own : fs, root, { brokerIsStopped: true })
   return copies.filter(({ dir }) => dir !== target.dir)
 }
 

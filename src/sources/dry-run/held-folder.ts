@@ -1,0 +1,119 @@
+import { join } from 'node:path'
+import { StorageIoError } from '../../base/errors.ts'
+import {
+  type FileStat,
+  type FileSystem,
+  ForwardingFile,
+  type OpenFile,
+  storageIoError,
+} from '../../storage/index.ts'
+import type { HeldFiles } from '../scan/held-files.ts'
+
+/** A file as a dry run sees it. */
+export interface ShownFile {
+  /** The name under which it was held. */
+  readonly heldName: string
+  readonly stat: () => FileStat
+  /** It is shown as zeros. */
+  readonly isBlank?: boolean
+}
+
+/** The regular files of a directory at one moment. Its other entries are those of the disk. */
+export class HeldFolder {
+  readonly folderStat: FileStat | undefined
+  readonly #held: HeldFiles
+  readonly #dir: string
+  readonly #files: ReadonlyMap<string, ShownFile>
+  readonly #others: ReadonlySet<string>
+
+  /** @param others the names of directories, links and so on */
+  constructor(
+    held: HeldFiles,
+    dir: string,
+    files: ReadonlyMap<string, ShownFile>,
+    others: Iterable<string>,
+  ) {
+    this.folderStat = held.stat(dir)
+    this.#held = held
+    this.#dir = dir
+    this.#files = files
+    this.#others = new Set(others)
+  }
+
+  /** Whether {@link stat} and {@link open} answer for a name. */
+  decides(name: string): boolean {
+    return !this.#others.has(name)
+  }
+
+  list(): string[] {
+    return [...this.#files.keys(), ...this.#others].sort()
+  }
+
+  stat(name: string): FileStat | undefined {
+    return this.#files.get(name)?.stat()
+  }
+
+  open(name: string, path: string): OpenFile {
+    const shown = this.#files.get(name)
+    if (shown === undefined)
+      throw storageIoError('open', path, Object.assign(new Error('ENOENT'), { code: 'ENOENT' }))
+    const { size, inode } = shown.stat()
+    const file = openSame(this.#held, join(this.#dir, shown.heldName), inode)
+    return new FixedFile(file, path, size, shown.isBlank === true)
+  }
+
+  release(): void {
+    this.#held.release()
+  }
+}
+
+/** A file is not held if the process lacks the descriptors. */
+function openSame(fs: FileSystem, path: string, inode: number | undefined): OpenFile {
+  if (fs.stat(path)?.inode !== inode) throw changedError(path)
+  return fs.open(path, 'read')
+}
+
+export function changedError(path: string): StorageIoError {
+  return new StorageIoError(`${path} was replaced or truncated while it was read`, {
+    file: path,
+    hint: 'a broker is changing the directory: try again',
+  })
+}
+
+/** The first bytes of a file that may grow. */
+class FixedFile extends ForwardingFile {
+  readonly #path: string
+  readonly #size: number
+  readonly #isBlank: boolean
+
+  constructor(file: OpenFile, path: string, size: number, isBlank: boolean) {
+    super(file)
+    this.#path = path
+    this.#size = size
+    this.#isBlank = isBlank
+  }
+
+  override get path(): string {
+    return this.#path
+  }
+
+  /** The descriptor would show the bytes beyond the size. */
+  override get fd(): number {
+    return -1
+  }
+
+  override get openedSize(): number {
+    return this.#size
+  }
+
+  override size(): number {
+    return this.#size
+  }
+
+  override read(target: Uint8Array, targetStart: number, length: number, position: number): number {
+    const total = Math.max(0, Math.min(length, this.#size - position))
+    if (this.#isBlank) target.fill(0, targetStart, targetStart + total)
+    else if (super.read(target, targetStart, total, position) < total) throw changedError(this.path)
+    return total
+  }
+}

@@ -1,0 +1,80 @@
+import { execFile } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, test } from 'vitest'
+import { adminOf } from '../support/follower.ts'
+import { busyKafka } from '../support/kafka/busy-kafka.ts'
+import { needLinux } from '../support/linux.ts'
+import { BIN } from '../support/run-bin.ts'
+
+const ROUNDS = 20
+const LINES = [
+  'recover data',
+  'reindex data',
+  'recover data/compact-0 --salvage saved',
+  'truncate data/kept-0 --to-offset 20',
+  'truncate data/kept-0 --before-offset 20',
+  'retain data --topic short --config retention.bytes=1000',
+  'retain data/both-1 --config retention.ms=1000',
+  'compact data/compact-1',
+  'erase data --topic both --key k3',
+  'import data rows.csv --topic short',
+  'copy data data --from-topic kept --topic compact --max-messages 5',
+  'groups data --reset-offsets --group readers --topic short --to-earliest',
+]
+const DAMAGE = /damage|corrupt|\blost\b|incomplete|needs? (a |another )?(repair|recovery)|Error/i
+const CHANGING_CALLS =
+  'rename,renameat,renameat2,unlink,unlinkat,mkdir,mkdirat,rmdir,link,linkat,utimensat,truncate,ftruncate,fallocate,chmod,fchmod,fchmodat'
+const CHANGE = new RegExp(
+  `^\\d+ +(${CHANGING_CALLS.replaceAll(',', '|')})\\(|O_RDWR|O_WRONLY|O_CREAT`,
+)
+const LOCK = /flock\(|F_(OFD_)?SETLKW?\b/
+
+/** The broker changes the files too, so only the system calls show what a command has done. */
+async function traced(folder: string, line: string) {
+  const trace = join(folder, 'trace')
+  const calls = `trace=open,openat,fcntl,flock,${CHANGING_CALLS}`
+  const command = [process.execPath, BIN, ...line.split(' '), '--dry-run']
+  const result: { code?: number; stdout: string; stderr: string } = await promisify(execFile)(
+    'strace',
+    ['-f', '-y', '--seccomp-bpf', '-e', calls, '-o', trace, ...command],
+    { cwd: folder, env: { ...process.env, NO_COLOR: '1', OCLIF_COLUMNS: '10000' } },
+  ).catch((error: unknown) => error as typeof result)
+  // With -y, a call with a relative path names the working directory.
+  const own = readFileSync(trace, 'utf8')
+    .split('\n')
+    .filter((call) => call.includes(`${folder}/`) || /"(data|saved)\b/.test(call))
+  return { status: result.code ?? 0, output: result.stdout + result.stderr, calls: own }
+}
+
+test(`each dry run only reads, and finds no damage, ${ROUNDS} times beside Kafka`, async () => {
+  needLinux()
+  const { folder, bootstrap } = await busyKafka()
+  const admin = await adminOf(bootstrap)
+  await admin.setOffsets({
+    groupId: 'readers',
+    topic: 'kept',
+    partitions: [{ partition: 0, offset: '1' }],
+  })
+  writeFileSync(join(folder, 'rows.csv'), 'key,value\na,1\nb,2\nc,3\n')
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const line of LINES) {
+      const { status, output, calls } = await traced(folder, line)
+      expect.soft(status, `${line}: ${output}`).toBe(0)
+      expect.soft(output, line).not.toMatch(DAMAGE)
+      // A salvage changes nothing in the log directory, so its real run works there too.
+      expect.soft(output.includes('must be stopped'), line).toBe(!line.includes('--salvage'))
+      expect(
+        calls.some((call) => call.includes('.log"')),
+        line,
+      ).toBe(true)
+      expect
+        .soft(
+          calls.filter((call) => CHANGE.test(call) || LOCK.test(call)),
+          line,
+        )
+        .toEqual([])
+    }
+  }
+}, 1_800_000)
