@@ -26,6 +26,8 @@ export interface TableInput {
   readonly names?: readonly number[]
   /** Leaves out a first cell that repeats the one above it, unless the width is unlimited. */
   readonly omitsRepeats?: boolean
+  /** Leaves out a column in which no row has a text. */
+  readonly omitsEmpty?: boolean
   /** Columns to fit into, 80 by default. With Infinity each row is one line that stands by itself. */
   readonly width?: number
   readonly color?: boolean
@@ -64,7 +66,9 @@ export function renderTable(input: TableInput): string {
   const all = [head, ...(omitsRepeats ? withoutRepeats(rows) : rows)]
   // cli-table3 would draw a piece of the rule for a column with nothing in it.
   const used = [...head.keys()].filter((at) =>
-    all.some((row) => widthOf(escapeLines(row[at] ?? '')) > 0),
+    all
+      .slice(input.omitsEmpty === true && rows.length > 0 ? 1 : 0)
+      .some((row) => widthOf(escapeLines(row[at] ?? '')) > 0),
   )
   const aligns = used.map((at) => align[at] ?? 'left')
   const texts = all.map((row) => used.map((at) => escapeLines(row[at] ?? '')))

@@ -21,6 +21,7 @@ export function groupsText(groups: readonly GroupSummary[], options: TextOptions
       String(group.offsets.filter(({ problem }) => problem !== 'uncommitted').length),
       group.lag === null ? '' : formatCount(group.lag),
     ]),
+    omitsEmpty: true,
     ...options,
   })
   const notes = problemsText(groups, textWidth(options.width))
@@ -44,6 +45,7 @@ export function groupText(group: GroupSummary, options: TextOptions = {}): strin
           member.clientHost,
           member.partitions.join('\n'),
         ]),
+        omitsEmpty: true,
         ...options,
       }),
     )
@@ -68,6 +70,7 @@ export function groupText(group: GroupSummary, options: TextOptions = {}): strin
           each.lag?.toString() ?? '',
           each.commitTimestamp === -1n ? '' : formatTime(each.commitTimestamp),
         ]),
+        omitsEmpty: true,
         ...options,
       }),
     )

@@ -58,9 +58,10 @@ export function topicTable(topics: readonly ListedTopic[], options: TopicTableOp
     all.topic,
     all.partitions,
     all.localAndRemote,
-    isStacked ? stacked(all.bytes, all.replicated) : all.bytes,
-    all.segments,
-    all.epoch,
+    // A cluster does not tell its segments, and may hide its sizes.
+    ...[isStacked ? stacked(all.bytes, all.replicated) : all.bytes, all.segments, all.epoch].filter(
+      isUsed,
+    ),
     { ...stacked(all.first, all.last), title: 'first and last' },
     ...(hasSums && !isStacked ? [all.replicated] : []),
   ]
