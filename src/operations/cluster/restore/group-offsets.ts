@@ -12,6 +12,7 @@ import { decidedBatches } from '../../../sources/outcomes/decided-batches.ts'
 import { readTopics } from '../summary/partitions.ts'
 import type { RestoreDamage, RestoredOffset } from './result.ts'
 import type { TopicPlan } from './topic-plan.ts'
+import type { OnPlanNote } from './plan-notes.ts'
 
 export type SourceOffset = Place & Pick<RestoredOffset, 'groupId' | 'sourceOffset' | 'metadata'>
 export interface TranslatedOffset extends Omit<RestoredOffset, 'offsetBefore' | 'outcome'> {
@@ -78,7 +79,7 @@ export function damageOf(partition: string, { message }: KafkatsError): RestoreD
 export function translateOffsets(
   { target, partitions }: TopicPlan,
   offsetsIn: (partition: number) => readonly SourceOffset[],
-  onNote: (text: string) => void,
+  onNote: OnPlanNote,
 ): TranslatedOffset[] {
   return partitions.flatMap(({ partition, baseOffset, log, records, recordsBefore }) =>
     offsetsIn(partition).map((each) => {
@@ -86,6 +87,10 @@ export function translateOffsets(
       if (sourceOffset > log.endOffset) {
         onNote(
           `the group ${groupId} had read ${log.path.name} up to offset ${sourceOffset}, but the source ends at ${log.endOffset}`,
+          {
+            name: `${groupId} in ${log.path.name}`,
+            ofSeveral: (names) => `groups had read beyond the end of the source: ${names}`,
+          },
         )
       }
       return {

@@ -36,6 +36,7 @@ import { refuseUnfit, targetNotes } from './target-checks.ts'
 import { readTargetCluster } from './target-cluster.ts'
 import { TargetTopic } from './target-topic.ts'
 import { planTopic, type TopicPlan } from './topic-plan.ts'
+import { type OnPlanNote, PlanNotes } from './plan-notes.ts'
 
 export interface PlanOptions extends TopicSelection {
   readonly replicationFactor: number | undefined
@@ -62,10 +63,20 @@ export async function planRestore(
   hold: SourceHold,
 ): Promise<RestorePlan> {
   const source = await withDeletedTopics(cluster, given, options)
-  const onNote = (text: string): void => source.note(text)
+  const notes = new PlanNotes((text) => source.note(text))
+  return planOf(cluster, source, options, hold, notes.add).finally(() => notes.close())
+}
+
+async function planOf(
+  cluster: Cluster,
+  source: Source,
+  options: PlanOptions & OperationOptions & { readonly skipDamaged: boolean },
+  hold: SourceHold,
+  onNote: OnPlanNote,
+): Promise<RestorePlan> {
   const around = nodeAroundSource(source)
   const isWanted = topicFilter(source, around, options)
-  const chosen = sourceTopics(source, around, options, isWanted)
+  const chosen = sourceTopics(source, around, options, isWanted, onNote)
   const mirror = mirrorStateOf(source, around)
   const lacks =
     mirror &&

@@ -1,6 +1,6 @@
 import { highest } from '../../../base/collections/highest.ts'
 import { logFileName, type TopicPartition } from '../../../storage/index.ts'
-import { absenceText } from '../../../sources/locate/losses/absence.ts'
+import { absenceText, fateText, reasonOf } from '../../../sources/locate/losses/absence.ts'
 import type { FormerLog } from '../../../sources/locate/former-log.ts'
 import { lostLogs } from '../../../sources/locate/losses/loss-report.ts'
 import { vanishedPartitionsOf } from '../../../sources/locate/losses/lost-partitions.ts'
@@ -12,9 +12,10 @@ import { holesOf } from '../../repair/refill/holes.ts'
 import { Replica } from '../../repair/refill/replica.ts'
 import { Survey } from '../../repair/refill/survey.ts'
 import type { RestoreDamage } from './result.ts'
+import type { OnPlanNote } from './plan-notes.ts'
 
 /** The damaged bytes and the lost offsets of a log. Offsets of unknown fate get a note, and so does a last write that a crash has cut. */
-export function damageIn(path: PartitionPath, onNote: (text: string) => void): RestoreDamage[] {
+export function damageIn(path: PartitionPath, onNote: OnPlanNote): RestoreDamage[] {
   const { fs, name: partition } = path
   const log = new Replica(fs, path)
   // The checkpoints are read before the log, to which a broker may be appending.
@@ -23,12 +24,19 @@ export function damageIn(path: PartitionPath, onNote: (text: string) => void): R
   return holes.flatMap(({ segment, position, end, from, to, where, isTail, absence }) => {
     const isLost = absence?.fate === 'lost'
     const hasBadBytes = end > position
-    if (absence?.fate === 'unknown' && !hasBadBytes) onNote(absenceText(absence, partition))
+    if (absence?.fate === 'unknown' && !hasBadBytes)
+      onNote(absenceText(absence, partition), {
+        name: partition,
+        ofSeveral: (names) => `offsets of ${names} are ${fateText(absence)}: ${reasonOf(absence)}`,
+      })
     if (!isLost && !hasBadBytes) return []
     const firstOffset = highest(from, former.logStartOffset)
     if (to <= firstOffset && where !== 'log-end') return []
     if (!isLost && where === 'log-end' && isTail && isLoaded(former)) {
-      onNote(`${partition} ends in an incomplete batch at offset ${from}, which is left out`)
+      onNote(`${partition} ends in an incomplete batch at offset ${from}, which is left out`, {
+        name: partition,
+        ofSeveral: (names) => `${names} end in incomplete batches, which are left out`,
+      })
       return []
     }
     const message = hasBadBytes

@@ -15,6 +15,7 @@ import type { RestoreDamage } from './result.ts'
 import { type SourceBatch, sourceBatchOf } from './source-batch.ts'
 import { damageIn } from './source-damage.ts'
 import type { TopicNeeds } from './topic-needs.ts'
+import type { OnPlanNote } from './plan-notes.ts'
 
 /** Counts the bytes of the source that were read. The reader waits for what it returns. */
 export type OnRead = (bytes: number) => Promise<void> | undefined
@@ -25,7 +26,7 @@ export interface SourceLogOptions {
   readonly positions: readonly bigint[]
   readonly needs: TopicNeeds
   readonly onRead: OnRead
-  readonly onNote: (text: string) => void
+  readonly onNote: OnPlanNote
 }
 
 /**
@@ -128,10 +129,20 @@ export class SourceLog {
       pass.close()
     }
     for (const marker of this.#transactions.lostAtEnd()) this.#endByLost(marker)
-    for (const doubt of this.#transactions.doubts) onNote(doubtText(doubt, name))
+    for (const doubt of this.#transactions.doubts)
+      onNote(doubtText(doubt, name), {
+        name,
+        ofSeveral: (names) =>
+          `transactions in ${names} may have lost their markers, and count as ${doubt.countsAs}; "kafkats read" names their offsets`,
+      })
     for (const { firstOffset } of this.#counts.openTransactions) {
       onNote(
         `the transaction that begins at offset ${firstOffset} of ${name} has not ended, so its records are left out; once later records are restored, they cannot be added`,
+        {
+          name,
+          ofSeveral: (names) =>
+            `transactions in ${names} have not ended, so their records are left out; once later records are restored, they cannot be added`,
+        },
       )
     }
     this.#totals = this.#counts.totals()
@@ -190,6 +201,10 @@ export class SourceLog {
       : 'the time of its commit is unknown, and it is left out'
     onNote(
       `the transaction that begins at offset ${firstOffset} of ${this.path.name} reaches into damage, so ${result}`,
+      {
+        name: this.path.name,
+        ofSeveral: (names) => `transactions in ${names} reach into damage, so for each ${result}`,
+      },
     )
   }
 

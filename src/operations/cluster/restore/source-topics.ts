@@ -24,6 +24,7 @@ import { type PartitionPath, withTopicId } from '../../../sources/locate/resolve
 import { partitionsAt, requireChosen, Source } from '../../../sources/locate/source.ts'
 import { absentLogs } from './source-damage.ts'
 import { type Need, notedNodeOf, survey } from '../../../sources/locate/survey.ts'
+import type { OnPlanNote } from './plan-notes.ts'
 
 /** What becomes of the topics that the source has chosen. */
 export interface TopicSelection {
@@ -118,6 +119,7 @@ export function sourceTopics(
     readonly skipDamaged: boolean
   },
   isWanted: (topic: string) => boolean,
+  onNote: OnPlanNote,
 ): SourceTopic[] {
   const mirror = mirrorStateOf(source, around)
   const mirrored = new Map(mirror?.topics.map((each) => [each.topic, each]))
@@ -135,8 +137,13 @@ export function sourceTopics(
         ? compactionOf(name, { wasCleaned: !isReplaced && around?.node.wasCleaned(name) === true })
         : around?.node.compactionOf(name)
     if (compaction?.isGuess === true) {
-      source.note(
+      onNote(
         `${name} was probably compacted, because ${compaction.reason}; it keeps all records until you set cleanup.policy=compact for it`,
+        {
+          name,
+          ofSeveral: (names) =>
+            `${names} were probably compacted; they keep all records until you set cleanup.policy=compact`,
+        },
       )
     }
     const copied = configs && around && configsOfCopy(around.node.effectiveConfigsOf(name))

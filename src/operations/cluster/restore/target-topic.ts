@@ -26,12 +26,13 @@ import {
 import { Journal, type JournalEntry } from './journal.ts'
 import type { SourceTopic } from './source-topics.ts'
 import type { TargetCluster } from './target-cluster.ts'
+import type { OnPlanNote } from './plan-notes.ts'
 
 export interface TargetOptions {
   readonly replicationFactor: number | undefined
   /** The number of replicas that a mirror has recorded. */
   readonly mirroredReplicas: number | undefined
-  readonly onNote: (text: string) => void
+  readonly onNote: OnPlanNote
 }
 
 export interface LogRange {
@@ -116,6 +117,10 @@ export class TargetTopic {
     if ((options.replicationFactor ?? topic.replicationFactor) !== topic.replicationFactor) {
       options.onNote(
         `${topic.name} exists, and keeps its replication factor of ${topic.replicationFactor}`,
+        {
+          name: topic.name,
+          ofSeveral: (names) => `${names} exist, and keep their replication factors`,
+        },
       )
     }
     return topic

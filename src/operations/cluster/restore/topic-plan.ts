@@ -10,6 +10,7 @@ import { type OnRead, SourceLog, type SourceLogOptions } from './source-log.ts'
 import type { SourceTopic } from './source-topics.ts'
 import type { LogRange, TargetTopic } from './target-topic.ts'
 import { TopicNeeds } from './topic-needs.ts'
+import type { OnPlanNote } from './plan-notes.ts'
 
 export interface PartitionPlan extends RestoredPartition {
   readonly log: SourceLog
@@ -39,7 +40,7 @@ export interface TopicPlanOptions {
   /** The other replicas from which an earlier restore may have taken a partition, by its directory. */
   readonly fuller: ReadonlyMap<string, readonly PartitionPath[]>
   readonly onRead: OnRead
-  readonly onNote: (text: string) => void
+  readonly onNote: OnPlanNote
 }
 
 type ComparedPlan = PartitionPlan & Comparison
@@ -85,6 +86,11 @@ export async function planTopic(
       if (other.differsAt !== undefined || other.equal <= plan.equal) continue
       options.onNote(
         `the restore of ${path.name} began with all records of ${replica.shown} and continues with them, although other replicas have removed some`,
+        {
+          name: path.name,
+          ofSeveral: (names) =>
+            `the restore of ${names} continues with the replicas that it began with, although others have removed some records`,
+        },
       )
       plan = other
       break

@@ -46,11 +46,16 @@ const GZIPPED_REASON = 'a segment with them is gzipped, and a broker would not r
 
 /** Such as `offsets 5 to 9 are lost from orders-0: …`. */
 export function absenceText(absence: Absence, name?: string): string {
-  const { from, to, fate, evidence, gzipped } = absence
-  const isAbsent = evidence === 'chosen' || gzipped !== undefined
-  const what = isAbsent ? 'absent' : fate === 'unknown' ? 'possibly lost' : fate
+  const { from, to } = absence
+  const what = fateText(absence)
   const reason = to - from > 1n ? reasonOf(absence) : reasonOf(absence).replaceAll('them', 'it')
   return `${offsetsAre(from, to - 1n, what)}${name === undefined ? '' : ` from ${name}`}: ${reason}`
+}
+
+/** What the offsets are, such as `possibly lost`. */
+export function fateText({ fate, evidence, gzipped }: Absence): string {
+  if (evidence === 'chosen' || gzipped !== undefined) return 'absent'
+  return fate === 'unknown' ? 'possibly lost' : fate
 }
 
 export function reasonOf({ evidence, gzipped }: Pick<Absence, 'evidence' | 'gzipped'>): string {
