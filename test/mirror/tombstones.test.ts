@@ -2,6 +2,7 @@ import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import Compact from '../../src/commands/compact.ts'
+import Info from '../../src/commands/info.ts'
 import Read from '../../src/commands/read.ts'
 import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
@@ -290,7 +291,10 @@ it('names a command that restores the earlier copy', async () => {
   await put('a')
   await compact()
   await run(LATE)
-  const note = (await runCommand(Read, [root, '--count'])).stderr.replaceAll('\n', ' ')
+  const { stderr } = await runCommand(Read, [root, '--count'])
+  expect(stderr).toMatch(/^Note: earlier records of orders are left out; see\s"kafkats info /)
+  expect(stderr).not.toContain('restore')
+  const note = (await runCommand(Info, [root])).stderr.replaceAll('\n', ' ')
   expect(note).toContain('an earlier copy of orders is left out')
   const target = await source()
   const command = /"kafkats restore (.*?)"/.exec(note)[1].replace('HOST:PORT', addressOf(target))

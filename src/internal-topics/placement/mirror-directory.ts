@@ -27,24 +27,41 @@ interface NamedRoot {
 
 type TopicFilter = (topic: string) => boolean
 
-/** Sentences on the records of the wanted topics that a mirror keeps outside of its partitions. */
-export function mirrorNotes(
+/** Records that a mirror keeps outside of its partitions. */
+export interface SetAsideRecords {
+  readonly topic: string
+  /** Says where they are, with the command that restores them. */
+  readonly text: string
+}
+
+/**
+ * What a mirror has set aside of the wanted topics.
+ * @param takesEarlier the command takes the earlier topics, so they are not named
+ */
+export function setAsideIn(
   fs: FileSystem,
   root: NamedRoot,
   isWanted: TopicFilter,
   takesEarlier: boolean,
-): string[] {
+): SetAsideRecords[] {
   if (ifReadable(() => fs.exists(join(root.dir, MIRROR_NAME))) !== true) return []
-  const earlier = takesEarlier ? [] : replacedTopicNotes(fs, root, isWanted)
-  return [...earlier, ...strayNotes(fs, root, isWanted)]
+  const earlier = takesEarlier ? [] : replacedTopicsIn(fs, root, isWanted)
+  return [...earlier, ...straysIn(fs, root, isWanted)]
 }
 
-/** One sentence for each name that had earlier topics. Each is the log directory `NAME/TIME`. */
-export function replacedTopicNotes(
+/** One short note for all of them, which leaves the commands to `info`. */
+export function setAsideNotes(shown: string, all: readonly SetAsideRecords[]): string[] {
+  if (all.length === 0) return []
+  const names = namesText([...new Set(all.map(({ topic }) => topic))])
+  return [`earlier records of ${names} are left out; see "kafkats info ${shellQuoted(shown)}"`]
+}
+
+/** One for each name that had earlier topics. Each is the log directory `NAME/TIME`. */
+export function replacedTopicsIn(
   fs: FileSystem,
   root: Omit<NamedRoot, 'partitions'>,
   isWanted: TopicFilter = () => true,
-): string[] {
+): SetAsideRecords[] {
   return (ifReadable(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
     .filter(isWanted)
     .flatMap((name) => {
@@ -54,9 +71,11 @@ export function replacedTopicNotes(
       const command = earlierRestoreCommand(fs, join(root.dir, last), name, join(root.shown, last))
       const hasCopies = times.some((each) => isStaleCopy(fs, join(root.dir, each)))
       const [one, many] = hasCopies ? ['copy of', 'copies of'] : ['topic', 'topics']
-      return times.length === 1
-        ? `an earlier ${one} ${name} is left out; ${command} restores it`
-        : `${times.length} earlier ${many} ${name} are left out; ${command} restores the last, and the others are beside it`
+      const text =
+        times.length === 1
+          ? `an earlier ${one} ${name} is left out; ${command} restores it`
+          : `${times.length} earlier ${many} ${name} are left out; ${command} restores the last, and the others are beside it`
+      return { topic: name, text }
     })
 }
 
@@ -102,8 +121,8 @@ export function restoreCommand(
   return `"kafkats restore ${words.map(shellQuoted).join(' ')} --bootstrap-server HOST:PORT"`
 }
 
-/** One sentence for each set of stray directories that a restore takes together: those of one topic id, and of each partition one. */
-function strayNotes(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): string[] {
+/** One for each set of stray directories that a restore takes together: those of one topic id, and of each partition one. */
+function straysIn(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): SetAsideRecords[] {
   const strays = root.partitions.filter(
     (each) => each.name.endsWith(STRAY_FOLDER_SUFFIX) && isWanted(each.topic),
   )
@@ -123,7 +142,8 @@ function strayNotes(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): str
         set.length === 1 ? ['a stray directory', 'it'] : ['stray directories', 'the first']
       const dirs = set.map(({ shown }) => shown)
       const command = restoreCommand(dirs, name, i === 0 ? undefined : `${name}-old-${i + 1}`)
-      return `earlier records of ${names} are in ${where}, and are left out; "kafkats read ${shellQuoted(dirs[0] ?? '')}" reads ${which}, and ${command} restores them`
+      const text = `earlier records of ${names} are in ${where}, and are left out; "kafkats read ${shellQuoted(dirs[0] ?? '')}" reads ${which}, and ${command} restores them`
+      return { topic: name, text }
     })
   })
 }

@@ -48,6 +48,7 @@ import { verifiedNodes } from '../verify/nodes.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
 import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { namedTarget } from '../dump/named-files.ts'
+import { survey } from '../../sources/locate/survey.ts'
 
 /** Values of facts, by what they measure. */
 export type Fact =
@@ -143,7 +144,7 @@ export function infoOf(
         .flatMap<PartitionPath | FilePath>((found) =>
           found.kind === 'data-root' ? found.partitions : found,
         )
-  source.notePassedOver()
+  survey(source, 'described')
   let info: PathInfo
   if (only === undefined) info = nodeInfo(source, now, quote)
   else if (only.kind === 'file') info = fileInfo(only, source, wordsOf(source, quote))

@@ -7,8 +7,9 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
 import {
-  mirrorNotes,
-  replacedTopicNotes,
+  replacedTopicsIn,
+  setAsideIn,
+  setAsideNotes,
 } from '../../internal-topics/placement/mirror-directory.ts'
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes, gapNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
@@ -59,6 +60,8 @@ export interface SurveyOptions extends Reading {
 interface Survey extends SurveyOptions {
   /** The answer would be taken for all records, and the user has not said that a part will do. */
   readonly isWhole: boolean
+  /** So many of the copies that a mirror has set aside get a note with their commands. One short note names the others. */
+  readonly copiesInFull: number
 }
 
 /** A string is a note. */
@@ -87,9 +90,19 @@ const gapsAlone: Finder = (source) =>
     source.nodeLayouts().filter((it) => it.metadataDir === undefined),
   )
 
+/** What the named mirrors keep outside of their partitions. */
+const setAside: Finder = ({ fs, named, topics }, survey) =>
+  named.flatMap((found) => {
+    if (found.kind !== 'data-root') return []
+    const isWanted = (topic: string): boolean => topics?.has(topic) ?? true
+    const all = setAsideIn(fs, found, isWanted, survey.takesEarlier === true)
+    const inFull = all.slice(0, survey.copiesInFull).map(({ text }) => text)
+    return [...inFull, ...setAsideNotes(found.shown, all.slice(inFull.length))]
+  })
+
 /** The partitions that the metadata log has and the named log directories lack, and what a mirror has set aside. */
 const absentPartitions: Finder = (source, survey) => {
-  const { fs, named, topics, chooses } = source
+  const { named, chooses } = source
   const { isWhole, created = [] } = survey
   const layouts = source.nodeLayouts()
   const here = new Set([...wholeIn(named), ...created].map(({ name }) => name))
@@ -111,16 +124,7 @@ const absentPartitions: Finder = (source, survey) => {
     ...omissions,
     ...absenceNotes(distinct(absent).filter((each) => chooses(each) && !omitted.has(each.name))),
     ...(omissions.length > 0 ? [] : numberGaps(source, chooses, layouts, created)),
-    ...named.flatMap((found) =>
-      found.kind === 'data-root'
-        ? mirrorNotes(
-            fs,
-            found,
-            (topic) => topics?.has(topic) ?? true,
-            survey.takesEarlier === true,
-          )
-        : [],
-    ),
+    ...setAside(source, survey),
   ]
 }
 
@@ -137,7 +141,9 @@ const remoteOffsets: Finder = (source, survey) => {
 
 /** The log directories inside a mirror. */
 const replacedTopics: Finder = ({ fs, paths }) =>
-  paths.flatMap((shown) => replacedTopicNotes(fs, { dir: resolve(shown), shown }))
+  paths.flatMap((shown) =>
+    setAsideNotes(shown, replacedTopicsIn(fs, { dir: resolve(shown), shown })),
+  )
 
 /** What mirrors have recorded of the records that they lack, for a command whose answer is about the files. */
 const mirrorFacts: Finder = (source) => mirrorLackNotes(source.wholePartitions())
@@ -160,6 +166,7 @@ interface Use {
   readonly isWhole?: boolean
   /** The answer lacks the records in files and directories that are passed over. */
   readonly needsAllFiles?: boolean
+  readonly copiesInFull?: number
   /** What the note on logs that are passed over proposes; `read` by default. */
   readonly command?: TakingCommand
 }
@@ -181,6 +188,7 @@ const USES = {
   /** Partitions that are sent to a cluster. */
   restored: {
     finders: [absentPartitions, neededOffsets, mirrorParts, mirrorGaps],
+    copiesInFull: 1,
     isWhole: true,
     needsAllFiles: true,
   },
@@ -208,15 +216,23 @@ const USES = {
     needsAllFiles: true,
     command: 'verify',
   },
+  /** What `info` describes. The notes of other commands refer to it. */
+  described: { finders: [setAside], copiesInFull: Infinity },
   /** Logs whose user says by itself where the partitions of a node are. */
   logs: { finders: [mirrorFacts] },
 } as const satisfies Record<string, Use>
 
 /** Adds what a source does not hold for a use to its omissions, or notes it. */
 export function survey(source: Source, name: keyof typeof USES, options: SurveyOptions = {}): void {
-  const { finders, isWhole = false, needsAllFiles = false, command }: Use = USES[name]
+  const {
+    finders,
+    isWhole = false,
+    needsAllFiles = false,
+    copiesInFull = 0,
+    command,
+  }: Use = USES[name]
   const isExcused = source.omissions.isExcused('elsewhere')
-  const asked = { ...options, isWhole: isWhole && !isExcused }
+  const asked = { ...options, copiesInFull, isWhole: isWhole && !isExcused }
   const unread = needsAllFiles && !isExcused ? unreadIn(source, options) : []
   const except = [...unread.map(({ path }) => path), ...(options.taken ?? []).map(({ dir }) => dir)]
   source.notePassedOver({ command, except })
