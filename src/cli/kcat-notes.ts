@@ -8,7 +8,7 @@ import type { OtherTools } from './other-tools.ts'
 /** Notes that kcat hashes keys in another way, unless `-P` has chosen that way. */
 export function noteOtherHash(tools: OtherTools): void {
   if (!tools.isKcat || tools.has('-P')) return
-  tools.noteOnce(
+  tools.note(
     "keys go to the partitions that Kafka's Java producer chooses; --partitioner crc32 chooses those of kcat",
   )
 }
@@ -30,7 +30,7 @@ export async function* withoutEmptyLines(
     ? 'with -D empty records are left out, as in kcat; --input ndjson can hold empty values'
     : `with -Z empty lines are left out; a tombstone is a line "KEY:" with -K :, or --key KEY --value ''`
   const takes = (isEmpty: boolean): boolean => {
-    if (isEmpty && !hasKeys && !tools.has('-P')) tools.noteOnce(note)
+    if (isEmpty && !hasKeys && !tools.has('-P')) tools.note(note)
     return !isEmpty
   }
   for await (const group of groups)
@@ -43,7 +43,7 @@ export function transactionNotes(tools: OtherTools): ((event: ReadEvent) => void
   return (event) => {
     const isPassed = event.kind === 'passed' && event.hasTransaction === true
     if (isPassed || (event.kind === 'batch' && event.batch.isTransactional))
-      tools.noteOnce(
+      tools.note(
         '-o -N counts records here and offsets in kcat, which include transaction markers; --offset begins at an offset',
       )
   }

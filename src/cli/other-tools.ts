@@ -59,13 +59,13 @@ const DIFFERENCES: readonly Difference[] = [
  */
 export class OtherTools {
   readonly #aliases = new Set<string>()
-  readonly #noted = new Set<string>()
   readonly #hasFlag: (name: string) => boolean
-  readonly #onNote: (text: string) => void
+  /** Prints a note, and each only once. */
+  readonly note: (text: string) => void
 
   constructor(hasFlag: (name: string) => boolean, onNote: (text: string) => void) {
     this.#hasFlag = hasFlag
-    this.#onNote = onNote
+    this.note = onNote
   }
 
   addAlias(name: string): void {
@@ -88,7 +88,7 @@ export class OtherTools {
   checkCommandLine(id: string, flags: Readonly<Record<string, unknown>>): void {
     for (const [commands, applies, text] of DIFFERENCES) {
       if (commands.split(' ').includes(id) && applies((names) => this.has(names), flags))
-        this.noteOnce(text)
+        this.note(text)
     }
     for (const header of [flags['header']].flat()) {
       const [, name] = (typeof header === 'string' && COLON_HEADER.exec(header)) || []
@@ -97,13 +97,7 @@ export class OtherTools {
       const message = `a header's name ends at "=" here, and not at ":" as in rpk and kafkactl`
       const hint = `for the header ${name}, write --header ${shellQuoted(`${name}=VALUE`)}`
       if (id === 'append' || id === 'bench:write') throw new InvalidArgumentError(message, { hint })
-      this.noteOnce(`${message}; ${hint}`)
+      this.note(`${message}; ${hint}`)
     }
-  }
-
-  noteOnce(text: string): void {
-    if (this.#noted.has(text)) return
-    this.#noted.add(text)
-    this.#onNote(text)
   }
 }

@@ -32,6 +32,7 @@ import { HeldPipes } from '../formats/input/held-pipes.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
 import { InvalidLineError } from '../formats/input/record.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
+import { appendToFolder } from '../operations/append/folder.ts'
 
 /** A pipe may never end, so its exported rows are held back no longer than this. */
 const MAX_HELD_MS = 3000
@@ -245,7 +246,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         onProgress,
         signal: this.interruption.hold(),
       })
-      return this.appendToLog(target.dir, { ...writing, onNote }, batches)
+      return appendToFolder(target.dir, { ...writing, onNote }, batches)
     }).finally(() => {
       limit?.close()
       pipes?.close()

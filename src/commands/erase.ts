@@ -124,7 +124,7 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
       otherwise: 'to erase only from some partitions, name their directories',
     })
     source.omissions.refuse()
-    const onNote = this.noteOnce
+    const onNote = (text: string): void => this.note(text)
     const reading = { decoding: await decodingOf(decodingOptionsOf(flags), onNote), onNote }
     const erasures = await prepareErasures(targets, selection, options, reading)
     const layout = this.layoutOf(flags)

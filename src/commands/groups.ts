@@ -100,7 +100,7 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
       if (flags.export) await this.#export(reset, flags.group?.length !== 1)
       else this.print(resetText(reset, { width: this.tableWidth, color: this.color }))
       // Groups that read the same partition get the same note about it.
-      for (const text of new Set(reset.notes)) this.note(text)
+      for (const text of reset.notes) this.note(text)
       return reset
     }
     const { tableWidth: width, color } = this

@@ -92,6 +92,7 @@ the mirror was last complete, and what it lacks.`
 
   override async run(): Promise<MirrorResult> {
     const { args, flags } = await this.parse(Mirror)
+    this.isEndless = !flags.once
     const target = connectionOf(flags['bootstrap-server'], flags)
     requireDataRoot(args.dir, diskFileSystem)
     const { mirror } = await import('../mirror/mirror.ts')
@@ -103,7 +104,7 @@ the mirror was last complete, and what it lacks.`
       once: flags.once,
       bytesPerSecond: flags.rate,
       findLosses: () => lossesInRoot(diskFileSystem, args.dir),
-      onNote: (text: string) => this.note(text),
+      onNote: (text: string) => this.noteEvent(text),
     }
     const run = (signal: AbortSignal): Promise<MirrorResult> =>
       flags.quiet

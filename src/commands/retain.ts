@@ -104,9 +104,9 @@ log-start-offset-checkpoint.`
 
   #noteOutlook(planned: readonly PlannedRetention[], { config }: RepairOptions): void {
     const outlook = retentionOutlook(planned, config)
-    for (const text of retentionWarnings(outlook, repairCommand)) this.noteOnce(text)
+    for (const text of retentionWarnings(outlook, repairCommand)) this.note(text)
     if (!this.jsonEnabled())
-      for (const text of heldSpaceNotes(outlook, repairCommand)) this.noteOnce(text)
+      for (const text of heldSpaceNotes(outlook, repairCommand)) this.note(text)
   }
 
   async #retainAll(

@@ -104,25 +104,19 @@ it('a control record in an export is refused with the way to leave it out', asyn
   }
 })
 
-it('append notes that it takes the lines of a file of records as they are', async () => {
+it('append takes the lines of a file as they are, without a note', async () => {
   const dir = temporaryFolder()
-  for (const [name, reader] of [
-    ['a.ndjson', '--input ndjson'],
-    ['a.csv', '"kafkats import"'],
-  ] as const) {
+  for (const name of ['a.ndjson', 'a.csv']) {
     writeFileSync(join(dir, name), '{"value":"a"}\n')
-    const { stderr } = await runCommand(Append, [join(dir, 'lines-0'), join(dir, name)])
-    expect(stderr).toContain(`becomes a value; ${reader} reads the records in it`)
+    const run = await runCommand(Append, [join(dir, 'lines-0'), join(dir, name)])
+    expect(run).toMatchObject({ exitStatus: 0, stderr: '' })
   }
-  const records = ['--input', 'ndjson', join(dir, 'records-0'), join(dir, 'a.ndjson')]
-  expect((await runCommand(Append, records)).stderr).toBe('')
 })
 
 it.each([
   ['a.json', '{\n  "id": 1\n}\n', '--input whole makes one value'],
   ['a.json', '[\n  { "id": 1 }\n]\n', '"kafkats import" reads'],
-  ['a.ndjson', '{"id":1}\n', '"kafkats import" reads'],
-])('the note on the lines of %s with %j leads to one record', async (name, text, hint) => {
+])('the hint on the lines of %s with %j leads to one record', async (name, text, hint) => {
   const dir = temporaryFolder()
   const file = join(dir, name)
   writeFileSync(file, text)

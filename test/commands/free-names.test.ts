@@ -117,9 +117,8 @@ test('append refuses a backup, the name of a deleted partition, and a bad topic'
     expect((await kafkats(['append', ...argv], 'x')).exitStatus, argv.join()).toBe(2)
 })
 
-test('only the append that creates a log notes the name that Kafka would need', async () => {
+test('an append creates such a log without a note', async () => {
   const dir = join(temporaryFolder(), 'events')
-  expect((await kafkats(['append', dir], 'x')).stderr).toContain('a name such as events-0')
   expect((await kafkats(['append', dir], 'x')).stderr).toBe('')
 })
 

@@ -1,10 +1,6 @@
-import { basename, dirname } from 'node:path'
+import { dirname } from 'node:path'
 import { LossNotAcceptedError } from '../../base/errors.ts'
-import {
-  appendToFolder,
-  type FolderAppendOptions,
-  type FolderFeed,
-} from '../../operations/append/folder.ts'
+import { appendToFolder } from '../../operations/append/folder.ts'
 import { isDryRun, withoutBatches } from '../../operations/append/dry-run.ts'
 import type { PartitionChooser } from '../../operations/append/partition-chooser.ts'
 import { appendToRoot, type RootAppendOptions } from '../../operations/append/root.ts'
@@ -19,7 +15,6 @@ import type { ErrorJson } from '../../sources/error-json.ts'
 import { abandonedSoonAfter, InterruptedError } from '../signals.ts'
 import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import { redpandaNote } from '../../sources/locate/below.ts'
-import { freelyNamed, partitionNameFor } from '../../sources/locate/destination.ts'
 
 /** Totals, and the error that ended the append early if there was one. */
 export type AppendResult =
@@ -78,7 +73,7 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     const prefix = isDryRun(options) ? 'without --dry-run: ' : ''
     const all = { ...options, onNote: (text: string) => this.note(prefix + text) }
     const append = (writing: RootAppendOptions): Promise<AppendOutcome<AppendedTotals>> => {
-      if (target.kind === 'folder') return this.appendToLog(target.dir, writing, feed)
+      if (target.kind === 'folder') return appendToFolder(target.dir, writing, feed)
       const { root, topic } = target
       const { partitions } = flags
       const destination = topic === undefined ? 'as-exported' : { topic, partitions, chooser }
@@ -86,21 +81,6 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     }
     if (whole === undefined || isDryRun(options)) return append(all)
     return allOrNothing(target, whole, all, (listed) => append({ ...all, fs: listed, listed }))
-  }
-
-  /** Appends to one partition directory, and says so if Kafka would not take the name of a new one. */
-  protected async appendToLog(
-    dir: string,
-    options: FolderAppendOptions,
-    feed: FolderFeed,
-  ): ReturnType<typeof appendToFolder> {
-    const isNew = freelyNamed(dir) === 'new'
-    const outcome = await appendToFolder(dir, options, feed)
-    if (isNew && outcome.totals.records > 0)
-      options.onNote(
-        `${basename(dir)} is a new log; Kafka would need a name such as ${partitionNameFor(dir)}`,
-      )
-    return outcome
   }
 
   /** After a signal, a feed to a cluster ends with its totals, even if a broker is silent. */

@@ -38,13 +38,6 @@ import { damageInResult } from '../../sources/omission.ts'
 export abstract class RepairCommand<R> extends BaseCommand<R> {
   static override enableJsonFlag = true
   protected readonly consequences = new Consequences()
-  readonly #noted = new Set<string>()
-
-  /** A repair is planned more than once, and finds the same each time. */
-  protected readonly noteOnce = (text: string): void => {
-    if (!this.#noted.has(text)) this.note(text)
-    this.#noted.add(text)
-  }
 
   protected optionsOf(flags: RepairFlags): RepairOptions {
     const options = onDisk(
@@ -62,9 +55,9 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
         // While a repair is planned, a signal may end the process at once. After that the partition
         // is finished first.
         beforeChange: () => this.interruption.hold(),
-        onLoss: this.noteOnce,
+        onLoss: (text) => this.note(text),
       },
-      this.noteOnce,
+      (text) => this.note(text),
     )
     return this.resources.adopt(options, leaveDisk)
   }
@@ -244,7 +237,8 @@ export abstract class PartitionsRepairCommand<
           throw error
         }
       })
-      if (layout.isVerbose === true || !isHealthy(result)) this.print(repairText(result, layout))
+      if (layout.isVerbose === true || !isHealthy(result))
+        this.print(repairText(result, { ...layout, isNew: this.said.isNew }))
       const needsWork = hasWork(result) || (result.lacking ?? []).length > 0
       if (result.isStillDamaged === true || (options.dryRun && needsWork)) {
         const count = plural(++damagedCount, 'partition needs', 'partitions need')

@@ -25,10 +25,10 @@ export abstract class BenchCommand extends BaseCommand<BenchResult | readonly Be
     flags: BenchFlags,
   ): Promise<BenchResult | readonly BenchResult[]> {
     const { dir, rounds } = flags
-    for (const text of new Set(modes.flatMap(modeNotes))) this.note(text)
+    for (const text of modes.flatMap(modeNotes)) this.note(text)
     const results = await runBenches(modes, { dir, rounds, watch: benchWatch })
     this.print(renderBenches(results, { width: this.tableWidth, color: this.color }))
-    for (const text of new Set(results.flatMap(resultNotes))) this.note(text)
+    for (const text of results.flatMap(resultNotes)) this.note(text)
     return oneOrAll(results)
   }
 }

@@ -2,7 +2,6 @@ import { getBOMEncoding, TextDecoder } from '@exodus/bytes/encoding-lite.js'
 import { InvalidInputError } from '../../base/errors.ts'
 import { countIntactBatches, findFirstBatchSize } from '../../sources/scan/first-batches.ts'
 import { isConsoleOutput } from './console-consumer.ts'
-import { formatOfName } from './format-names.ts'
 import { asciiOf } from './formats.ts'
 import type { Input } from './input.ts'
 import { parseSeparator } from './lines.ts'
@@ -24,8 +23,6 @@ const OTHER_EXPORT =
 const INDENTED_JSON = /^\s*(?:\[|(?:\[ *)?\{(?: *".*[[{,])?)[ \t]*\r?\n\s*[-\d"{[]/
 /** UTF-32, or UTF-16 without a byte order mark, in bytes that are read as ISO 8859-1. */
 const WIDE_TEXT = /^(?:\0\0\xfe\xff|\0?(?:[\t -~]\0){3}|(?:\0\0\0)?(?:[\t -~]\0\0\0){3})/
-/** `--input ndjson` refuses a line without one of these fields. */
-const RECORD_FIELD = /"(?:key|value)"\s*:/
 
 /** What the user has said about the lines of an input, as it is typed. */
 export interface LineFlags {
@@ -103,15 +100,9 @@ async function isSegment(input: Input): Promise<boolean> {
   return (head.length < size && head.length >= MIN_CUT_BATCH_BYTES) || countIntactBatches(head) > 0
 }
 
-/** The note for an input whose lines may be meant as values, but which another command or flag reads too. */
+/** The note for an input whose lines may be meant as values, but which another command reads too. */
 export async function otherReaderNote(input: Input): Promise<string | undefined> {
   const start = (await input.start()).subarray(0, START_BYTES)
-  if (isConsoleOutput(start))
-    return 'this looks like the output of kafka-console-consumer, whose records "kafkats import" reads'
-  const format = formatOfName(input.name)
-  if (format === undefined) return undefined
-  const hasRecords = format === 'ndjson' && RECORD_FIELD.test(String(start))
-  const reader = hasRecords ? '--input ndjson' : '"kafkats import"'
-  const whole = format === 'json' ? ', and --input whole makes one value of the file' : ''
-  return `each line of ${input.name} becomes a value; ${reader} reads the records in it${whole}`
+  if (!isConsoleOutput(start)) return undefined
+  return 'this looks like the output of kafka-console-consumer, whose records "kafkats import" reads'
 }

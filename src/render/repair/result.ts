@@ -27,14 +27,17 @@ export interface TextLength {
   readonly isQuestion?: boolean
   /** Of a line with a reason; 80 by default. */
   readonly width?: number
+  /** Whether advice is still to be given. The results of several partitions have it once. */
+  readonly isNew?: (advice: string) => boolean
 }
 
 /** The result of a command that repairs, cuts or removes. */
 export function repairText(
   result: RepairResult,
-  { isVerbose = false, isQuestion = false, width = 80 }: TextLength = {},
+  { isVerbose = false, isQuestion = false, width = 80, isNew = () => true }: TextLength = {},
 ): string {
   const { dryRun } = result
+  const once = (advice: string): string[] => (isNew(advice) ? [advice] : [])
   const findings = withDeletedTogether(result.findings, (old) => ({
     bytes: sumOf(old.map(({ bytes = 0 }) => bytes)) ?? 0,
     message: 'they were already deleted from the log',
@@ -55,11 +58,10 @@ export function repairText(
     lines.push(...fileLines(filesChanged).map(escapeLine), '')
   } else if (filesChanged.length > 0) {
     const files = plural(result.filesChanged.length, 'file')
-    lines.push(
-      `${files} ${dryRun === true ? 'would change' : 'changed'}; --verbose lists the files.`,
-    )
+    const count = `${files} ${dryRun === true ? 'would change' : 'changed'}`
+    lines.push(`${[count, ...once('--verbose lists the files')].join('; ')}.`)
   }
-  const closing = [...closingLines(result, isQuestion), ...uncheckedLines(result)]
+  const closing = [...closingLines(result, isQuestion, once), ...uncheckedLines(result)]
   return `${[...lines, ...closing.map(escapeLine)].join('\n').trimEnd()}\n`
 }
 
@@ -170,6 +172,7 @@ function closingLines(
     uncheckedBelow,
   }: RepairResult,
   isQuestion: boolean,
+  once: (advice: string) => string[],
 ): string[] {
   const records = plural(recordsRemoved, 'valid record')
   if (filesChanged.length === 0 && lost.length === 0) {
@@ -185,12 +188,17 @@ function closingLines(
   }
   if (lacking.length + lost.length === 0 && isStillDamaged !== true && !hasWork({ filesChanged }))
     lines.push(
-      uncheckedBelow === undefined
-        ? 'This is not damage. A broker does the same when it recovers a healthy log.'
-        : 'A broker makes the same changes whenever it recovers a log.',
+      ...(uncheckedBelow === undefined
+        ? [
+            [
+              'This is not damage.',
+              ...once('A broker does the same when it recovers a healthy log.'),
+            ].join(' '),
+          ]
+        : once('A broker makes the same changes whenever it recovers a log.')),
     )
   if (dryRun === true) {
-    const sentences = isQuestion ? [] : ['Nothing was touched.']
+    const sentences = isQuestion ? [] : once('Nothing was touched.')
     if (bytesRemoved > 0) sentences.push(`${bytesRemoved} bytes of the log would be removed.`)
     if (sentences.length > 0) lines.push(sentences.join(' '))
     if (recordsRemoved > 0) {
@@ -203,7 +211,7 @@ function closingLines(
       lines.push(`${records} ${recordsRemoved === 1 ? 'was' : 'were'} removed, because ${why}.`)
     if (backup !== null) {
       lines.push(`A backup of what was removed is in ${backup}`)
-      lines.push('To undo this, run "kafkats restore" with that directory.')
+      lines.push(...once('To undo this, run "kafkats restore" with that directory.'))
     }
   }
   return lines
