@@ -7,7 +7,7 @@ import type { ReadRecordsOptions } from './batch.ts'
 import { DEFAULT_MAX_DECOMPRESSED_BYTES } from './compression.ts'
 import { CRC_POSITION, RECORD_BATCH_OVERHEAD } from './layout.ts'
 import type { RecordBatch } from './record-batch.ts'
-import { RecordCursor } from './record.ts'
+import { NEGATIVE_OR_LONG, RecordCursor } from './record.ts'
 
 /** What a leader has to know of the records of a v2 batch, which are well-formed. */
 export interface RecordSummary {
@@ -77,9 +77,7 @@ function summaryOfAny(cursor: RecordCursor): RecordSummary {
   return { minDelta, maxDelta, hasNullKeys, isConsecutive }
 }
 
-/** A varint before its zigzag is undone: the lowest bit is the sign, and the other one says that a third byte follows. */
-const NEGATIVE_OR_LONG = 0x4001
-/** The same for a fourth byte. */
+/** {@link NEGATIVE_OR_LONG} for a fourth byte. */
 const NEGATIVE_OR_LONGER = 0x20_0001
 const NULL_LENGTH = 1
 

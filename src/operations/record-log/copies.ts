@@ -65,7 +65,8 @@ function copyWindow(window: RecordWindow, records: StoredRecord[]): void {
   }
 }
 
-export function copyRecord({ offset, timestamp, key, value, headers }: LogRecord): StoredRecord {
+export function copyRecord(record: Omit<LogRecord, 'sequence'>): StoredRecord {
+  const { offset, timestamp, key, value, headers } = record
   return {
     offset,
     timestamp,

@@ -24,6 +24,9 @@ const MAX_PROBES = 1 << REMEMBERED_STEPS
 const WARM_BYTES = 8192
 /** So many slots of either size lie in the first page of a file. */
 const FIRST_PAGE_SLOTS = 256
+/** The kept pages of all indexes together. That is enough for 8 GiB of small batches, and other searches read the file. */
+const MAX_KEPT_PAGES = 2048
+let keptPageCount = 0
 
 export interface IndexOptions {
   /** Base offset of the segment. */
@@ -99,7 +102,7 @@ export type SlotComparison = (bytes: Buffer, at: number) => number
  * an index only below the recovery point, and that only moves after a flush.
  *
  * Invariants: `#writtenBytes <= sizeInBytes <= length`; the tail ends at `sizeInBytes` and holds everything not written yet;
- * the window ends at or before `sizeInBytes`, for slots after it may be rewritten.
+ * the window and the kept pages end at or before `sizeInBytes`, for slots after it may be rewritten.
  *
  * Kafka: storage/internals/log/AbstractIndex.java
  */
@@ -124,6 +127,8 @@ export abstract class IndexFile {
   #usedSlotsBound: number | undefined
   #tail: Window | undefined
   #window: Window | undefined
+  /** After {@link keepPages}: the pages that were read, by their number. */
+  #pages: (Window | undefined)[] | undefined
   /** Slots read one by one. */
   readonly #probes = new Map<number, Buffer>()
 
@@ -219,26 +224,60 @@ export abstract class IndexFile {
     return relative
   }
 
-  /** Where slot `n` lies in memory, valid until the next call. `around` are other slots likely to be wanted next. */
-  protected slot(
-    n: number,
-    around: { first: number; last: number } = { first: n, last: Infinity },
-  ): Slot {
-    assert(n >= 0 && n < this.#entries, `slot ${n} of ${this.#entries} in ${this.#path}`)
+  /** Keeps what is read from now on in memory, for a reader that searches all over the index. */
+  protected keepPages(): void {
+    this.#pages ??= []
+  }
+
+  /** Where slot `n` lies in memory, valid until the next call. */
+  protected slot(n: number): Slot {
+    if (!(n >= 0 && n < this.#entries))
+      assert.fail(`slot ${n} of ${this.#entries} in ${this.#path}`)
+    const { bytes, start } = this.#windowOf(n, n, Infinity)
+    return { bytes, at: n * this.#entryBytes - start }
+  }
+
+  /** The slots from `first` to `last` are likely to be wanted next. */
+  #windowOf(n: number, first: number, last: number): Window {
     const at = n * this.#entryBytes
-    for (const window of [this.#tail, this.#window]) {
-      if (window !== undefined && at >= window.start && at < window.start + window.length) {
-        return { bytes: window.bytes, at: at - window.start }
-      }
-    }
+    return (
+      holding(this.#tail, at) ??
+      holding(this.#pages?.[(at / WINDOW_BYTES) | 0], at) ??
+      this.#keepPage(at) ??
+      holding(this.#window, at) ??
+      this.#readWindow(n, first, last)
+    )
+  }
+
+  #keepPage(at: number): Window | undefined {
+    const pages = this.#pages
+    if (pages === undefined || keptPageCount >= MAX_KEPT_PAGES) return undefined
+    const number = Math.floor(at / WINDOW_BYTES)
+    const start = number * WINDOW_BYTES
+    const length = Math.min(WINDOW_BYTES, this.#writtenBytes - start)
+    const bytes = Buffer.allocUnsafeSlow(length)
+    this.#read(bytes, start, length)
+    if (pages[number] === undefined) keptPageCount++
+    return (pages[number] = { bytes, start, length })
+  }
+
+  #forgetReadSlots(): void {
+    keptPageCount -= this.#pages?.filter(Boolean).length ?? 0
+    this.#pages = undefined
+    this.#window = undefined
+    this.#probes.clear()
+  }
+
+  #readWindow(n: number, first: number, last: number): Window {
     const perWindow = WINDOW_BYTES / this.#entryBytes
-    const span = around.last - around.first
-    const isLast = n === this.#entries - 1 && around.first === n
+    const span = last - first
+    const isLast = n === this.#entries - 1 && first === n
     if (isLast || (span !== Infinity && span >= perWindow)) {
       // The last entry is all that opening a segment asks for, and a search over a wide range skips the neighbours.
-      return { bytes: this.#probes.get(n) ?? this.#probe(n, span), at: 0 }
+      const bytes = this.#probes.get(n) ?? this.#probe(n, span)
+      return { bytes, start: n * this.#entryBytes, length: this.#entryBytes }
     }
-    const start = around.first * this.#entryBytes
+    const start = first * this.#entryBytes
     // What is not written yet is in the tail, so a window ends where the file's entries end.
     const length = Math.min(WINDOW_BYTES, this.#writtenBytes - start)
     // It stays, so it must not be a part of the shared pool.
@@ -246,8 +285,7 @@ export abstract class IndexFile {
     const bytes = old !== undefined && old.length >= length ? old : Buffer.allocUnsafeSlow(length)
     this.#window = undefined // it holds nothing should reading fail half-way
     this.#read(bytes, start, length)
-    this.#window = { bytes, start, length }
-    return { bytes, at: at - start }
+    return (this.#window = { bytes, start, length })
   }
 
   #probe(n: number, span: number): Buffer {
@@ -295,8 +333,8 @@ export abstract class IndexFile {
   #search(compare: SlotComparison, entries = this.#entries): { lower: number; upper: number } {
     if (entries === 0) return { lower: -1, upper: -1 }
     const probe = (n: number, first: number, last: number): number => {
-      const { bytes, at } = this.slot(n, { first, last })
-      return compare(bytes, at)
+      const { bytes, start } = this.#windowOf(n, first, last)
+      return compare(bytes, n * this.#entryBytes - start)
     }
     const firstWarm = Math.max(0, entries - 1 - Math.floor(WARM_BYTES / this.#entryBytes))
     let low = 0
@@ -382,15 +420,11 @@ export abstract class IndexFile {
     this.#entries = entries
     const used = this.sizeInBytes
     this.#writtenBytes = Math.min(this.#writtenBytes, used)
-    this.#probes.clear()
+    this.#forgetReadSlots()
     const tail = this.#tail
     if (tail !== undefined) {
       tail.start = Math.min(tail.start, used)
       tail.length = Math.min(tail.length, used - tail.start)
-    }
-    const window = this.#window
-    if (window !== undefined) {
-      window.length = Math.max(0, Math.min(window.length, used - window.start))
     }
     this.entriesChanged()
   }
@@ -488,8 +522,7 @@ export abstract class IndexFile {
   closeHandle(): void {
     this.#file?.close()
     this.#tail = undefined
-    this.#window = undefined
-    this.#probes.clear()
+    this.#forgetReadSlots()
   }
 
   /** Sets the path of the file after the directory was renamed. */
@@ -507,6 +540,12 @@ export abstract class IndexFile {
     this.closeHandle()
     this.#fileSystem.remove(this.#path)
   }
+}
+
+/** The window, if it has the byte at this position of the file. */
+function holding(window: Window | undefined, at: number): Window | undefined {
+  const isInside = window !== undefined && at >= window.start && at < window.start + window.length
+  return isInside ? window : undefined
 }
 
 function roundDown(bytes: number, entryBytes: number): number {

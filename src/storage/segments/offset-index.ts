@@ -1,4 +1,4 @@
-import { putInt32 } from '../../base/bytes/int32.ts'
+import { int32At, putInt32 } from '../../base/bytes/int32.ts'
 import { CorruptIndexError, InvalidOffsetError } from '../../base/errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -52,9 +52,15 @@ export class OffsetIndex extends IndexFile {
   entry(n: number): OffsetPosition {
     const { bytes, at } = this.slot(n)
     return {
-      offset: this.baseOffset + BigInt(bytes.readInt32BE(at)),
-      position: bytes.readInt32BE(at + 4),
+      offset: this.baseOffset + BigInt(int32At(bytes, at)),
+      position: int32At(bytes, at + 4),
     }
+  }
+
+  /** @internal The position of {@link entry}. */
+  positionOf(n: number): number {
+    const { bytes, at } = this.slot(n)
+    return int32At(bytes, at + 4)
   }
 
   /**
@@ -66,13 +72,23 @@ export class OffsetIndex extends IndexFile {
     return slot === -1 ? { offset: this.baseOffset, position: 0 } : this.entry(slot)
   }
 
+  /**
+   * The number of the entry that {@link lookup} finds, or -1. It is for a reader of scattered offsets, so the index keeps the
+   * pages that it reads.
+   * @internal
+   */
+  findScattered(target: bigint): number {
+    this.keepPages()
+    return this.#slotAtOrBelow(target)
+  }
+
   #slotAtOrBelow(target: bigint, mayBeUntrimmed = false): number {
     // Numbers compare faster; what lies outside int32 compares alike with every entry.
     const relative = Math.min(Number(target - this.baseOffset), MAX_OFFSET_DELTA + 1)
     const isUntrimmed = mayBeUntrimmed && this.#lastOffset === this.baseOffset
     return this.lowerBound(
       (bytes, at) =>
-        mayBeUntrimmed && bytes.readInt32BE(at + 4) === 0 ? 1 : bytes.readInt32BE(at) - relative,
+        mayBeUntrimmed && int32At(bytes, at + 4) === 0 ? 1 : int32At(bytes, at) - relative,
       isUntrimmed ? this.usedSlotsBound : this.entries,
     )
   }
