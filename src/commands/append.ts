@@ -232,7 +232,8 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         }
         return copyToCluster(target.cluster, { ...topicOptions, ...destination }, feed)
       }
-      const writing = { ...folderOptions, isRepeatable: isOfFiles || flags.value !== undefined }
+      const isRepeatable = isOfFiles || flags.value !== undefined
+      const writing = { ...folderOptions, isRepeatable, isLive: mayWait }
       if (target.kind === 'root' || flags.input !== 'batches' || files === undefined) {
         return this.appendTo(target, flags, chooser, writing, lines)
       }

@@ -167,7 +167,7 @@ into a directory is killed, the directory is refused until the same command has 
             ? target
             : ({ kind: 'folder', dir: destinationOf(log, { followLinks }) } as const)
         const file = preview && { preview, sizeInBytes: input.sizeInBytes ?? 0 }
-        const writing = { ...disk, file, whole: isFile ? whole : undefined }
+        const writing = { ...disk, file, whole: isFile ? whole : undefined, isLive: !isFile }
         return this.appendTo(to, flags, chooser, { ...folderOptions, ...writing }, feed)
       }
       if (flags['dry-run']) {

@@ -40,7 +40,7 @@ export const batchFlags = {
   })(),
   'batch-size': sizeFlag({
     summary:
-      'Fill batches up to SIZE before compression [default: 16KiB; for a cluster up to 480KiB while input waits].',
+      'Fill batches up to SIZE before compression [default: 16KiB, and more while input waits].',
     helpGroup: 'BATCHES',
   }),
 }

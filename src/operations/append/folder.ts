@@ -19,10 +19,11 @@ import {
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
+import { FolderGrowth, type FolderGrowthOptions } from './batch-growth.ts'
 import { defaultNotes } from './default-notes.ts'
 import { isDryRun } from './dry-run.ts'
 import { type LeaderOptions, openAsLeader } from './leader.ts'
-import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
+import type { AppendOutcome } from './sink.ts'
 import { takeBack } from './take-back.ts'
 import { unenforcedNotes } from './unenforced-configs.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
@@ -41,7 +42,7 @@ export interface AppendProducer {
   readonly end?: 'COMMIT' | 'ABORT' | undefined
 }
 
-export interface FolderAppendOptions {
+export interface FolderAppendOptions extends FolderGrowthOptions {
   /** Name of the command, which the backup of a damaged log records. */
   readonly command: string
   /** What to write with instead of the plain disk, as a dry run does. */
@@ -59,8 +60,8 @@ export interface FolderAppendOptions {
   readonly checked?: LeaderOptions['checked']
   readonly leaderEpoch?: number | undefined
   readonly allowLowerEpoch?: boolean | undefined
-  /** {@link DEFAULT_BATCH_BYTES} by default. */
-  readonly batchBytes?: number | undefined
+  /** The partitions of one command share it. */
+  readonly growth?: FolderGrowth | undefined
   readonly compressionType: CompressionType
   readonly producer?: AppendProducer | undefined
   readonly fsync: 'never' | 'batch' | 'end'
@@ -254,10 +255,11 @@ function appenderOptions(
   latestEpoch: number,
   options: FolderAppendOptions,
 ): ConstructorParameters<typeof BatchAppender>[1] {
-  const { producer, batchBytes = DEFAULT_BATCH_BYTES } = options
+  const { producer, growth = new FolderGrowth(options), maxDecompressedBytes = Infinity } = options
+  const { maxMessageBytes, segmentBytes } = log.config
   return {
     leaderEpoch: leaderEpochOf(log, latestEpoch, options),
-    batchBytes: Math.min(batchBytes, log.config.maxMessageBytes, log.config.segmentBytes),
+    limit: growth.limitFor(Math.min(maxMessageBytes, segmentBytes), maxDecompressedBytes),
     compressionType: options.compressionType,
     ...(producer !== undefined && {
       producer: {

@@ -20,12 +20,12 @@ import {
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import { DEFAULT_BATCH_BYTES, FolderGrowth } from './batch-growth.ts'
 import { FolderAppender, type FolderAppendOptions, leaderOptionsOf, pooled } from './folder.ts'
 import { type CheckedLeader, ensureOpensAsLeader } from './leader.ts'
 import type { PartitionChooser } from './partition-chooser.ts'
 import type { PartitionerFactory } from './partitioner.ts'
 import {
-  DEFAULT_BATCH_BYTES,
   type AppendOutcome,
   type FeedPreview,
   type PartitionTotals,
@@ -216,7 +216,11 @@ class RootSink implements RecordSink {
   ) {
     this.#root = root
     this.#folderOf = folderOf
-    this.#options = { ...pooled(options), verifiedLogs: new VerifiedLogs() }
+    this.#options = {
+      ...pooled(options),
+      verifiedLogs: new VerifiedLogs(),
+      growth: new FolderGrowth(options),
+    }
     this.#session = session
   }
 

@@ -2,9 +2,6 @@ import type { FormerRetention } from '../../internal-topics/placement/destinatio
 import type { InputRows } from '../../records/input-table.ts'
 import type { AppendTotals } from '../../storage/index.ts'
 
-/** The default size of a batch before compression. */
-export const DEFAULT_BATCH_BYTES = 16_384
-
 /** Takes records to append: the appender of a partition directory or of a topic. Throws what is refused, and takes nothing after it. */
 export interface RecordSink {
   /** Whether records wait, for their batch to become full or to be appended. */

@@ -4,7 +4,7 @@ import { batchAt } from '../../records/batches.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
-import { DEFAULT_BATCH_BYTES } from '../append/sink.ts'
+import { DEFAULT_BATCH_BYTES, grownBatchBytes } from '../append/batch-growth.ts'
 
 export const SIZE_LIMITS = ['max.message.bytes', 'segment.bytes', 'internal.segment.bytes']
 
@@ -12,20 +12,10 @@ export const SIZE_LIMITS = ['max.message.bytes', 'segment.bytes', 'internal.segm
 const LARGE_BATCH_BYTES = 480 * 1024
 /** The threads of the codec pool need several batches from each piece of the input. */
 const POOLED_BATCH_BYTES = 64 * 1024
-/** The open batches of all partitions share so much, but each has at least the default size. */
-const OPEN_BYTES = 4 * 1024 * 1024
-/** A codec makes data larger that it cannot compress. These bound that for all codecs; snappy adds the most. */
-const CODEC_GROWTH = 1.2
-const CODEC_FRAMING_BYTES = 64
 
 /** The largest batch that a topic accepts; Infinity if the configs do not tell. */
 export function maxBatchBytes(configs: ConfigProperties): number {
   return Math.min(...SIZE_LIMITS.map((name) => Number(configs[name] ?? Infinity)))
-}
-
-/** How large a batch of so many bytes can become by compression. */
-export function compressedLimit(bytes: number): number {
-  return Math.ceil(bytes * CODEC_GROWTH) + CODEC_FRAMING_BYTES
 }
 
 /** Some records of a batch that was split. */
@@ -60,11 +50,12 @@ export class BatchSize {
     readonly partitions: number
     readonly usesPool: boolean
   }): BatchSize {
-    const wanted = topic.usesPool ? POOLED_BATCH_BYTES : LARGE_BATCH_BYTES
-    const share = Math.max(DEFAULT_BATCH_BYTES, OPEN_BYTES / topic.partitions)
-    // The broker may compress a batch even if the client does not.
-    const accepted = (maxBatchBytes(topic.configs) - CODEC_FRAMING_BYTES) / CODEC_GROWTH
-    return new BatchSize(Math.max(1, Math.floor(Math.min(wanted, share, accepted))), false)
+    const maxBytes = grownBatchBytes({
+      wantedBytes: topic.usesPool ? POOLED_BATCH_BYTES : LARGE_BATCH_BYTES,
+      acceptedBytes: maxBatchBytes(topic.configs),
+      partitions: topic.partitions,
+    })
+    return new BatchSize(maxBytes, false)
   }
 
   /** A batch grows to this size while earlier ones of its partition are not acknowledged. A larger record has its own batch. */

@@ -13,7 +13,8 @@ import {
   planLeaderAppend,
 } from '../../storage/index.ts'
 import type { PartitionChooser, Placing } from '../append/partition-chooser.ts'
-import { DEFAULT_BATCH_BYTES, type FeedPreview, walkFeed } from '../append/sink.ts'
+import { DEFAULT_BATCH_BYTES } from '../append/batch-growth.ts'
+import { type FeedPreview, walkFeed } from '../append/sink.ts'
 import type { OnPlaced } from './destination-topic.ts'
 import { type InputSurvey, keep, type KeptRecord } from './input-survey.ts'
 import { fitted, type TopicAppenderOptions } from './topic-appender.ts'

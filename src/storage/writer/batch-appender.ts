@@ -27,10 +27,19 @@ export interface AppendTotals {
   readonly logEndOffset: bigint
 }
 
+/** How large the batches of a partition may become before compression. A larger record has its own batch. */
+export interface BatchLimit {
+  /** The size of a batch that does not grow. */
+  readonly enoughBytes: number
+  /** The size that holds now. */
+  readonly maxBytes: () => number
+  /** Called with the size of each finished batch, and with 0 between two groups of input. */
+  readonly onProgress: (finishedBytes: number) => void
+}
+
 export interface BatchAppenderOptions {
   readonly leaderEpoch: number
-  /** How large a batch may become before compression; a larger record has its own batch. */
-  readonly batchBytes: number
+  readonly limit: BatchLimit
   readonly compressionType: CompressionType
   readonly producer?:
     | {
@@ -114,19 +123,19 @@ export class BatchAppender {
     return isSlowCodec(this.#options.compressionType)
   }
 
-  /** Whether a record fits into the batch that is being filled. */
+  /** Whether a record fits into the batch that is being filled, without its growth. */
   hasRoomFor(table: InputTable, row: number): boolean {
     const size = this.#builder?.sizeWithRow(table, row)
-    return size !== undefined && size <= this.#options.batchBytes
+    return size !== undefined && size <= this.#options.limit.enoughBytes
   }
 
   /** Adds records, and finishes the batches that they fill. */
   add(given: InputRows): void {
     const { table, start, end } = given
     const rows = { table, order: undefined, end, loop: findEncodeLoop(given) }
-    const { batchBytes } = this.#options
     for (let row = start; row < end;) {
-      const builder = (this.#builder ??= this.#newBuilder())
+      const batchBytes = this.#options.limit.maxBytes()
+      const builder = (this.#builder ??= this.#newBuilder(batchBytes))
       const first = row
       row = builder.appendRows(batchBytes, rows, row)
       this.#places.add(table, undefined, first, row)
@@ -134,10 +143,13 @@ export class BatchAppender {
     }
   }
 
-  #newBuilder(): BatchBuilder {
-    const { batchBytes, compressionType, producer } = this.#options
-    if (batchBytes <= MAX_REUSED_BYTES)
-      this.#memory = this.#spare.pop() ?? Buffer.allocUnsafeSlow(batchBytes)
+  #newBuilder(batchBytes: number): BatchBuilder {
+    const { compressionType, producer } = this.#options
+    if (batchBytes <= MAX_REUSED_BYTES) {
+      const spare = this.#spare.pop()
+      const fits = spare !== undefined && spare.length >= batchBytes
+      this.#memory = fits ? spare : Buffer.allocUnsafeSlow(batchBytes)
+    }
     const { config } = this.#log
     const levels: Partial<Record<CompressionType, number>> = {
       gzip: config.compressionGzipLevel,
@@ -175,6 +187,7 @@ export class BatchAppender {
     builder.buildInPool((bytes) =>
       this.#push({ bytes, count, memory, explain, trustsChecksum: true }),
     )
+    this.#options.limit.onProgress(builder.uncompressedSize)
     this.#gather(builder.uncompressedSize)
   }
 
@@ -248,6 +261,7 @@ export class BatchAppender {
 
   /** Appends the batches that are ready; records whose batch is not full yet continue to wait. */
   appendReady(): void {
+    this.#options.limit.onProgress(0)
     if (this.#readyBytes === 0) return
     codecPool.finish()
     const ready = this.#ready
