@@ -1,5 +1,11 @@
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import { ensureSendable, type FetchData, hasDiverged, type Isolation } from '../../storage/index.ts'
+import {
+  endOnLeader,
+  ensureSendable,
+  type FetchData,
+  hasDiverged,
+  type Isolation,
+} from '../../storage/index.ts'
 import type { Partition } from './partition.ts'
 
 /** A read of one partition. */
@@ -82,8 +88,7 @@ export function failedRead(error: ErrorName): ReadResult {
 
 /**
  * Returns where a leader epoch ends, or undefined if the epoch is unknown. The log records an epoch
- * only with its first batch. So if a leader has appended nothing yet, the earlier epochs that its
- * log cannot end are ended here, at the log end offset.
+ * only with its first batch, so it may lack the leader's own.
  *
  * Kafka: Partition.makeLeader assigns the epoch's start; LeaderEpochFileCache.endOffsetFor
  */
@@ -93,14 +98,7 @@ export function endOffsetForEpoch(
 ): { readonly epoch: number; readonly endOffset: bigint } | undefined {
   if (epoch < 0 || epoch > leaderEpoch) return undefined
   if (isFollowed) return log.endOffsetForEpoch(epoch)
-  const { logEndOffset } = log
-  if (epoch === leaderEpoch) return { epoch, endOffset: logEndOffset }
-  return (
-    log.endOffsetForEpoch(epoch) ?? {
-      epoch: log.leaderEpochs.latestEpoch ?? epoch,
-      endOffset: logEndOffset,
-    }
-  )
+  return epoch === leaderEpoch ? { epoch, endOffset: log.logEndOffset } : endOnLeader(log, epoch)
 }
 
 /** Compares a client's leader epoch with the partition's. @param known −1 if the client knows none */

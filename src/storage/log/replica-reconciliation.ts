@@ -20,19 +20,33 @@ export interface FollowerTruncation {
   readonly isFinal: boolean
 }
 
+/** What the comparison needs of a log. */
+export type EpochHistory = Pick<Log, 'leaderEpochs' | 'logEndOffset'>
+
+/**
+ * Where an epoch ends on a leader that was elected in a later one. If it has appended nothing
+ * since, the epochs that its log cannot end are ended at the log end offset.
+ */
+export function endOnLeader(leader: EpochHistory, epoch: number): EpochEndOffset {
+  const { leaderEpochs, logEndOffset } = leader
+  const end = leaderEpochs.endOffsetFor(epoch, logEndOffset)
+  if (end.endOffset !== -1n) return end
+  return { epoch: leaderEpochs.latestEpoch ?? epoch, endOffset: logEndOffset }
+}
+
 /**
  * To which offset a follower truncates when the leader has answered where the follower's latest epoch ends.
  * @param log the follower's
  */
 export function followerTruncation(
-  log: Pick<Log, 'endOffsetForEpoch' | 'highWatermark' | 'logEndOffset'>,
+  log: EpochHistory & Pick<Log, 'highWatermark'>,
   answer: LeaderEpochAnswer,
 ): FollowerTruncation {
   const { logEndOffset } = log
   if (answer.endOffset === -1n) return { offset: log.highWatermark, isFinal: true }
   if (answer.epoch === -1) return { offset: min(answer.endOffset, logEndOffset), isFinal: true }
-  const own = log.endOffsetForEpoch(answer.epoch)
-  if (own === undefined) return { offset: min(answer.endOffset, logEndOffset), isFinal: true }
+  const own = log.leaderEpochs.endOffsetFor(answer.epoch, logEndOffset)
+  if (own.endOffset === -1n) return { offset: min(answer.endOffset, logEndOffset), isFinal: true }
   return own.epoch === answer.epoch
     ? { offset: min(own.endOffset, answer.endOffset, logEndOffset), isFinal: true }
     : { offset: min(own.endOffset, logEndOffset), isFinal: false }
