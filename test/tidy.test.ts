@@ -55,7 +55,7 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
   ],
   formats: ['decode', 'export', 'input', 'encode'],
   operations: [
-    ...['verify', 'dump', 'repair', 'summary', 'diff', 'append', 'stream', 'groups', 'copy'],
+    ...['verify', 'dump', 'diff', 'repair', 'summary', 'append', 'stream', 'groups', 'copy'],
     ...['report', 'bench', 'assign', 'library', 'record-log', 'cluster', 'index.ts'],
   ],
   server: ['controller', 'cluster-broker', 'test-cluster', 'index.ts'],

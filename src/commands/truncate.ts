@@ -4,13 +4,20 @@ import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
+import { repairTarget } from '../operations/repair/target.ts'
+import { findLeader, truncateToMatch } from '../operations/repair/truncate-to-match.ts'
+import type { PartitionPath } from '../sources/locate/resolve-path.ts'
 import { truncatePartition, type TruncateGoal } from '../operations/repair/truncate.ts'
 
 export default class Truncate extends PartitionRepairCommand<RepairResult> {
   static override summary = 'Remove the end of a partition, or raise its start offset.'
   static override description = `--to-offset N removes everything from offset N on, including the whole batch that \
-contains N. --to-epoch E keeps everything up to the end of leader epoch E, as a follower does when it reconciles \
-with its leader. --before-offset N raises the log start offset to N, as kafka-delete-records.sh does.
+contains N. --to-epoch E keeps everything up to the end of leader epoch E in this log. --before-offset N raises the \
+log start offset to N, as kafka-delete-records.sh does.
+
+--to-match LEADER does what a follower does after a failover: it compares the leader epochs of both logs, and removes \
+what the leader does not have. LEADER is only read, so its broker may be running. If DIR has a later leader epoch \
+than LEADER, the truncation needs --accept-loss.
 
 In a log directory, --before-offset only updates log-start-offset-checkpoint, and retention removes the segments \
 later. A partition outside a log directory has no such checkpoint, so whole segments below N are removed, and the \
@@ -29,6 +36,10 @@ end and transactions that are left open are named, with the commands that mend t
       command: '<%= config.bin %> truncate data/payments-0 --to-epoch 2',
     },
     {
+      description: 'Remove what another replica does not have.',
+      command: '<%= config.bin %> truncate data/orders-0 --to-match backup/orders-0',
+    },
+    {
       description: 'Remove the oldest segments, with the result as JSON.',
       command: '<%= config.bin %> truncate data/orders-0 --before-offset 1000 --json',
     },
@@ -40,6 +51,11 @@ end and transactions that are left open are named, with the commands that mend t
       helpValue: 'E',
       min: 0,
     }),
+    'to-match': Flags.string({
+      summary: 'Remove what has diverged from the log of LEADER.',
+      description: 'A partition directory or a log directory, on the disk or in an archive.',
+      helpValue: 'LEADER',
+    }),
     'before-offset': offsetFlag({ summary: 'Remove everything below offset N.' }),
     ...cutFlags,
   }
@@ -47,25 +63,44 @@ end and transactions that are left open are named, with the commands that mend t
   override async run(): Promise<RepairResult> {
     const { args, flags } = await this.parse(Truncate)
     const goal = goalOf(flags)
+    if (goal.kind !== 'leader') {
+      return this.repairOne(args.dir, flags, {
+        repair: (target, options) => truncatePartition(target, goal, options),
+      })
+    }
+    const leader = await this.#leaderOf(repairTarget(args.dir), goal.path)
     return this.repairOne(args.dir, flags, {
-      repair: (target, options) => truncatePartition(target, goal, options),
+      repair: (follower, options) => truncateToMatch({ follower, leader }, options),
     })
   }
+
+  async #leaderOf(follower: PartitionPath, path: string): Promise<PartitionPath> {
+    const { topic, partition } = follower
+    const choice = partition < 0 ? {} : { topic, partition }
+    const source = await this.open([path], choice, { skipsDamage: false, byNameOnly: () => true })
+    return findLeader(follower, source)
+  }
 }
+
+type Goal = TruncateGoal | { readonly kind: 'leader'; readonly path: string }
 
 function goalOf(flags: {
   readonly 'to-offset'?: bigint | undefined
   readonly 'to-epoch'?: number | undefined
+  readonly 'to-match'?: string | undefined
   readonly 'before-offset'?: bigint | undefined
-}): TruncateGoal {
-  const { 'to-offset': to, 'to-epoch': epoch, 'before-offset': before } = flags
-  const goals: TruncateGoal[] = []
+}): Goal {
+  const { 'to-offset': to, 'to-epoch': epoch, 'to-match': path, 'before-offset': before } = flags
+  const goals: Goal[] = []
   if (to !== undefined) goals.push({ kind: 'to-offset', offset: to })
   if (epoch !== undefined) goals.push({ kind: 'to-epoch', epoch })
+  if (path !== undefined) goals.push({ kind: 'leader', path })
   if (before !== undefined) goals.push({ kind: 'before-offset', offset: before })
   const [goal] = goals
   if (goal === undefined || goals.length > 1) {
-    throw new InvalidArgumentError('give one of --to-offset N, --to-epoch E and --before-offset N')
+    throw new InvalidArgumentError(
+      'give one of --to-offset N, --to-epoch E, --to-match LEADER and --before-offset N',
+    )
   }
   return goal
 }

@@ -39,7 +39,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   stream: 'to offset max-bytes',
   topics: 'topic by internal fast bootstrap-server json',
   transactions: 'all topic partition bootstrap-server abort-hanging execute json',
-  truncate: 'to-offset to-epoch before-offset dry-run yes json',
+  truncate: 'to-offset to-epoch to-match before-offset dry-run yes json',
   verify: 'deep topic verbose quiet fail-on json',
 }
 

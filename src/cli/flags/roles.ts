@@ -43,7 +43,7 @@ const ROLES: readonly (readonly [role: Role, commands: string, names: string])[]
   ['directory', '*', 'BACKUP DESTINATION DIR PATH ROOT SOURCE A B'],
   ['directory', '*', '--adopt --backup-dir --dir --into --salvage'],
   ['output', '*', '--control-file --html --output --ready-file'],
-  ['source', '*', 'LOG --from --remote'],
+  ['source', '*', 'LOG --from --remote --to-match'],
   ['input', '*', 'FILE --compare --from-file --key-schema --payload-file --value-schema'],
   ['input', '*', '--command-config --config-file --sasl-password-file --sasl-users'],
   ['input', '*', '--from-command-config --tls-ca --tls-cert --tls-key'],

@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { highest } from '../../base/collections/highest.ts'
 import type { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchFrom, hasLiveWriter } from '../../storage/index.ts'
@@ -34,13 +35,14 @@ export class ReplicaCursor {
   place: BatchPlace | undefined
   bytesPassed = 0
 
-  constructor(partition: PartitionPath, onDamage: OnDamage) {
+  /** @param from batches that end below it are passed over */
+  constructor(partition: PartitionPath, onDamage: OnDamage, from = 0n) {
     this.#partition = partition
     this.#onDamage = onDamage
     this.logStartOffset = storedStartOf(partition) ?? 0n
     this.#walker = new PartitionWalk(readOnlyContext(partition.fs, partition.dir), {
       read: 'whole',
-      startOffset: this.logStartOffset,
+      startOffset: highest(this.logStartOffset, from),
     })
   }
 

@@ -53,9 +53,10 @@ export class ReplicaLog extends ReplicaCursor {
   #records: Iterator<LogRecord, void> | undefined
   #record: LogRecord | void = undefined
 
-  constructor({ path: partition, lastEpoch }: Replica) {
+  /** @param from the log counts as beginning there */
+  constructor({ path: partition, lastEpoch }: Pick<Replica, 'path' | 'lastEpoch'>, from = 0n) {
     const passed: { damage?: DamagedBytes | undefined } = {}
-    super(partition, (damage) => (passed.damage ??= damage))
+    super(partition, (damage) => (passed.damage ??= damage), from)
     const { dir } = partition
     const fs = SwapView.over(partition.fs, dir)
     const bases = segmentBases(fs, dir)
@@ -63,9 +64,12 @@ export class ReplicaLog extends ReplicaCursor {
     this.#passed = passed
     this.#missing = new MissingOffsets(partition)
     const start = this.#missing.atStart()
-    this.#lostStart = start?.fate === 'lost' ? start : undefined
+    this.#lostStart = start?.fate === 'lost' && start.to > from ? start : undefined
     this.#lastEpoch = lastEpoch
-    this.startOffset = this.#lostStart?.from ?? highest(firstSegment, this.logStartOffset)
+    this.startOffset = highest(
+      from,
+      this.#lostStart?.from ?? highest(firstSegment, this.logStartOffset),
+    )
     this.#nextOffset = this.startOffset
     this.#lastSegment = bases.at(-1) ?? 0n
     this.#epochs = knownEpochs(fs, dir)

@@ -47,7 +47,7 @@ export interface Selection extends SourceSelection {
   readonly follow: boolean
 }
 
-export type EndGoal = Exclude<TruncateGoal, { kind: 'before-offset' }>
+export type EndGoal = Extract<TruncateGoal, { kind: 'to-offset' | 'to-epoch' }>
 
 const OPEN_TYPES: OptionTypes<OpenLogOptions> = {
   sync: BOOLEAN,

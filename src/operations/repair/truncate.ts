@@ -33,6 +33,15 @@ export type TruncateGoal =
   | { readonly kind: 'to-offset'; readonly offset: bigint }
   /** Everything written after this leader epoch is removed. */
   | { readonly kind: 'to-epoch'; readonly epoch: number }
+  /** A comparison with the leader has found this offset, or none if nothing has diverged. */
+  | {
+      readonly kind: 'to-match'
+      readonly offset: bigint | undefined
+      /** What it has found, for the result. */
+      readonly notes: readonly string[]
+      /** The fingerprint of the partition before the comparison. */
+      readonly planned: string
+    }
   /** The log begins at this offset. */
   | { readonly kind: 'before-offset'; readonly offset: bigint }
 
@@ -52,6 +61,7 @@ export function truncatePartition(
   const tiering = targetTiering(target, options)
   // They are read first, because opening the log drops the epoch of a leader that wrote nothing.
   const epochs = knownEpochs(options.fs, target.dir)
+  const named = goal.kind === 'to-epoch' ? undefined : goal.offset
   const truncate = ({ fs, permit }: Permitted): RepairOutcome => {
     const movesStart = goal.kind === 'before-offset'
     const config = movesStart ? { ...options.config, ...NO_RETENTION } : options.config
@@ -61,13 +71,16 @@ export function truncatePartition(
       const highWatermark = readRootState(fs, log.dir)?.highWatermark
       // Snapshots go first, because a crash must not leave one beyond the log end.
       const removed = removeLaterSnapshots(fs, target, ({ offset, epoch }) =>
-        goal.kind === 'to-epoch' ? epoch > goal.epoch : !movesStart && offset > goal.offset,
+        goal.kind === 'to-epoch'
+          ? epoch > goal.epoch
+          : !movesStart && offset > (named ?? MAX_INT64),
       )
-      const offset = goal.kind === 'to-epoch' ? endOfEpoch(log, epochs, goal.epoch) : goal.offset
+      const offset =
+        goal.kind === 'to-epoch' ? endOfEpoch(log, epochs, goal.epoch) : (named ?? logEndOffset)
       if (!movesStart) writer.offsets.beforeTruncation(offset)
       const notes = movesStart
         ? moveStart(fs, log, target, offset, writer.root)
-        : cutEnd(log, target, offset, tiering)
+        : cutEnd(log, target, offset, tiering, idleNotes(goal, logEndOffset))
       const last = epochs.at(-1)
       if (
         goal.kind === 'to-epoch' &&
@@ -76,21 +89,23 @@ export function truncatePartition(
       ) {
         log.assignEpochStartOffset(last.epoch, logEndOffset)
       }
+      if (goal.kind === 'to-match')
+        notes.unshift(...goal.notes.map((message) => ({ file: target.shown, message })))
       notes.push(...removed)
       if (tiering !== undefined)
         notes.push(...remoteConsequences(target, log, tiering, logEndOffset))
       if (writer.root !== undefined)
         adjustCheckpoints(fs, writer.root, log, { isTiered: tiering !== undefined, highWatermark })
       writer.offsets.lowerCleanerOffset()
-      const firstRemoved = goal.kind === 'to-offset' ? goal.offset : endOfNamed(log, logEndOffset)
-      const isWanted = !movesStart && isBelow(goal, log, logEndOffset)
+      const firstRemoved = named ?? endOfNamed(log, logEndOffset)
+      const isWanted = !movesStart && isBelow(named, log, logEndOffset)
       return {
         logStartOffset: log.logStartOffset,
         logStartOffsetBefore,
         loaded,
         findings: notes,
         isWanted,
-        names: ({ from, to }) => (movesStart ? to <= goal.offset : from >= firstRemoved),
+        names: ({ from, to }) => (movesStart ? to <= offset : from >= firstRemoved),
         isNeedless:
           removed.length === 0 &&
           log.logStartOffset === logStartOffsetBefore &&
@@ -98,7 +113,26 @@ export function truncatePartition(
       }
     })
   }
-  return runRepair(target, options, { command: 'truncate', plan: truncate, act: truncate })
+  const work = { command: 'truncate', plan: truncate, act: truncate }
+  return runRepair(
+    target,
+    options,
+    goal.kind === 'to-match' ? { ...work, planned: goal.planned } : work,
+  )
+}
+
+/** What the result says if the log ends at its goal already. */
+function idleNotes(goal: TruncateGoal, endOffset: bigint): readonly string[] {
+  if (goal.kind === 'to-match') return []
+  const note = nothingToTruncate(endOffset)
+  if (goal.kind !== 'to-epoch') return [note]
+  return [
+    `${note}; a replica may have diverged within that epoch, and --to-match LEADER removes what its leader does not have`,
+  ]
+}
+
+function nothingToTruncate(endOffset: bigint): string {
+  return `the log ends at ${endOffset}, so there is nothing to truncate`
 }
 
 /** An epoch names no offset if the log ends in it, because it may have gone on in what is lost. */
@@ -107,16 +141,18 @@ function endOfNamed(log: Log, recoveredEnd: bigint): bigint {
 }
 
 /** Whether everything that recovery has removed would have been cut as well. */
-function isBelow(goal: TruncateGoal, log: Log, recoveredEnd: bigint): boolean {
+function isBelow(named: bigint | undefined, log: Log, recoveredEnd: bigint): boolean {
   // An epoch may extend beyond the damage, unless a later one begins before it.
-  return goal.kind === 'to-offset' ? goal.offset <= recoveredEnd : log.logEndOffset < recoveredEnd
+  return named === undefined ? log.logEndOffset < recoveredEnd : named <= recoveredEnd
 }
 
+/** @param ifIdle the messages if the log ends at the offset or before it */
 export function cutEnd(
   log: Log,
   target: RepairTarget,
   offset: bigint,
   tiering: Tiering | undefined,
+  ifIdle: readonly string[] = [nothingToTruncate(log.logEndOffset)],
 ): RepairFinding[] {
   const end = log.logEndOffset
   if (tiering !== undefined && offset < tiering.localLogStartOffset) {
@@ -131,9 +167,7 @@ export function cutEnd(
   }
   if (offset >= end) {
     log.truncateTo(offset)
-    return [
-      { file: target.shown, message: `the log ends at ${end}, so there is nothing to truncate` },
-    ]
+    return ifIdle.map((message) => ({ file: target.shown, message }))
   }
   const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
   const next = segment?.translateOffsetAsKafka(offset)

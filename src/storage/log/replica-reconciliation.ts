@@ -1,4 +1,4 @@
-import type { EpochEndOffset } from '../checkpoints/leader-epochs.ts'
+import { type EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { Log } from './log.ts'
 
 /**
@@ -61,6 +61,24 @@ export function hasDiverged(
   end: EpochEndOffset,
 ): boolean {
   return end.epoch < fetch.lastFetchedEpoch || end.endOffset < fetch.fetchOffset
+}
+
+/**
+ * Where a follower's log ends when its leader has stopped answering its fetches with a diverging
+ * epoch. A follower without epochs only loses what lies beyond the leader's end. Neither log changes.
+ */
+export function matchingOffset(follower: EpochHistory, leader: EpochHistory): bigint {
+  const leaderEpochs = new LeaderEpochs(follower.leaderEpochs.entries)
+  for (let fetchOffset = follower.logEndOffset; ;) {
+    leaderEpochs.truncateFromEnd(fetchOffset)
+    const lastFetchedEpoch = leaderEpochs.latestEpoch
+    if (lastFetchedEpoch === undefined) return min(fetchOffset, leader.logEndOffset)
+    const end = endOnLeader(leader, lastFetchedEpoch)
+    if (!hasDiverged({ lastFetchedEpoch, fetchOffset }, end)) return fetchOffset
+    // The high watermark counts only if the leader does not know the end, and this one always does.
+    const log = { leaderEpochs, logEndOffset: fetchOffset, highWatermark: fetchOffset }
+    fetchOffset = followerTruncation(log, end).offset
+  }
 }
 
 function min(...offsets: readonly bigint[]): bigint {

@@ -1,0 +1,145 @@
+import { highest, lowest } from '../../base/collections/highest.ts'
+import { CorruptBatchError, InvalidArgumentError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { repairCommand } from '../../sources/hints.ts'
+import { walkOnListings } from '../../sources/locate/live-partition.ts'
+import { extentOf } from '../../sources/locate/replica-extent.ts'
+import { type PartitionPath, shownOn } from '../../sources/locate/resolve-path.ts'
+import { resultOf } from '../../sources/operation.ts'
+import { knownEpochs } from '../../sources/scan/header-check.ts'
+import { type EpochEntry, LeaderEpochs, matchingOffset, topicIdIn } from '../../storage/index.ts'
+import { type CommonEnd, findCommonEnd, type Foreign, type MeasuredReplica } from './common-end.ts'
+import type { DamagedOffsets } from './replica-log.ts'
+
+/** Two copies of a partition, of which the leader's log decides. */
+export interface FollowerAndLeader {
+  readonly follower: PartitionPath
+  readonly leader: PartitionPath
+}
+
+/** How a replica compares with its leader. */
+export interface LeaderMatch {
+  /** The leader does not have what the follower has from here on; undefined if nothing has diverged. */
+  readonly offset: bigint | undefined
+  /** Why, if a batch shows it. */
+  readonly reason: Foreign | undefined
+  /** The latest leader epoch that each knows of, even without records; -1 if it knows none. */
+  readonly latestEpochs: { readonly follower: number; readonly leader: number }
+  /** The leader's log start offset, if it lies above all that the follower keeps. */
+  readonly laterStart: bigint | undefined
+}
+
+interface Side extends MeasuredReplica {
+  readonly shown: string
+  readonly epochs: readonly EpochEntry[]
+}
+
+/**
+ * Finds where a follower truncates its log, by the comparison of leader epochs that a broker makes.
+ * A checkpoint of a stopped broker may be missing or stale, so the batches there must confirm the
+ * offset, and they decide if they contradict it. Both logs are only read, and may be in use.
+ *
+ * Throws InvalidArgumentError if they are of different partitions, and CorruptBatchError if damage
+ * of the leader hides the offset.
+ */
+export function matchLeader(replicas: FollowerAndLeader): LeaderMatch {
+  function* walk(listed: readonly PartitionPath[]): Generator<number, LeaderMatch, void> {
+    yield 0
+    // The follower is measured first, so that it is not ahead of a leader that is being written.
+    return match(...(listed.map(sideOf) as [Side, Side]))
+  }
+  return resultOf(walkOnListings([replicas.follower, replicas.leader], walk))
+}
+
+function sideOf(path: PartitionPath): Side {
+  const { fs, dir, shown } = path
+  return { ...extentOf(path), path, shown: shownOn(fs, shown), epochs: knownEpochs(fs, dir) }
+}
+
+function match(follower: Side, leader: Side): LeaderMatch {
+  const identity = identityOf(follower.path, leader.path)
+  if (identity?.isProven === true) throw otherPartition(follower, leader, identity.text)
+  const byEpochs = offsetByEpochs(follower, leader)
+  const found = findCommonEnd({ follower, leader }, lowest(byEpochs, leader.logEndOffset))
+  const { commonTo, foreign, damage } = found
+  if (commonTo === undefined && identity !== undefined)
+    throw otherPartition(follower, leader, `${identity.text}, and they have no batch in common`)
+  if (commonTo === undefined && foreign?.reason === 'other-records') {
+    const text = `it has other records in the same leader epoch from offset ${foreign.offset} on, and no batch in common`
+    throw otherPartition(follower, leader, text)
+  }
+  const offset = confirmed(byEpochs, found)
+  // A checkpoint that lists a later epoch is not stale at this offset, and needs no batches.
+  const isListed = offset === byEpochs && leader.epochs.some((each) => each.startOffset >= offset)
+  if (damage !== undefined && !isListed) throw damagedLeader(follower, leader, damage)
+  return {
+    offset: foreign !== undefined || offset < follower.logEndOffset ? offset : undefined,
+    reason: foreign?.reason,
+    latestEpochs: { follower: latestEpochOf(follower), leader: latestEpochOf(leader) },
+    laterStart: leader.logStartOffset > offset ? leader.logStartOffset : undefined,
+  }
+}
+
+function offsetByEpochs(follower: Side, leader: Side): bigint {
+  // The checkpoint of a damaged log still says where the epochs began that it has lost.
+  const isWhole = leader.end === 'clean' && leader.formerEndOffset === leader.logEndOffset
+  const logEndOffset = highest(
+    leader.logEndOffset,
+    isWhole ? undefined : leader.epochs.at(-1)?.startOffset,
+  )
+  const listed = leader.epochs.filter(({ startOffset }) => startOffset <= logEndOffset)
+  return matchingOffset(
+    { leaderEpochs: new LeaderEpochs(follower.epochs), logEndOffset: follower.logEndOffset },
+    { leaderEpochs: new LeaderEpochs(listed), logEndOffset },
+  )
+}
+
+/** No batch that both have is removed, and none stays that the leader does not have. */
+function confirmed(offset: bigint, { commonTo, foreign }: CommonEnd): bigint {
+  if (foreign !== undefined && foreign.offset < offset) return commonTo ?? foreign.offset
+  return highest(offset, commonTo)
+}
+
+function latestEpochOf({ epochs, lastEpoch, formerEndOffset }: Side): number {
+  const listed = epochs.findLast(({ startOffset }) => startOffset <= formerEndOffset)
+  return Math.max(lastEpoch, listed?.epoch ?? -1)
+}
+
+/**
+ * What speaks against one partition; undefined if nothing does. A copy may have any name, so a name
+ * is proof only in a log directory, or as another partition of the same topic.
+ */
+function identityOf(
+  own: PartitionPath,
+  other: PartitionPath,
+): { readonly text: string; readonly isProven: boolean } | undefined {
+  const [ownId, otherId] = [own, other].map(({ fs, dir }) => topicIdIn(fs, dir))
+  const haveIds = ownId !== undefined && otherId !== undefined
+  if (haveIds && ownId !== otherId)
+    return { text: `it has topic id ${otherId}, not ${ownId}`, isProven: true }
+  if (own.partition < 0 || other.partition < 0) return undefined
+  const isProven = own.topic === other.topic || (own.root !== undefined && other.root !== undefined)
+  if (own.topic !== other.topic && !haveIds)
+    return { text: `it is of topic ${other.topic}, not ${own.topic}`, isProven }
+  if (own.partition === other.partition) return undefined
+  return { text: `it is partition ${other.partition}, not ${own.partition}`, isProven }
+}
+
+function otherPartition(follower: Side, leader: Side, why: string): InvalidArgumentError {
+  return new InvalidArgumentError(`${leader.shown} is no replica of ${follower.shown}: ${why}`, {
+    file: leader.shown,
+    hint: 'name the same partition of the leader, or an offset with --to-offset',
+  })
+}
+
+function damagedLeader(follower: Side, leader: Side, damage: DamagedOffsets): CorruptBatchError {
+  const { firstOffset: offset, message } = damage
+  const repair =
+    leader.path.fs.mounts === undefined
+      ? `"${repairCommand('recover', leader.shown, '--from', follower.shown, '--dry-run')}" shows whether this replica can repair it`
+      : `"kafkats verify ${shellQuoted(leader.shown)}" shows the damage`
+  return new CorruptBatchError(
+    `${follower.shown} was not truncated, because ${leader.shown} is damaged at offset ${offset}, where the logs may diverge: ${message}`,
+    { file: leader.shown, offset, hint: `name an intact replica as the leader; ${repair}` },
+  )
+}

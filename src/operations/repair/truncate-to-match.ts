@@ -1,0 +1,96 @@
+import { InvalidArgumentError } from '../../base/errors.ts'
+import { findFile, isSameFile } from '../../base/platform/file-identity.ts'
+import { repairCommand } from '../../sources/hints.ts'
+import { needLog, type PartitionPath, shownOn } from '../../sources/locate/resolve-path.ts'
+import { partitionsAt, type Source } from '../../sources/locate/source.ts'
+import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
+import { topicIdIn } from '../../storage/index.ts'
+import { type FollowerAndLeader, type LeaderMatch, matchLeader } from '../diff/leader-match.ts'
+import type { RepairResult } from './result.ts'
+import type { RepairOptions } from './run.ts'
+import { truncatePartition } from './truncate.ts'
+
+/**
+ * The leader's copy of a partition: the one that is named, or the one in a log directory, or the
+ * best one of a cluster. Throws InvalidArgumentError if there is none but the follower itself.
+ *
+ * @param source has chosen the follower's topic and partition, if its name tells them
+ */
+export function findLeader(follower: PartitionPath, source: Source): PartitionPath {
+  const [named] = source.named
+  const where = source.shown(source.paths.join(', '))
+  const hint = "name the leader's directory of this partition"
+  if (named?.kind === 'file')
+    throw new InvalidArgumentError(`${where} is a file, and no partition`, { file: where, hint })
+  const [leader, second] =
+    named?.kind === 'partition' ? [needLog(named)] : copiesIn(source, follower)
+  if (leader === undefined || second !== undefined) {
+    throw new InvalidArgumentError(
+      `nothing tells which partition of ${where} is the leader of ${follower.shown}`,
+      { file: where, hint },
+    )
+  }
+  if (!isSameFile(findFile(leader.dir), findFile(follower.dir))) return leader
+  const is = source.clusters.length > 0 ? `the best replica in ${where}` : 'named as its own leader'
+  throw new InvalidArgumentError(`${follower.shown} is ${is}`, { file: follower.shown, hint })
+}
+
+/** A renamed follower is known by its topic id, if that topic has one partition there. */
+function copiesIn(source: Source, { fs, dir }: PartitionPath): readonly PartitionPath[] {
+  if (source.topic !== undefined) return source.logs().map(({ partition }) => partition)
+  const all = source.best().flatMap(partitionsAt)
+  const topicId = topicIdIn(fs, dir)
+  return all.filter(
+    (each) => each.hasLog && (topicId === undefined || topicIdIn(each.fs, each.dir) === topicId),
+  )
+}
+
+/**
+ * Removes what a follower would remove before it fetches from its leader.
+ *
+ * Throws as {@link matchLeader} does, and InvalidArgumentError if the follower has had a later
+ * leader, unless the loss is accepted.
+ */
+export function truncateToMatch(replicas: FollowerAndLeader, options: RepairOptions): RepairResult {
+  const { follower, leader } = replicas
+  const planned = fingerprint(options.fs, follower.dir)
+  const match = matchLeader(replicas)
+  const { offset, latestEpochs } = match
+  const shown = shownOn(leader.fs, leader.shown)
+  if (offset !== undefined && latestEpochs.follower > latestEpochs.leader && !options.acceptLoss) {
+    const known = latestEpochs.leader < 0 ? 'none' : `only epoch ${latestEpochs.leader}`
+    const swapped =
+      leader.fs.mounts === undefined
+        ? `if the two are swapped, try "${repairCommand('truncate', shown, '--to-match', follower.shown, '--dry-run')}"; `
+        : ''
+    throw new InvalidArgumentError(
+      `${follower.shown} was not truncated, because it has reached leader epoch ${latestEpochs.follower}, and ${shown} knows ${known}, so that is not its leader`,
+      {
+        file: follower.shown,
+        hint: `${swapped}--accept-loss removes the newer records from offset ${offset} on`,
+      },
+    )
+  }
+  const goal = { kind: 'to-match', offset, notes: notesOn(match, shown), planned } as const
+  return truncatePartition(follower, goal, options)
+}
+
+function notesOn({ offset, reason, laterStart }: LeaderMatch, leader: string): string[] {
+  const notes: string[] = []
+  if (offset === undefined) {
+    const verdict =
+      laterStart === undefined ? 'nothing has diverged' : 'no leader epoch has diverged'
+    notes.push(`${verdict} from ${leader}, so there is nothing to truncate`)
+  } else if (reason === 'other-records') {
+    notes.push(
+      `it diverges from ${leader} at offset ${offset} within one leader epoch, which a broker would not notice`,
+    )
+  } else if (reason === 'beyond-end') notes.push(`${leader} has nothing from offset ${offset} on`)
+  else notes.push(`it diverges from ${leader} at offset ${offset}`)
+  if (laterStart !== undefined) {
+    notes.push(
+      `the leader's log begins only at offset ${laterStart}, so the records here cannot be compared; a follower starts again there`,
+    )
+  }
+  return notes
+}

@@ -1,0 +1,109 @@
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { highest, lowest } from '../../../src/base/collections/highest.ts'
+import { CorruptBatchError } from '../../../src/base/errors.ts'
+import { matchLeader } from '../../../src/operations/diff/leader-match.ts'
+import { repairTarget } from '../../../src/operations/repair/target.ts'
+import { LeaderEpochs, matchingOffset } from '../../../src/storage/index.ts'
+import { seededRandom } from '../../support/fault-file-system.ts'
+import { batchesOf } from '../../support/folders/log-difference.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { flip, storedBatches } from '../../support/folders/written-replicas.ts'
+import {
+  type DirectoryOptions,
+  endOf,
+  type LeaderHistory,
+  randomHistory,
+  type ReplicaHistory,
+  writeHistory,
+} from '../../support/leader-histories.ts'
+import { EXHAUSTIVE, SEED } from '../../support/part.ts'
+
+const RUNS = EXHAUSTIVE ? 1000 : 40
+
+function* histories(count = RUNS): Generator<LeaderHistory & { readonly random: () => number }> {
+  for (let run = 0; run < count; run++) {
+    const random = seededRandom(SEED + run * 7919)
+    yield { ...randomHistory(random), random }
+  }
+}
+
+function whole(history: ReplicaHistory): ReplicaHistory {
+  return { ...history, startOffset: 0n }
+}
+
+/** Writes both replicas, and returns a function that says where the follower's log would end. */
+function written(
+  history: Pick<LeaderHistory, 'follower' | 'leader'>,
+  options: (side: 'follower' | 'leader') => DirectoryOptions = () => ({}),
+): { readonly follower: string; readonly leader: string; readonly matchedEnd: () => bigint } {
+  const folder = temporaryFolder()
+  const [follower = '', leader = ''] = (['follower', 'leader'] as const).map((side) =>
+    writeHistory(join(folder, side, 'orders-0'), history[side], options(side)),
+  )
+  const matchedEnd = (): bigint =>
+    matchLeader({ follower: repairTarget(follower), leader: repairTarget(leader) }).offset ??
+    endOf(history.follower.batches)
+  return { follower, leader, matchedEnd }
+}
+
+test('the epochs alone lead to the end of the common batches', () => {
+  for (const { follower, leader, commonEnd } of histories(RUNS * 10)) {
+    const [own, theirs] = [follower, leader].map(({ batches }) => ({
+      leaderEpochs: new LeaderEpochs(
+        batches.map(({ epoch, baseOffset }) => ({ epoch, startOffset: baseOffset })),
+      ),
+      logEndOffset: endOf(batches),
+    }))
+    expect(own && theirs && matchingOffset(own, theirs)).toBe(commonEnd)
+  }
+})
+
+test('after retention, all common batches stay, and no other that can be compared', () => {
+  for (const { follower, leader, commonEnd } of histories()) {
+    const end = written({ follower, leader }).matchedEnd()
+    const start = highest(0n, follower.startOffset, leader.startOffset)
+    if (start <= commonEnd) expect(end).toBe(commonEnd)
+    else expect(lowest(highest(end, commonEnd), start)).toBe(end)
+  }
+})
+
+test('a missing or stale checkpoint on either side changes nothing', () => {
+  for (const { follower, leader, commonEnd, random } of histories()) {
+    const { matchedEnd } = written({ follower: whole(follower), leader: whole(leader) }, () => ({
+      listed: [undefined, 'missing' as const, 0, 1, 2][Math.floor(random() * 5)],
+    }))
+    expect(matchedEnd()).toBe(commonEnd)
+  }
+})
+
+test('different compaction changes nothing', () => {
+  for (const { follower, leader, commonEnd, random } of histories()) {
+    const replicas = written({ follower: whole(follower), leader: whole(leader) }, () => ({
+      keeps: () => random() < 0.6,
+    }))
+    const keptBelow = (end: bigint): bigint[] =>
+      [...batchesOf(replicas.follower)].map(({ lastOffset }) => lastOffset).filter((it) => it < end)
+    expect(keptBelow(replicas.matchedEnd())).toEqual(keptBelow(commonEnd))
+  }
+})
+
+test('a flipped bit in a record of the leader gives the right offset or an error', () => {
+  for (const { follower, leader, commonEnd, random } of histories()) {
+    const listed = random() < 0.5 ? 'missing' : undefined
+    const replicas = written({ follower: whole(follower), leader: whole(leader) }, (side) =>
+      side === 'leader' ? { listed } : {},
+    )
+    const batches = storedBatches(replicas.leader)
+    const damaged = batches[Math.floor(random() * batches.length)]
+    if (damaged !== undefined) flip(damaged)
+    let end: unknown
+    try {
+      end = replicas.matchedEnd()
+    } catch (error) {
+      end = error
+    }
+    // The checkpoint says where each epoch ends, so nothing is in doubt.
+    if (listed === undefined || !(end instanceof CorruptBatchError)) expect(end).toBe(commonEnd)
+  }
+})
