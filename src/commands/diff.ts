@@ -5,10 +5,15 @@ import { topicFlags } from '../cli/flags/topic.ts'
 import { withOperationProgress } from '../cli/progress.ts'
 import type { Source } from '../sources/locate/source.ts'
 import type { PartitionDiff, ReplicaDiff } from '../operations/diff/replica-diff.ts'
+import {
+  divergedInCluster,
+  divergedInPair,
+  type DivergedPair,
+} from '../operations/diff/diverged-pairs.ts'
 import { diffOf } from '../operations/diff/replica-pairs.ts'
 import { clusterDiffOf, type PartitionStates } from '../operations/diff/replica-states.ts'
 import { clusterDiffText } from '../render/summary/cluster-diff.ts'
-import { diffText, rootDiffText } from '../render/summary/diff.ts'
+import { diffText, matchHintText, rootDiffText } from '../render/summary/diff.ts'
 import type { PartitionError } from '../sources/error-json.ts'
 import { repairCommand } from '../sources/hints.ts'
 import { damageInResult } from '../sources/omission.ts'
@@ -29,7 +34,8 @@ leader epochs. Segment boundaries do not matter, and offsets below the log start
 The last common offset is the last one up to which both replicas agree. Damage is listed and skipped, and what the \
 other replica holds at those offsets counts as its own. The exit status is 4 if the replicas differ, and 3 if one \
 of them has damaged bytes. Lost offsets, such as those of a missing segment, are reported as an error. The status is \
-then still 4 if the replicas differ, and 3 if they are the same.
+then still 4 if the replicas differ, and 3 if they are the same. For a replica that has diverged, the \
+"truncate --to-match" command is printed.
 
 Given two log directories, the command compares the partitions that have the same name and prints a line for each \
 that differs. With --json each item has "partition", and has "onlyIn" instead of a result if one directory lacks \
@@ -92,6 +98,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
       const showsAll = source.topic !== undefined || partitions.length === 1
       const repair = source.fs.mounts === undefined ? repairCommand : undefined
       this.print(clusterDiffText(partitions, { width, color, showsAll, repairCommand: repair }))
+      this.#printMatchHint(() => divergedInCluster(source, partitions))
     }
     return { partitions: [...partitions, ...failed] }
   }
@@ -104,6 +111,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     else if (all.some((each) => !('same' in each) || !each.same)) this.setExitStatus(EXIT.different)
     if (!('partitions' in found)) {
       this.print(diffText(found))
+      this.#printMatchHint(() => divergedInPair(source, found))
       return found
     }
     const failed = found.failures.map(({ partition, error }) =>
@@ -111,6 +119,13 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     )
     const { tableWidth: width, color } = this
     this.print(rootDiffText(found.partitions, { width, color }))
+    this.#printMatchHint(() => divergedInPair(source, found))
     return [...found.partitions, ...failed]
+  }
+
+  #printMatchHint(find: () => readonly DivergedPair[]): void {
+    const pairs = this.jsonEnabled() ? [] : find()
+    if (pairs.length > 0)
+      this.print(matchHintText(pairs, { width: this.tableWidth, repairCommand }))
   }
 }

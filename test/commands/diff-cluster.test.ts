@@ -35,7 +35,12 @@ test('a diverged cluster is the same in every way of naming it, and two paths st
   const { dir } = (await played(SCRIPTS['two stale leaders'])).cluster
   const { stdout, stderr } = await runCommand(Diff, [dir], { columns: 80 })
   expect(stderr).toBe('')
-  expect(stdout).toMatchInlineSnapshot(`
+  const [comparison, hint = ''] = stdout.split('\nHint: ')
+  const replicaOf = (id: number): string => join(dir, `broker${id}`, 'orders-0')
+  expect(hint.trimEnd().split('\n').slice(-2).map(shellWords)).toEqual(
+    [2, 1].map((id) => ['kafkats', 'truncate', replicaOf(id), '--to-match', replicaOf(3)]),
+  )
+  expect(comparison).toMatchInlineSnapshot(`
     "partition  broker   last  log  state                           records lost
                        epoch  end                                    if elected
     ─────────  ──────  ─────  ───  ──────────────────────────────  ────────────
@@ -58,7 +63,11 @@ test('a diverged cluster is the same in every way of naming it, and two paths st
     [...partitions, join(dir, 'controller')],
     [archive],
   ]) {
-    expect(await runCommand(Diff, paths, { columns: 80 })).toMatchObject({ stdout, exitStatus: 4 })
+    expect(await runCommand(Diff, paths, { columns: 80 })).toMatchObject({
+      // A replica in an archive cannot be truncated.
+      stdout: paths[0] === archive ? comparison : stdout,
+      exitStatus: 4,
+    })
   }
   const two = brokers.slice(0, 2)
   const pair = await runCommand(Diff, [...two, '--json'])

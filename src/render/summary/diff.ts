@@ -7,7 +7,9 @@ import {
   renderTable,
   textWidth,
 } from '../table.ts'
-import { wrap } from '../wrap.ts'
+import { wrap, wrapHint } from '../wrap.ts'
+import type { DivergedPair } from '../../operations/diff/diverged-pairs.ts'
+import type { RepairCommandText } from '../../sources/hints.ts'
 
 /** How many ranges of offsets the text lists. */
 const SHOWN_RANGES = 10
@@ -83,6 +85,21 @@ export function rootDiffText(
   const same = compared.length - different.length
   parts.push(`${plural(same, 'partition is', 'partitions are')} the same.`)
   return `${parts.join('\n')}\n`
+}
+
+/** The commands that make diverged replicas match, each on a line of its own. */
+export function matchHintText(
+  pairs: readonly DivergedPair[],
+  { width, repairCommand }: { readonly width: number; readonly repairCommand: RepairCommandText },
+): string {
+  const leaders = new Set(pairs.map(({ leader }) => leader))
+  const text = pairs.some(({ follower }) => leaders.has(follower))
+    ? 'where the leader epochs do not tell which is the leader, run only one of the two commands. Each removes what has diverged, with a backup:'
+    : 'to remove what has diverged from the replica with the latest leader epoch, with a backup:'
+  const commands = pairs.map(({ follower, leader }) =>
+    repairCommand('truncate', follower, '--to-match', leader),
+  )
+  return `\n${wrapHint([text, ...commands].join('\n'), textWidth(width))}\n`
 }
 
 function aloneLines(name: string, alone: Alone): string[] {

@@ -8,28 +8,38 @@ import { writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
 import { readMetadataRecord } from '../one-record.ts'
 import { diskFileSystem, logFileName, snapshotFileName } from '../../../src/storage/index.ts'
 
+type VersionedRecord = MetadataRecord & { readonly version: number }
+
+/** Appends to the metadata log of a stopped node. */
+export function appendRecords(root: string, records: readonly VersionedRecord[]): void {
+  const dir = join(root, METADATA_FOLDER)
+  const log = join(dir, logFileName(0n))
+  let place = { baseOffset: 0n, epoch: 0, timestamp: 0n }
+  walkMetadataFile(diskFileSystem, log, 0n, (batch) => {
+    const { lastOffset, partitionLeaderEpoch: epoch, maxTimestamp: timestamp } = batch
+    place = { baseOffset: lastOffset + 1n, epoch, timestamp }
+  })
+  const values = records.map((each) => Buffer.from(writeMetadataRecord(each, each.version)))
+  appendFileSync(log, metadataBatch(place, values))
+  const end = place.baseOffset + BigInt(values.length)
+  const snapshot = join(dir, snapshotFileName(place.baseOffset))
+  if (existsSync(snapshot)) renameSync(snapshot, join(dir, snapshotFileName(end)))
+}
+
 /** Appends to the metadata log of a stopped node: the records that `copyOf` makes of others. */
 export function appendCopies(
   root: string,
   copyOf: (record: MetadataRecord) => MetadataRecord | undefined,
 ): void {
-  const dir = join(root, METADATA_FOLDER)
-  const log = join(dir, logFileName(0n))
-  const values: Buffer[] = []
-  let place = { baseOffset: 0n, epoch: 0, timestamp: 0n }
-  walkMetadataFile(diskFileSystem, log, 0n, (batch) => {
-    const { lastOffset, partitionLeaderEpoch: epoch, maxTimestamp: timestamp } = batch
-    place = { baseOffset: lastOffset + 1n, epoch, timestamp }
+  const copies: VersionedRecord[] = []
+  walkMetadataFile(diskFileSystem, join(root, METADATA_FOLDER, logFileName(0n)), 0n, (batch) => {
     for (const { value } of batch.isControl ? [] : batch.records()) {
       const { version, ...record } = readMetadataRecord(value ?? Buffer.alloc(0))
       const copy = copyOf(record)
-      if (copy !== undefined) values.push(Buffer.from(writeMetadataRecord(copy, version)))
+      if (copy !== undefined) copies.push({ ...copy, version })
     }
   })
-  appendFileSync(log, metadataBatch(place, values))
-  const end = place.baseOffset + BigInt(values.length)
-  const snapshot = join(dir, snapshotFileName(place.baseOffset))
-  if (existsSync(snapshot)) renameSync(snapshot, join(dir, snapshotFileName(end)))
+  appendRecords(root, copies)
 }
 
 /** Lets the metadata log of a log directory that was closed in order have a topic with the partitions of another. */

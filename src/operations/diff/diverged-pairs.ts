@@ -1,0 +1,71 @@
+import { KafkatsError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { partitionsAt, type Source } from '../../sources/locate/source.ts'
+import { diskFileSystem, isFolder } from '../../storage/index.ts'
+import { type FollowerAndLeader, matchLeader } from './leader-match.ts'
+import type { ReplicaDiff } from './replica-diff.ts'
+import type { RootDiff } from './replica-pairs.ts'
+import type { PartitionStates } from './replica-states.ts'
+
+/** A replica that has diverged, and the one that it can be truncated to match, as a user writes them. */
+export interface DivergedPair {
+  readonly follower: string
+  readonly leader: string
+}
+
+/**
+ * The diverged replicas among the two paths of a source. The one with the later leader epoch is the
+ * leader. If both have the same, either may be, and the pair comes twice.
+ */
+export function divergedInPair(source: Source, diff: ReplicaDiff | RootDiff): DivergedPair[] {
+  const [a = [], b = []] = source.chosen.map(partitionsAt)
+  const [inA, inB] = [a, b].map((all) => new Map(all.map((each) => [each.name, each])))
+  const compared =
+    'partitions' in diff
+      ? diff.partitions
+          .filter((each) => 'same' in each)
+          .map((each) => ({ ...each, a: inA?.get(each.partition), b: inB?.get(each.partition) }))
+      : [{ ...diff, a: a[0], b: b[0] }]
+  return compared
+    .flatMap(({ a, b, onlyA, onlyB }) => [
+      { follower: a, leader: b, alone: onlyA },
+      { follower: b, leader: a, alone: onlyB },
+    ])
+    .flatMap(({ follower, leader, alone }) => {
+      if (follower === undefined || leader === undefined || alone.batches === 0) return []
+      if (!isOnDisk(source, follower.dir) || !hasDiverged({ follower, leader })) return []
+      return { follower: source.shown(follower.shown), leader: source.shown(leader.shown) }
+    })
+}
+
+/** The replicas of a cluster that have diverged from the best one. */
+export function divergedInCluster(
+  source: Source,
+  partitions: readonly PartitionStates[],
+): DivergedPair[] {
+  return partitions.flatMap(({ replicas }) => {
+    const leader = replicas.find(({ isBest }) => isBest)?.path ?? null
+    return replicas.flatMap(({ path, divergence }) =>
+      divergence !== null && path !== null && leader !== null && isOnDisk(source, path)
+        ? { follower: source.shown(path), leader: source.shown(leader) }
+        : [],
+    )
+  })
+}
+
+/** A longer log in the same epoch has not diverged. The other one is only behind, as a backup is. */
+function hasDiverged(replicas: FollowerAndLeader): boolean {
+  try {
+    const { offset, reason, latestEpochs } = matchLeader(replicas)
+    const lead = latestEpochs.leader - latestEpochs.follower
+    return offset !== undefined && (lead > 0 || (lead === 0 && reason === 'other-records'))
+  } catch (error) {
+    // The truncation would be refused with this error.
+    if (error instanceof KafkatsError) return false
+    throw error
+  }
+}
+
+function isOnDisk({ fs }: Source, dir: string): boolean {
+  return fs.mounts === undefined || ifReadable(() => isFolder(diskFileSystem, dir)) === true
+}
