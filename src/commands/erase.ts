@@ -24,7 +24,10 @@ import { topicTargets } from '../operations/repair/target.ts'
 import { termsOf } from '../sources/read/where/condition-terms.ts'
 import type { Condition } from '../sources/read/where/condition-syntax.ts'
 import { ensureAccepted } from '../operations/repair/stakes.ts'
-import { earlierPartitions } from '../operations/repair/erase-set-aside.ts'
+import {
+  earlierPartitions,
+  setAsideWithoutPartition,
+} from '../operations/repair/erase-set-aside.ts'
 import { TopicSelection } from '../sources/locate/topic-selection.ts'
 import { survey } from '../sources/locate/survey.ts'
 
@@ -126,7 +129,8 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     source.omissions.refuse()
     const onNote = (text: string): void => this.note(text)
     const reading = { decoding: await decodingOf(decodingOptionsOf(flags), onNote), onNote }
-    const erasures = await prepareErasures(targets, selection, options, reading)
+    const setAside = setAsideWithoutPartition(source, targets)
+    const erasures = await prepareErasures(targets, selection, options, { ...reading, setAside })
     const layout = this.layoutOf(flags)
     const asks = asksFirst(flags)
     if (!options.dryRun && (asks || erasures.length > 1)) {

@@ -30,6 +30,32 @@ export function earlierPartitions(source: Source, byOffset: boolean): PartitionP
   })
 }
 
+/**
+ * The stray, future and deleted directories of the chosen topics whose partition is not among the targets, by the target that is searched
+ * with them: the first of their topic, or else the first of all.
+ */
+export function setAsideWithoutPartition(
+  source: Source,
+  targets: readonly PartitionPath[],
+): Map<PartitionPath | undefined, string[]> {
+  const names = new Set(targets.map(({ name }) => name))
+  const found = source.named.flatMap((root) =>
+    root.kind !== 'data-root'
+      ? []
+      : root.node.foldersIn(root.dir).flatMap((name) => {
+          const folder = parsePartitionFolder(name)
+          if (folder?.suffix === undefined || !source.chooses(folder)) return []
+          if (names.has(partitionFolderName(folder.topic, folder.partition))) return []
+          return { topic: folder.topic, path: join(root.shown, name) }
+        }),
+  )
+  const byTarget = Map.groupBy(
+    found,
+    ({ topic }) => targets.find((each) => each.topic === topic) ?? targets[0],
+  )
+  return new Map([...byTarget].map(([target, own]) => [target, own.map(({ path }) => path)]))
+}
+
 /** The directories of a partition in those copies, also in an unfinished one. The first partition stands for those that the topic lacks now. */
 function earlierFolders({ fs, shown, root = '', topic, partition }: PartitionPath): string[] {
   const listed = (dir: string): string[] =>

@@ -99,3 +99,16 @@ it('erases from the earlier copies of each chosen topic, also of one that is gon
   for (const dir of earlier) keys.push(await keysIn(dir))
   expect(keys).toEqual(['a', 'a', 'ae'])
 })
+
+it('fails for a stray directory of a chosen topic whose partition is not here', async () => {
+  const root = newRoot()
+  const strays = ['orders-1', 'gone-0'].map((name) => join(root, `${name}.${'0'.repeat(32)}-stray`))
+  for (const stray of strays) cpSync(join(root, 'orders-0'), stray, { recursive: true })
+  const named = async (...flags: string[]): Promise<unknown[]> => {
+    const run = await runCommand(Erase, [root, ...flags, '--key=e', '--no-backup'])
+    return [run.exitStatus, ...strays.filter((it) => run.stderr.includes(`still in ${it}: `))]
+  }
+  expect(await named('--topic=orders', '--partition=0')).toEqual([0])
+  expect(await named('--topic=orders')).toEqual([1, strays[0]])
+  expect(await named('--topic=.*')).toEqual([1, ...strays])
+})
