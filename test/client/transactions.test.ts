@@ -180,7 +180,8 @@ describe('while producers go on', () => {
     const { broker, client } = await start()
     const producer = await live(client)
     await producer.write('refunds')
-    using _ = broker.holdMarkers()
+    const hold = broker.holdMarkers()
+    atEndOfTest(() => hold.release())
     await producer.end(true)
     expect(await statuses(broker, ...ABORT, ...NO_RETRY)).toMatchObject({
       exitStatus: 1,
