@@ -154,10 +154,17 @@ it('asks a leader once for all its partitions', async () => {
   expect(described.calls).toBe(1)
 })
 
-it.each([['--abort-hanging', 'data'], ['--execute', '-b', 'a:1'], ['--all', '-b', 'a:1'], []])(
-  'refuses the command line %#',
-  async (...argv) => expect((await runCommand(Transactions, argv)).exitStatus).toBe(2),
-)
+it('refuses flags that would do nothing', async () => {
+  const dir = temporaryFolder()
+  const broker = await served({ dir })
+  const runs = [
+    await run(broker, '--execute'),
+    await run(broker, '--all'),
+    await runCommand(Transactions, [dir, '--abort-hanging']),
+    await runCommand(Transactions, []),
+  ]
+  expect(runs.map(({ exitStatus }) => exitStatus)).toEqual([2, 2, 2, 2])
+})
 
 describe('while producers go on', () => {
   it('leaves out a transaction that ends, even if the next one begins', async () => {
