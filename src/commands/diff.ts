@@ -98,7 +98,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
       const showsAll = source.topic !== undefined || partitions.length === 1
       const repair = source.fs.mounts === undefined ? repairCommand : undefined
       this.print(clusterDiffText(partitions, { width, color, showsAll, repairCommand: repair }))
-      this.#printMatchHint(() => divergedInCluster(source, partitions))
+      this.#printMatchHint(source, () => divergedInCluster(source, partitions))
     }
     return { partitions: [...partitions, ...failed] }
   }
@@ -111,7 +111,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     else if (all.some((each) => !('same' in each) || !each.same)) this.setExitStatus(EXIT.different)
     if (!('partitions' in found)) {
       this.print(diffText(found))
-      this.#printMatchHint(() => divergedInPair(source, found))
+      this.#printMatchHint(source, () => divergedInPair(source, found))
       return found
     }
     const failed = found.failures.map(({ partition, error }) =>
@@ -119,12 +119,13 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     )
     const { tableWidth: width, color } = this
     this.print(rootDiffText(found.partitions, { width, color }))
-    this.#printMatchHint(() => divergedInPair(source, found))
+    this.#printMatchHint(source, () => divergedInPair(source, found))
     return [...found.partitions, ...failed]
   }
 
-  #printMatchHint(find: () => readonly DivergedPair[]): void {
-    const pairs = this.jsonEnabled() ? [] : find()
+  /** `truncate` lacks the flags that some buckets need. */
+  #printMatchHint(source: Source, find: () => readonly DivergedPair[]): void {
+    const pairs = this.jsonEnabled() || source.remoteFlags.length > 0 ? [] : find()
     if (pairs.length > 0)
       this.print(matchHintText(pairs, { width: this.tableWidth, repairCommand }))
   }

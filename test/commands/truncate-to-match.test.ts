@@ -151,6 +151,13 @@ describe('the leader', () => {
     expect(endAt(dir)).toBe(10n)
   })
 
+  test('that has deleted the divergence proves nothing about the records before its start', async () => {
+    const [dir, leader] = [replica(OLD), replica({ ...NEW, startOffset: 12n })]
+    expect(await match(dir, leader)).toContain('begins only at offset 12')
+    expect(endAt(dir)).toBe(12n)
+    expect(await match(dir, leader)).not.toContain('nothing has diverged')
+  })
+
   test('may begin above the log end', async () => {
     const dir = replica({ batches: COMMON })
     const output = await match(dir, replica({ ...NEW, startOffset: 12n }))

@@ -72,11 +72,12 @@ function match(follower: Side, leader: Side): LeaderMatch {
   // A checkpoint that lists a later epoch is not stale at this offset, and needs no batches.
   const isListed = offset === byEpochs && leader.epochs.some((each) => each.startOffset >= offset)
   if (damage !== undefined && !isListed) throw damagedLeader(follower, leader, damage)
+  const start = leader.logStartOffset
   return {
     offset: foreign !== undefined || offset < follower.logEndOffset ? offset : undefined,
     reason: foreign?.reason,
     latestEpochs: { follower: latestEpochOf(follower), leader: latestEpochOf(leader) },
-    laterStart: leader.logStartOffset > offset ? leader.logStartOffset : undefined,
+    laterStart: start >= offset && start > follower.logStartOffset ? start : undefined,
   }
 }
 

@@ -89,7 +89,7 @@ function notesOn({ offset, reason, laterStart }: LeaderMatch, leader: string): s
   else notes.push(`it diverges from ${leader} at offset ${offset}`)
   if (laterStart !== undefined) {
     notes.push(
-      `the leader's log begins only at offset ${laterStart}, so the records here cannot be compared; a follower starts again there`,
+      `the leader's log begins only at offset ${laterStart}, so the records before it cannot be compared`,
     )
   }
   return notes
