@@ -78,6 +78,17 @@ test.each(LINES)('beside a broker, %s is refused, and its dry run says so', asyn
   expect((await run('verify @', root)).output).not.toContain(FLAG)
 })
 
+test('after a crash, info and recover say the same of the broker', async () => {
+  const root = crashed()
+  const [info, refused] = [await run('info @', root), await run('recover @', root)]
+  for (const { output } of [info, refused]) {
+    expect(output).toContain('was not shut down cleanly')
+    expect(output).not.toContain('may be running')
+  }
+  expect((await run('info @ --json', root)).stdout).toContain('"isRunning": false')
+  expect([refused.exitStatus, refused.stderr]).toEqual([1, expect.stringContaining(FLAG)])
+})
+
 test.each(['@/keyed-0', '@ --topic keyed'])(
   'after a crash, import %s and its dry run both work without the flag',
   async (target) => {

@@ -1,6 +1,5 @@
 /** What differs between Linux, macOS and Windows and between their file systems, and decides what kafkats does. */
 import { readFileSync } from 'node:fs'
-import { linuxCalls } from './linux.ts'
 
 /** With these FAT, exFAT, and many shared and mounted file systems refuse a hard link. Windows reports EISDIR for FAT. */
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EISDIR', 'EINVAL']
@@ -25,11 +24,6 @@ export function hasFileModes(): boolean {
 /** Whether the code of a failed link(2) says that the file system has no hard links. */
 export function lacksHardLinks(code: string | undefined): boolean {
   return code !== undefined && NO_HARD_LINKS.includes(code)
-}
-
-/** Whether the locks of other processes can be seen, and with them whether a broker runs on a log directory. */
-export function showsLocks(): boolean {
-  return linuxCalls() !== undefined || readProc('locks') !== undefined
 }
 
 /** The text of a file below `/proc`; undefined if the system has none, as all but Linux. */

@@ -2,11 +2,10 @@ import { basename, dirname, join } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
-import { showsLocks } from '../../base/platform/system.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   hasLiveWriter,
-  rootLockState,
+  mayBrokerRun,
   isLivePartitionFolder,
   type Log,
   META_PROPERTIES_NAME,
@@ -219,7 +218,7 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
     )
     .every((root) => fs.exists(join(root.dir, CLEAN_SHUTDOWN_NAME)))
   const isRunning = readable.some((each) => hasLiveWriter(fs, each.dir, dirname(each.dir)))
-  const mayRun = !isRunning && !wasClosed && !showsLocks() && rootLockState(fs, dir) === 'unknown'
+  const mayRun = !isRunning && roots.some((root) => mayBrokerRun(fs, root.dir))
   const problems = roots.flatMap((root) => metadataFileNotes(root.dir, fs))
   if (error !== undefined) problems.push(error.message)
   if (isBroker && !wasClosed && !isRunning) {

@@ -12,12 +12,12 @@ import {
   hasStaleLock,
   isDataRoot,
   isLogInUse,
+  mayBrokerRun,
   type OpenFile,
   type OpenMode,
   PARTITION_LOCK_NAME,
   readLockOwner,
   readWhole,
-  rootLockState,
 } from '../../storage/index.ts'
 import { roomForFiles } from '../scan/held-files.ts'
 import type { HeldFolder } from './held-folder.ts'
@@ -87,10 +87,10 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
       const writer = owner?.isMirror === true ? 'mirror' : 'broker'
       return `a ${writer} is running on ${dir}, and must be stopped for the real run`
     }
-    if (brokerIsStopped || rootLockState(disk, dir) === 'free') return undefined
-    if (!hasStaleLock(disk, dir))
+    if (brokerIsStopped) return undefined
+    if (mayBrokerRun(disk, dir))
       return `a broker may be running on ${dir}; stop it for the real run, or give --broker-is-stopped if it has crashed`
-    return this.#options.isRepair
+    return this.#options.isRepair && hasStaleLock(disk, dir)
       ? `${dir} was not shut down cleanly, so without --dry-run this needs --broker-is-stopped`
       : undefined
   }

@@ -65,6 +65,11 @@ export function hasStaleLock(fs: FileSystem, root: string, probe: LockProbe = SY
   return rootLockState(fs, root, probe) === 'unknown' && isLockedBy(probe, path) === false
 }
 
+/** Whether the system cannot tell a running broker from one that has left its `.lock`. */
+export function mayBrokerRun(fs: FileSystem, root: string): boolean {
+  return rootLockState(fs, root) === 'unknown' && !hasStaleLock(fs, root)
+}
+
 /**
  * Throws PartitionLockedError if a broker writes in a log directory, or might. A dry run only notes that.
  *
@@ -110,12 +115,15 @@ function refuseBroker(
           if (options.brokerIsStopped === true) return
         }
       }
+      if (hasStaleLock(fs, root, options.probe)) {
+        throw new BrokerMayRunError(
+          `the broker of ${root} was not shut down cleanly, and no process holds its ${ROOT_LOCK_NAME}`,
+          { file, hint: 'make sure that it is stopped and stays so, and give --broker-is-stopped' },
+        )
+      }
       throw new BrokerMayRunError(
-        `${file} exists and ${CLEAN_SHUTDOWN_NAME} does not, so a broker may be running on ${root}`,
-        {
-          file,
-          hint: 'stop the broker; if it has crashed, give --broker-is-stopped',
-        },
+        `${file} exists and this system does not show who holds it, so a broker may be running on ${root}`,
+        { file, hint: 'stop the broker; if it has crashed, give --broker-is-stopped' },
       )
   }
 }

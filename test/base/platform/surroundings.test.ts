@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { showsLocks } from '../../../src/base/platform/system.ts'
+import { diskFileSystem, mayBrokerRun } from '../../../src/storage/index.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { ProcessMetrics } from '../../../src/server/metrics/process.ts'
 import { openFileLimit } from '../../../src/storage/files/open-file-limit.ts'
@@ -59,7 +59,9 @@ test('without /proc, the limit of files, locks and metrics are still known', () 
   const limit = openFileLimit()
   unmountProc()
   expect(openFileLimit()).toBe(limit)
-  expect(showsLocks()).toBe(true)
+  const root = temporaryFolder()
+  writeFileSync(join(root, '.lock'), '')
+  expect(mayBrokerRun(diskFileSystem, root)).toBe(false)
 
   // A container that starts again has the same host name and process id.
   const lock = join(temporaryFolder(), '.lock')
