@@ -51,7 +51,7 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
   ],
   sources: [
     ...['objects', 'tiered'],
-    ...['scan', 'locate', 'outcomes', 'parallel', 'start-checks', 'read', 'mount'],
+    ...['scan', 'dry-run', 'locate', 'outcomes', 'parallel', 'start-checks', 'read', 'mount'],
   ],
   formats: ['decode', 'export', 'input', 'encode'],
   operations: [
