@@ -8,6 +8,7 @@ import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { escapeLine } from '../base/text/escape.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 import type { VerifiedRoot } from '../operations/verify/source.ts'
 
 export interface PrintedVerification {
@@ -76,7 +77,7 @@ export function findingsText(
       : caveatsText(result.findings, width)
   const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
   const start = options.root === undefined ? '' : startVerdict(result.findings, options.root)
-  const after = [start, kraftVerdict(options.root), lostPartitions(result.findings)].filter(
+  const after = [start, fullVerdict(options.root), kraftVerdict(options.root), lostPartitions(result.findings)].filter(
     (each) => each !== '',
   )
   const counted = result.findings.filter((finding) => !isShort(finding))
@@ -191,10 +192,10 @@ function summaryLine(result: PrintedVerification, width: number): string {
   return wrap(`${parts.join(', ')} in ${formatDuration(result.seconds * 1000)}`, width)
 }
 
-/** Empty if the verdict says it already, if something could not be read, or if it depends on the node's role or release. */
+/** Empty if the verdict says it already, if something could not be read, if a disk is full, or if it depends on the node's role or release. */
 function startVerdict(
   findings: readonly Finding[],
-  { hasMetadata, nodeCount = 1, zooKeeper }: VerifiedRoot,
+  { hasMetadata, nodeCount = 1, zooKeeper, full }: VerifiedRoot,
 ): string {
   if (findings.some(({ severity, code }) => severity === 'fatal' || code === UNREADABLE)) {
     return ''
@@ -213,6 +214,7 @@ function startVerdict(
     )
   )
     return ''
+  if (full !== undefined) return ''
   const isLossy = findings.some(({ severity }) => severity === 'error')
   if (nodeCount > 1) {
     return `Each of these ${nodeCount} nodes can start on its own log directories${zooKeeper === undefined ? '' : ', the brokers of ZooKeeper only with ZooKeeper'}${isLossy ? ', but records may be lost' : ''}.`
@@ -222,6 +224,13 @@ function startVerdict(
   return hasMetadata || zooKeeper !== undefined
     ? `${starts}.`
     : `${starts} if its metadata log is in another one.`
+}
+
+/** Empty unless a disk is full. */
+function fullVerdict(root: VerifiedRoot | undefined): string {
+  if (root?.full === undefined) return ''
+  const { roots, nodeRoots } = root.full
+  return `The disk of ${namesText(roots)} is full, so a broker fails there, and a repair has no room for its backup. "kafkats retain ${nodeRoots.map(shellQuoted).join(' ')} --no-backup --config retention.bytes=1073741824 --dry-run" shows what it frees to keep 1 GiB of each partition.`
 }
 
 /** Empty if the verdict is that of KRaft already. */

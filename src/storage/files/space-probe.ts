@@ -1,4 +1,6 @@
+import { accessSync, constants, statfsSync } from 'node:fs'
 import { join } from 'node:path'
+import { errorCodeOf, isSystemError } from '../../base/platform/system-errors.ts'
 import type { FileSystem } from './file-system.ts'
 import { isOutOfSpace } from './io-errors.ts'
 
@@ -14,6 +16,27 @@ export function takesData(fs: FileSystem, dir: string): boolean {
 /** Whether that fails for lack of space. */
 export function isDiskFull(fs: FileSystem, dir: string): boolean {
   return isOutOfSpace(failureOfProbe(fs, dir))
+}
+
+/** {@link isDiskFull} for a command that may not write. A read-only mount reports no free space, but is not full. */
+export function looksFull(dir: string): boolean {
+  try {
+    const { blocks, bavail, bsize } = statfsSync(dir)
+    // Some mounts of buckets report no sizes. The blocks that are reserved for root do not help a broker.
+    return blocks > 0 && bavail * bsize < PROBE_BYTES && !isReadOnly(dir)
+  } catch (error) {
+    if (isSystemError(error)) return false
+    throw error
+  }
+}
+
+function isReadOnly(dir: string): boolean {
+  try {
+    accessSync(dir, constants.W_OK)
+    return false
+  } catch (error) {
+    return errorCodeOf(error) === 'EROFS'
+  }
 }
 
 function failureOfProbe(fs: FileSystem, dir: string): unknown {
