@@ -77,9 +77,12 @@ export function findingsText(
       : caveatsText(result.findings, width)
   const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
   const start = options.root === undefined ? '' : startVerdict(result.findings, options.root)
-  const after = [start, fullVerdict(options.root), kraftVerdict(options.root), lostPartitions(result.findings)].filter(
-    (each) => each !== '',
-  )
+  const after = [
+    start,
+    fullVerdict(options.root),
+    kraftVerdict(options.root),
+    lostPartitions(result.findings),
+  ].filter((each) => each !== '')
   const counted = result.findings.filter((finding) => !isShort(finding))
   return `${text}${partitions}${summaryLine(result, width)}\n${verdict(counted, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
 }

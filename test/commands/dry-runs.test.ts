@@ -140,6 +140,14 @@ test('a batch that is being written into preallocated space is no damage', async
   })
 })
 
+test('a partition that the broker has yet to create is not lost', async () => {
+  const { home, root } = running()
+  const [, ...withoutMetadata] = CHANGES['removes the partition']().steps
+  for (const step of withoutMetadata) step(home)
+  const { exitStatus, output } = await run(`recover @ '${join(home, 'd2')}' --dry-run`, root)
+  expect(exitStatus, output).toBe(0)
+})
+
 const flip = (path: string): void => writeFileSync(path, readFileSync(path).fill('X', 70, 72))
 
 test.each([

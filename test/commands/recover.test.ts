@@ -259,8 +259,10 @@ describe('recover', () => {
   it('leaves the directory alone while another writer has it', async () => {
     const dir = copyFixture('broker-4.1.0/keyed-0')
     const log = Log.open(dir)
-    const run = await runCommand(Recover, [dir, '--dry-run'])
+    const plan = await runCommand(Recover, [dir, '--dry-run'])
+    const run = await runCommand(Recover, [dir])
     log.close()
+    expect([plan.exitStatus, plan.stderr]).toEqual([0, expect.stringContaining('has to wait')])
     expect(run.exitStatus).toBe(1)
     expect(run.stderr).toContain('open for writing')
   })

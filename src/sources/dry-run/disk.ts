@@ -63,7 +63,10 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
   }
 
   hasWriter(dir: string): boolean {
-    return this.#held(resolve(dir)) !== undefined
+    const path = resolve(dir)
+    if (this.#held(path) !== undefined) return true
+    // A broker creates a partition after the metadata log has placed it.
+    return this.#held(dirname(path)) !== undefined && !this.exists(path)
   }
 
   noteLock(dir: string, brokerIsStopped: boolean): void {

@@ -59,7 +59,9 @@ describe('the lock of a log directory', () => {
       expect(rootLockState(diskFileSystem, root({ lock: '', marker }), locks)).toBe(state)
     }
     const dir = root({ lock: '' })
-    expect(() => ensureNoBroker(diskFileSystem, dir, { probe: NOT_HELD })).toThrow(/no process holds/)
+    expect(() => ensureNoBroker(diskFileSystem, dir, { probe: NOT_HELD })).toThrow(
+      /no process holds/,
+    )
     expect(() => ensureNoBroker(diskFileSystem, dir, { probe: NO_LIST })).toThrow(/may be running/)
     ensureNoBroker(diskFileSystem, dir, { probe: NOT_HELD, brokerIsStopped: true })
   })
