@@ -31,6 +31,9 @@ export interface LeaderHistory {
   readonly commonEnd: bigint
 }
 
+/** The value of records that several leaders may have written. */
+export const RESENT = 'again'
+
 /** No history reaches it. */
 export const LATER_EPOCH = 50
 
@@ -73,7 +76,7 @@ export function randomHistory(random: () => number): LeaderHistory {
     const elected = below(logs.length)
     const counts = Array.from({ length: below(5) }, () => 1 + below(3))
     // Clients send their records again, so different epochs may have the same ones.
-    const log = appended(logs[elected] ?? [], epoch, counts, below(3) === 0 ? 'again' : undefined)
+    const log = appended(logs[elected] ?? [], epoch, counts, below(3) === 0 ? RESENT : undefined)
     for (const [at, own] of logs.entries()) {
       if (at === elected) logs[at] = log.slice(0, Math.max(0, log.length - below(4) + 2))
       else if (below(2) === 0) {

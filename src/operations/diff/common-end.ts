@@ -90,7 +90,9 @@ function judgeBatch(
     if (theirs?.offset === offset) {
       if (!isSameEpoch) return 'other-epoch'
       if (!isDeepStrictEqual(record, theirs)) return 'other-records'
-      verdict = 'common'
+      // An epoch that a stale checkpoint has corrected proves nothing about the batches before.
+      if (leader.batch?.partitionLeaderEpoch === follower.batch?.partitionLeaderEpoch)
+        verdict = 'common'
       continue
     }
     if (leader.contradicts(offset, follower.epoch)) return 'other-epoch'
