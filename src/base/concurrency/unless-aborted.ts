@@ -26,14 +26,22 @@ export async function* untilAborted<T>(
 ): AsyncGenerator<T, void, void> {
   const iterator = items[Symbol.asyncIterator]()
   const pause = yieldEvery(50)
+  // One listener serves all items, because adding and removing one costs more than reading a chunk.
+  let endWait: ((result: undefined) => void) | undefined
+  const onAbort = (): void => endWait?.(undefined)
+  signal?.addEventListener('abort', onAbort)
   try {
-    for (;;) {
-      const next = await unlessAborted(iterator.next(), signal)
+    while (signal?.aborted !== true) {
+      const next = await new Promise<IteratorResult<T> | undefined>((resolve, reject) => {
+        endWait = resolve
+        iterator.next().then(resolve, reject)
+      })
       if (next === undefined || next.done === true) break
       yield next.value
       await pause()
     }
   } finally {
+    signal?.removeEventListener('abort', onAbort)
     if (signal?.aborted !== true) await iterator.return?.()
   }
   // Ctrl-C also ends the program that fills a pipe, which must not count as the end of the input.
