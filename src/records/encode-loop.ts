@@ -71,6 +71,8 @@ export class EncodeLoop {
   readonly #input: Buffer
   readonly #output: Views
   #order: readonly number[] | undefined
+  /** Whether one of the loaded rows has no key. */
+  hasNullKeys = false
 
   constructor({ calls, memory }: Loops) {
     this.#calls = calls as Calls
@@ -93,6 +95,7 @@ export class EncodeLoop {
     const values = extentOf(rows, VALUE)
     const most = (end - start) * (RECORD_OVERHEAD_BYTES + length) + keys.size + values.size
     if (most > OUTPUT_BYTES) return false
+    this.hasNullKeys = keys.hasNulls
     const numbers = this.#numbers
     let at = encodeVarint(this.#input, 0, headers.length)
     numbers[HEADERS_SIZE] = at += source.bytes.copy(this.#input, at, 0, length)
@@ -151,6 +154,7 @@ interface Extent {
   readonly from: number
   readonly to: number
   readonly size: number
+  readonly hasNulls: boolean
 }
 
 function extentOf({ table, start, end }: InputRows, field: Field): Extent {
@@ -159,6 +163,7 @@ function extentOf({ table, start, end }: InputRows, field: Field): Extent {
   let from = bytes.length
   let to = 0
   let size = 0
+  let hasNulls = false
   for (
     let at = ROW_NUMBERS * start + 2 * field, last = ROW_NUMBERS * end;
     at < last;
@@ -166,10 +171,11 @@ function extentOf({ table, start, end }: InputRows, field: Field): Extent {
   ) {
     const position = ranges[at] ?? 0
     const length = ranges[at + 1] ?? 0
+    if (length < 0) hasNulls = true
     if (length <= 0) continue
     if (position < from) from = position
     if (position + length > to) to = position + length
     size += length
   }
-  return { bytes, from: Math.min(from, to), to, size }
+  return { bytes, from: Math.min(from, to), to, size, hasNulls }
 }

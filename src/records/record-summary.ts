@@ -1,7 +1,7 @@
 /**
- * A batch that our builder has compressed is not decompressed to append it. This file keeps what
- * the append needs under the batch's buffer and checksum, so a copy or a changed batch is checked
- * in full.
+ * A batch that our builder has compressed, or has made of an input's rows, is not read again to
+ * append it. This file keeps what the append needs under the batch's buffer and checksum, so a copy
+ * or a changed batch is checked in full.
  */
 import type { ReadRecordsOptions } from './batch.ts'
 import { DEFAULT_MAX_DECOMPRESSED_BYTES } from './compression.ts'
@@ -14,6 +14,7 @@ export interface RecordSummary {
   /** The least and the greatest timestamp delta. They are rounded beyond 2^53. */
   readonly minDelta: number
   readonly maxDelta: number
+  /** It may be true by mistake, so a refusal has to find the record. */
   readonly hasNullKeys: boolean
   /** The offset deltas are 0, 1, 2 … */
   readonly isConsecutive: boolean
@@ -25,7 +26,7 @@ interface BuiltBatch {
   readonly summary: RecordSummary
 }
 
-/** The compressed batches that a builder has returned. A copy or another view of their bytes is not among them. */
+/** The batches that a builder has returned. A copy or another view of their bytes is not among them. */
 const built = new WeakMap<Buffer, BuiltBatch>()
 
 /** Spares {@link summaryOf} decompressing a batch that was just compressed from `payload`. */
@@ -33,14 +34,15 @@ export function rememberBuilt(batch: Buffer, payload: Buffer, count: number): vo
   try {
     const summary =
       summaryOfPlain(payload, 0, count) ?? summaryOfAny(new RecordCursor(payload, count, {}))
-    built.set(batch, {
-      crc: batch.readUInt32BE(CRC_POSITION),
-      payloadBytes: payload.length,
-      summary,
-    })
+    rememberSummary(batch, payload.length, summary)
   } catch {
     // The builder's owner has changed its memory. An append then finds the fault, as in any other batch.
   }
+}
+
+/** Spares {@link summaryOf} reading the records of a batch, because its builder has seen them all. */
+export function rememberSummary(batch: Buffer, payloadBytes: number, summary: RecordSummary): void {
+  built.set(batch, { crc: batch.readUInt32BE(CRC_POSITION), payloadBytes, summary })
 }
 
 /**
@@ -51,7 +53,7 @@ export function summaryOf(batch: RecordBatch, options: ReadRecordsOptions): Reco
   const { buffer, count } = batch
   const { bounds, maxDecompressedBytes = DEFAULT_MAX_DECOMPRESSED_BYTES } = options
   const isCompressed = batch.compressionId !== 0
-  if (isCompressed && bounds === undefined) {
+  if (bounds === undefined) {
     const known = built.get(buffer)
     if (known?.crc === batch.crc && known.payloadBytes <= maxDecompressedBytes) return known.summary
   }

@@ -4,6 +4,8 @@ import { Views } from '../../src/base/bytes/views.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { findEncodeLoop, type RowsToEncode } from '../../src/records/encode-loop.ts'
 import { InputTable, KEY, VALUE } from '../../src/records/input-table.ts'
+import { RecordBatch } from '../../src/records/record-batch.ts'
+import { summaryOf } from '../../src/records/record-summary.ts'
 import { fuzz } from '../support/fuzz.ts'
 
 /** Its middle reads as doubles that are signalling NaNs. */
@@ -23,6 +25,12 @@ const records = fc.array(fc.record({ key: fc.option(part), value: part, headers,
   maxLength: 80,
   size: 'max',
 })
+
+/** What the builder has noted about the records of a batch, and what its bytes say. */
+function summariesOf(batch: Buffer = expect.fail('the batch is empty')) {
+  const summaryIn = (bytes: Buffer) => summaryOf(new RecordBatch(bytes), {})
+  return { noted: summaryIn(batch), read: summaryIn(Buffer.from(batch)) }
+}
 
 test('the rows of a table give the same batches as their records one by one', async () => {
   const table = new InputTable()
@@ -57,7 +65,10 @@ test('the rows of a table give the same batches as their records one by one', as
           expect(ofRows.sizeWithRow(table, end)).toBe(ofRecords.sizeWith(timestamp, record))
           break
         }
-        expect(ofRows.build()?.toString('hex')).toBe(ofRecords.build()?.toString('hex'))
+        const batch = ofRows.build()
+        expect(batch?.toString('hex')).toBe(ofRecords.build()?.toString('hex'))
+        const { noted, read } = summariesOf(batch)
+        expect(noted).toEqual(read)
         start = end
       }
     }),
@@ -110,7 +121,10 @@ test('the loop in WebAssembly gives the same batches as TypeScript', { timeout: 
             const builder = new BatchBuilder({ allowsBefore1970: true })
             if (batches.length === 0) builder.append(0n, {})
             index = builder.appendRows(maxBytes, { table, order: chosen, end, loop }, index)
-            batches.push(builder.build()?.toString('hex'))
+            const batch = builder.build()
+            batches.push(batch?.toString('hex'))
+            const { noted, read } = summariesOf(batch)
+            expect(noted).toEqual({ ...read, hasNullKeys: read.hasNullKeys || noted.hasNullKeys })
           }
           return batches
         }
