@@ -11,6 +11,8 @@ import { isGzip } from '../../base/bytes/signatures.ts'
 import { inMebibytes, MAX_LINE_BYTES } from './limits.ts'
 
 const CHUNK_BYTES = 256 * 1024
+/** Each chunk has a fixed cost in the layers above. The first one stays smaller, because the checks of a beginning look at it. */
+const LATER_FILE_CHUNK_BYTES = 512 * 1024
 const GZIP_FIRST_BYTE = 0x1f
 const GZIP_START_BYTES = 3
 const YIELD_EVERY_MS = 50
@@ -158,8 +160,8 @@ function chunksOf(
     async *[Symbol.asyncIterator]() {
       const pause = yieldEvery(YIELD_EVERY_MS)
       let position = start ?? null
-      while (buffer !== undefined) {
-        const length = readSync(fd, buffer, 0, CHUNK_BYTES, position)
+      for (let most = CHUNK_BYTES; buffer !== undefined; most = LATER_FILE_CHUNK_BYTES) {
+        const length = readSync(fd, buffer, 0, most, position)
         if (length === 0) return
         if (position !== null) position += length
         yield buffer.subarray(0, length)

@@ -55,12 +55,14 @@ export interface BatchAppenderOptions {
 }
 
 /** The most that may wait to be written together. More would only take the batches out of the processor's caches. */
-const GATHERED_BYTES = 256 * 1024
+const GATHERED_BYTES = 768 * 1024
 /** The same for batches that the codec pool compresses, whose threads are idle during an append. */
 const POOLED_BYTES = 2 * 1024 * 1024
 
 /** The memory of larger batches is not kept: most of it may never be needed. */
 const MAX_REUSED_BYTES = 1024 * 1024
+/** The memory of batches that are in a log, for all partitions. A new buffer for each batch keeps the garbage collector busy. */
+const spares: Buffer[] = []
 
 /** A batch that waits to be appended. */
 interface ReadyBatch extends LogAppend {
@@ -88,8 +90,6 @@ export class BatchAppender {
   #memory: Buffer | undefined
   /** Where the builder's records were read. */
   #places = new BatchPlaces()
-  /** The memory of batches that are in the log. A new buffer for each batch keeps the garbage collector busy. */
-  readonly #spare: Buffer[] = []
   #ready: ReadyBatch[] = []
   #readyBytes = 0
   #nextSequence: number
@@ -146,7 +146,7 @@ export class BatchAppender {
   #newBuilder(batchBytes: number): BatchBuilder {
     const { compressionType, producer } = this.#options
     if (batchBytes <= MAX_REUSED_BYTES) {
-      const spare = this.#spare.pop()
+      const spare = spares.pop()
       const fits = spare !== undefined && spare.length >= batchBytes
       this.#memory = fits ? spare : Buffer.allocUnsafeSlow(batchBytes)
     }
@@ -277,7 +277,7 @@ export class BatchAppender {
       }
       this.#appended(outcome.info, ready[index]?.count)
     }
-    for (const { memory } of ready) if (memory !== undefined) this.#spare.push(memory)
+    for (const { memory } of ready) if (memory !== undefined) spares.push(memory)
   }
 
   #appended(info: AppendInfo, count: number | undefined): void {
