@@ -9,6 +9,7 @@ import { needLinux } from '../support/linux.ts'
 import { BIN } from '../support/run-bin.ts'
 
 const ROUNDS = 20
+const AT_ONCE = 6
 const LINES = [
   'recover data',
   'reindex data',
@@ -32,8 +33,8 @@ const CHANGE = new RegExp(
 const LOCK = /flock\(|F_(OFD_)?SETLKW?\b/
 
 /** The broker changes the files too, so only the system calls show what a command has done. */
-async function traced(folder: string, line: string) {
-  const trace = join(folder, 'trace')
+async function traced(folder: string, line: string, number: number) {
+  const trace = join(folder, `trace-${number}`)
   const calls = `trace=open,openat,fcntl,flock,${CHANGING_CALLS}`
   const command = [process.execPath, BIN, ...line.split(' '), '--dry-run']
   const result: { code?: number; stdout: string; stderr: string } = await promisify(execFile)(
@@ -58,9 +59,12 @@ test(`each dry run only reads, and finds no damage, ${ROUNDS} times beside Kafka
     partitions: [{ partition: 0, offset: '1' }],
   })
   writeFileSync(join(folder, 'rows.csv'), 'key,value\na,1\nb,2\nc,3\n')
-  for (let round = 0; round < ROUNDS; round++) {
-    for (const line of LINES) {
-      const { status, output, calls } = await traced(folder, line)
+  const due = Array.from({ length: ROUNDS }, () => LINES)
+    .flat()
+    .entries()
+  const runDue = async (): Promise<void> => {
+    for (const [number, line] of due) {
+      const { status, output, calls } = await traced(folder, line, number)
       expect.soft(status, `${line}: ${output}`).toBe(0)
       expect.soft(output, line).not.toMatch(DAMAGE)
       // A salvage changes nothing in the log directory, so its real run works there too.
@@ -77,4 +81,5 @@ test(`each dry run only reads, and finds no damage, ${ROUNDS} times beside Kafka
         .toEqual([])
     }
   }
+  await Promise.all(Array.from({ length: AT_ONCE }, runDue))
 }, 1_800_000)
