@@ -22,7 +22,7 @@ interface LoadedFile {
  */
 export class BundleLoader {
   /** What the files of the bundle get as their `require`. */
-  readonly require: NodeJS.Require
+  readonly #require: NodeJS.Require
   readonly #bundle: string
   readonly #stored: StoredCode
   readonly #loaded = new Map<string, LoadedFile>()
@@ -36,10 +36,14 @@ export class BundleLoader {
       // Files of the bundle name each other by relative paths, and oclif names them by absolute ones.
       const prefix = ['./', bundle + sep].find((each) => id.startsWith(each))
       if (prefix === undefined || id.endsWith(IMPORTER)) return nodeRequire(id)
-      const name = id.slice(prefix.length)
-      return this.#exports.get(name) ?? this.#run(name)
+      return this.load(id.slice(prefix.length))
     }
-    this.require = Object.assign(require, nodeRequire)
+    this.#require = Object.assign(require, nodeRequire)
+  }
+
+  /** The exports of a file, which runs at the first call. */
+  load(name: string): unknown {
+    return this.#exports.get(name) ?? this.#run(name)
   }
 
   /** Whether a file had to be compiled without stored code. */
@@ -79,7 +83,7 @@ export class BundleLoader {
     this.#loaded.set(name, file)
     const module = { exports: {} }
     const run = file.script.runInThisContext() as (...given: unknown[]) => void
-    run(module.exports, this.require, module, path, this.#bundle)
+    run(module.exports, this.#require, module, path, this.#bundle)
     this.#exports.set(name, module.exports)
     return module.exports
   }

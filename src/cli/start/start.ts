@@ -15,7 +15,7 @@ export function start(argv: string[]): Promise<void> {
     if (status === 0 && loader.hasCompiled && isCodeWhole())
       storeCode(bundle, command, () => loader.code())
   })
-  return (loader.require('./run-cli.cjs') as typeof Cli).runCli(argv)
+  return (loader.load('run-cli.cjs') as typeof Cli).runCli(argv)
 }
 
 /** A command that only prints its help runs none of its own functions. */
