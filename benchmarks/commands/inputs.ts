@@ -26,6 +26,8 @@ const BATCH_BYTES = 16_000
 const JSON_RECORDS_PER_BATCH = 100
 /** A record has about so many bytes beside its value. */
 const RECORD_BYTES = 25
+/** Without it, the batches of a large input would grow beyond those of the other logs. */
+const AS_LINES = ['-K', '\t', '--batch-size', '16KiB']
 const ORDER_SCHEMA = {
   type: 'record',
   name: 'Order',
@@ -172,23 +174,14 @@ export class Inputs {
   get topic(): string {
     return this.#made('topic', (path) => {
       const topic = ['--topic', 'orders', '--partitions', '12']
-      run(this.kafkats(['append', path, this.lines, '-K', '\t', ...topic]))
+      run(this.kafkats(['append', path, this.lines, ...AS_LINES, ...topic]))
     })
   }
 
   #appended(name: string, codec: string): string {
     const root = this.#made(name, (path) => {
-      run(
-        this.kafkats([
-          'append',
-          join(path, 'orders-0'),
-          this.lines,
-          '-K',
-          '\t',
-          '--compression',
-          codec,
-        ]),
-      )
+      const into = join(path, 'orders-0')
+      run(this.kafkats(['append', into, this.lines, ...AS_LINES, '--compression', codec]))
     })
     return join(root, 'orders-0')
   }
