@@ -84,7 +84,7 @@ it('a copy begins at the log start offset, inside a batch too', async () => {
   expect(await succeeds(Read, copy)).toBe(await succeeds(Read, source))
   await succeeds(Verify, copy, '--deep', '--fail-on=warning')
   expect(await succeeds(Recover, source, '--salvage', temporaryFolder())).toContain(
-    'below the log start offset 137',
+    'offsets 137 to 399',
   )
 })
 
