@@ -1,16 +1,22 @@
 /** Looks for mistakes in the filters of an erasure, after the search and before any change. */
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { Decoding } from '../../sources/read/decoding.ts'
 import { type Erasing, refuseMistakes } from '../../sources/read/mistaken-conditions/check.ts'
 import { lookAhead } from '../../sources/read/mistaken-conditions/look-ahead.ts'
 import { findUntried, refuseUnparsed } from '../../sources/read/mistaken-conditions/unparsed.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
+import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
+import { isValidTopicName } from '../../storage/index.ts'
 import { checkSelectingAll } from './erase-all.ts'
 import { type EraseSelection, searchOf } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
 
 /** The offsets that each partition loses. */
 type Selected = ReadonlyMap<RecordSource, OffsetSet>
+
+type Refusal = InvalidArgumentError | WrongRecordsError
 
 interface FilterFindings {
   /** The partitions in which no selected value is JSON. */
@@ -33,14 +39,19 @@ export async function checkFilters(
   const { filter } = selection
   const topics = Map.groupBy(selected, ([{ topic }]) => topic)
   const isPart = topics.size > 1
+  const refusals = new Map<string, Refusal>()
   const forEachTopic = async (
     check: (own: Selected, topic: string) => Promise<void>,
   ): Promise<void> => {
     for (const [topic, own] of topics) {
+      if (refusals.has(topic)) continue
       try {
         await check(new Map(own), topic)
       } catch (error) {
-        throw isPart && error instanceof InvalidArgumentError ? inTopic(error, topic) : error
+        const isRefusal =
+          error instanceof InvalidArgumentError || error instanceof WrongRecordsError
+        if (!isPart || !isRefusal) throw error
+        refusals.set(topic, error)
       }
     }
   }
@@ -59,7 +70,9 @@ export async function checkFilters(
         if (await findUntried(filter, searchOf([source], selection))) unparsed.add(source)
     })
   }
-  if (isPart) await refuseMistakesIn(selected, selection, { selectsAll: false })
+  // A topic that cannot be searched may be the one that bears a condition out.
+  if (isPart && refusals.size === 0)
+    await refuseMistakesIn(selected, selection, { selectsAll: false })
   const notes: string[] = []
   await forEachTopic(async (own, topic) => {
     const hasMatches = own.values().some(({ runCount }) => runCount > 0)
@@ -67,6 +80,11 @@ export async function checkFilters(
     await refuseMistakesIn(own, selection, { selectsAll: note !== undefined, isPart })
     if (note !== undefined) notes.push(isPart ? `in ${topic}, ${note}` : note)
   })
+  const [first] = refusals
+  if (first !== undefined) {
+    const others = [...topics.keys()].filter((topic) => !refusals.has(topic))
+    throw inTopic(...first, waysOn([...refusals.keys()].sort(), others.sort()))
+  }
   return { unparsed, notes }
 }
 
@@ -83,7 +101,19 @@ async function refuseMistakesIn(
   await refuseMistakes(filter, { all, early: all, selected: searchOf(sources, selection) }, erasing)
 }
 
-function inTopic({ message, hint }: InvalidArgumentError, topic: string): InvalidArgumentError {
-  const ways = [hint, `or give ${topic} a command of its own`].filter((it) => it !== undefined)
-  return new InvalidArgumentError(`in ${topic}, ${message}`, { hint: ways.join('; ') })
+function inTopic(topic: string, error: Refusal, ways: string): Refusal {
+  const hint = error.hint === undefined ? ways : `${error.hint}. As it is, ${ways}`
+  // That message names the partition already.
+  if (error instanceof WrongRecordsError) return new WrongRecordsError(error.message, { hint })
+  return new InvalidArgumentError(`in ${topic}, ${error.message}`, { hint })
+}
+
+/** An RE2 expression cannot leave a topic out, so the hint lists all the others. */
+function waysOn(refused: readonly string[], others: readonly string[]): string {
+  const own = refused.length === 1 ? 'needs a command of its own' : 'need commands of their own'
+  const ways = `${namesText(refused)} ${own}`
+  if (others.length === 0) return ways
+  const values = others.every(isValidTopicName) ? [others.join(',')] : others
+  const flags = values.map((it) => `--topic ${shellQuoted(it)}`).join(' ')
+  return `${ways}; for the other topics, give ${flags}`
 }

@@ -71,6 +71,21 @@ it.each([
   expect(folderState(root)).toEqual(before)
 })
 
+it.each([
+  ['user=eve', 'avro and words', 'orders,outbox,visits', ['orders-0', 'outbox']],
+  ['status!=paid', 'avro, outbox, visits and words', 'orders', ['orders-0']],
+])('names at once all topics that refuse %s, and the others', async (where, own, others, logs) => {
+  const root = newRoot()
+  await succeeds(Append, join(root, 'avro-0'), '--value-encoding=hex', '--value=000000000106657665')
+  const argv = [root, `--where=${where}`, '--no-backup']
+  const { stderr } = await runCommand(Erase, [...argv, '--topic=.*'])
+  expect(stderr.replaceAll(/\s+/g, ' ')).toContain(
+    `${own} need commands of their own; for the other topics, give --topic ${others} `,
+  )
+  await succeeds(Erase, ...argv, `--topic=${others}`)
+  expect(await erasedIn(root)).toEqual(logs)
+})
+
 it('changes no topic if the last one is damaged', async () => {
   const root = newRoot()
   await succeeds(Append, join(root, 'words-0'), '--key=z', '--value=z')
