@@ -10,7 +10,12 @@ import type { Source } from '../sources/locate/source.ts'
 import { recoverEach } from '../operations/repair/recover-each.ts'
 import { refillEach } from '../operations/repair/refill/sources.ts'
 import { hasWork, type RepairResult } from '../operations/repair/result.ts'
-import { salvagedName, salvagePartition, type SalvageResult } from '../operations/repair/salvage.ts'
+import {
+  replacementOf,
+  salvagedName,
+  salvagePartition,
+  type SalvageResult,
+} from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import { startErrors } from '../operations/repair/start-errors.ts'
 import { takeBackAt } from '../operations/repair/take-back.ts'
@@ -205,7 +210,7 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     const results = await this.printFailures((observers) =>
       eachPartition(paths, targets, salvage, observers),
     )
-    if (usable.length > 0) this.print(replacementText(usable))
+    if (usable.length > 0) this.print(replacementText(usable.map(replacementOf)))
     return results
   }
 }

@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { ifReadable, isDataError } from '../../base/machine-failure.ts'
@@ -127,6 +128,19 @@ export function salvagePartition(
   } finally {
     created.close()
   }
+}
+
+export interface Replacement extends Pick<SalvageResult, 'partition' | 'salvaged'> {
+  /** `UID:GID` of the partition if its copy has others, with which the broker might not be able to write it. */
+  readonly owner: string | undefined
+}
+
+export function replacementOf({ partition, salvaged }: SalvageResult): Replacement {
+  const [wanted, own] = [partition, salvaged].map((path) => {
+    const { uid, gid } = statSync(path)
+    return `${uid}:${gid}`
+  })
+  return { partition, salvaged, owner: wanted === own ? undefined : wanted }
 }
 
 /** @param dir undefined for a dry run */

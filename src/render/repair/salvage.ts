@@ -1,5 +1,5 @@
 import { basename, resolve } from 'node:path'
-import type { SalvageResult } from '../../operations/repair/salvage.ts'
+import type { Replacement, SalvageResult } from '../../operations/repair/salvage.ts'
 import { formatLogOffsets, plural } from '../format.ts'
 import { repairCommand } from '../../sources/hints.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -70,10 +70,11 @@ function dumpCommands({ partition, unprovenOffsets }: SalvageResult): string[] {
 }
 
 /** The commands that put the copies in the place of their sources, which stay beside where the copies were. */
-export function replacementText(results: readonly SalvageResult[]): string {
-  const commands = results.flatMap(({ partition, salvaged }) => {
+export function replacementText(results: readonly Replacement[]): string {
+  const commands = results.flatMap(({ partition, salvaged, owner }) => {
     const [source, copy] = [movable(partition), movable(salvaged)]
     return [
+      ...(owner === undefined ? [] : [`chown -R ${owner} ${shellQuoted(copy)}`]),
       `mv ${shellQuoted(source)} ${shellQuoted(`${copy}.damaged`)}`,
       `mv ${shellQuoted(copy)} ${shellQuoted(source)}`,
       repairCommand('recover', source),

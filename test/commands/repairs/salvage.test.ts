@@ -1,5 +1,5 @@
 import { execSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { chownSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import Copy from '../../../src/commands/copy.ts'
@@ -96,13 +96,19 @@ it('names the commands that put the copies in place', async () => {
   const root = copyFixture('broker-4.1.0')
   const dirs = ['orders-none-0', 'trimmed-0'].map((name) => join(root, name))
   for (const dir of dirs) damage(dir, 320n)
+  // The broker's user must be able to write a copy that root has made.
+  if (process.getuid?.() === 0) chownSync(join(root, 'trimmed-0'), 1001, 1002)
+  const owners = (): number[][] =>
+    dirs.map((dir) => statSync(dir)).map(({ uid, gid }) => [uid, gid])
+  const before = owners()
   const output = await succeeds(Recover, ...dirs, '--salvage', join(temporaryFolder(), 'it is'))
   const [, commands = '', ...repeated] = output.split(/^To use .*\n/m)
   expect(repeated).toEqual([])
   for (const line of commands.trim().split(/\n +/)) {
-    if (line.startsWith('mv ')) execSync(line)
+    if (!line.startsWith('kafkats ')) execSync(line)
     else expect((await runLine(line.replace('kafkats ', ''))).exitStatus).toBe(0)
   }
+  expect(owners()).toEqual(before)
   await succeeds(Verify, ...dirs)
   expect(await succeeds(Read, join(root, 'trimmed-0'), '-n', '1', '--template=%o')).toBe('137')
 })
