@@ -71,11 +71,15 @@ export class FolderGrowth {
     const enoughBytes = Math.min(batchBytes ?? DEFAULT_BATCH_BYTES, storedBytes)
     const acceptedBytes = Math.min(storedBytes, decompressedBytes)
     this.#partitions++
+    let [partitions, grown] = [0, 0]
     const maxBytes = (): number => {
       if (batchBytes !== undefined || this.#doneBytes < SMALL_INPUT_BYTES || !this.#isFast)
         return enoughBytes
-      const partitions = this.#partitions
-      const grown = grownBatchBytes({ wantedBytes: FOLDER_BATCH_BYTES, acceptedBytes, partitions })
+      // A topic with several partitions asks for each record.
+      if (partitions !== this.#partitions) {
+        partitions = this.#partitions
+        grown = grownBatchBytes({ wantedBytes: FOLDER_BATCH_BYTES, acceptedBytes, partitions })
+      }
       return Math.max(enoughBytes, grown)
     }
     return { enoughBytes, maxBytes, onProgress: (bytes) => this.#onProgress(bytes) }
