@@ -1,10 +1,13 @@
 /** Looks for mistakes in the filters of an erasure, after the search and before any change. */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { Decoding } from '../../sources/read/decoding.ts'
+import type { RecordFilter } from '../../sources/read/filter.ts'
+import { SAMPLE_RECORDS } from '../../sources/read/hinted-source.ts'
 import { type Erasing, refuseMistakes } from '../../sources/read/mistaken-conditions/check.ts'
-import { lookAhead } from '../../sources/read/mistaken-conditions/look-ahead.ts'
+import { filterOf, lookAhead } from '../../sources/read/mistaken-conditions/look-ahead.ts'
 import { findUntried, refuseUnparsed } from '../../sources/read/mistaken-conditions/unparsed.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
@@ -21,7 +24,7 @@ type Refusal = InvalidArgumentError | WrongRecordsError
 interface FilterFindings {
   /** The partitions in which no selected value is JSON. */
   readonly unparsed: ReadonlySet<RecordSource>
-  /** One for each topic that loses every record. */
+  /** On the topics that lose every record, and those that may need a decoder. */
   readonly notes: readonly string[]
 }
 
@@ -74,8 +77,10 @@ export async function checkFilters(
   if (isPart && refusals.size === 0)
     await refuseMistakesIn(selected, selection, { selectsAll: false })
   const notes: string[] = []
+  const unmatched = new Map<string, RecordSource[]>()
   await forEachTopic(async (own, topic) => {
     const hasMatches = own.values().some(({ runCount }) => runCount > 0)
+    if (!hasMatches) unmatched.set(topic, [...own.keys()])
     const note = hasMatches ? await checkSelectingAll(own, selection) : undefined
     await refuseMistakesIn(own, selection, { selectsAll: note !== undefined, isPart })
     if (note !== undefined) notes.push(isPart ? `in ${topic}, ${note}` : note)
@@ -85,7 +90,32 @@ export async function checkFilters(
     const others = [...topics.keys()].filter((topic) => !refusals.has(topic))
     throw inTopic(...first, waysOn([...refusals.keys()].sort(), others.sort()))
   }
+  // The search itself names a decoder only if it has selected nothing at all.
+  if (filter?.outcome.hasSelected === true)
+    notes.push(...(await decoderNotes(unmatched, filter, decoding)))
   return { unparsed, notes }
+}
+
+/** One note for each decoder, or other form of a key, that the first records of these topics call for. */
+async function decoderNotes(
+  topics: ReadonlyMap<string, readonly RecordSource[]>,
+  { options }: RecordFilter,
+  decoding: Decoding,
+): Promise<string[]> {
+  const hints: { readonly topic: string; readonly hint: string }[] = []
+  for (const [topic, sources] of topics) {
+    if (isKafkasOwn(topic)) continue
+    let left = SAMPLE_RECORDS
+    const found = await searchOf(sources, { offsets: [] })(filterOf([]), {
+      accepts: ({ record }) => --left === 0 || decoding.hintFor(record, options) !== undefined,
+    })
+    const hint = found && decoding.hintFor(found.record, options)
+    if (hint !== undefined) hints.push({ topic, hint })
+  }
+  return [...Map.groupBy(hints, ({ hint }) => hint)].map(([hint, own]) => {
+    const names = namesText(own.map(({ topic }) => topic))
+    return `no record of ${names} matches, but ${own.length === 1 ? 'it' : 'each'} ${hint}`
+  })
 }
 
 async function refuseMistakesIn(

@@ -14,7 +14,7 @@ import { watchedSource } from './watched-source.ts'
 /** Says which decoder a filter may need for a stored record, in words that follow a topic's name. */
 export type HintFor = (record: LogRecord, filter: FilterOptions) => string | undefined
 
-const SAMPLE_RECORDS = 10
+export const SAMPLE_RECORDS = 10
 
 /** The same source, whose first records give the filter its hint for a search that finds nothing. */
 export function hintedSource(

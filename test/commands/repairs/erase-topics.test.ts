@@ -101,6 +101,30 @@ it('notes the one topic that loses every record', async () => {
   expect((await runCommand(Erase, argv)).stderr).toContain('in orders, --where selects every')
 })
 
+it('names the topics whose keys need a decoder, although others have matches', async () => {
+  const root = newRoot()
+  for (const name of ['avro-0', 'zebra-0'])
+    await succeeds(
+      Append,
+      join(root, name),
+      '--key-encoding=hex',
+      '--key=00000000010265',
+      '--value=1',
+    )
+  await succeeds(Append, join(root, 'json-0'), '--key={"id":"e"}', '--value=1')
+  const { stderr } = await runCommand(Erase, [root, '--topic=.*', '--key=e', '--dry-run'])
+  expect(
+    stderr
+      .replaceAll(/\s+/g, ' ')
+      .trim()
+      .split(/ ?Note: /),
+  ).toEqual([
+    '',
+    'no record of avro and zebra matches, but each has keys that are not text; try --key-decoder avro',
+    `no record of json matches, but it has keys that look like {"id":"e"}; try --key '{"id":"e"}'`,
+  ])
+})
+
 it('erases from the earlier copies of each chosen topic, also of one that is gone', async () => {
   const root = newRoot()
   const earlier = ['orders', 'old', 'words'].map((topic) => {
