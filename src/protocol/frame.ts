@@ -1,3 +1,4 @@
+import { int16At } from '../base/bytes/int32.ts'
 import { runToCompletion } from '../base/concurrency/steps.ts'
 import { apiByKey, APIS, type Api } from './api-keys.ts'
 import { MalformedMessageError } from './malformed-message-error.ts'
@@ -64,11 +65,11 @@ export function readRequestStart(
   if (frame.length < 4) {
     throw new MalformedMessageError(`a request of ${frame.length} bytes has no header`)
   }
-  const api = apiByKey(frame.readInt16BE(0))
+  const api = apiByKey(int16At(frame, 0))
   if (api === undefined) {
     throw new MalformedMessageError(`there is no API with key ${frame.readInt16BE(0)}`)
   }
-  const header = readHeader(reader, requestHeaderVersion(api, frame.readInt16BE(2)))
+  const header = readHeader(reader, requestHeaderVersion(api, int16At(frame, 2)))
   return { api, header, reader }
 }
 
@@ -116,7 +117,7 @@ function* rest(writer: ProtocolWriter, keptBytes?: number): Generator<void, Resp
 function frameOf(writer: ProtocolWriter, chunks: readonly Records[], tail?: Tail): ResponseFrame {
   let totalBytes = tail?.sizeInBytes ?? 0
   for (const chunk of chunks) totalBytes += sizeOf(chunk)
-  writer.view().writeInt32BE(totalBytes - FRAME_SIZE_BYTES)
+  writer.setInt32(0, totalBytes - FRAME_SIZE_BYTES)
   return { chunks, tail, totalBytes }
 }
 

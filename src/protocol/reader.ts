@@ -1,4 +1,5 @@
 import { Reader } from '../base/bytes/reader.ts'
+import { textAt } from '../base/bytes/recent-texts.ts'
 import type { KafkatsError, Place } from '../base/errors.ts'
 import { MalformedMessageError } from './malformed-message-error.ts'
 import { checkVersion, type MessageShape } from './message-shape.ts'
@@ -64,7 +65,7 @@ export type Mutable<T> = { -readonly [K in keyof T]: T[K] }
  */
 export class ProtocolReader extends Reader {
   readonly #buffer: Buffer
-  readonly #context: { name: string }
+  readonly #context: { name: string; version: number }
   #elementsLeft = Infinity
   #elementLimit = { maxElements: Infinity, setting: '' }
   #textBytesLeft = Infinity
@@ -91,9 +92,12 @@ export class ProtocolReader extends Reader {
     options: { readonly start?: number; readonly end?: number; readonly maxElements?: number } = {},
   ) {
     const { start = 0, end = buffer.length } = options
-    const context = { name: 'message' }
+    const context = { name: 'message', version: -1 }
     const fail = (message: string, place: Place): MalformedMessageError =>
-      new MalformedMessageError(`${context.name}: ${message}`, place)
+      new MalformedMessageError(
+        `${context.name}${context.version < 0 ? '' : ` ${context.version}`}: ${message}`,
+        place,
+      )
     super(buffer, { position: start }, { start, end, fail })
     this.#buffer = buffer
     this.#context = context
@@ -177,7 +181,8 @@ export class ProtocolReader extends Reader {
   /** Makes sure of the version, and reads lengths from here on as it has them. */
   startMessage(message: MessageShape, version: number): void {
     checkVersion(message, version)
-    this.#context.name = `${message.name} ${version}`
+    this.#context.name = message.name
+    this.#context.version = version
     this.#flexible = version >= message.flexibleFrom
   }
 
@@ -224,7 +229,7 @@ export class ProtocolReader extends Reader {
       )
     }
     const at = this.#take(length)
-    const text = this.#buffer.toString('utf8', at, at + length)
+    const text = textAt(this.#buffer, at, length)
     // A byte that is not UTF-8 becomes three, and no answer could name the string again.
     if (length > MAX_STRING_BYTES / 3 && Buffer.byteLength(text) > MAX_STRING_BYTES) {
       throw this.error(`a string of ${length} bytes is not UTF-8`)

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { Writer } from '../base/bytes/writer.ts'
+import { textBytes, Writer } from '../base/bytes/writer.ts'
 import { InvalidArgumentError, KafkatsError } from '../base/errors.ts'
 import { checkVersion, type MessageShape } from './message-shape.ts'
 
@@ -87,7 +87,7 @@ export class ProtocolWriter extends Writer {
   /** Not zigzag; up to 2^32 − 1. */
   unsignedVarint(value: number): this {
     let rest = value >>> 0
-    assert(rest === value, `${value} is no uint32`)
+    if (rest !== value) assert.fail(`${value} is no uint32`)
     for (; rest > 0x7f; rest >>>= 7) this.int8(((rest | 0x80) << 24) >> 24)
     return this.int8(rest)
   }
@@ -99,7 +99,7 @@ export class ProtocolWriter extends Writer {
   }
 
   #string(value: string | null, flexible: boolean): this {
-    const length = value === null ? -1 : Buffer.byteLength(value, 'utf8')
+    const length = value === null ? -1 : textBytes(value)
     if (length > MAX_STRING_BYTES) {
       throw new InvalidArgumentError(
         `a string of ${length} bytes is too long for ${this.#message?.name ?? 'a message'}: ${MAX_STRING_BYTES} are allowed`,
@@ -262,6 +262,7 @@ export class ProtocolWriter extends Writer {
    * @returns undefined if arrays are not complete: {@link chunksInSteps} writes their rests
    */
   chunks(): Records[] | undefined {
+    if (this.#seams.length === 0 && this.length > 0) return [this.view()]
     return this.#seams.some(({ slice }) => typeof slice === 'function')
       ? undefined
       : (this.#parts() as Records[])

@@ -1,5 +1,5 @@
 /**
- * Big-endian int32s for code that runs for each batch. V8 looks a method of a Buffer up at each call, and does not inline it. What
+ * Big-endian int16s and int32s for code that runs for each batch. V8 looks a method of a Buffer up at each call, and does not inline it. What
  * is out of range goes to that method, which throws its RangeError.
  */
 
@@ -11,6 +11,20 @@ export function int32At(bytes: Buffer, at: number): number {
     ((bytes[at + 2] ?? 0) << 8) |
     (bytes[at + 3] ?? 0)
   )
+}
+
+export function int16At(bytes: Buffer, at: number): number {
+  if (at < 0 || at + 2 > bytes.length) return bytes.readInt16BE(at)
+  return (((bytes[at] ?? 0) << 24) >> 16) | (bytes[at + 1] ?? 0)
+}
+
+export function putInt16(bytes: Buffer, at: number, value: number): void {
+  if ((value << 16) >> 16 !== value || at < 0 || at + 2 > bytes.length) {
+    bytes.writeInt16BE(value, at)
+    return
+  }
+  bytes[at] = value >> 8
+  bytes[at + 1] = value
 }
 
 export function putInt32(bytes: Buffer, at: number, value: number): void {

@@ -1,4 +1,5 @@
 import { InvalidRecordError, type KafkatsError, type Place } from '../errors.ts'
+import { int16At, int32At } from './int32.ts'
 import { int64At } from './int64.ts'
 import { decodeVarint, decodeVarlong } from './varint.ts'
 
@@ -79,15 +80,15 @@ export class Reader {
   }
 
   int8(): number {
-    return this.#buffer.readInt8(this.#take(1))
+    return ((this.#buffer[this.#take(1)] ?? 0) << 24) >> 24
   }
 
   int16(): number {
-    return this.#buffer.readInt16BE(this.#take(2))
+    return int16At(this.#buffer, this.#take(2))
   }
 
   int32(): number {
-    return this.#buffer.readInt32BE(this.#take(4))
+    return int32At(this.#buffer, this.#take(4))
   }
 
   uint32(): number {
@@ -119,7 +120,8 @@ export class Reader {
     let value = 0
     for (let shift = 0; shift < 35; shift += 7) {
       const byte = this.#buffer[this.#take(1)] ?? 0
-      value += (byte & 0x7f) * 2 ** shift
+      // `2 ** shift` would call pow(), and make every length a float.
+      value += (byte & 0x7f) * (1 << shift)
       if ((byte & 0x80) === 0) return value
     }
     throw this.error('an unsigned varint does not end')

@@ -1,10 +1,18 @@
 import { grownBuffer } from './grown-buffer.ts'
+import { putInt16, putInt32 } from './int32.ts'
 import { putInt64 } from './int64.ts'
 import { encodeVarint, encodeVarlong } from './varint.ts'
 
 const MAX_VARLONG_BYTES = 10
 /** ASCII up to this length takes less than a call out of JavaScript. */
 const SHORT_TEXT_BYTES = 32
+
+/** The size of a text in UTF-8. */
+export function textBytes(value: string): number {
+  let isShortAscii = value.length <= SHORT_TEXT_BYTES
+  for (let i = 0; isShortAscii && i < value.length; i++) isShortAscii = value.charCodeAt(i) < 0x80
+  return isShortAscii ? value.length : Buffer.byteLength(value, 'utf8')
+}
 
 /** A buffer that grows as it is written: the mirror of {@link Reader}, method by method. Big-endian. */
 export class Writer {
@@ -31,19 +39,20 @@ export class Writer {
 
   int8(value: number): this {
     const at = this.#reserve(1)
-    this.#buffer.writeInt8(value, at)
+    if ((value << 24) >> 24 === value) this.#buffer[at] = value
+    else this.#buffer.writeInt8(value, at)
     return this
   }
 
   int16(value: number): this {
     const at = this.#reserve(2)
-    this.#buffer.writeInt16BE(value, at)
+    putInt16(this.#buffer, at, value)
     return this
   }
 
   int32(value: number): this {
     const at = this.#reserve(4)
-    this.#buffer.writeInt32BE(value, at)
+    putInt32(this.#buffer, at, value)
     return this
   }
 
@@ -88,6 +97,11 @@ export class Writer {
       this.#buffer.write(value, at, bytes, 'utf8')
     }
     return this
+  }
+
+  /** Overwrites an int32 that was written before. */
+  setInt32(at: number, value: number): void {
+    putInt32(this.#buffer, at, value)
   }
 
   /** Forgets what was written, keeps the memory. */

@@ -68,6 +68,16 @@ export function wallClockMs(): number {
   return source.Date.now()
 }
 
+let lastMs = 0
+let lastTimestamp = 0n
+
+/** {@link wallClockMs} as a bigint. Each append asks, and converting takes V8 longer than reading the clock. */
+export function wallClockTimestamp(): bigint {
+  const ms = wallClockMs()
+  if (ms !== lastMs) lastTimestamp = BigInt((lastMs = ms))
+  return lastTimestamp
+}
+
 /** The time of the global `Date` if a test has faked it, and undefined otherwise. */
 export function fakedDateMs(): number | undefined {
   return Date.now === realNow ? undefined : Date.now()

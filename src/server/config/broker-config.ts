@@ -51,6 +51,7 @@ export class BrokerConfig {
   #dynamic: () => Dynamic = () => NONE
   #defaultsOf: Dynamic | undefined
   #defaults: ConfigProperties = {}
+  #maxBatch: { readonly of: Dynamic; readonly bytes: number } | undefined
 
   /**
    * @param given by Kafka's broker names
@@ -87,6 +88,12 @@ export class BrokerConfig {
    * `kafkats.max.batch.bytes` it is as large as the default of topics with which the broker was started, at least.
    */
   get maxBatchBytes(): number {
+    const dynamic = this.#dynamic()
+    if (this.#maxBatch?.of !== dynamic) this.#maxBatch = { of: dynamic, bytes: this.#batchLimit() }
+    return this.#maxBatch.bytes
+  }
+
+  #batchLimit(): number {
     const limit = this.number('kafkats.max.batch.bytes')
     if (this.given.has('kafkats.max.batch.bytes')) return limit
     const name = 'max.message.bytes'

@@ -32,13 +32,13 @@ export function produceReply(
   const throttleTimeMs = quotas.produce.charge(context, requestBytes)
   if (acks === 0)
     return parts.every(({ result }) => result?.errorCode === 0) ? NO_RESPONSE : CLOSE_CONNECTION
-  const leaders = new Set<number>()
+  let leaders: Set<number> | undefined
   const responseOf = (part: ProducePart): PartitionProduceResponse => {
     const { name = '', data, partition, result = rejected('UNKNOWN_SERVER_ERROR') } = part
     const isNotLeader = result.errorCode === ERROR_CODES.NOT_LEADER_OR_FOLLOWER
     const leader =
       isNotLeader && apiVersion >= LEADER_VERSION ? nodes.leaderOf(name, data.index) : undefined
-    if (leader !== undefined) leaders.add(leader.leaderId)
+    if (leader !== undefined) (leaders ??= new Set()).add(leader.leaderId)
     return {
       index: data.index,
       errorCode: result.errorCode,
@@ -60,7 +60,7 @@ export function produceReply(
     topicId,
     partitionResponses: parts.slice(next, (next += partitionData.length)).map(responseOf),
   }))
-  if (apiVersion < LEADER_VERSION) return { responses, throttleTimeMs }
+  if (leaders === undefined) return { responses, throttleTimeMs }
   return { responses, throttleTimeMs, nodeEndpoints: endpointsOf(nodes, leaders, advertised) }
 }
 

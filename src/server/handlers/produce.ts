@@ -66,11 +66,13 @@ function* handleProduce(
   context: RequestContext,
 ): Steps<Reply<ProduceResponse>> {
   const parts = partsOf(request)
+  // Most requests have one partition, and each step reads the clock.
+  const hasSteps = parts.length > 1
 
   // 1. Validate: each partition must have exactly one batch, in format 2.
   for (const part of parts) {
     part.batch = checkProducedRecords(part.data.records, context.apiVersion)
-    yield
+    if (hasSteps) yield
   }
 
   // 2. Authorize, and find each partition. Soon after a start, that may have to open its log.
@@ -79,7 +81,7 @@ function* handleProduce(
     const found = error ?? findPartition(services, request, context, part)
     if (typeof found === 'string') part.result = rejected(found)
     else checkLimits(services, request, part, found)
-    yield
+    if (hasSteps) yield
   }
 
   // 3. Verify that the partitions are part of the producer's transaction.

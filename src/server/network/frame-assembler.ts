@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { freeBuffer } from '../../base/platform/free-buffer.ts'
+import { int32At } from '../../base/bytes/int32.ts'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { KafkatsError } from '../../base/errors.ts'
 
@@ -62,7 +63,11 @@ export class FrameAssembler {
   /** Size of the frame that has begun to arrive; undefined while even its size is incomplete. */
   get frameBytes(): number | undefined {
     if (this.#bytes < SIZE_BYTES) return undefined
-    return this.#joined?.size ?? (this.#uint16(0) << 16) | this.#uint16(2)
+    if (this.#joined !== undefined) return this.#joined.size
+    const first = this.#chunks[0]
+    return first !== undefined && this.#start + SIZE_BYTES <= first.length
+      ? int32At(first, this.#start)
+      : (this.#uint16(0) << 16) | this.#uint16(2)
   }
 
   /** Of the frame that has begun to arrive; 0 before its sixth byte. */
@@ -141,7 +146,7 @@ export class FrameAssembler {
    */
   take(): Buffer {
     const size = this.isComplete ? this.frameBytes : undefined
-    assert(size !== undefined, 'the frame is incomplete')
+    if (size === undefined) assert.fail('the frame is incomplete')
     const joined = this.#joined
     if (joined !== undefined) {
       this.room()
@@ -149,7 +154,9 @@ export class FrameAssembler {
       this.#bytes -= SIZE_BYTES + size
       return joined.frame
     }
-    this.#bytes -= this.#copy(skippedSize)
+    if (this.#start + SIZE_BYTES < (this.#chunks[0]?.length ?? 0)) this.#start += SIZE_BYTES
+    else this.#copy(skippedSize)
+    this.#bytes -= SIZE_BYTES
     return this.#take(size)
   }
 
@@ -188,7 +195,9 @@ export class FrameAssembler {
       this.#isLent = true
       if (this.#start === first.length) {
         this.#leave(first)
-        this.#chunks.shift()
+        // There is mostly one chunk, and `shift` leaves compiled code.
+        if (this.#chunks.length === 1) this.#chunks.pop()
+        else this.#chunks.shift()
       }
       return taken
     }

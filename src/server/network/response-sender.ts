@@ -49,6 +49,7 @@ export class ResponseSender {
   readonly #options: SenderOptions
   readonly #pace = new Pace()
   #unsent: UnsentResponse | undefined
+  readonly #isEncrypted: boolean
   #isCorked = false
   #sentBytes = 0
   #hasSentPiece = false
@@ -56,6 +57,7 @@ export class ResponseSender {
   constructor(owner: Owner, options: SenderOptions) {
     this.#owner = owner
     this.#options = options
+    this.#isEncrypted = 'encrypted' in owner.socket
   }
 
   /** Whether a response is waiting to be sent. */
@@ -65,6 +67,7 @@ export class ResponseSender {
 
   /** Gathers short responses until {@link uncork}. A socket write costs more than appending a small batch. */
   cork(): void {
+    if (this.#isCorked) return
     this.#isCorked = true
     this.#owner.socket.cork()
   }
@@ -104,19 +107,19 @@ export class ResponseSender {
   }
 
   #write({ parts, tail }: EncodedResponse): Promise<unknown> | undefined {
-    const { socket, signal } = this.#owner
+    const { socket } = this.#owner
     const pace = this.#pace
     // TLS keeps a buffer as large as the connection's largest write, so pieces shrink as connections grow in number.
-    if ('encrypted' in socket) pace.maxBytes = TLS_PIECE_READS * this.#options.readAheadBytes()
+    if (this.#isEncrypted) pace.maxBytes = TLS_PIECE_READS * this.#options.readAheadBytes()
     const isShort = tail === undefined && lengthOf(parts) <= pace.pieceBytes
     if (isShort && parts.every((part) => part instanceof Uint8Array)) {
-      const written = writeBytes(socket, parts, signal)
+      const written = writeBytes(socket, parts, this.#owner)
       if (written !== undefined) pace.begin()
       return written
     }
     // A long response goes in pieces, because one large write would not show whether the client reads.
     this.uncork()
-    const options = { signal, pace, onProgress: this.#onPiece }
+    const options = { signal: this.#owner.signal, pace, onProgress: this.#onPiece }
     const sent = transferParts(socket, parts, options)
     return tail === undefined ? sent : sent.then(() => transferTail(socket, tail, options))
   }

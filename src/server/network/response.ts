@@ -38,21 +38,22 @@ let maxHeldFiles: number | undefined
 
 /**
  * Writes a response's bytes.
+ * @param waiter its signal is read only for a wait, because Node creates a signal on first use
  * @returns undefined if the socket has room for more, else a promise that resolves when it has taken everything
  */
 export function writeBytes(
   socket: Socket,
   parts: readonly Uint8Array[],
-  signal: AbortSignal,
+  waiter: { readonly signal: AbortSignal },
 ): Promise<unknown> | undefined {
   const queued = socket.writableLength === 0 ? 1 : (queuedAnswers.get(socket) ?? 0) + 1
-  queuedAnswers.set(socket, queued)
-  if (queued >= MAX_QUEUED_ANSWERS) return writeAndWait(socket, Buffer.concat(parts), signal)
+  if (queued >= MAX_QUEUED_ANSWERS) return writeAndWait(socket, Buffer.concat(parts), waiter.signal)
   let taken = true
-  socket.cork()
+  if (parts.length > 1) socket.cork()
   for (const part of parts) taken = socket.write(part)
-  socket.uncork()
-  return taken ? undefined : once(socket, 'drain', { signal })
+  if (parts.length > 1) socket.uncork()
+  if (socket.writableLength > 0) queuedAnswers.set(socket, queued)
+  return taken ? undefined : once(socket, 'drain', { signal: waiter.signal })
 }
 
 function writeAndWait(socket: Socket, bytes: Buffer, signal: AbortSignal): Promise<void> {
@@ -205,7 +206,7 @@ async function sendPiece(
     parts = rest.peek(Math.min(FIRST_PIECE_BYTES, maxBytes, share))
     const copy = Buffer.allocUnsafe(lengthOf(parts))
     fill(copy, 0, parts)
-    written = writeBytes(socket, [copy], signal)
+    written = writeBytes(socket, [copy], { signal })
   }
   await written
   return lengthOf(parts)

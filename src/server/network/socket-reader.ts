@@ -28,7 +28,8 @@ interface Handle {
 const throttle = new ReadThrottle()
 
 /** All sockets read their chunks into this buffer, from which they are copied at once. */
-const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+const SHARED_MEMORY = new ArrayBuffer(CHUNK_BYTES)
+const shared = Buffer.from(SHARED_MEMORY)
 
 /**
  * Reads an accepted socket exactly as its receiver asks. Node's streams read 64 KiB at a time, and
@@ -92,6 +93,6 @@ class ClientSocket extends Socket {
 
 function copyOf(bytes: number): Buffer {
   const copy = Buffer.allocUnsafe(bytes)
-  shared.copy(copy, 0, 0, bytes)
+  copy.set(new Uint8Array(SHARED_MEMORY, 0, bytes))
   return copy
 }

@@ -2,6 +2,7 @@
  * The limits on a client's batch, and whether it is "quick": cheap enough to validate on the event
  * loop instead of in a worker thread.
  */
+import { int32At } from '../../base/bytes/int32.ts'
 import { COMPRESSION_TYPES } from '../../records/compression.ts'
 import {
   COMPRESSION_MASK,
@@ -65,7 +66,7 @@ export function quickLimits(records: Buffer, batchBytes: number): BatchLimits {
 
 /** Cuts off an incomplete second batch behind its header, which is all that the log looks at. */
 export function withoutLongRest(records: Buffer): Buffer {
-  const end = records.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES + RECORD_BATCH_OVERHEAD
+  const end = int32At(records, SIZE_POSITION) + LOG_OVERHEAD_BYTES + RECORD_BATCH_OVERHEAD
   return records.length > end ? records.subarray(0, end) : records
 }
 
@@ -75,7 +76,7 @@ export function withoutLongRest(records: Buffer): Buffer {
  */
 export function looksQuick(records: Buffer, config: LogConfig, batchBytes: number): boolean {
   const { compressionType, maxMessageBytes } = config
-  const bytes = records.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES
+  const bytes = int32At(records, SIZE_POSITION) + LOG_OVERHEAD_BYTES
   if (bytes > Math.min(maxMessageBytes, batchBytes)) return true
   const isCopied =
     !isCompressed(records) && (compressionType === 'producer' || compressionType === 'none')
@@ -83,7 +84,7 @@ export function looksQuick(records: Buffer, config: LogConfig, batchBytes: numbe
     compressionType === 'producer' ? COMPRESSION_TYPES[codecIdOf(records)] : compressionType
   if (codec === 'zstd' && config.compressionZstdLevel > QUICK_ZSTD_LEVEL) return false
   return (
-    records.readInt32BE(RECORDS_COUNT_POSITION) <= QUICK_RECORDS &&
+    int32At(records, RECORDS_COUNT_POSITION) <= QUICK_RECORDS &&
     records.length <= (isCopied ? QUICK_COPIED_BYTES : QUICK_BYTES)
   )
 }

@@ -1,3 +1,5 @@
+import { int16At, int32At } from '../../base/bytes/int32.ts'
+import { int64At } from '../../base/bytes/int64.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { compressionTypeId } from '../../records/compression.ts'
 import {
@@ -39,9 +41,9 @@ export function checkProducedRecords(
   const end = endOfBatch(records, 0)
   if (typeof end === 'string') return end
   if (records === null || end === undefined) return 'INVALID_RECORD'
-  if (records.readInt8(MAGIC_POSITION) !== MAGIC_VALUE_V2 || end < RECORD_BATCH_OVERHEAD)
+  if (records[MAGIC_POSITION] !== MAGIC_VALUE_V2 || end < RECORD_BATCH_OVERHEAD)
     return 'INVALID_RECORD'
-  const attributes = records.readUInt16BE(ATTRIBUTES_POSITION)
+  const attributes = int16At(records, ATTRIBUTES_POSITION)
   if ((attributes & COMPRESSION_MASK) === ZSTD_ID && apiVersion < ZSTD_VERSION) {
     return 'UNSUPPORTED_COMPRESSION_TYPE'
   }
@@ -50,20 +52,19 @@ export function checkProducedRecords(
   if (next !== undefined) return 'INVALID_RECORD'
   return {
     isTransactional: (attributes & TRANSACTIONAL_MASK) !== 0,
-    producerId: records.readBigInt64BE(PRODUCER_ID_POSITION),
-    producerEpoch: records.readInt16BE(PRODUCER_EPOCH_POSITION),
-    baseSequence: records.readInt32BE(BASE_SEQUENCE_POSITION),
+    producerId: int64At(records, PRODUCER_ID_POSITION),
+    producerEpoch: int16At(records, PRODUCER_EPOCH_POSITION),
+    baseSequence: int32At(records, BASE_SEQUENCE_POSITION),
   }
 }
 
 /** The end of the batch at `start`; undefined if it is incomplete. */
 function endOfBatch(records: Buffer | null, start: number): number | 'CORRUPT_MESSAGE' | undefined {
   if (records === null || records.length - start < LOG_OVERHEAD_BYTES) return undefined
-  const size = records.readInt32BE(start + SIZE_POSITION)
+  const size = int32At(records, start + SIZE_POSITION)
   if (size < MIN_SIZE_FIELD) return 'CORRUPT_MESSAGE'
   if (records.length - start <= MAGIC_POSITION) return undefined
-  const magic = records.readInt8(start + MAGIC_POSITION)
-  if (magic < 0 || magic > MAGIC_VALUE_V2) return 'CORRUPT_MESSAGE'
+  if ((records[start + MAGIC_POSITION] ?? 0) > MAGIC_VALUE_V2) return 'CORRUPT_MESSAGE'
   const end = start + LOG_OVERHEAD_BYTES + size
   return end > records.length ? undefined : end
 }

@@ -1,4 +1,4 @@
-import { wallClockMs } from '../../base/platform/timers.ts'
+import { wallClockTimestamp } from '../../base/platform/timers.ts'
 import { type LogManagerOptions, parseLogConfig } from '../../storage/index.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import { checkBrokerSettings } from '../config/broker-config-table.ts'
@@ -35,7 +35,7 @@ export function logOptionsOf(
 ): Omit<LogManagerOptions, 'configOf'> {
   return {
     backgroundSync: true,
-    now: () => BigInt(wallClockMs()),
+    now: wallClockTimestamp,
     clockSkew: () => clockSkewOf(clock),
     onSegmentLimit: (notice) => onTaskFailure?.('segments', notice),
     dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),

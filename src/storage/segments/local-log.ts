@@ -40,7 +40,7 @@ export class LocalLog {
 
   get activeSegment(): LogSegment {
     const { last } = this.segments
-    assert(last !== undefined, 'a log has an active segment')
+    if (last === undefined) assert.fail('a log has an active segment')
     return last
   }
 

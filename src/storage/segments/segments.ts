@@ -26,7 +26,7 @@ export class LogSegments {
   }
 
   get last(): LogSegment | undefined {
-    return this.#segments.at(-1)
+    return this.#segments[this.#segments.length - 1]
   }
 
   get baseOffsets(): readonly bigint[] {

@@ -1,0 +1,29 @@
+const MAX_BYTES = 64
+const SLOTS = 1024
+/** Only ASCII, so that a character equals its byte. */
+const recent = new Array<string>(SLOTS).fill('')
+
+/**
+ * Decodes UTF-8, and remembers short texts, because every request repeats its client id and its topics. A
+ * known string needs no call out of JavaScript, and a map has its hash already.
+ */
+export function textAt(bytes: Buffer, at: number, length: number): string {
+  if (length > MAX_BYTES) return bytes.toString('utf8', at, at + length)
+  let slot = 0
+  let bits = 0
+  for (let i = at; i < at + length; i++) {
+    const byte = bytes[i] ?? 0
+    bits |= byte
+    slot = (slot * 31 + byte) & (SLOTS - 1)
+  }
+  const known = recent[slot] ?? ''
+  if (known.length === length && isAt(bytes, at, known)) return known
+  const text = bytes.toString('utf8', at, at + length)
+  if (bits < 0x80) recent[slot] = text
+  return text
+}
+
+function isAt(bytes: Buffer, at: number, ascii: string): boolean {
+  for (let i = 0; i < ascii.length; i++) if (ascii.charCodeAt(i) !== bytes[at + i]) return false
+  return true
+}
