@@ -212,7 +212,7 @@ export class DescriptorPool extends ForwardingFileSystem {
     if (unsyncedBytes < this.#earlySyncBytes || this.#isSyncingAhead) return
     this.#isSyncingAhead = true
     const ended = (): void => void (this.#isSyncingAhead = false)
-    file.syncAhead().then(ended, ended)
+    this.writer.noteSync(file.syncAhead().then(ended, ended))
   }
 
   /** Its name goes at once; what a large file has on the disk is freed in the background, where nobody waits for it. */

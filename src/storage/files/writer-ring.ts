@@ -7,7 +7,9 @@ export const POSITION = 2
 /** In the ring's bytes. */
 export const START = 3
 export const LENGTH = 4
-export const SLOT_FIELDS = 5
+/** How long the thread needed for the write. */
+export const TOOK_MS = 5
+export const SLOT_FIELDS = 6
 
 /** States of a slot. The event loop sets the first two, the thread the others. */
 export const WAITING = 1

@@ -12,9 +12,13 @@ const RING_BYTES = 4 * 1024 * 1024
 const PIECE_BYTES = RING_BYTES / 2
 /** From so many bytes a second on, the disk may fall behind. */
 const BUSY_BYTES = 16 * 1024 * 1024
+/** While the disk keeps up, handing over a smaller write costs the event loop more than making it. */
+const LARGE_BYTES = 128 * 1024
 /** Less in one turn comes from one producer, which would wait for each hand-over: that halves its rate. */
 const CROWDED_BYTES = 128 * 1024
 const CROWD_MS = 100
+/** A write or a sync that takes longer has had to wait, for the disk or only for a core. */
+const WAITED_MS = 3
 /** After a write of the event loop that took so long, the disk counts as behind */
 const SLOW_MS = 20
 /** for this time. */
@@ -29,6 +33,8 @@ class Job implements WriteJob {
   /** Its fields while it is in the ring. */
   slot: Int32Array | undefined
   held: HeldDescriptor | undefined
+  /** When it got its slot. */
+  begunMs = 0
   #outcome: WriteOutcome | undefined
   #resolve: (() => void) | undefined
 
@@ -41,6 +47,11 @@ class Job implements WriteJob {
 
   get isOver(): boolean {
     return this.#outcome !== undefined
+  }
+
+  /** Whether it has a slot that the thread has not finished. */
+  get isInThread(): boolean {
+    return this.slot !== undefined && Atomics.load(this.slot, ring.STATE) <= ring.BEGUN
   }
 
   stop(): WriteOutcome {
@@ -64,7 +75,8 @@ class Job implements WriteJob {
  * A thread that writes for a busy event loop. A write to the page cache waits whenever the disk is behind, up to seconds. The thread
  * starts when much is written or a write has waited, and ends after a while without work; it keeps the process alive only while it has some.
  *
- * Writing on the event loop is faster, but other clients then wait more than twice as long (`npm run attack -- --only full-speed`).
+ * Writing on the event loop is faster, so a busy broker hands small writes over only while the disk shows that it makes them wait.
+ * If it never did, other clients would wait more than twice as long (`npm run attack -- --only full-speed`).
  */
 export class WriterThread implements Writer {
   readonly #slotCount: number
@@ -87,6 +99,10 @@ export class WriterThread implements Writer {
   #bytesThisTurn = 0
   #busyUntilMs = 0
   #takesAllUntilMs = 0
+  /** Until then writes are expected to wait for the disk. */
+  #waitsUntilMs = 0
+  /** When the sync in the background began, while there is one. */
+  #syncingSinceMs = Infinity
 
   /** @param slotCount writes that hold a descriptor at a time */
   constructor(slotCount: number) {
@@ -96,13 +112,24 @@ export class WriterThread implements Writer {
   takes(length: number): boolean {
     if (length < LEAST_BYTES) return false
     const now = performance.now()
+    const isCrowded = this.#isBusy(now, length) && this.#isCrowded(length)
+    if (isCrowded && length >= LARGE_BYTES) this.#expectWaitsFor(CROWD_MS)
+    const mayWait = this.#mayWait(now)
     // Several write at the same time, so none loses by the hand-over.
-    if (this.#begun.length > 0) this.#takeAllFor(CROWD_MS)
-    const isBusy = this.#isBusy(now, length)
-    if (now >= this.#takesAllUntilMs && !(isBusy && this.#isCrowded(length))) return false
-    if (this.#idle === undefined) this.#tryToStart()
+    if (mayWait && this.#begun.length > 0) this.#takeAllFor(CROWD_MS)
+    const isWanted = now < this.#takesAllUntilMs || (isCrowded && mayWait)
+    // A crowd's thread must be ready when the disk falls behind.
+    if ((isWanted || isCrowded) && this.#idle === undefined) this.#tryToStart()
+    if (!isWanted) return false
     // It may be ready by the time that a large one has its turn.
     return this.#isReady || length > PIECE_BYTES
+  }
+
+  /** Whether a write may have to wait: another one has or still does, or the disk is working on a sync. */
+  #mayWait(now: number): boolean {
+    if (now < this.#waitsUntilMs || now - this.#syncingSinceMs > WAITED_MS) return true
+    const oldest = this.#begun[0]
+    return oldest !== undefined && now - oldest.begunMs > SLOW_MS && oldest.isInThread
   }
 
   #isBusy(now: number, length: number): boolean {
@@ -120,6 +147,20 @@ export class WriterThread implements Writer {
 
   noteWrite(ms: number): void {
     if (ms > SLOW_MS) this.#takeAllFor(BEHIND_MS)
+    this.#noteWait(ms)
+  }
+
+  noteSync(ended: Promise<void>): void {
+    this.#syncingSinceMs = performance.now()
+    void ended.then(() => (this.#syncingSinceMs = Infinity))
+  }
+
+  #noteWait(ms: number): void {
+    if (ms > WAITED_MS) this.#expectWaitsFor(ms > SLOW_MS ? BEHIND_MS : CROWD_MS)
+  }
+
+  #expectWaitsFor(ms: number): void {
+    this.#waitsUntilMs = Math.max(this.#waitsUntilMs, performance.now() + ms)
   }
 
   #takeAllFor(ms: number): void {
@@ -196,7 +237,8 @@ export class WriterThread implements Writer {
 
   #collect(): void {
     for (let job = this.#begun[0]; job?.slot !== undefined; job = this.#begun[0]) {
-      if (Atomics.load(job.slot, ring.STATE) <= ring.BEGUN) break
+      if (job.isInThread) break
+      this.#noteWait(job.slot[ring.TOOK_MS] ?? 0)
       job.stop()
       this.#begun.shift()
     }
@@ -243,6 +285,8 @@ export class WriterThread implements Writer {
     const slot = (job.slot = memory.slots.subarray(at, at + ring.SLOT_FIELDS))
     // `set` copies into shared memory byte by byte.
     Buffer.from(memory.bytes.buffer, start, job.bytes.length).fill(job.bytes)
+    job.begunMs = performance.now()
+    slot[ring.TOOK_MS] = 0
     slot[ring.FD] = job.held.fd
     slot[ring.POSITION] = job.position
     slot[ring.START] = start

@@ -1,5 +1,6 @@
 import { writeSync } from 'node:fs'
 import { parentPort, workerData } from 'node:worker_threads'
+import { performance } from '../../base/platform/timers.ts'
 import * as ring from './writer-ring.ts'
 
 // Entry of the thread of `WriterThread`. It never returns to its event loop.
@@ -18,8 +19,10 @@ for (let slot = 0; ; slot = (slot + ring.SLOT_FIELDS) % slots.length) {
 function write(slot: number): number {
   const field = (index: number): number => slots[slot + index] ?? -1
   const length = field(ring.LENGTH)
+  const startMs = performance.now()
   try {
     const count = writeSync(field(ring.FD), bytes, field(ring.START), length, field(ring.POSITION))
+    slots[slot + ring.TOOK_MS] = performance.now() - startMs
     return count === length ? ring.WRITTEN : ring.FAILED
   } catch {
     return ring.FAILED

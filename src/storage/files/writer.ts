@@ -4,6 +4,8 @@ export interface Writer {
   takes(length: number): boolean
   /** The event loop has made a write itself, in this time. */
   noteWrite(ms: number): void
+  /** A file is synced in the background until `ended` resolves. Writes may have to wait meanwhile. */
+  noteSync(ended: Promise<void>): void
   /**
    * @param bytes they must not change until the job is done or stopped
    * @param position below 2^31

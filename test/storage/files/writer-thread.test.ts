@@ -1,13 +1,15 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
 import type { Worker } from 'node:worker_threads'
 import * as fc from 'fast-check'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
-import { workerFiles } from '../../../src/base/platform/worker-entry.ts'
+import { performance } from '../../../src/base/platform/timers.ts'
+import { workerEntry, workerFiles } from '../../../src/base/platform/worker-entry.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const KIB = 1024
@@ -77,6 +79,74 @@ it('leaves little and tiny writes to the event loop', async () => {
   }
   const busy = await started(4)
   expect(busy.takes(4 * KIB - 1)).toBe(false)
+})
+
+describe('a crowd of producers with small batches', () => {
+  /** Makes the thread busy and ready. Time then moves only by `pass`. */
+  async function crowded(): Promise<{ thread: WriterThread; pass: (ms: number) => void }> {
+    const thread = new WriterThread(4)
+    let now = 0
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => now)
+    onTestFinished(() => clock.mockRestore())
+    while (!thread.takes(1024 * KIB)) await sleep(5)
+    now += 200
+    return { thread, pass: (ms) => void (now += ms) }
+  }
+  const isTaken = (thread: WriterThread): boolean =>
+    Array.from({ length: 10 }, () => thread.takes(16 * KIB)).includes(true)
+
+  it('is written by the event loop, except for a while after a write has waited', async () => {
+    const { thread, pass } = await crowded()
+    thread.noteWrite(1)
+    expect(isTaken(thread)).toBe(false)
+    thread.noteWrite(5)
+    expect(isTaken(thread)).toBe(true)
+    pass(200)
+    expect(isTaken(thread)).toBe(false)
+  })
+
+  it('is written by the thread while a sync takes its time', async () => {
+    const { thread, pass } = await crowded()
+    const sync = Promise.withResolvers<void>()
+    thread.noteSync(sync.promise)
+    expect(isTaken(thread)).toBe(false)
+    pass(5)
+    expect(isTaken(thread)).toBe(true)
+    sync.resolve()
+    await nextTurn()
+    expect(isTaken(thread)).toBe(false)
+  })
+
+  it('stays with the thread during a slow write of that, and after it', async () => {
+    const slow = join(temporaryFolder(), 'slow.mjs')
+    const gate = join(temporaryFolder(), 'gate')
+    // The real thread, whose writes take 30 ms once the gate is there.
+    writeFileSync(
+      slow,
+      `import fs from 'node:fs'
+      const { writeSync } = fs
+      fs.writeSync = (...args) => {
+        do Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30)
+        while (!fs.existsSync(${JSON.stringify(gate)}))
+        return writeSync(...args)
+      }
+      ;(await import('node:module')).syncBuiltinESMExports()
+      await import(${JSON.stringify(workerEntry('writer'))})`,
+    )
+    const entry = vi.spyOn(workerFiles, 'locate').mockReturnValue(pathToFileURL(slow))
+    onTestFinished(() => entry.mockRestore())
+    const { thread, pass } = await crowded()
+    const { fd } = opened()
+    const job = thread.write(Buffer.alloc(4 * KIB), 0, () => ({ fd, release: () => undefined }))
+    pass(25)
+    const isTakenMeanwhile = isTaken(thread)
+    writeFileSync(gate, '')
+    await job.done
+    pass(1000)
+    expect([isTakenMeanwhile, isTaken(thread)]).toEqual([true, true])
+    pass(5000)
+    expect(isTaken(thread)).toBe(false)
+  })
 })
 
 it('writes a batch that is larger than its memory, and others between its pieces', async () => {

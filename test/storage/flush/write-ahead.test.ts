@@ -40,6 +40,10 @@ class HeldWrites extends ForwardingFileSystem implements Writer {
     // The test decides.
   }
 
+  noteSync(): void {
+    // The test decides.
+  }
+
   write(...[bytes, position, hold]: Parameters<Writer['write']>): WriteJob {
     let outcome: WriteOutcome | undefined
     const write = (wanted: WriteOutcome): void => {
