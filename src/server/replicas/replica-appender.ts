@@ -1,12 +1,12 @@
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { DecompressedTooLargeError, KafkatsError, StorageIoError } from '../../base/errors.ts'
 import { machineFailureOf } from '../../base/machine-failure.ts'
-import { setImmediate } from '../../base/platform/timers.ts'
-import { type AppendInfo, BatchWorkers, type Log, type LogAppend } from '../../storage/index.ts'
+import { type AppendInfo, BatchWorkers, type LogAppend } from '../../storage/index.ts'
 import { AppendBudget } from '../memory/append-budget.ts'
 import { errorNameOf } from './api-error.ts'
 import { type BatchLimits, looksQuick, quickLimits, slowLimits } from './client-batches.ts'
 import type { Partition } from './partition.ts'
+import { PlacementChecks } from './placement-checks.ts'
 
 /** The outcome of an append to one partition. */
 export interface AppendResult {
@@ -89,8 +89,7 @@ export class ReplicaAppender {
   readonly workers = new BatchWorkers()
   readonly #host: AppendHost
   readonly #budget = new AppendBudget()
-  /** The logs whose files have been checked in this turn of the event loop. */
-  readonly #inPlace = new Set<Log>()
+  readonly #placement = new PlacementChecks()
 
   constructor(host: AppendHost) {
     this.#host = host
@@ -196,7 +195,7 @@ export class ReplicaAppender {
     if (!this.#host.isLed(partition) || this.#host.isRemoved(partition)) return NOT_LEADER
     if (writeFailure !== undefined) return resultOfError(writeFailure, log.logStartOffset)
     try {
-      if (log.isOpen) this.#ensureInPlace(log)
+      if (log.isOpen) this.#placement.ensureInPlace(log)
       return undefined
     } catch (error) {
       return this.#failed(partition, error)
@@ -207,23 +206,11 @@ export class ReplicaAppender {
   #beforeWrite(partition: Partition): void {
     // Even a single node raises its epochs when it reopens its metadata log, and a batch of the new epoch may be in the log.
     if (!this.#host.isLed(partition) || this.#host.hasNewerEpoch(partition)) throw new NoLongerLed()
-    if (partition.log.isOpen) this.#ensureInPlace(partition.log)
-  }
-
-  /**
-   * Throws if another process has removed or truncated the log's active segment, which a write would
-   * hide. It looks only once in a turn of the event loop, because `fstat` costs more than appending
-   * a small batch: it makes Linux update the file's time with the next write.
-   */
-  #ensureInPlace(log: Log): void {
-    if (this.#inPlace.has(log)) return
-    log.ensureInPlace()
-    if (this.#inPlace.size === 0) setImmediate(() => this.#inPlace.clear())
-    this.#inPlace.add(log)
+    if (partition.log.isOpen) this.#placement.ensureInPlace(partition.log)
   }
 
   #succeeded(partition: Partition, info: AppendInfo): AppendResult {
-    this.#ensureInPlace(partition.log)
+    this.#placement.ensureInPlace(partition.log)
     this.#host.onAppended(partition, info)
     return {
       errorCode: 0,

@@ -487,6 +487,10 @@ class PooledFile implements OpenFile {
     return this.#use().size()
   }
 
+  isUntouched(bytes: number): boolean {
+    return this.#file?.isUntouched?.(bytes) === true
+  }
+
   hold(): () => void {
     const release = this.#use().hold?.()
     this.#holds++

@@ -154,6 +154,16 @@ class DiskFile implements OpenFile {
     return attempt('examine', this.path, () => fs.fstatSync(fd).size)
   }
 
+  isUntouched(bytes: number): boolean {
+    try {
+      const { nlink, size, ctimeMs, mtimeMs } = fs.fstatSync(this.#fd)
+      // NFS and FUSE rename an open file instead of removing it, which shows only in its times.
+      return nlink === 1 && size >= bytes && ctimeMs === mtimeMs
+    } catch {
+      return false
+    }
+  }
+
   hold(): () => void {
     this.#open('hold')
     this.#holds++

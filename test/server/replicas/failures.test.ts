@@ -1,18 +1,22 @@
 import { once } from 'node:events'
 import {
+  copyFileSync,
   existsSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { StorageIoError } from '../../../src/base/errors.ts'
 import { ERROR_CODES } from '../../../src/base/error-codes.ts'
+import { performance } from '../../../src/base/platform/timers.ts'
 import { readResponse } from '../../../src/protocol/frame.ts'
 import { ALTER_CONFIGS_REQUEST } from '../../../src/protocol/messages/alter-configs-request.ts'
 import { ALTER_CONFIGS_RESPONSE } from '../../../src/protocol/messages/alter-configs-response.ts'
@@ -250,6 +254,50 @@ describe('a partition directory that is removed under the broker', () => {
     rmSync(logOf(broker, 'orders-0').dir, { recursive: true })
     expect(await produce(client, Buffer.from('b'))).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
     await expect(broker.close()).rejects.toThrow()
+  })
+
+  /** A broker that has checked so many paths in this second that it asks the open file. The second lasts until `pass`. */
+  async function busy() {
+    const broker = await startBroker({ dir: temporaryFolder(), port: 0, topics: { orders: {} } })
+    onTestFinished(() => broker.close().catch(() => undefined))
+    const { replicas } = broker.services
+    const partition = replicas.partition('orders', 0)
+    if (typeof partition === 'string') expect.fail(partition)
+    let now = performance.now() + 1000
+    const append = async (): Promise<number> => {
+      await setImmediate()
+      const clock = vi.spyOn(performance, 'now').mockReturnValue(now)
+      const { errorCode } = replicas.append(partition, batchOf(Buffer.from('a')))
+      clock.mockRestore()
+      return errorCode
+    }
+    for (let i = 0; i < 200; i++) expect(await append()).toBe(0)
+    const { log } = partition
+    const looks = vi.spyOn(log, 'ensureInPlace')
+    expect([await append(), looks.mock.calls.length]).toEqual([0, 0])
+    const path = log.segments[0]?.logPath ?? expect.fail()
+    return { dir: log.dir, path, append, pass: (ms: number) => void (now += ms) }
+  }
+
+  it.each<[string, (path: string) => void]>([
+    ['removed with its directory', (path) => rmSync(dirname(path), { recursive: true })],
+    ['cut', (path) => truncateSync(path, 100)],
+    ['replaced', (path) => (copyFileSync(path, `${path}.new`), renameSync(`${path}.new`, path))],
+    [
+      'renamed, as NFS removes it',
+      (path) => (utimesSync(path, 1, 1), renameSync(path, `${path}.nfs`)),
+    ],
+  ])('a busy broker refuses the next batch for a segment that is %s', async (_name, change) => {
+    const { path, append } = await busy()
+    change(path)
+    expect(await append()).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
+  })
+
+  it('a busy broker notices a moved directory within a second', async () => {
+    const { dir, append, pass } = await busy()
+    renameSync(dir, join(temporaryFolder(), 'moved'))
+    pass(1000)
+    expect(await append()).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
   })
 
   it('is looked for once in a turn of the event loop', async () => {
