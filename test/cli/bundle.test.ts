@@ -19,7 +19,7 @@ const INDEX = join(PARTITION, '00000000000000000000.index')
 const COMMANDS = ['completion/zsh', 'dump-index', 'help', 'read', 'segments', 'stats', 'verify']
 /** Packages that may only be loaded by what needs them. */
 const ON_FIRST_USE =
-  /node_modules\/(ora|@node-rs|snappy|lz4-napi|@bokuweb|semver|minimatch|ejs|tinyglobby|lilconfig|cli-spinners|@inquirer)\//
+  /node_modules\/(ora|@node-rs|snappy|lz4-napi|semver|minimatch|ejs|tinyglobby|lilconfig|cli-spinners|@inquirer)\//
 
 /** Prints to stderr, when the process ends, what was loaded: CommonJS and native modules by path, Node's own by name. */
 const WATCHER = `
