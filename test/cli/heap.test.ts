@@ -29,6 +29,32 @@ it('the space for new objects stays small, also after a thread has started', () 
   for (const size of sizes) expect(size).toBeLessThan(16 * 1024 * 1024)
 })
 
+it('the space for new objects grows to 8 MiB and no further when the broker is busy', () => {
+  const program = `
+    import { getHeapSpaceStatistics } from 'node:v8'
+    const { keepHeapSmall } = await import(${JSON.stringify(pathToFileURL(MODULE).href)})
+    let look, utilization
+    globalThis.setInterval = (run, ms) => ({ unref: () => ms < 1000 && (look = run) })
+    performance.eventLoopUtilization = () => ({ utilization })
+    keepHeapSmall(() => true)
+    const kept = []
+    const sizes = [1, 0.01, 0.5, 1].map((share) => {
+      utilization = share
+      look()
+      for (let i = 0; i < 500_000; i++) kept[i % 50_000] = { i, list: [i] }
+      const young = getHeapSpaceStatistics().find((each) => each.space_name === 'new_space')
+      return Math.round((young.space_used_size + young.space_available_size) / 2 ** 20)
+    })
+    console.log(JSON.stringify(sizes))`
+  // A loader of TypeScript would grow the space before the program begins.
+  const argv = ['--input-type=module', '--eval', program]
+  const [first = 0, ...sizes] = JSON.parse(
+    execFileSync(process.execPath, argv, { encoding: 'utf8' }),
+  ) as number[]
+  expect(first).toBeLessThanOrEqual(4)
+  expect(sizes).toEqual([first, 8, 8])
+})
+
 it('a long command stops the growth of a large young space, and with workers slows that of the old one', () => {
   const program = `
     import v8 from 'node:v8'
