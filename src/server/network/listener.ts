@@ -58,7 +58,7 @@ const SWEEP_MS = 1000
 const SWEPT_AT_ONCE = 200
 /** Connections that wait to be accepted, as far as the system allows it. It resets those for which there is no room. */
 const BACKLOG = 4096
-/** How many bytes all connections together may read ahead, without admission to the memory pool. */
+/** How many bytes all connections together may read ahead with one share each, without admission to the memory pool. */
 const READ_AHEAD_BYTES = 4 * 1024 * 1024
 /** Each connection may read at least this much ahead, however many there are. */
 const MIN_READ_AHEAD_BYTES = 2048
@@ -227,9 +227,9 @@ export class Listener {
     connection.socket.once('close', () => connection.whenUnused(forget))
   }
 
-  readonly #readAheadBytes = (): number => {
+  readonly #readAheadBytes = (shares = 1): number => {
     const share = Math.floor(
-      READ_AHEAD_BYTES / (this.#connections.size + this.#handshaking.size + 1),
+      (shares * READ_AHEAD_BYTES) / (this.#connections.size + this.#handshaking.size + 1),
     )
     return Math.min(CHUNK_BYTES, Math.max(MIN_READ_AHEAD_BYTES, share))
   }

@@ -31,7 +31,7 @@ export interface EncodedResponse {
 export interface SenderOptions {
   /** The memory for the unsent responses of all connections. */
   readonly responses: ResponseBudget
-  readonly readAheadBytes: () => number
+  readonly readAheadBytes: (shares?: number) => number
 }
 
 /** The connection that a sender writes for. */

@@ -420,6 +420,28 @@ it('a crowd is read ahead less than a few clients, and not at all after that', a
   expect(Math.max(...all.map(({ socket }) => socket.bytesRead))).toBeLessThan(2 * 16_384)
 })
 
+it('a crowd of producers is read ahead by eight shares, unless frames wait for memory', async () => {
+  const budget = new RequestMemoryPool(8 * MIB)
+  const listener = await listen((frame) => ({ parts: [framed(String(frame.length))] }), { budget })
+  const [client = expect.fail()] = Array.from({ length: 255 }, () => new Client(listener))
+  await expect.poll(() => listener.connections.size).toBe(255)
+  // A frame that does not come in one read has to be admitted.
+  const admit = vi.spyOn(budget, 'admit')
+  const isReadAtOnce = async (): Promise<boolean> => {
+    admit.mockClear()
+    client.send(Buffer.alloc(20_000))
+    expect(await client.text()).toBe('20000')
+    return admit.mock.calls.length === 0
+  }
+  // The size of a read is chosen at the end of the one before.
+  await isReadAtOnce()
+  await isReadAtOnce()
+  expect(await isReadAtOnce()).toBe(true)
+  vi.spyOn(budget, 'waitingCount', 'get').mockReturnValue(1)
+  await isReadAtOnce()
+  expect(await isReadAtOnce()).toBe(false)
+})
+
 it('sends the ranges of more files than may be open, also beside readers that have all buffers', async () => {
   const path = join(temporaryFolder(), 'data')
   const bytes = Buffer.from(Uint32Array.from({ length: MIB / 4 }, (_, i) => i).buffer)
