@@ -9,6 +9,7 @@ import { endFile, endTest } from './cleanup.ts'
 import './equal-buffers.ts'
 import { temporaryFolder } from './folders/temporary.ts'
 import { EXHAUSTIVE } from './part.ts'
+import './released-frames.ts'
 
 /** Variables that change what a command prints or how it ends. A test sets those that it is about. */
 const TERMINAL_VARIABLES = [

@@ -1,12 +1,10 @@
 import { strict as assert } from 'node:assert'
-import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { int32At } from '../../base/bytes/int32.ts'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { KafkatsError } from '../../base/errors.ts'
+import { frameBuffer, MAX_REUSED_BYTES, recycle } from '../memory/frame-buffers.ts'
 
 const SIZE_BYTES = 4
-/** Enough for what producers send by default. */
-const FIRST_ROOM_BYTES = 1_100_000
 
 const skippedSize = Buffer.alloc(SIZE_BYTES)
 
@@ -35,8 +33,10 @@ export class FrameAssembler {
   #chunks: Buffer[] = []
   /** The read position in the first chunk. */
   #start = 0
-  /** A frame that was taken lies in the first chunk. */
-  #isLent = false
+  /** Which frames in the first chunk may be in use: none, only the one that was taken last, or earlier ones too. */
+  #lent: 'none' | 'last' | 'earlier' = 'none'
+  /** The memory that only the frame that was taken last still uses. */
+  #lastMemory: Buffer | undefined
   #bytes = 0
   /** The frame that has its room: its size and the `filled` bytes are no longer in the chunks. */
   #joined: { readonly size: number; frame: Buffer; filled: number } | undefined
@@ -88,17 +88,17 @@ export class FrameAssembler {
     return keys
   }
 
-  /** @param chunk belongs to the assembler, which frees it if all its bytes were copied */
+  /** @param chunk belongs to the assembler, which recycles it once no frame in it is in use */
   push(chunk: Buffer): void {
-    // The first is mostly taken at once.
-    const mayStay = this.#chunks.length > 0 && chunk.length < chunk.buffer.byteLength
+    // The first is mostly taken at once. A later one must not keep much more memory alive than it counts for.
+    const mayStay = this.#chunks.length > 0 && chunk.length < 0.8 * chunk.buffer.byteLength
     this.#chunks.push(mayStay ? lastingCopy(chunk) : chunk)
     this.#bytes += chunk.length
   }
 
   /**
    * The memory for the next bytes of a frame whose size is known and valid; empty if it is complete. They may be written there
-   * ({@link filled}), or be pushed. A size that was only announced gets {@link FIRST_ROOM_BYTES} at most.
+   * ({@link filled}), or be pushed. A size that was only announced gets {@link MAX_REUSED_BYTES} at most.
    */
   room(): Buffer {
     if (this.#joined === undefined) {
@@ -106,14 +106,13 @@ export class FrameAssembler {
       this.#copy(skippedSize)
       this.#joined = {
         size,
-        frame: Buffer.allocUnsafe(Math.min(size, FIRST_ROOM_BYTES)),
+        frame: frameBuffer(Math.min(size, MAX_REUSED_BYTES)),
         filled: 0,
       }
     }
     const joined = this.#joined
     const { size, frame } = joined
     if (frame.length < size && this.#bytes - SIZE_BYTES >= frame.length) {
-      // Frames are not pooled, because a pool gains no more than the difference between two runs.
       joined.frame = Buffer.allocUnsafe(size)
       frame.copy(joined.frame, 0, 0, joined.filled)
     }
@@ -147,12 +146,14 @@ export class FrameAssembler {
   take(): Buffer {
     const size = this.isComplete ? this.frameBytes : undefined
     if (size === undefined) assert.fail('the frame is incomplete')
+    if (this.#lent === 'last') this.#lent = 'earlier'
+    this.#lastMemory = undefined
     const joined = this.#joined
     if (joined !== undefined) {
       this.room()
       this.#joined = undefined
       this.#bytes -= SIZE_BYTES + size
-      return joined.frame
+      return (this.#lastMemory = joined.frame)
     }
     if (this.#start + SIZE_BYTES < (this.#chunks[0]?.length ?? 0)) this.#start += SIZE_BYTES
     else this.#copy(skippedSize)
@@ -160,12 +161,19 @@ export class FrameAssembler {
     return this.#take(size)
   }
 
+  /** Nothing refers to the frame that was taken last any more, so its memory may hold another. */
+  reuse(): void {
+    if (this.#lent === 'last') this.#lent = 'none'
+    if (this.#lastMemory !== undefined) recycle(this.#lastMemory)
+    this.#lastMemory = undefined
+  }
+
   /** Drops everything that was received and not taken. @returns the number of bytes */
   drop(): number {
     const bytes = this.#bytes
     this.#chunks = []
     this.#start = 0
-    this.#isLent = false
+    this.#lent = 'none'
     this.#bytes = 0
     this.#joined = undefined
     return bytes
@@ -192,7 +200,7 @@ export class FrameAssembler {
     if (first !== undefined && first.length - this.#start >= length) {
       const taken = first.subarray(this.#start, this.#start + length)
       this.#start += length
-      this.#isLent = true
+      if (this.#lent === 'none') this.#lent = 'last'
       if (this.#start === first.length) {
         this.#leave(first)
         // There is mostly one chunk, and `shift` leaves compiled code.
@@ -201,9 +209,9 @@ export class FrameAssembler {
       }
       return taken
     }
-    const joined = Buffer.allocUnsafe(length)
+    const joined = frameBuffer(length)
     this.#copy(joined)
-    return joined
+    return (this.#lastMemory = joined)
   }
 
   /** Moves bytes out of the chunks until `target` is full. @returns how many there were */
@@ -224,8 +232,9 @@ export class FrameAssembler {
 
   /** The read position moves to the chunk after this one. */
   #leave(chunk: Buffer): void {
-    if (!this.#isLent) freeBuffer(chunk)
-    this.#isLent = false
+    if (this.#lent === 'none') recycle(chunk)
+    else if (this.#lent === 'last') this.#lastMemory = chunk
+    this.#lent = 'none'
     this.#start = 0
   }
 }

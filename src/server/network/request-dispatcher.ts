@@ -5,7 +5,6 @@ import { API_VERSIONS_RESPONSE } from '../../protocol/messages/api-versions-resp
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import type { ApiHandler } from './api-handler.ts'
 import type { Answer, Connection } from './connection.ts'
-import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import type { Endpoint } from './listener.ts'
 import type { ClientSession, RequestContext } from './request-context.ts'
 import { keptName } from '../long-names.ts'
@@ -113,9 +112,9 @@ export class RequestDispatcher {
     if (this.#interceptors?.concerns(api.key) === true) {
       return this.#interceptors.handle({ frame, context, correlationId }, handler)
     }
-    // Large frames would pile up until the next garbage collection, so they are freed by hand.
+    // Frames would pile up until the next garbage collection, and new memory is slow to fill.
     connection.onRelease(() => {
-      if (handler.keepsNoBytes === true || !reader.hasLentBytes) freeBuffer(frame)
+      if (handler.keepsNoBytes === true || !reader.hasLentBytes) connection.reuseFrame()
     })
     return handler.handle(reader, context, correlationId)
   }

@@ -12,6 +12,8 @@ export interface Receiver {
    * chunk.
    */
   readonly room: () => Buffer | number
+  /** Returns the memory for a chunk. By default it is new. */
+  readonly allocate?: (bytes: number) => Buffer
   /** Delivers a chunk, which the receiver may keep. */
   readonly onChunk: (chunk: Buffer) => void
   /** Reports that `bytes` were read into the start of the buffer from {@link room}. */
@@ -56,7 +58,7 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
     },
     callback: (bytes: number, target: Uint8Array): boolean => {
       throttle.noteRead(throttled)
-      if (target === chunk) receiver.onChunk(copyOf(bytes))
+      if (target === chunk) receiver.onChunk(copyOf(bytes, receiver))
       else receiver.onFilled(bytes)
       return true
     },
@@ -91,8 +93,8 @@ class ClientSocket extends Socket {
   }
 }
 
-function copyOf(bytes: number): Buffer {
-  const copy = Buffer.allocUnsafe(bytes)
+function copyOf(bytes: number, { allocate }: Receiver): Buffer {
+  const copy = allocate?.(bytes) ?? Buffer.allocUnsafe(bytes)
   copy.set(new Uint8Array(SHARED_MEMORY, 0, bytes))
   return copy
 }

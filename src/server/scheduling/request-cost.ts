@@ -22,7 +22,7 @@ export interface RequestCost<Request> {
   readonly waitsForOthers?: boolean
   /**
    * Requests have fields of bytes, but nothing refers to them after the response is built. The
-   * frame can then be freed at once instead of by the garbage collector.
+   * frame's memory then holds another client's request, so a view that is kept would show that.
    */
   readonly keepsNoBytes?: boolean
   /**

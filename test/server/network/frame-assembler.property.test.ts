@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
+import { frameBuffer } from '../../../src/server/memory/frame-buffers.ts'
 import {
   FrameAssembler,
   InvalidFrameSizeError,
@@ -42,6 +43,33 @@ it('frees the chunks that it has copied, and none in which a frame lies', () => 
   const taken = payloads.map(() => assembler.take())
   expect(chunks.map(({ length }) => length)).toEqual([0, 70_000, 0])
   expect(Buffer.concat(taken).equals(Buffer.concat(payloads))).toBe(true)
+})
+
+it('never reuses the memory of a frame that is kept', async () => {
+  const request = fc.record({ size: fc.integer({ min: 1, max: 20_000 }), isKept: fc.boolean() })
+  const read = fc.record({ size: fc.integer({ min: 1, max: 40_000 }), hasRoom: fc.boolean() })
+  await fc.assert(
+    fc.property(fc.array(request), fc.array(read, { minLength: 1 }), (requests, reads) => {
+      const payloads = requests.map(({ size }, i) => Buffer.alloc(size, i + 1))
+      const bytes = Buffer.concat(payloads.map(frame))
+      const assembler = new FrameAssembler(20_000)
+      const taken: Buffer[] = []
+      for (let at = 0, i = 0; at < bytes.length; i++) {
+        const { size = 1, hasRoom = false } = reads[i % reads.length] ?? {}
+        const chunk = frameBuffer(Math.min(size + 100, bytes.length - at))
+        at += bytes.copy(chunk, 0, at)
+        assembler.push(chunk)
+        while (assembler.isComplete) {
+          const next = assembler.take()
+          const isKept = requests[taken.length]?.isKept === true
+          taken.push(isKept ? next : Buffer.from(next))
+          if (!isKept) assembler.reuse()
+        }
+        if (hasRoom && assembler.frameBytes !== undefined) assembler.room()
+      }
+      expect(Buffer.concat(taken).equals(Buffer.concat(payloads))).toBe(true)
+    }),
+  )
 })
 
 describe('a large frame', () => {

@@ -6,8 +6,8 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { afterEach, expect, it, vi } from 'vitest'
 import type { Connection, RequestHandler } from '../../../src/server/network/connection.ts'
-import { freeBuffer } from '../../../src/base/platform/free-buffer.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
+import { freeKeptBuffers } from '../../../src/server/memory/frame-buffers.ts'
 import { RequestMemoryPool } from '../../../src/server/memory/request-memory-pool.ts'
 import { SCHEDULER } from '../../../src/base/concurrency/scheduler.ts'
 import { requestLane } from '../../../src/server/scheduling/lanes.ts'
@@ -204,24 +204,23 @@ it('no response and the next request is taken; an end is an end; a failure ends 
   expect(await other.text()).toBe('fine')
 })
 
-it('frees a large frame once it is answered, if its handler wants that and has not failed', async () => {
-  const frames: Buffer[] = []
+it('uses the memory of a frame again once it is answered, if its handler wants that and has not failed', async () => {
+  freeKeptBuffers()
+  const memories: ArrayBufferLike[] = []
   const listener = await listen(async (frame, connection) => {
     const wish = frame.toString('latin1', 0, 4)
-    frames.push(frame)
-    if (wish !== 'keep') connection.onRelease(() => freeBuffer(frame))
+    memories.push(frame.buffer)
+    if (wish !== 'keep') connection.onRelease(() => connection.reuseFrame())
     await turn()
     if (wish === 'fail') throw new Error('failed')
-    return { parts: [framed(String(frame.length))] }
+    return { parts: [framed(wish)] }
   })
-  const client = new Client(listener)
-  client.send(Buffer.alloc(MIB, 'free'), Buffer.alloc(MIB, 'keep'), 'free', 'free')
-  client.send(Buffer.alloc(MIB, 'fail'))
-  for (const length of [MIB, MIB, 4, 4]) expect(String(await client.receive())).toBe(`${length}`)
-  expect(await client.receive()).toBeUndefined()
-  expect(frames.map(({ buffer }) => buffer.byteLength === 0)).toEqual([
-    ...[true, false, false, false, false],
-  ])
+  for (const wish of ['free', 'keep', 'free', 'fail', 'free']) {
+    const client = new Client(listener)
+    client.send(Buffer.alloc(MIB, wish))
+    expect(await client.text()).toBe(wish === 'fail' ? undefined : wish)
+  }
+  expect(memories.map((memory) => memories.indexOf(memory))).toEqual([0, 0, 2, 2, 4])
 })
 
 it('sends ranges of files between bytes, and releases them when they are sent', async () => {

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { APIS } from '../../../src/protocol/api-keys.ts'
 import { writeRequest } from '../../../src/protocol/frame.ts'
 import { SYNC_GROUP_REQUEST } from '../../../src/protocol/messages/sync-group-request.ts'
@@ -10,19 +10,17 @@ import { RequestDispatcher } from '../../../src/server/network/request-dispatche
 import { LANES } from '../../../src/server/scheduling/lanes.ts'
 import { RequestSchedule } from '../../../src/server/scheduling/request-schedule.ts'
 
-const LONG = 'x'.repeat(20_000)
-
 it.each([
-  { hasBytes: false, keepsNoBytes: false, isFreed: true },
-  { hasBytes: true, keepsNoBytes: false, isFreed: false },
-  { hasBytes: true, keepsNoBytes: true, isFreed: true },
-])('a frame is freed unless a handler may keep a view of it: %o', (each) => {
-  const { hasBytes, keepsNoBytes, isFreed } = each
+  { hasBytes: false, keepsNoBytes: false, isReused: true },
+  { hasBytes: true, keepsNoBytes: false, isReused: false },
+  { hasBytes: true, keepsNoBytes: true, isReused: true },
+])('a frame is reused unless a handler may keep a view of it: %o', (each) => {
+  const { hasBytes, keepsNoBytes, isReused } = each
   const sent = writeRequest(
     SYNC_GROUP_REQUEST,
     { apiVersion: 0, correlationId: 1, clientId: null },
     {
-      ...{ groupId: LONG, generationId: 1, memberId: LONG },
+      ...{ groupId: 'g', generationId: 1, memberId: 'm' },
       ...{ groupInstanceId: null, protocolType: null, protocolName: null },
       assignments: hasBytes ? [{ memberId: 'm', assignment: Buffer.of(1) }] : [],
     },
@@ -32,7 +30,9 @@ it.each([
     ...{ api: APIS.SyncGroup, request: SYNC_GROUP_REQUEST, response: SYNC_GROUP_RESPONSE },
     ...{ cost: { keepsNoBytes }, handle: () => NO_RESPONSE },
   })
+  const reuseFrame = vi.fn()
   const connection = {
+    reuseFrame,
     schedule: new RequestSchedule(LANES.reading),
     onRelease: (release: () => void) => (released = release),
   } as unknown
@@ -41,7 +41,7 @@ it.each([
   expect(new RequestDispatcher([handler]).dispatch(frame, connection as Connection, endpoint)).toBe(
     'none',
   )
-  expect(frame.length).toBe(sent.length - 4)
+  expect(reuseFrame).not.toHaveBeenCalled()
   released()
-  expect(frame.length === 0).toBe(isFreed)
+  expect(reuseFrame).toHaveBeenCalledTimes(Number(isReused))
 })
