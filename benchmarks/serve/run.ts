@@ -28,6 +28,7 @@ import { KafkaTools } from './tools.ts'
 const HELP = `npm run bench:serve -- [OPTIONS]
 
   --runs N           runs of each, in turns, after one that warms up [5]
+  --percentile-runs N  the same at half load and for the coordinators, whose percentiles vary more [7]
   --records N        records of 1,000 bytes a run [500000]
   --latency-seconds N  how long a run at half load takes [6]
   --only PART,PART   only these parts: load, coordinators, start [all]
@@ -56,6 +57,7 @@ const HEARTBEATS = 10
 const { values } = parseArgs({
   options: {
     runs: { type: 'string', default: '5' },
+    'percentile-runs': { type: 'string', default: '7' },
     records: { type: 'string', default: '500000' },
     'latency-seconds': { type: 'string', default: '6' },
     only: { type: 'string', default: 'load,coordinators,start' },
@@ -87,6 +89,7 @@ interface Bench {
   readonly tools: KafkaTools
   readonly dir: string
   readonly runs: number
+  readonly percentileRuns: number
   readonly records: number
   readonly latencySeconds: number
   readonly figures: Figures
@@ -126,7 +129,7 @@ async function measureLoad(
   bench: Bench,
   brokers: readonly BrokerOfSide[],
 ): Promise<ServeResults['halfLoad']> {
-  const { tools, runs, records, figures, latencySeconds } = bench
+  const { tools, runs, percentileRuns, records, figures, latencySeconds } = bench
   const gib = (records * RECORD_BYTES) / 2 ** 30
   for (let round = -1; round < runs; round++) {
     const name = round < 0 ? 'warm-up' : `run ${round + 1} of ${runs}`
@@ -162,11 +165,11 @@ async function measureLoad(
     if (rates === undefined) throw new Error('no rates')
     halfLoad[acks] = halfLoadOf(rates, RECORD_BYTES)
   }
-  for (let round = 0; round < runs; round++) {
+  for (let round = 0; round < percentileRuns; round++) {
     for (const acks of ACKS) {
       const throughput = halfLoad[acks]
       for (const { side, broker } of brokers) {
-        tell(`run ${round + 1} of ${runs}: ${side}, half load with acks ${acks}`)
+        tell(`run ${round + 1} of ${percentileRuns}: ${side}, half load with acks ${acks}`)
         const topic = `half-${acks}-${round}`
         await createTopic(broker, topic)
         const run = { topic, recordBytes: RECORD_BYTES, acks, throughput }
@@ -189,7 +192,7 @@ async function measureLoad(
 
 /** Transactions and a large group: two brokers that stay up, and one of them at work at a time. */
 async function measureCoordinators(bench: Bench, brokers: readonly BrokerOfSide[]): Promise<void> {
-  const { tools, runs, figures } = bench
+  const { tools, percentileRuns: runs, figures } = bench
   for (const { broker } of brokers) {
     await createTopic(broker, GROUP.topic, GROUP.partitions)
   }
@@ -281,9 +284,14 @@ async function measureStarts(bench: Bench): Promise<void> {
   }
 }
 
+function countOf(option: 'runs' | 'percentile-runs'): number {
+  const count = Number(values[option])
+  if (Number.isInteger(count) && count > 0) return count
+  throw new Error(`--${option} ${values[option]} is not a number`)
+}
+
 async function measure(): Promise<ServeResults> {
-  const runs = Number(values.runs)
-  if (!Number.isInteger(runs) || runs < 1) throw new Error(`--runs ${values.runs} is not a number`)
+  const [runs, percentileRuns] = [countOf('runs'), countOf('percentile-runs')]
   if (!existsSync(values.kafkats)) throw new Error(`there is no ${values.kafkats}`)
   const dir = mkdtempSync(join(resolve(values.dir), 'kafkats-bench-serve-'))
   const from = performance.now()
@@ -307,6 +315,7 @@ async function measure(): Promise<ServeResults> {
       tools: new KafkaTools(`${jars}:${build}`),
       dir,
       runs,
+      percentileRuns,
       records: Number(values.records),
       latencySeconds: Number(values['latency-seconds']),
       figures: new Figures(),

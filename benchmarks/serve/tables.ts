@@ -41,11 +41,12 @@ function pageComparisons(results: ServeResults): Cells {
   return {
     head: ['what', 'kafkats', 'Kafka'],
     texts: 1,
-    rows: shown.map(({ name, kafkats, kafka }) => [
-      FIGURES[name].what,
-      middle(kafkats, FIGURES[name].unit),
-      middle(kafka, FIGURES[name].unit),
-    ]),
+    rows: shown.map(({ name, kafkats, kafka }) => {
+      const { what, unit } = FIGURES[name]
+      // A percentile can differ tenfold from run to run, so its median alone would mislead.
+      const cell = what.endsWith('percentile') ? spread : middle
+      return [what, cell(kafkats, unit), cell(kafka, unit)]
+    }),
   }
 }
 

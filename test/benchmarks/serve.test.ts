@@ -121,6 +121,15 @@ describe('pages', () => {
     expect(await renderServePage(page, recorded)).toBe(page)
   })
 
+  test('give the range of a percentile, and the median of the rest', async () => {
+    const runs = { kafkats: [1, 30, 2], kafka: [4, 5, 6] }
+    const figures = { consume: runs, 'latency-1': runs }
+    const marks = '<!-- bench:serve table -->\n<!-- /bench:serve -->\n'
+    const page = (await renderServePage(marks, { ...recorded, figures })).replace(/ +/g, ' ')
+    expect(page).toContain('| consumer | 2.00 MiB/s | 5.00 MiB/s |')
+    expect(page).toContain('percentile | 2.00 [1.00 to 30.0] ms | 5.00 [4.00 to 6.00] ms |')
+  })
+
   test('list what was reached and what was not', () => {
     const figures = {
       consume: { kafkats: [200], kafka: [100] },
