@@ -2,7 +2,7 @@ import type { Bench, Case, Group } from '../peers/cases.ts'
 import { directoryCases, type DirectoryOptions } from './directory.ts'
 import { DIRECTORY_JOBS } from './directory-jobs.ts'
 import { partitionCases, recordCases } from './engine.ts'
-import { producerCases, type Producers } from './producers.ts'
+import { consumerCases, producerCases, type Producers } from './producers.ts'
 import { SWEEPS, type Step, type SweepId } from './sweeps.ts'
 
 /** How much is measured. */
@@ -42,14 +42,16 @@ const CASES: Readonly<Record<SweepId, Cases>> = {
     return { fillsBatches: true, compression, acks, tls: label === 'TLS' }
   }, QUOTED_SECONDS),
   partitions: producers(({ value = 1 }) => ({ partitions: value, connections: 100 })),
+  consumers: (bench, steps) => consumerCases(bench, steps, { ...bench, bytes: 4 * bench.bytes }),
 }
 
-/** Single runs of the engine differ by more than the two sides do, so it gets many short ones, after both compilers are done. */
+/** Single runs of the engine or of consumers differ by more than the two sides do, so they get many short ones, after both compilers are done. */
 const ENGINE_ROUNDS = { times: 5, warmUps: 3 }
 
 const ROUNDS: Partial<Readonly<Record<SweepId, Pick<Group<Extent>, 'times' | 'warmUps'>>>> = {
   'engine-records': ENGINE_ROUNDS,
   'engine-ways': ENGINE_ROUNDS,
+  consumers: ENGINE_ROUNDS,
   // Long runs and whole processes: a run that does not count would take half a minute.
   'engine-partition': { warmUps: 0 },
 }

@@ -64,6 +64,28 @@ export async function firstBatches(
   }
 }
 
+/** Gives every partition of a topic the same number of these batches, about `bytes` in all. */
+export async function fillTopic(
+  broker: Endpoint,
+  topic: string,
+  options: { readonly partitions: number; readonly records: Buffer; readonly bytes: number },
+): Promise<void> {
+  const { partitions, records, bytes } = options
+  const all = Array.from({ length: partitions }, (_, partition) => partition)
+  const request = produceRequest(topic, all, { records, acks: 1 })
+  const socket = await connect(broker)
+  try {
+    for (let sent = 0; sent < bytes; sent += partitions * records.length) {
+      const { responses } = await call(socket, PRODUCE, VERSION, request)
+      const refused = responses[0]?.partitionResponses.find(({ errorCode }) => errorCode !== 0)
+      if (refused !== undefined)
+        throw new Error(`a request was refused: error ${refused.errorCode}`)
+    }
+  } finally {
+    socket.destroy()
+  }
+}
+
 /** A broker under load, which tells what CPU time it has taken so far. */
 export interface LoadedBroker extends Endpoint {
   readonly cpuSeconds: number

@@ -11,7 +11,8 @@ import type { Sample } from '../peers/results.ts'
 import { kafkaInstallation, kafkatsInstallation, RunningBroker } from '../serve/brokers.ts'
 import { createTopic, deleteTopic } from '../serve/probe.ts'
 import { SIDES, type Side } from '../serve/results.ts'
-import { firstBatches, frameOf, produceRequest, putLoad } from './load.ts'
+import { readTopic } from './fetches.ts'
+import { fillTopic, firstBatches, frameOf, produceRequest, putLoad } from './load.ts'
 import { caseName, type Step } from './sweeps.ts'
 
 const KAFKATS = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
@@ -73,6 +74,30 @@ export async function producerCases(
       const run = (): Promise<Sample> =>
         kept ? load(broker, kept) : withPlaces(broker, (places) => load(broker, places))
       cases[what] = { what, run }
+    }
+  }
+  return cases
+}
+
+/** Consumers read a topic of each step's partitions, which producers have filled with batches of 16 KB. */
+export async function consumerCases(
+  bench: Bench,
+  steps: readonly Step[],
+  options: { readonly seconds: number; readonly memory: string; readonly bytes: number },
+): Promise<Record<string, Case>> {
+  const brokers = await startPair(bench, options, false)
+  const now = BigInt(Date.now())
+  const batch = { recordSize: 1000, recordsPerBatch: recordsPerBatch(1000) }
+  const records = new BenchWorkload({ ...batch, compression: 'none', now }).encodeBatch(now)
+  const cases: Record<string, Case> = {}
+  for (const step of steps) {
+    for (const side of SIDES) {
+      const broker = brokers[side]
+      const partitions = step.value ?? 1
+      const topic = (await makePlaces(broker, partitions))[0]?.topic ?? ''
+      await fillTopic(broker, topic, { partitions, records, bytes: options.bytes })
+      const what = caseName('consume', side, step)
+      cases[what] = { what, run: () => readTopic(broker, topic, partitions) }
     }
   }
   return cases

@@ -23,7 +23,7 @@ const HELP = `npm run bench:scale -- [OPTIONS]
   --only NAME,NAME  only these: ${GROUPS.map(({ id }) => id).join(', ')};
                     "directory" names all that begin with it
   --runs N          runs of each, in turns, after one that warms up [1; with --record 3];
-                    the engine's short runs come five times as often
+                    the short runs of the engine and of consumers come five times as often
   --dir DIR         where the data is made, and removed at the end [in the folder for temporary files]
   --log-directory DIR
                     the directory of a killed broker, which is only copied [one is made: 64 MiB, with --record 3 GiB]

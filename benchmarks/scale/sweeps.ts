@@ -144,6 +144,13 @@ export const SWEEPS = [
     steps: [...counts(1, 10, 100, 1000), { label: '10,000', value: 10_000, isLong: true }],
     panels: REQUESTS,
   },
+  {
+    id: 'consumers',
+    title: 'Consumers, by the number of partitions',
+    axis: 'partitions',
+    steps: counts(1, 100, 1000),
+    panels: [{ work: 'consume', title: 'throughput', figure: 'rate' }],
+  },
 ] as const satisfies readonly Sweep[]
 
 export type SweepId = (typeof SWEEPS)[number]['id']

@@ -5,12 +5,14 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import type { CaseResult, Sample } from '../../benchmarks/peers/results.ts'
 import {
+  fillTopic,
   firstBatches,
   frameOf,
   produceRequest,
   putLoad,
   type LoadedBroker,
 } from '../../benchmarks/scale/load.ts'
+import { readTopic } from '../../benchmarks/scale/fetches.ts'
 import { scalePlots } from '../../benchmarks/scale/plots.ts'
 import { compareSweep, type ScaleResults } from '../../benchmarks/scale/results.ts'
 import { caseName, SWEEPS, type Sweep } from '../../benchmarks/scale/sweeps.ts'
@@ -153,6 +155,23 @@ describe('load', () => {
       expect([calls, bytes]).toEqual([50, 50_000])
       expect(latencyMs).toEqual([...(latencyMs ?? [])].sort((a, b) => a - b))
       for (const { log } of broker.logs.logs.values()) expect(log.logEndOffset).toBeGreaterThan(1n)
+    } finally {
+      await broker.close()
+    }
+  })
+
+  test('consumers read each batch of a topic once, also where a response ends inside one', async () => {
+    const broker = await startBroker({ topics: { orders: { partitions: 5 } } })
+    try {
+      const target: LoadedBroker = { port: broker.address.port, cpuSeconds: 0 }
+      const builder = new BatchBuilder()
+      for (const value of [Buffer.alloc(100_000), Buffer.alloc(200_000)])
+        builder.append(BigInt(Date.now()), { key: null, value })
+      const records = builder.build() ?? Buffer.alloc(0)
+      const bytes = 5 * 8 * records.length
+      await fillTopic(target, 'orders', { partitions: 5, records, bytes })
+      expect((await readTopic(target, 'orders', 5)).bytes).toBe(bytes)
+      await expect(readTopic(target, 'orders', 6)).rejects.toThrow('refused: error 3')
     } finally {
       await broker.close()
     }
