@@ -161,6 +161,8 @@ describe('erase', () => {
   it('is undone by restore, and says that backups hold the records', async () => {
     const dir = copyFixture('broker-4.1.0/orders-lz4-0')
     const before = filesOf(dir)
+    const planned = await runCommand(Erase, [dir, '--offset', '5,1999', '--dry-run'])
+    expect(planned.stdout).toContain('The backup would still hold the records')
     const { stdout } = await runCommand(Erase, [dir, '--offset', '5,1999'])
     expect(stdout).toContain('The backup still holds the records')
     const [backup = ''] = readdirSync(dir).filter((name) => name.startsWith('kafkats-cut-'))

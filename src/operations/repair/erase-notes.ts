@@ -16,8 +16,9 @@ import { repairCommand } from '../../sources/hints.ts'
 /** Where erased records still are. */
 export function remainingCopyNotes(
   { dir, node }: RepairTarget,
-  { backup }: RepairOptions,
+  { backup, dryRun }: RepairOptions,
 ): string[] {
+  const holds = dryRun ? 'would still hold' : 'still holds'
   const { topic = '', partition = 0 } = parsePartitionFolder(basename(dir)) ?? {}
   const replicas = node?.topic(topic)?.partitions.get(partition)?.replicas
   const others = replicas?.filter((id) => id !== node?.nodeId).map(String)
@@ -28,7 +29,7 @@ export function remainingCopyNotes(
         ? ' (the metadata log has no other)'
         : ` (also on ${others.length === 1 ? 'broker' : 'brokers'} ${namesText(others)})`
   return [
-    ...(backup ? ['the backup still holds the records: delete it when they must be gone'] : []),
+    ...(backup ? [`the backup ${holds} the records: delete it when they must be gone`] : []),
     `each replica of the partition needs the same command${known}, because brokers do not replicate an erasure`,
   ]
 }
