@@ -79,3 +79,12 @@ test('flags that exclude each other are named without a value that nobody gave',
   const { stderr } = await runBin(['bench', 'write', '--size', '1MiB', '--records', '17'])
   expect(stderr).toContain('--size cannot also be provided when using --records')
 })
+
+test('a home directory that cannot be read gives no warning', async () => {
+  // A path below a file cannot be read by anybody, not even by root.
+  const home = import.meta.filename
+  const { stderr, exitStatus } = await runBin(['version'], {
+    env: { HOME: home, XDG_DATA_HOME: home },
+  })
+  expect({ stderr, exitStatus }).toEqual({ stderr: '', exitStatus: 0 })
+})
