@@ -262,6 +262,8 @@ try {
       : join(work, npm(ROOT, 'pack', '--pack-destination', work).trim().split('\n').at(-1) ?? '')
   for (const how of ways.length > 0 ? ways : ['project', 'global']) {
     const { modules, bin } = install(spec, how, fs.mkdtempSync(join(work, how)))
+    // Commands add their compiled code later.
+    checkFiles(modules)
     const env = {
       ...process.env,
       PATH: [bin, dirname(process.execPath), process.env['PATH']].join(delimiter),
@@ -273,7 +275,6 @@ try {
     useSources(env, modules, cwd)
     console.log(`${source}, ${how}: works`)
     checkTypes(modules)
-    checkFiles(modules)
     // The other installations have the same files.
     if (source !== 'tarball' || how !== 'project') continue
     useCommonJsTypes(modules)
