@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import Info from '../../src/commands/info.ts'
 import Mirror from '../../src/commands/mirror.ts'
 import Read from '../../src/commands/read.ts'
 import Recover from '../../src/commands/recover.ts'
@@ -85,7 +86,8 @@ describe('--keep 0', () => {
     const { broker, root } = await mirrored()
     recreate(broker)
     await once(broker, root)
-    const { stderr } = await runCommand(Read, [root, '--topic', 'orders'])
+    expect((await runCommand(Read, [root, '--topic', 'orders'])).stderr).toContain('"kafkats info ')
+    const { stderr } = await runCommand(Info, [root])
     expect(await offsetsIn(/"kafkats read '?(.+?)'?"/.exec(stderr)?.[1] ?? '')).toBe('0 1 2 3 4 5')
   })
 })
@@ -219,8 +221,9 @@ describe('--keep', () => {
     expect([await offsetsIn(old), committed(old, 'billing')]).toEqual(['1 2 3 4 5', 4n])
     expect(readMetadataImage(old)?.topicConfigs.get('orders')).toEqual(CONFIGS)
     expect([await offsetsIn(root), committed(root, 'billing')]).toEqual(['0 1 2 3 4 5', undefined])
-    expect((await runCommand(Read, [root, '--topic', 'orders'])).stderr).toContain(old)
-    expect((await runCommand(Verify, [root])).stderr).toContain(old)
+    expect((await runCommand(Read, [root, '--topic', 'orders'])).stderr).toContain('"kafkats info ')
+    expect((await runCommand(Verify, [root])).stderr).toContain('"kafkats info ')
+    expect((await runCommand(Info, [root])).stderr).toContain(old)
     for (const dir of [old, root]) await expectIntact(dir)
     recreate(broker)
     await once(broker, root, onDay(1))
