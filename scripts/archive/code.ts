@@ -18,7 +18,7 @@ const MAIN_COMMANDS = [
   'offsets data',
   'stats data',
   'export data --topic orders --output orders.ndjson',
-  'import data --topic again orders.ndjson',
+  'import data --topic again --partitions 2 orders.ndjson',
   'truncate data/orders-0 --to-offset 1 --yes',
   'recover data --yes',
   'bench write --size 1MiB --rounds 1',
