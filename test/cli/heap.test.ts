@@ -18,7 +18,8 @@ it('the space for new objects stays small, also after a thread has started', () 
       for (let i = 0; i < 1_000_000; i++) kept[i % 100_000] = { i, list: [i] }
       return getHeapSpaceStatistics().find((each) => each.space_name === 'new_space').space_size
     }
-    keepHeapSmall(() => true)
+    // A broker that listens would grow the space on purpose, if the thread took long to start.
+    keepHeapSmall(() => false)
     const sizes = [largest()]
     const worker = new Worker('setTimeout(() => {}, 100)', { eval: true })
     await once(worker, 'online')
