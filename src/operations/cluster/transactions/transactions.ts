@@ -1,3 +1,4 @@
+import { highest } from '../../../base/collections/highest.ts'
 import { ERROR_CODES } from '../../../base/error-codes.ts'
 import { KafkatsError } from '../../../base/errors.ts'
 import {
@@ -157,11 +158,7 @@ function rowOf(
       lastStableOffset: stable,
       // The last stable offset is above the first one if the log start has passed that.
       blockedOffsets:
-        stable === null || end === null ? null : larger(0n, end - larger(stable, firstOffset)),
+        stable === null || end === null ? null : highest(0n, end - highest(stable, firstOffset)),
     },
   ]
-}
-
-function larger(a: bigint, b: bigint): bigint {
-  return a > b ? a : b
 }
