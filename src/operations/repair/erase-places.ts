@@ -1,6 +1,5 @@
 /** Finds the files that have batches of a partition and are no part of its log. */
 import { basename, join } from 'node:path'
-import { isGzip } from '../../base/bytes/signatures.ts'
 import { backupFoldersOf } from '../../sources/locate/backup-manifests.ts'
 import { findLikeness } from '../../sources/locate/log-likeness.ts'
 import {
@@ -98,15 +97,5 @@ function copiesAt(folder: Folder, file: string): { file: string; form: CopyForm 
   const likeness = findLikeness(fs, path, { name, isInPartition: true })
   if (likeness === undefined) return []
   if (likeness.kind !== 'segment') return [{ file, form: 'packed' }]
-  return [{ file, form: isGzipped(fs, path) ? 'gzipped' : 'batches' }]
-}
-
-function isGzipped(fs: FileSystem, path: string): boolean {
-  const file = fs.open(path, 'read')
-  try {
-    const head = Buffer.alloc(8)
-    return isGzip(head.subarray(0, file.read(head, 0, head.length, 0)))
-  } finally {
-    file.close()
-  }
+  return [{ file, form: likeness.isGzipped ? 'gzipped' : 'batches' }]
 }

@@ -10,8 +10,13 @@ import { countIntactBatches, findFirstBatchSize } from '../scan/first-batches.ts
 import { isText, OTHER_ARCHIVE, packerOf, splitName } from './file-kind.ts'
 
 export type Likeness =
-  /** It may be gzipped. `head` has its first bytes, and `size` counts all, both decompressed. */
-  | { readonly kind: 'segment'; readonly head: Buffer; readonly size: number }
+  /** `head` has its first bytes, and `size` counts all, both decompressed. */
+  | {
+      readonly kind: 'segment'
+      readonly head: Buffer
+      readonly size: number
+      readonly isGzipped: boolean
+    }
   | { readonly kind: 'archive' }
   /** Only another program shows what it holds. */
   | { readonly kind: 'packed'; readonly packer: string | undefined }
@@ -53,9 +58,10 @@ export function findLikeness(
     // Nothing can be decompressed of a file whose beginning is damaged.
     if (!isSegment(name, head.length === 0 && isDamagedGzip(stored) ? stored : head))
       return undefined
+    const isGzipped = isGzip(stored)
     // gzip ends with the size of its data.
-    const size = isGzip(stored) ? bytesAt(file, file.size() - 4, 4).readUInt32LE() : file.size()
-    return { kind: 'segment', head, size }
+    const size = isGzipped ? bytesAt(file, file.size() - 4, 4).readUInt32LE() : file.size()
+    return { kind: 'segment', head, size, isGzipped }
   } finally {
     file.close()
   }
