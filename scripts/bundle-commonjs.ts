@@ -28,7 +28,7 @@ const IMPORT_FUNCTION =
 const IMPORT_META =
   'const $meta={url:require("node:url").pathToFileURL(__filename).href,filename:__filename,dirname:__dirname};'
 
-export const commonJsName = (path: string): string => path.replace(/\.js$/, '.cjs')
+const commonJsName = (path: string): string => path.replace(/\.js$/, '.cjs')
 
 /** @param chunks by their paths, which all lie in one directory */
 export async function asCommonJs(chunks: ReadonlyMap<string, Chunk>): Promise<Map<string, Chunk>> {
