@@ -42,8 +42,11 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'index.ts': [...ENGINE, 'assignors', 'operations'],
 }
 
-/** The order inside a layer. Each part imports only those before it, and whatever is not listed comes first. */
-const ORDERS: Readonly<Record<string, readonly string[]>> = {
+/**
+ * The order inside a layer. Each part imports only those before it, and whatever is not listed comes first. The parts of an
+ * inner list may import each other.
+ */
+const ORDERS: Readonly<Record<string, readonly (string | readonly string[])[]>> = {
   base: [
     ...['platform', 'collections', 'concurrency'],
     ...['error-codes.ts', 'errors.ts', 'lock-errors.ts', 'bytes', 'machine-failure.ts', 'text'],
@@ -51,7 +54,9 @@ const ORDERS: Readonly<Record<string, readonly string[]>> = {
   ],
   sources: [
     ...['objects', 'tiered'],
-    ...['scan', 'dry-run', 'locate', 'outcomes', 'parallel', 'start-checks', 'read', 'mount'],
+    ...['scan', 'dry-run'],
+    ['locate', 'losses'],
+    ...['outcomes', 'parallel', 'start-checks', 'read', 'mount'],
   ],
   formats: ['decode', 'export', 'input', 'encode'],
   operations: [
@@ -66,7 +71,7 @@ const DOORS: Readonly<Record<string, string>> = { storage: 'storage/index.ts' }
 
 /** The broker does not repeat the rules for what is lost, so one of its files may import one of the toolkit's. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
-  'server/start/prior-losses.ts': 'sources/locate/losses/root-losses.ts',
+  'server/start/prior-losses.ts': 'sources/losses/root-losses.ts',
 }
 
 /** A handler returns steps and declares its cost. It neither runs them nor chooses a lane. */
@@ -170,7 +175,8 @@ const partOf = (file: string): string => file.split('/').slice(0, 2).join('/')
 
 /** The place of a file in the order of its layer, or -1 if it comes before all listed parts. */
 function rankOf(file: string): number {
-  return ORDERS[layerOf(file)]?.indexOf(file.split('/')[1] ?? '') ?? -1
+  const part = file.split('/')[1] ?? ''
+  return ORDERS[layerOf(file)]?.findIndex((parts) => [parts].flat().includes(part)) ?? -1
 }
 
 /** Import cycles, each as a path from a file back to itself. */

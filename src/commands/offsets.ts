@@ -5,8 +5,8 @@ import { parseTime } from '../cli/flags/parse.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { KafkatsError } from '../base/errors.ts'
 import type { Source } from '../sources/locate/source.ts'
-import type { Absence } from '../sources/locate/losses/absence.ts'
-import type { MissingOffsets } from '../sources/locate/losses/missing-offsets.ts'
+import type { Absence } from '../sources/losses/absence.ts'
+import type { MissingOffsets } from '../sources/losses/missing-offsets.ts'
 import {
   type InspectedOffsets,
   offsetsInspector,

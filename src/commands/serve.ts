@@ -28,7 +28,7 @@ import type { AdoptOptions } from '../server/adopt/adopt.ts'
 import type { ServedSource } from '../server/start/single-node.ts'
 import { diskFileSystem, freeLogsIn, hasLiveWriter } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
-import { findUnserved, unservedNote } from '../sources/locate/losses/root-losses.ts'
+import { findUnserved, unservedNote } from '../sources/losses/root-losses.ts'
 import { survey } from '../sources/locate/survey.ts'
 
 const READABLE_BY_OTHERS = 0o077

@@ -12,8 +12,8 @@ import { sendTo, type StreamResult } from '../operations/stream/send.ts'
 import { streamText } from '../render/stream-text.ts'
 import { TRANSFER_METHODS } from '../storage/index.ts'
 import { printText } from '../cli/terminal.ts'
-import { reportMissing } from '../sources/locate/losses/loss-report.ts'
-import { mirrorAround } from '../sources/locate/losses/mirror-gaps.ts'
+import { reportMissing } from '../sources/losses/loss-report.ts'
+import { mirrorAround } from '../sources/losses/mirror-gaps.ts'
 import { survey } from '../sources/locate/survey.ts'
 
 export default class Stream extends ReadingCommand<StreamResult | undefined> {

@@ -2,8 +2,8 @@ import { rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
-import { WriterLosses } from '../../src/sources/locate/losses/writer-losses.ts'
-import { findUnserved, unservedNote } from '../../src/sources/locate/losses/root-losses.ts'
+import { WriterLosses } from '../../src/sources/losses/writer-losses.ts'
+import { findUnserved, unservedNote } from '../../src/sources/losses/root-losses.ts'
 import {
   diskFileSystem as fs,
   logFileName,

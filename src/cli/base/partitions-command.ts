@@ -1,6 +1,6 @@
 import { Args, type Interfaces } from '@oclif/core'
-import type { Absence } from '../../sources/locate/losses/absence.ts'
-import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
+import type { Absence } from '../../sources/losses/absence.ts'
+import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import type { Inspected } from '../../operations/summary/inspect.ts'
@@ -15,7 +15,7 @@ import {
   waitOnListing,
 } from '../../sources/locate/live-partition.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { reportAbsences } from '../../sources/locate/losses/loss-report.ts'
+import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
 /** The result of one partition, or why it has none. */

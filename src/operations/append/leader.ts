@@ -3,7 +3,7 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
-import { hasRemoteOffsets } from '../../sources/locate/losses/replica-facts.ts'
+import { hasRemoteOffsets } from '../../sources/losses/replica-facts.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import { type TopicSettings, topicSettings } from '../../sources/locate/topic-settings.ts'
 import {

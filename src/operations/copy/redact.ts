@@ -22,8 +22,8 @@ import { walkToEnd } from '../../sources/operation.ts'
 import { isDamage } from '../../sources/read/damage.ts'
 import { Redaction } from './redaction.ts'
 import { copyEach, type CopyPlace } from './each.ts'
-import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
-import { reportMissing } from '../../sources/locate/losses/loss-report.ts'
+import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
+import { reportMissing } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
 const MAX_SMALL_BYTES = 64 * 1024 * 1024

@@ -6,7 +6,7 @@ import { batchFrom, hasLiveWriter } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
-import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
+import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
 
 /** The place of a batch in one replica. */
 export interface BatchPlace {

@@ -16,7 +16,7 @@ import {
   PartitionDeletedError,
   walkOnListings,
 } from '../../sources/locate/live-partition.ts'
-import { reportMissing } from '../../sources/locate/losses/loss-report.ts'
+import { reportMissing } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
 /** The replicas of a partition in two log directories. */

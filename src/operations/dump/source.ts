@@ -27,8 +27,8 @@ import { namedFormat, namedTarget } from './named-files.ts'
 import { type DumpRange, isCutOff, RangeSearch } from './range.ts'
 import type { DecodersOf } from '../../formats/decode/decoding.ts'
 import { RecordDecoder } from '../../formats/decode/record-decoder.ts'
-import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
-import { reportMissing } from '../../sources/locate/losses/loss-report.ts'
+import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
+import { reportMissing } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
 export interface SourceDumpOptions extends Omit<

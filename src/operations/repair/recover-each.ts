@@ -1,12 +1,12 @@
 import { dirname } from 'node:path'
-import { absenceText } from '../../sources/locate/losses/absence.ts'
+import { absenceText } from '../../sources/losses/absence.ts'
 import {
   findLostDirectory,
   forgetPartition,
   lostDirectories,
-} from '../../sources/locate/losses/lost-directories.ts'
-import type { LostLog } from '../../sources/locate/losses/loss-report.ts'
-import { lostOffsetsOf } from '../../sources/locate/losses/writer-losses.ts'
+} from '../../sources/losses/lost-directories.ts'
+import type { LostLog } from '../../sources/losses/loss-report.ts'
+import { lostOffsetsOf } from '../../sources/losses/writer-losses.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { lockDataRoot, OverlayFileSystem } from '../../storage/index.ts'

@@ -12,14 +12,9 @@ import {
   type VerifiedLogs,
 } from '../../storage/index.ts'
 import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
-import {
-  type Absence,
-  absenceText,
-  findOwnHint,
-  lossError,
-} from '../../sources/locate/losses/absence.ts'
-import type { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
-import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
+import { type Absence, absenceText, findOwnHint, lossError } from '../../sources/losses/absence.ts'
+import type { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
+import { WriterLosses } from '../../sources/losses/writer-losses.ts'
 import type { Finding } from '../../sources/finding.ts'
 import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'

@@ -1,5 +1,5 @@
 import { remedyFor, directRemedyFor, salvageHint } from '../../sources/start-checks/remedy.ts'
-import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
+import { WriterLosses } from '../../sources/losses/writer-losses.ts'
 import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
 import { tryLoading } from '../../sources/start-checks/trial.ts'
 import { WITHOUT_LOG_START } from '../../sources/finding.ts'

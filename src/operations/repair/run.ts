@@ -32,7 +32,7 @@ import {
 } from '../../storage/index.ts'
 import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import { refuseLinkOutOfRoot } from '../../sources/locate/links.ts'
-import { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
+import { WriterLosses } from '../../sources/losses/writer-losses.ts'
 import { segmentEndOf } from '../../sources/scan/segment-probes.ts'
 import {
   changedFile,

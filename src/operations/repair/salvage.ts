@@ -27,8 +27,8 @@ import {
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import { soundSnapshots } from '../../sources/start-checks/metadata-files.ts'
 import { highest } from '../../base/collections/highest.ts'
-import type { Absence } from '../../sources/locate/losses/absence.ts'
-import { MissingOffsets as Absences } from '../../sources/locate/losses/missing-offsets.ts'
+import type { Absence } from '../../sources/losses/absence.ts'
+import { MissingOffsets as Absences } from '../../sources/losses/missing-offsets.ts'
 import { throwIfNewerBatch } from '../../sources/start-checks/newer-kafka.ts'
 import {
   appendMarker,

@@ -1,6 +1,6 @@
 /** What the plan of a repair needs consent for. */
-import type { Absence } from '../../sources/locate/losses/absence.ts'
-import type { WriterLosses } from '../../sources/locate/losses/writer-losses.ts'
+import type { Absence } from '../../sources/losses/absence.ts'
+import type { WriterLosses } from '../../sources/losses/writer-losses.ts'
 import { heldBySnapshot } from '../../sources/start-checks/metadata-files.ts'
 import {
   type Consent,

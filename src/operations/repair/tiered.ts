@@ -5,7 +5,7 @@ import {
   tieringAt,
   tieringOf,
 } from '../../internal-topics/placement/tiering.ts'
-import { hasRemoteOffsets } from '../../sources/locate/losses/replica-facts.ts'
+import { hasRemoteOffsets } from '../../sources/losses/replica-facts.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'
 import {

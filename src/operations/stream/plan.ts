@@ -23,7 +23,7 @@ import {
 } from '../../sources/locate/live-partition.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
-import { findUnusedSpace } from '../../sources/locate/losses/preallocated.ts'
+import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
 
 /** A byte range of a file. */
 export interface StreamRange {

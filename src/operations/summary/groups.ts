@@ -16,8 +16,8 @@ import { type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import type { Absence } from '../../sources/locate/losses/absence.ts'
-import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
+import type { Absence } from '../../sources/losses/absence.ts'
+import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { attempt } from '../../sources/attempt.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { inspectOffsets, type OffsetsLookup, type PartitionOffsets } from './offsets.ts'
@@ -30,7 +30,7 @@ import {
   onListing,
   PartitionDeletedError,
 } from '../../sources/locate/live-partition.ts'
-import { reportAbsences, reportMissing } from '../../sources/locate/losses/loss-report.ts'
+import { reportAbsences, reportMissing } from '../../sources/losses/loss-report.ts'
 import { omissionOf } from '../../sources/omission.ts'
 import { notedNodeOf } from '../../sources/locate/survey.ts'
 

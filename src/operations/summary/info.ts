@@ -38,7 +38,7 @@ import {
   type MirrorState,
   readMirrorState,
 } from '../../internal-topics/placement/mirror-state.ts'
-import { stillLostIn } from '../../sources/locate/losses/mirror-gaps.ts'
+import { stillLostIn } from '../../sources/losses/mirror-gaps.ts'
 import { offsetsOf } from './offsets.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'

@@ -11,9 +11,9 @@ import {
   walkOnListing,
 } from '../../sources/locate/live-partition.ts'
 import { HeldTopics, WHOLE_LOG } from '../../sources/locate/held-topics.ts'
-import type { Absence } from '../../sources/locate/losses/absence.ts'
+import type { Absence } from '../../sources/losses/absence.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { MissingOffsets, type SegmentEnds } from '../../sources/locate/losses/missing-offsets.ts'
+import { MissingOffsets, type SegmentEnds } from '../../sources/losses/missing-offsets.ts'
 import {
   type FilePath,
   type PartitionPath,
@@ -21,7 +21,7 @@ import {
 } from '../../sources/locate/resolve-path.ts'
 import { attempt } from '../../sources/attempt.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { reportAbsences } from '../../sources/locate/losses/loss-report.ts'
+import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
 /** A result for each partition, of the segments that a source names. */

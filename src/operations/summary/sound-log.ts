@@ -10,7 +10,7 @@ import {
   readSnapshotFile,
   snapshotFileName,
 } from '../../storage/index.ts'
-import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
+import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { findSegmentEnd } from '../../sources/scan/segment-end.ts'
 

@@ -17,7 +17,7 @@ import type { CompletedTransaction } from '../../sources/scan/open-transactions.
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 import { type CoordinatorView, coordinatorViews } from './transaction-coordinator.ts'
-import type { OffsetSpan } from '../../sources/locate/losses/missing-offsets.ts'
+import type { OffsetSpan } from '../../sources/losses/missing-offsets.ts'
 import { inspectLog } from '../../sources/locate/partition-log.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { join } from 'node:path'

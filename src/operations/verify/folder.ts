@@ -24,12 +24,8 @@ import {
   txnIndexFileName,
 } from '../../storage/index.ts'
 import { type FindingReporter, NEXT_START } from '../../sources/finding.ts'
-import {
-  findGzipped,
-  gunzipHint,
-  hasGzipped,
-} from '../../sources/locate/losses/gzipped-segments.ts'
-import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
+import { findGzipped, gunzipHint, hasGzipped } from '../../sources/losses/gzipped-segments.ts'
+import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
 

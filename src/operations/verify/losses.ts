@@ -5,11 +5,11 @@ import {
   absenceText,
   findOwnHint,
   reportedPart,
-} from '../../sources/locate/losses/absence.ts'
+} from '../../sources/losses/absence.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
-import { MissingOffsets } from '../../sources/locate/losses/missing-offsets.ts'
+import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { isAtStake } from '../../sources/locate/losses/writer-losses.ts'
+import { isAtStake } from '../../sources/losses/writer-losses.ts'
 import { consentHintOfRecover, parsePartitionFolder } from '../../storage/index.ts'
 import type { PartitionReport } from './partition.ts'
 

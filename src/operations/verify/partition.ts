@@ -17,7 +17,7 @@ import {
   reportDenied,
   reportUnreadable,
 } from '../../sources/finding.ts'
-import type { OffsetSpan } from '../../sources/locate/losses/missing-offsets.ts'
+import type { OffsetSpan } from '../../sources/losses/missing-offsets.ts'
 import type { BatchesAhead } from '../../sources/parallel/chunks.ts'
 import { EpochCheck } from './epochs.ts'
 import { listPartition, snapshotPath, type PartitionFiles } from './folder.ts'

@@ -16,7 +16,7 @@ import {
   SWAP_SUFFIX,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { isPreallocated } from '../../sources/locate/losses/preallocated.ts'
+import { isPreallocated } from '../../sources/losses/preallocated.ts'
 
 type StepTest = (place: FindingPlace, fs: FileSystem, dir: string) => boolean
 

@@ -28,7 +28,7 @@ export async function priorLosses(
 ): Promise<PriorLosses | undefined> {
   if (!ifReadable(() => node.fs.list(root))?.length) return undefined
   const { findUnserved, giveUpLost, stakesOf, unservedNote } =
-    await import('../../sources/locate/losses/root-losses.ts')
+    await import('../../sources/losses/root-losses.ts')
   const { notes, absences } = findUnserved(root, node, acceptLoss)
   if (acceptLoss) giveUpLost(root, absences)
   const atStake = (unserved: ReadonlySet<string>): Stake[] =>
@@ -44,7 +44,7 @@ export async function lostOffsetsIn(
   node: NodeLayout,
   onRefused: (partition: string, error: Error) => void,
 ): Promise<LostOffsets> {
-  const { lossesAtStake } = await import('../../sources/locate/losses/root-losses.ts')
+  const { lossesAtStake } = await import('../../sources/losses/root-losses.ts')
   return new LostOffsets((dir) => lossesAtStake(node, dir), onRefused)
 }
 

@@ -16,9 +16,9 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 import { endOfSegmentAt } from '../scan/segment-end.ts'
-import type { OffsetSpan } from './losses/absence.ts'
+import type { OffsetSpan } from '../losses/absence.ts'
 import { PartitionDeletedError } from './live-partition.ts'
-import { MissingOffsets } from './losses/missing-offsets.ts'
+import { MissingOffsets } from '../losses/missing-offsets.ts'
 import { type PartitionPath, partitionPath } from './resolve-path.ts'
 
 /** A `.log` file, and the partition directory in which it can be read by itself. */

@@ -14,8 +14,8 @@ import { offsetOfFileName, partitionFolderName } from '../../storage/index.ts'
 import { type Omission, omissionOf } from '../omission.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
 import { elsewhere, type Reading, type ReadRange } from './elsewhere.ts'
-import { absenceText } from './losses/absence.ts'
-import { LackedOffsets, mirrorAround, mirroredTopicAt, stillLostIn } from './losses/mirror-gaps.ts'
+import { absenceText } from '../losses/absence.ts'
+import { LackedOffsets, mirrorAround, mirroredTopicAt, stillLostIn } from '../losses/mirror-gaps.ts'
 import type { PartitionPath } from './resolve-path.ts'
 
 /** The partitions of one topic of a mirror. */

@@ -14,7 +14,7 @@ import {
 } from '../../storage/index.ts'
 import { claimOf, HeaderCheck, knownEpochs } from '../scan/header-check.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
-import { MissingOffsets } from './losses/missing-offsets.ts'
+import { MissingOffsets } from '../losses/missing-offsets.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 import { endOfSegmentAt, type SegmentEndOptions } from '../scan/segment-end.ts'
 import { onListing } from './live-partition.ts'

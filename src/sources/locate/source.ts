@@ -11,7 +11,7 @@ import {
   type TopicPartition,
   topicsOfWork,
 } from '../../storage/index.ts'
-import { findGonePartition, lostPartitions } from './losses/lost-partitions.ts'
+import { findGonePartition, lostPartitions } from '../losses/lost-partitions.ts'
 import { groupByNode, needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
@@ -26,7 +26,7 @@ import {
   shownOn,
   withTopicId,
 } from './resolve-path.ts'
-import { lostLogErrors } from './losses/loss-report.ts'
+import { lostLogErrors } from '../losses/loss-report.ts'
 import { ClusterPaths } from './cluster-paths.ts'
 import { groupByCluster, resolvePaths } from './clusters.ts'
 import {

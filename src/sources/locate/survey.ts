@@ -24,8 +24,8 @@ import {
   unreadOmissions,
   wholeIn,
 } from './elsewhere.ts'
-import { lostLogs } from './losses/loss-report.ts'
-import type { PartitionFilter } from './losses/lost-partitions.ts'
+import { lostLogs } from '../losses/loss-report.ts'
+import type { PartitionFilter } from '../losses/lost-partitions.ts'
 import {
   gapOmissions,
   mirrorLackNotes,

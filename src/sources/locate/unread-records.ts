@@ -12,7 +12,7 @@ import { knownEpochs } from '../scan/header-check.ts'
 import { findBatch, withoutSpares } from './free-logs.ts'
 import { findLastBase, isNamedLikeSegment } from './log-likeness.ts'
 import { storedStartOf } from './log-start.ts'
-import { MissingOffsets } from './losses/missing-offsets.ts'
+import { MissingOffsets } from '../losses/missing-offsets.ts'
 import type { PassedOver } from './passed-over.ts'
 import { type DataRootPath, logBytesOf, partitionPath, type PartitionPath } from './resolve-path.ts'
 

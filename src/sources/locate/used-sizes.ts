@@ -15,8 +15,8 @@ import {
 import { believedHeaders } from '../scan/believed-headers.ts'
 import { findSegmentEnd } from '../scan/segment-end.ts'
 import type { LogPlace } from './former-log.ts'
-import { isPreallocated, isPreallocatedSize } from './losses/preallocated.ts'
-import { topicOf } from './losses/replica-facts.ts'
+import { isPreallocated, isPreallocatedSize } from '../losses/preallocated.ts'
+import { topicOf } from '../losses/replica-facts.ts'
 import { nodeAround, type PartitionPath } from './resolve-path.ts'
 
 /** So many zeros are taken for the unused space. Reading all of it would take a GiB for each log. */

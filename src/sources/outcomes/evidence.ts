@@ -6,9 +6,9 @@ import {
   readSnapshotFile,
   snapshotFileName,
 } from '../../storage/index.ts'
-import type { Absence } from '../locate/losses/absence.ts'
+import type { Absence } from '../losses/absence.ts'
 import type { FormerLog, LogPlace } from '../locate/former-log.ts'
-import { MissingOffsets, type OffsetSpan } from '../locate/losses/missing-offsets.ts'
+import { MissingOffsets, type OffsetSpan } from '../losses/missing-offsets.ts'
 import type { OngoingTransaction } from '../scan/open-transactions.ts'
 import { ListedAborts } from './listed-aborts.ts'
 

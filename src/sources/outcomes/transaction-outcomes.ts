@@ -3,7 +3,7 @@ import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem, ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
-import type { OffsetSpan } from '../locate/losses/missing-offsets.ts'
+import type { OffsetSpan } from '../losses/missing-offsets.ts'
 import {
   type BatchOffsets,
   type CompletedTransaction,

@@ -1,6 +1,6 @@
 /** Counts the selected records that the default isolation leaves out, so that a search does not mislead. */
 import { highest } from '../../base/collections/highest.ts'
-import type { OffsetSpan } from '../locate/losses/missing-offsets.ts'
+import type { OffsetSpan } from '../losses/missing-offsets.ts'
 
 /** Each span takes a pass of its own if its records are counted, and a longer one reads more in vain. */
 const MAX_SPANS = 128

@@ -11,7 +11,7 @@ import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
-import { stateOf } from '../locate/losses/replica-facts.ts'
+import { stateOf } from '../losses/replica-facts.ts'
 import { fingerprint } from './fingerprint.ts'
 import { isOfNewerKafka } from './newer-kafka.ts'
 

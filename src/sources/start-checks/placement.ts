@@ -11,7 +11,7 @@ import {
   type LostPartition,
   lostPartitionsOf,
   vanishedPartitionsOf,
-} from '../locate/losses/lost-partitions.ts'
+} from '../losses/lost-partitions.ts'
 import { type PartitionPath, resolvePath } from '../locate/resolve-path.ts'
 import { type LoadedMetadata, loadedNode, type MetadataLogs, topicsOf } from './metadata-log.ts'
 import { mayLackTopics } from './newer-kafka.ts'

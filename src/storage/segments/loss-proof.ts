@@ -62,7 +62,7 @@ export function provingFilesIn(names: readonly string[], logStartOffset = 0n): P
 
 /**
  * Gathers what the indexes and the newest snapshot of a partition show of lost offsets, and asks `loss-rules.ts`. The
- * commands give the same rules more facts, in `sources/locate/losses`.
+ * commands give the same rules more facts, in `sources/losses`.
  */
 export class LossProof {
   readonly #fs: FileSystem

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { WriterLosses } from '../../../src/sources/locate/losses/writer-losses.ts'
+import { WriterLosses } from '../../../src/sources/losses/writer-losses.ts'
 import { RepairRefusedError } from '../../../src/sources/start-checks/refusal.ts'
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
 import type { RepairOptions } from '../../../src/operations/repair/run.ts'

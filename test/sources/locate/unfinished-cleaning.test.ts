@@ -2,7 +2,7 @@ import { rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { MissingOffsets } from '../../../src/sources/locate/losses/missing-offsets.ts'
+import { MissingOffsets } from '../../../src/sources/losses/missing-offsets.ts'
 import { diskFileSystem, Log } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

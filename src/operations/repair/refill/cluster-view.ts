@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import type { ClusterPaths } from '../../../sources/locate/cluster-paths.ts'
 import { type IsrMembership, isrMembership } from '../../../sources/locate/isr.ts'
-import { checkpointedEnd, lostPartitions } from '../../../sources/locate/losses/lost-partitions.ts'
+import { checkpointedEnd, lostPartitions } from '../../../sources/losses/lost-partitions.ts'
 import { extentOf } from '../../../sources/locate/replica-extent.ts'
 import {
   type PartitionPath,

@@ -1,4 +1,4 @@
-import type { OffsetSpan } from '../../../sources/locate/losses/missing-offsets.ts'
+import type { OffsetSpan } from '../../../sources/losses/missing-offsets.ts'
 import { type Examined, type Hole, holesOf, isDamage } from './holes.ts'
 import type { Replica } from './replica.ts'
 import { Survey } from './survey.ts'

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { highest, lowest } from '../../../base/collections/highest.ts'
 import { readControlRecordType } from '../../../records/control-record.ts'
-import type { OffsetSpan } from '../../../sources/locate/losses/missing-offsets.ts'
+import type { OffsetSpan } from '../../../sources/losses/missing-offsets.ts'
 import type { PlacedBatch, Replica } from './replica.ts'
 
 /** More keys are compared in several passes, which bounds the memory. */

@@ -19,10 +19,7 @@ import {
   updateCheckpoint,
   writePartitionMetadata,
 } from '../../../storage/index.ts'
-import {
-  checkpointedEnd,
-  type LostPartition,
-} from '../../../sources/locate/losses/lost-partitions.ts'
+import { checkpointedEnd, type LostPartition } from '../../../sources/losses/lost-partitions.ts'
 import { ranked } from '../../../sources/locate/replicas.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { knownEpochs } from '../../../sources/scan/header-check.ts'

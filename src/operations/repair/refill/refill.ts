@@ -15,7 +15,7 @@ import {
 } from '../../../storage/index.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { fingerprint } from '../../../sources/start-checks/fingerprint.ts'
-import { WriterLosses } from '../../../sources/locate/losses/writer-losses.ts'
+import { WriterLosses } from '../../../sources/losses/writer-losses.ts'
 import { salvageHint } from '../../../sources/start-checks/remedy.ts'
 import { falseNames } from '../../../sources/scan/false-names.ts'
 import { type RecoverOptions, recoveryWork, rootsRecoveryPoint } from '../recover.ts'

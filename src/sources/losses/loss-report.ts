@@ -1,6 +1,6 @@
-import { highest } from '../../../base/collections/highest.ts'
-import type { KafkatsError } from '../../../base/errors.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { highest } from '../../base/collections/highest.ts'
+import type { KafkatsError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import {
   type Absence,
   absenceNote,
@@ -9,7 +9,7 @@ import {
   reportedPart,
   withGzipped,
 } from './absence.ts'
-import type { ClusterPaths } from '../cluster-paths.ts'
+import type { ClusterPaths } from '../locate/cluster-paths.ts'
 import { lostPartitions, type PartitionFilter } from './lost-partitions.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import {
@@ -17,9 +17,9 @@ import {
   type DataRootPath,
   type PartitionPath,
   type ResolvedPath,
-} from '../resolve-path.ts'
-import { onListing } from '../live-partition.ts'
-import { omissionOf, type Omissions } from '../../omission.ts'
+} from '../locate/resolve-path.ts'
+import { onListing } from '../locate/live-partition.ts'
+import { omissionOf, type Omissions } from '../omission.ts'
 
 type Named = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
 

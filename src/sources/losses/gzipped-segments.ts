@@ -1,9 +1,9 @@
 /** Finds the segments that somebody has gzipped in place, whose offsets no replica has to supply. */
 import { sep } from 'node:path'
-import { highest } from '../../../base/collections/highest.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
-import { shellQuoted } from '../../../base/text/shell-quoted.ts'
-import { type FileSystem, logFileName, parseFileName } from '../../../storage/index.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { type FileSystem, logFileName, parseFileName } from '../../storage/index.ts'
 
 const GZIP_SUFFIX = '.gz'
 

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
-import { firstAbove, positionAmong } from '../../../base/collections/count-while.ts'
-import { highest } from '../../../base/collections/highest.ts'
+import { firstAbove, positionAmong } from '../../base/collections/count-while.ts'
+import { highest } from '../../base/collections/highest.ts'
 import {
   type ConfigProperties,
   type GapFacts,
@@ -8,14 +8,14 @@ import {
   judgeEnd,
   judgeGap,
   judgeStart,
-} from '../../../storage/index.ts'
-import { segmentEndOf, wholeEndOf } from '../../scan/segment-probes.ts'
+} from '../../storage/index.ts'
+import { segmentEndOf, wholeEndOf } from '../scan/segment-probes.ts'
 import { type Absence, type OffsetSpan, reportedPart, withGzipped } from './absence.ts'
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
-import { FormerLog, type LogPlace } from '../former-log.ts'
+import { FormerLog, type LogPlace } from '../locate/former-log.ts'
 import { GapEvidence } from './gap-facts.ts'
 import { hasGzipped } from './gzipped-segments.ts'
-import { isRepairBackup } from '../repair-backup.ts'
+import { isRepairBackup } from '../locate/repair-backup.ts'
 import {
   hasPolicy,
   isCompactionOff,
@@ -24,7 +24,7 @@ import {
   policyOf,
   wasLeaderAt,
 } from './replica-facts.ts'
-import { nodeAround } from '../resolve-path.ts'
+import { nodeAround } from '../locate/resolve-path.ts'
 
 export type { OffsetSpan }
 

@@ -1,22 +1,22 @@
 /** What the metadata says of a replica, as far as it bears on offsets that the replica lacks. */
 import { basename, dirname, join } from 'node:path'
-import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
-import type { PartitionState } from '../../../internal-topics/metadata/partition-state.ts'
-import { logDirectoryAt } from '../../../internal-topics/placement/directories.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
+import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import {
   type MirroredTopicState,
   readMirrorState,
-} from '../../../internal-topics/placement/mirror-state.ts'
-import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
-import { isTiered, remoteOffsetsOf } from '../../../internal-topics/placement/tiering.ts'
+} from '../../internal-topics/placement/mirror-state.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import {
   type ConfigProperties,
   type EpochEntry,
   type GapFacts,
   MIRROR_NAME,
   parsePartitionFolder,
-} from '../../../storage/index.ts'
-import type { LogPlace } from '../former-log.ts'
+} from '../../storage/index.ts'
+import type { LogPlace } from '../locate/former-log.ts'
 
 export function topicOf({ dir }: LogPlace): string {
   return parsePartitionFolder(basename(dir))?.topic ?? ''

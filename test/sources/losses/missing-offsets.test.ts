@@ -1,29 +1,29 @@
 import { readdirSync, readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import Adopt from '../../../../src/commands/adopt.ts'
-import Compact from '../../../../src/commands/compact.ts'
-import Erase from '../../../../src/commands/erase.ts'
-import Export from '../../../../src/commands/export.ts'
-import Read from '../../../../src/commands/read.ts'
-import Recover from '../../../../src/commands/recover.ts'
-import Reindex from '../../../../src/commands/reindex.ts'
-import Truncate from '../../../../src/commands/truncate.ts'
-import Verify from '../../../../src/commands/verify.ts'
-import { readRecords, recover } from '../../../../src/operations/index.ts'
-import { MissingOffsets } from '../../../../src/sources/locate/losses/missing-offsets.ts'
-import { BatchBuilder } from '../../../../src/records/batch-builder.ts'
+import Adopt from '../../../src/commands/adopt.ts'
+import Compact from '../../../src/commands/compact.ts'
+import Erase from '../../../src/commands/erase.ts'
+import Export from '../../../src/commands/export.ts'
+import Read from '../../../src/commands/read.ts'
+import Recover from '../../../src/commands/recover.ts'
+import Reindex from '../../../src/commands/reindex.ts'
+import Truncate from '../../../src/commands/truncate.ts'
+import Verify from '../../../src/commands/verify.ts'
+import { readRecords, recover } from '../../../src/operations/index.ts'
+import { MissingOffsets } from '../../../src/sources/losses/missing-offsets.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   diskFileSystem,
   Log,
   logFileName,
-} from '../../../../src/storage/index.ts'
-import { copyFixture, PARTITIONS } from '../../../support/fixtures.ts'
-import { temporaryFolder } from '../../../support/folders/temporary.ts'
-import { threeNodes } from '../../../support/folders/three-nodes.ts'
-import { runCommand } from '../../../support/run-command.ts'
-import { succeeds } from '../../../support/succeeds.ts'
+} from '../../../src/storage/index.ts'
+import { copyFixture, PARTITIONS } from '../../support/fixtures.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { threeNodes } from '../../support/folders/three-nodes.ts'
+import { runCommand } from '../../support/run-command.ts'
+import { succeeds } from '../../support/succeeds.ts'
 
 /** Its segments begin at 0, 450, 900, 1350 and 1800, and it ends at 2000. */
 const inBroker = (name = 'orders-none-0'): string => join(copyFixture('broker-4.1.0'), name)

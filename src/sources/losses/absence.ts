@@ -1,7 +1,7 @@
-import { highest, lowest } from '../../../base/collections/highest.ts'
-import { CorruptBatchError, type KafkatsError } from '../../../base/errors.ts'
-import { offsetsAre } from '../../finding.ts'
-import { refillHint, type Verdict } from '../../../storage/index.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
+import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
+import { offsetsAre } from '../finding.ts'
+import { refillHint, type Verdict } from '../../storage/index.ts'
 import { findGzipped, gunzipHint } from './gzipped-segments.ts'
 
 /** The offsets from `from` on and below `to`. */

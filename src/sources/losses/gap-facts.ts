@@ -1,9 +1,9 @@
 import { dirname, join } from 'node:path'
-import { MAX_INT64 } from '../../../base/bytes/limits.ts'
-import { countUpTo, lastUpTo } from '../../../base/collections/count-while.ts'
-import { highest } from '../../../base/collections/highest.ts'
-import { memoized } from '../../../base/collections/memoized.ts'
-import { GAP_MARK_MODIFIED_MS } from '../../../internal-topics/placement/compaction.ts'
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { countUpTo, lastUpTo } from '../../base/collections/count-while.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { memoized } from '../../base/collections/memoized.ts'
+import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   compareBackups,
@@ -15,12 +15,12 @@ import {
   snapshotFileName,
   SWAP_SUFFIX,
   timeIndexFileName,
-} from '../../../storage/index.ts'
-import { endsWithAddedMarker, isRewrittenSegment, segmentEndOf } from '../../scan/segment-probes.ts'
+} from '../../storage/index.ts'
+import { endsWithAddedMarker, isRewrittenSegment, segmentEndOf } from '../scan/segment-probes.ts'
 import type { OffsetSpan } from './absence.ts'
-import { type Backup, backupsOf } from '../backup-manifests.ts'
+import { type Backup, backupsOf } from '../locate/backup-manifests.ts'
 import { hasProducerFrom } from './edge-facts.ts'
-import type { FormerLog } from '../former-log.ts'
+import type { FormerLog } from '../locate/former-log.ts'
 import { findCleanerLimit } from './repeated-key.ts'
 
 /** A few records in a row are no sign that the cleaner has been absent, so the segments beyond a short one count as nearby too. */

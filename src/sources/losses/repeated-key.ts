@@ -1,9 +1,9 @@
 import { join } from 'node:path'
-import { highest } from '../../../base/collections/highest.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
-import { txnIndexFileName } from '../../../storage/index.ts'
-import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
-import type { FormerLog } from '../former-log.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { txnIndexFileName } from '../../storage/index.ts'
+import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import type { FormerLog } from '../locate/former-log.ts'
 
 /** These bound the time and the memory of a search among unique keys, on each side of the checkpoint. */
 const MAX_KEYS = 100_000

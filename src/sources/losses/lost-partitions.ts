@@ -1,9 +1,9 @@
 import { basename, join, resolve } from 'node:path'
-import { highest } from '../../../base/collections/highest.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
-import { NodeInCluster } from '../../../internal-topics/placement/cluster-layout.ts'
-import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
-import { isOfZooKeeper, stoppedBy } from '../../../internal-topics/placement/zookeeper.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { isOfZooKeeper, stoppedBy } from '../../internal-topics/placement/zookeeper.ts'
 import {
   type FileSystem,
   isLivePartitionFolder,
@@ -12,16 +12,16 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   topicIdIn,
   type TopicPartition,
-} from '../../../storage/index.ts'
-import type { ClusterPaths } from '../cluster-paths.ts'
-import { groupByNode, type NodePaths } from '../nodes.ts'
+} from '../../storage/index.ts'
+import type { ClusterPaths } from '../locate/cluster-paths.ts'
+import { groupByNode, type NodePaths } from '../locate/nodes.ts'
 import {
   currentPartitions,
   type PartitionPath,
   partitionPath,
   type ResolvedPath,
   rootStateOf,
-} from '../resolve-path.ts'
+} from '../locate/resolve-path.ts'
 
 /** A replica that had records, and whose directory is gone or has no segment. */
 export interface LostPartition {

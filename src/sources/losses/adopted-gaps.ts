@@ -1,8 +1,8 @@
 import { resolve } from 'node:path'
-import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
-import { diskFileSystem as fs } from '../../../storage/index.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { diskFileSystem as fs } from '../../storage/index.ts'
 import { MissingOffsets } from './missing-offsets.ts'
-import { type PartitionPath, partitionPath } from '../resolve-path.ts'
+import { type PartitionPath, partitionPath } from '../locate/resolve-path.ts'
 import { markGap } from './writer-losses.ts'
 
 /**

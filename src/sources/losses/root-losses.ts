@@ -1,11 +1,11 @@
 import { join, resolve } from 'node:path'
-import { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
-import { METADATA_FOLDER, METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
-import { countUpTo } from '../../../base/collections/count-while.ts'
-import { highest } from '../../../base/collections/highest.ts'
-import { type KafkatsError, LossNotAcceptedError } from '../../../base/errors.ts'
-import { advice } from '../../../base/text/advice.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { countUpTo } from '../../base/collections/count-while.ts'
+import { highest } from '../../base/collections/highest.ts'
+import { type KafkatsError, LossNotAcceptedError } from '../../base/errors.ts'
+import { advice } from '../../base/text/advice.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import {
   diskFileSystem,
   ensureLossAccepted,
@@ -18,16 +18,16 @@ import {
   refillHint,
   type Stake,
   type TopicPartition,
-} from '../../../storage/index.ts'
+} from '../../storage/index.ts'
 import { type Absence, absenceNote, type OffsetSpan, reportedPart } from './absence.ts'
 import { isAtStake, lostOffsetsOf, WriterLosses } from './writer-losses.ts'
-import { FormerLog } from '../former-log.ts'
+import { FormerLog } from '../locate/former-log.ts'
 import { lostLogs } from './loss-report.ts'
 import { MissingOffsets } from './missing-offsets.ts'
-import { PassedOverSearch } from '../passed-over.ts'
-import { passedOverNotes } from '../passed-over-note.ts'
-import { type PartitionPath, partitionPath, shownOn } from '../resolve-path.ts'
-import { partitionsAt, Source } from '../source.ts'
+import { PassedOverSearch } from '../locate/passed-over.ts'
+import { passedOverNotes } from '../locate/passed-over-note.ts'
+import { type PartitionPath, partitionPath, shownOn } from '../locate/resolve-path.ts'
+import { partitionsAt, Source } from '../locate/source.ts'
 
 /** The proven losses of the topics in a log directory, for a writer that is about to load it and so remove their evidence. */
 export function lossesInRoot(

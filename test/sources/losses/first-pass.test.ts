@@ -2,17 +2,17 @@
 import { copyFileSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import * as operations from '../../../../src/operations/index.ts'
-import { compactPartition } from '../../../../src/operations/repair/compact.ts'
-import { MissingOffsets } from '../../../../src/sources/locate/losses/missing-offsets.ts'
+import * as operations from '../../../src/operations/index.ts'
+import { compactPartition } from '../../../src/operations/repair/compact.ts'
+import { MissingOffsets } from '../../../src/sources/losses/missing-offsets.ts'
 import {
   diskFileSystem,
   type FileSystem,
   ForwardingFileSystem,
   Log,
-} from '../../../../src/storage/index.ts'
-import { copyFixture } from '../../../support/fixtures.ts'
-import { cellOf } from '../../../support/segment-losses.ts'
+} from '../../../src/storage/index.ts'
+import { copyFixture } from '../../support/fixtures.ts'
+import { cellOf } from '../../support/segment-losses.ts'
 
 const NOW = 1_800_000_000_000n
 const partition = (): string => join(copyFixture('broker-4.1.0'), 'orders-none-0')

@@ -1,8 +1,8 @@
 /** The one place that tells the unused space of a preallocated segment from zeros that are damage. */
 import { basename, join, resolve } from 'node:path'
-import type { KafkatsError } from '../../../base/errors.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
-import type { TopicConfigs } from '../../../internal-topics/placement/topic-configs.ts'
+import type { KafkatsError } from '../../base/errors.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   dataRootOf,
@@ -10,9 +10,9 @@ import {
   logFileName,
   segmentBases,
   ZerosError,
-} from '../../../storage/index.ts'
-import type { LogPlace } from '../former-log.ts'
-import { nodeAround } from '../resolve-path.ts'
+} from '../../storage/index.ts'
+import type { LogPlace } from '../locate/former-log.ts'
+import { nodeAround } from '../locate/resolve-path.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { topicOf } from './replica-facts.ts'
 

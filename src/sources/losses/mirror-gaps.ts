@@ -1,28 +1,28 @@
 /** The offsets that a mirror lacks. Its state names some, and its logs have placeholders for the others. */
 import { dirname, join } from 'node:path'
-import { highest, lowest } from '../../../base/collections/highest.ts'
-import { memoized, weaklyMemoized } from '../../../base/collections/memoized.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
-import { isRepartitionTopic } from '../../../internal-topics/internal-topics.ts'
-import { isPlaceholder } from '../../../records/placeholder.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
+import { memoized, weaklyMemoized } from '../../base/collections/memoized.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { isRepartitionTopic } from '../../internal-topics/internal-topics.ts'
+import { isPlaceholder } from '../../records/placeholder.ts'
 import {
   isPastKeeping,
   type LostOffsets,
   type MirroredTopicState,
   type MirrorState,
   readMirrorState,
-} from '../../../internal-topics/placement/mirror-state.ts'
-import type { NodeLayout } from '../../../internal-topics/placement/node-layout.ts'
+} from '../../internal-topics/placement/mirror-state.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
   type FileSystem,
   isLivePartitionFolder,
   logFileName,
   partitionFolderName,
-} from '../../../storage/index.ts'
-import { believedHeaders } from '../../scan/believed-headers.ts'
-import { PartitionWalk, readOnlyContext } from '../../scan/partition-walk.ts'
-import { segmentEndOf } from '../../scan/segment-probes.ts'
-import type { PartitionPath } from '../resolve-path.ts'
+} from '../../storage/index.ts'
+import { believedHeaders } from '../scan/believed-headers.ts'
+import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
+import { segmentEndOf } from '../scan/segment-probes.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
 import { type Absence, type OffsetSpan, reportedPart } from './absence.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 

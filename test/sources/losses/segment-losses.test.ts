@@ -6,11 +6,11 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import * as operations from '../../../../src/operations/index.ts'
-import { copyFixture } from '../../../support/fixtures.ts'
-import { threeNodes } from '../../../support/folders/three-nodes.ts'
-import { part } from '../../../support/part.ts'
-import { cellOf, stemsIn, verdictsOn } from '../../../support/segment-losses.ts'
+import * as operations from '../../../src/operations/index.ts'
+import { copyFixture } from '../../support/fixtures.ts'
+import { threeNodes } from '../../support/folders/three-nodes.ts'
+import { part } from '../../support/part.ts'
+import { cellOf, stemsIn, verdictsOn } from '../../support/segment-losses.ts'
 
 const TABLE = new URL('segment-losses.txt', import.meta.url)
 

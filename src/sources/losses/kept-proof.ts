@@ -1,7 +1,7 @@
 /** Opening a log removes the indexes and snapshots that have no segment. Those that prove a loss can be kept. */
-import { firstAbove } from '../../../base/collections/count-while.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
-import type { LogPlace } from '../former-log.ts'
+import { firstAbove } from '../../base/collections/count-while.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import type { LogPlace } from '../locate/former-log.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 
 /**

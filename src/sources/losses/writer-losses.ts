@@ -1,8 +1,8 @@
 import { basename, join, resolve } from 'node:path'
-import { firstAbove, lastUpTo } from '../../../base/collections/count-while.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
-import { METADATA_FOLDER } from '../../../internal-topics/metadata/log.ts'
-import { GAP_MARK_MODIFIED_MS } from '../../../internal-topics/placement/compaction.ts'
+import { firstAbove, lastUpTo } from '../../base/collections/count-while.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
 import {
   type ConfigProperties,
   dataRootOf,
@@ -21,10 +21,10 @@ import {
   storedOffsetsOf,
   timeIndexFileName,
   type TriedLog,
-} from '../../../storage/index.ts'
-import { endOfSegmentAt } from '../../scan/segment-end.ts'
-import { endsWithAddedMarker } from '../../scan/segment-probes.ts'
-import type { FormerLog, LogPlace } from '../former-log.ts'
+} from '../../storage/index.ts'
+import { endOfSegmentAt } from '../scan/segment-end.ts'
+import { endsWithAddedMarker } from '../scan/segment-probes.ts'
+import type { FormerLog, LogPlace } from '../locate/former-log.ts'
 import { type Absence, absenceNote, reportedPart } from './absence.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 

@@ -6,10 +6,10 @@ import {
   findCheckpointed,
   ROOT_CHECKPOINTS,
   updateCheckpoint,
-} from '../../../storage/index.ts'
-import type { LogPlace } from '../former-log.ts'
-import { partitionPath } from '../resolve-path.ts'
-import { Source } from '../source.ts'
+} from '../../storage/index.ts'
+import type { LogPlace } from '../locate/former-log.ts'
+import { partitionPath } from '../locate/resolve-path.ts'
+import { Source } from '../locate/source.ts'
 import { type LostLog, lostLogs } from './loss-report.ts'
 import { checkpointedEnd } from './lost-partitions.ts'
 

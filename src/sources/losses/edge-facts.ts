@@ -1,8 +1,8 @@
 /** Finds the offsets that a log once had before its first segment and after its last batch, and what shows that. */
 import { basename, join } from 'node:path'
-import { highest, lowest } from '../../../base/collections/highest.ts'
-import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { ifReadable } from '../../base/machine-failure.ts'
 import {
   type ConfigProperties,
   type EndFacts,
@@ -13,9 +13,9 @@ import {
   snapshotFileName,
   type StartFacts,
   timeIndexFileName,
-} from '../../../storage/index.ts'
+} from '../../storage/index.ts'
 import type { OffsetSpan } from './absence.ts'
-import type { FormerLog, LogPlace } from '../former-log.ts'
+import type { FormerLog, LogPlace } from '../locate/former-log.ts'
 import { hasRemoteOffsets, isInSync, topicOf } from './replica-facts.ts'
 
 /** Retention removes the indexes of a segment, and its leader epochs. If they are still there, the log began earlier. */
