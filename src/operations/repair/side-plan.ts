@@ -22,12 +22,12 @@ import {
   type RaisedPoint,
   readRootState,
   RECOVERY_POINT_CHECKPOINT_NAME,
-  RootAsFound,
+  FixedRootFileSystem,
   type RootFiles,
   type RootState,
   type SideChange,
   type SideFile,
-  StillFileSystem,
+  CachedPartitionFileSystem,
   SWAP_SUFFIX,
   TMP_SUFFIX,
 } from '../../storage/index.ts'
@@ -99,17 +99,20 @@ export function sidePlanner<O extends RepairOptions>(
     if (target === undefined) return undefined
     const { dir, shown, root } = target
     const [files, node] = root === undefined ? [] : [roots.get(root), nodes.get(root)]
-    const still = new StillFileSystem(files ? new RootAsFound(fs, files, dir) : fs, dir)
+    const cached = new CachedPartitionFileSystem(
+      files ? new FixedRootFileSystem(fs, files, dir) : fs,
+      dir,
+    )
     try {
       // `reindex` can turn a directory of partitions into a log directory.
-      if (dataRootOf(still, dir) !== root) return undefined
-      const config = topicSettings(still, node && (() => node))(dir, common.config).applied
-      return planPartition(kind, { dir, shown, node }, { ...common, fs: still, config })
+      if (dataRootOf(cached, dir) !== root) return undefined
+      const config = topicSettings(cached, node && (() => node))(dir, common.config).applied
+      return planPartition(kind, { dir, shown, node }, { ...common, fs: cached, config })
     } catch {
       // The command repairs the partition as a whole, and reports what it then meets.
       return undefined
     } finally {
-      still.close()
+      cached.close()
     }
   }
   return (index) => {

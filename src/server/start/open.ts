@@ -2,7 +2,7 @@ import { PartitionLockedError } from '../../base/errors.ts'
 import {
   LogManager,
   type LogManagerOptions,
-  type UntouchedFileSystem,
+  type BeforeLockFileSystem,
 } from '../../storage/index.ts'
 import { ensureRoomFor, backUpLosses } from './keep.ts'
 import type { StartPlan } from './plan.ts'
@@ -26,7 +26,7 @@ export function openPlanned(
   plan: StartPlan,
   options: {
     readonly logs: LogManagerOptions
-    readonly disk: UntouchedFileSystem
+    readonly disk: BeforeLockFileSystem
     readonly backup: boolean
   },
 ): PlannedOpening {

@@ -32,7 +32,7 @@ import {
   Trial,
   type TrialResult,
   type TriedLog,
-  UntouchedFileSystem,
+  BeforeLockFileSystem,
   VerifiedLogs,
 } from '../../storage/index.ts'
 import type { InitialTopic } from '../broker-options.ts'
@@ -109,7 +109,7 @@ export interface StartPlanOptions {
   /** What the logs had lost before; undefined for an empty directory. */
   readonly prior: PriorLosses | undefined
   /** What the plan reads from: it knows later whether the directory is still the same. */
-  readonly disk: UntouchedFileSystem
+  readonly disk: BeforeLockFileSystem
 }
 
 /**
@@ -169,10 +169,10 @@ export function planRecovery(
   root: string,
   options: LogManagerOptions,
 ): TrialResult & Pick<StartPlan, 'losses' | 'shortened' | 'offline'> {
-  const disk = new UntouchedFileSystem(diskFileSystem)
+  const disk = new BeforeLockFileSystem(diskFileSystem)
   const trial = new Trial(disk)
   const logs =
-    LogManager.openUntouched(root, { ...options, fs: disk }) ??
+    LogManager.openBeforeLock(root, { ...options, fs: disk }) ??
     openIn(trial, root, { ...options, ahead: disk.unwatched })
   try {
     const ends = notedEnds(root, disk)
@@ -235,7 +235,7 @@ function withoutLosses(
  * Without its log start a log would show records that were deleted. A broker does not start with the file either.
  * @throws CorruptCheckpointError
  */
-function ensureLogStarts(root: string, disk: UntouchedFileSystem): void {
+function ensureLogStarts(root: string, disk: BeforeLockFileSystem): void {
   const file = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
   const damage = damageOf(disk, file, readOffsetCheckpoint)
   if (damage === undefined) return
@@ -255,7 +255,7 @@ function ensureLogStarts(root: string, disk: UntouchedFileSystem): void {
  */
 function ensureOwnMetadata(
   root: string,
-  disk: UntouchedFileSystem,
+  disk: BeforeLockFileSystem,
   { found, writesIdentity, identity }: MetadataPlan,
 ): void {
   if (found !== undefined || writesIdentity) return
@@ -280,7 +280,7 @@ function openAsClosed(
   mayBeBackup: boolean,
 ): { readonly opened: LogManager; readonly permit: Permit } | undefined {
   const { disk } = options
-  const opened = LogManager.openUntouched(root, { ...options.logs, fs: disk })
+  const opened = LogManager.openBeforeLock(root, { ...options.logs, fs: disk })
   if (opened === undefined) return undefined
   let permit: Permit | undefined
   try {

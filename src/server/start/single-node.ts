@@ -14,7 +14,7 @@ import {
   LogDirectories,
   LogManager,
   type LogManagerOptions,
-  UntouchedFileSystem,
+  BeforeLockFileSystem,
 } from '../../storage/index.ts'
 import { awaitInSteps } from '../../base/concurrency/steps.ts'
 import { BackgroundWork } from '../scheduling/background-work.ts'
@@ -121,7 +121,7 @@ async function startOnce(
   const registry = registryOptionsOf(options)
   const { nodeId, releaseVersion, topics = {} } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
-  const disk = new UntouchedFileSystem(fs)
+  const disk = new BeforeLockFileSystem(fs)
   // Read before the store is opened, so that logs open with their topics' settings.
   const metadataLog = readOnly ? undefined : readMetadataLog(disk, options.dir)
   const node = new NodeLayout(dirs, { fs, stateOf: metadataLog && (() => metadataLog.state) })

@@ -23,7 +23,7 @@ import { openAsLeft, type StartupState } from './startup-state.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import type { Checkpoints } from './checkpoints.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
-import { ChangeRefused } from '../locks/untouched-file-system.ts'
+import { ChangeRefused } from '../locks/before-lock-file-system.ts'
 
 /** Up to so many logs are opened before anything is served; that takes no longer than a connection. */
 export const OPENED_AT_ONCE = 100

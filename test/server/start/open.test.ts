@@ -16,7 +16,7 @@ import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { ensureRoomFor } from '../../../src/server/start/keep.ts'
 import { FolderChangedError, openPlanned } from '../../../src/server/start/open.ts'
 import { planStart, type StartPlan } from '../../../src/server/start/plan.ts'
-import { diskFileSystem, UntouchedFileSystem } from '../../../src/storage/index.ts'
+import { diskFileSystem, BeforeLockFileSystem } from '../../../src/storage/index.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -40,8 +40,8 @@ function closedRoot(): string {
   return root
 }
 
-function plan(root: string): { readonly plan: StartPlan; readonly disk: UntouchedFileSystem } {
-  const disk = new UntouchedFileSystem(diskFileSystem)
+function plan(root: string): { readonly plan: StartPlan; readonly disk: BeforeLockFileSystem } {
+  const disk = new BeforeLockFileSystem(diskFileSystem)
   const config = new BrokerConfig({}, {})
   const metadataLog = readMetadataLog(disk, root)
   const options = {

@@ -8,7 +8,7 @@ import {
   Log,
   LogManager,
   type LogManagerOptions,
-  UntouchedFileSystem,
+  BeforeLockFileSystem,
 } from '../../../src/storage/index.ts'
 import {
   encodeSnapshotEntries,
@@ -47,8 +47,8 @@ function copy(): string {
 
 /** Opens a root that was closed cleanly as if it were a large one. */
 function open(root: string, options: Partial<LogManagerOptions> = {}): LogManager {
-  const fs = new UntouchedFileSystem(diskFileSystem)
-  const manager = LogManager.openUntouched(root, { configOf: () => ({}), ...options, fs }, 0)
+  const fs = new BeforeLockFileSystem(diskFileSystem)
+  const manager = LogManager.openBeforeLock(root, { configOf: () => ({}), ...options, fs }, 0)
   if (manager === undefined) throw new Error('a log has something to repair')
   manager.begin(() => undefined)
   return manager
@@ -160,8 +160,8 @@ describe('the logs of a large root that was closed cleanly', () => {
   ])('do not wait if there may be something to repair: %s', (_, harm) => {
     const root = copy()
     harm(join(root, 'orders-1'))
-    const fs = new UntouchedFileSystem(diskFileSystem)
-    const manager = LogManager.openUntouched(root, { configOf: () => ({}), fs }, 0)
+    const fs = new BeforeLockFileSystem(diskFileSystem)
+    const manager = LogManager.openBeforeLock(root, { configOf: () => ({}), fs }, 0)
     // Either it was opened at once, or that had something to repair.
     if (manager !== undefined) {
       expect(openedIn(manager).length + manager.offline.size).toBe(1)
@@ -302,8 +302,8 @@ it.each<[string, (path: string) => void, string[]]>([
     append(log)
     before.close()
     harm(join(root, 'orders-1', `${'3'.padStart(20, '0')}.snapshot`))
-    const disk = new UntouchedFileSystem(diskFileSystem)
-    const manager = LogManager.openUntouched(root, { configOf: () => ({}), fs: disk }, 0)
+    const disk = new BeforeLockFileSystem(diskFileSystem)
+    const manager = LogManager.openBeforeLock(root, { configOf: () => ({}), fs: disk }, 0)
     // Without a manager, that log was opened and had something to repair.
     expect(manager === undefined ? ['orders-1'] : [...manager.opened.keys()]).toEqual(opened)
     manager?.abandon()

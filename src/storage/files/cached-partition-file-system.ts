@@ -15,7 +15,7 @@ const MIN_SPARSE_BYTES = 1024 * 1024
  * for its names, and for the status and the descriptor of each file. Whoever acts on the plan must
  * first make sure that the directory has not changed. The owner calls {@link close}.
  */
-export class StillFileSystem extends ForwardingFileSystem {
+export class CachedPartitionFileSystem extends ForwardingFileSystem {
   readonly #dir: string
   #entries: FolderEntries | undefined
   readonly #stats = new Map<string, FileStat | undefined>()

@@ -25,14 +25,14 @@ const FOLDER = 'folder'
  * remembers what it showed, so that {@link firstChange} finds what others wrote before the lock was taken. Locks are left
  * out. From {@link allowChanges} on every call is passed on.
  */
-export class UntouchedFileSystem extends ForwardingFileSystem {
+export class BeforeLockFileSystem extends ForwardingFileSystem {
   /** What paths showed when they were first looked at. */
   readonly #seen = new Map<string, string>()
   /** The names in directories. */
   readonly #listed = new Map<string, string>()
   /** The same with what each is. */
   readonly #entries = new Map<string, FolderEntries>()
-  #isUntouched = true
+  #isBeforeLock = true
   #hasRefused = false
 
   /** A change was refused, even if the caller went on without it. */
@@ -46,7 +46,7 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
   }
 
   allowChanges(): void {
-    this.#isUntouched = false
+    this.#isBeforeLock = false
     this.#seen.clear()
     this.#listed.clear()
     this.#entries.clear()
@@ -75,7 +75,7 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
 
   /** Throws unless changes are allowed. */
   ensureAllowed(path: string): void {
-    if (!this.#isUntouched) return
+    if (!this.#isBeforeLock) return
     this.#hasRefused = true
     throw new ChangeRefused(path)
   }
@@ -86,21 +86,21 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
 
   override stat(path: string): FileStat | undefined {
     const stat = this.below.stat(path)
-    if (this.#isUntouched && !this.#seen.has(path) && !isLock(basename(path))) {
+    if (this.#isBeforeLock && !this.#seen.has(path) && !isLock(basename(path))) {
       this.#seen.set(path, shown(stat))
     }
     return stat
   }
 
   override list(dir: string, enough?: number): string[] {
-    const names = this.below.list(dir, this.#isUntouched ? undefined : enough)
-    if (this.#isUntouched && !this.#listed.has(dir)) this.#listed.set(dir, withoutLocks(names))
+    const names = this.below.list(dir, this.#isBeforeLock ? undefined : enough)
+    if (this.#isBeforeLock && !this.#listed.has(dir)) this.#listed.set(dir, withoutLocks(names))
     return names
   }
 
   override entries(dir: string): FolderEntries | undefined {
     const entries = this.below.entries?.(dir)
-    if (entries !== undefined && this.#isUntouched && !this.#entries.has(dir)) {
+    if (entries !== undefined && this.#isBeforeLock && !this.#entries.has(dir)) {
       this.#entries.set(dir, entries)
     }
     return entries
@@ -112,17 +112,17 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
   }
 
   override open(path: string, mode: OpenMode): OpenFile {
-    if (!this.#isUntouched) return this.below.open(path, mode)
+    if (!this.#isBeforeLock) return this.below.open(path, mode)
     this.#look(path)
     if (mode === 'create-new' || (mode === 'create' && !this.below.exists(path))) {
       this.ensureAllowed(path)
     }
     const file = this.below.open(path, mode)
-    return mode === 'read' ? file : new UntouchedFile(file, this)
+    return mode === 'read' ? file : new BeforeLockFile(file, this)
   }
 
   #look(path: string): void {
-    if (this.#isUntouched && !this.#seen.has(path)) this.stat(path)
+    if (this.#isBeforeLock && !this.#seen.has(path)) this.stat(path)
   }
 
   override makeDirectory(dir: string): void {
@@ -137,7 +137,7 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
 
   override remove(path: string): void {
     // Nothing to remove is no change.
-    if (this.#isUntouched && !this.exists(path)) return
+    if (this.#isBeforeLock && !this.exists(path)) return
     this.ensureAllowed(path)
     this.below.remove(path)
   }
@@ -164,10 +164,10 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
 }
 
 /** A file that was opened for writing before anything may be written. */
-class UntouchedFile extends ForwardingFile {
-  readonly #system: UntouchedFileSystem
+class BeforeLockFile extends ForwardingFile {
+  readonly #system: BeforeLockFileSystem
 
-  constructor(file: OpenFile, system: UntouchedFileSystem) {
+  constructor(file: OpenFile, system: BeforeLockFileSystem) {
     super(file)
     this.#system = system
   }

@@ -60,7 +60,7 @@ export function readRootFiles(fs: FileSystem, dir: string): RootFiles | undefine
  * read. The recovery points have the line of one partition alone, so that the cost of a plan does
  * not grow with the number of partitions.
  */
-export class RootAsFound extends ForwardingFileSystem {
+export class FixedRootFileSystem extends ForwardingFileSystem {
   readonly #files: RootFiles
   readonly #lockPath: string
   readonly #pointsPath: string
