@@ -23,7 +23,7 @@ import type { OffsetRange } from '../operations/repair/offset-set.ts'
 import { topicTargets } from '../operations/repair/target.ts'
 import { termsOf } from '../sources/read/where/condition-terms.ts'
 import type { Condition } from '../sources/read/where/condition-syntax.ts'
-import { ensureAccepted } from '../operations/repair/stakes.ts'
+import { ensureAccepted } from '../operations/repair/planned-losses.ts'
 import {
   earlierPartitions,
   setAsideWithoutPartition,

@@ -27,7 +27,7 @@ import {
   retentionOutlook,
 } from '../operations/repair/retention-outlook.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
-import { ensureAccepted } from '../operations/repair/stakes.ts'
+import { ensureAccepted } from '../operations/repair/planned-losses.ts'
 import { isPrintedInFull, retentionText } from '../render/repair/retention.ts'
 import { heldSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'
 import type { PartitionError } from '../sources/error-json.ts'

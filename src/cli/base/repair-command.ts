@@ -18,7 +18,7 @@ import {
   takesRecords,
 } from '../../operations/repair/result.ts'
 import { leaveDisk, onDisk, type RepairOptions } from '../../operations/repair/run.ts'
-import { ensureAccepted } from '../../operations/repair/stakes.ts'
+import { ensureAccepted } from '../../operations/repair/planned-losses.ts'
 import { repairTarget } from '../../operations/repair/target.ts'
 import type { EachObservers, OneOrList, RepairObservers } from '../../operations/repair/each.ts'
 import { isHealthy, repairSummary } from '../../render/repair/summary.ts'

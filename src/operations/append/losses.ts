@@ -42,14 +42,14 @@ export function appendLosses(
   const losses = new WriterLosses(place)
   const damage = ifReadable(() => findDamageAtEnd(fs, dir))
   const isAsked = ({ where }: Absence): boolean => !keepsProof || where === 'end'
-  const atStake = (tried: TriedLog | undefined): LostOffsets[] => [
-    ...losses.atStake(tried, isAsked),
+  const needingConsent = (tried: TriedLog | undefined): LostOffsets[] => [
+    ...losses.needingConsent(tried, isAsked),
     ...(tried?.cuts.length !== 0 || damage?.lastBatch === undefined ? [] : [damage.lastBatch]),
   ]
   return {
     notes: losses.notes,
     opening: {
-      losses: { atStake, giveUp: (disk) => losses.giveUp(disk, isAsked) },
+      losses: { needingConsent, giveUp: (disk) => losses.giveUp(disk, isAsked) },
       keptProof: keepsProof ? proofToKeep(place, losses.missing) : undefined,
       ...(damage !== undefined && recoveryOver(fs, dir, damage)),
       // A batch of a newer Kafka only looks damaged.
@@ -65,7 +65,7 @@ function ofMissingDirectory(log: LogPlace): AppendLosses {
   const lost = lostOffsetsOf(absence, dir)
   const place = { root: dirname(resolve(dir)), folder: basename(dir) }
   const giveUp = (disk: FileSystem): void => lowerEndCheckpoints(disk, place, absence.from)
-  return { opening: { losses: { atStake: () => [lost], giveUp } }, notes: [lost.message] }
+  return { opening: { losses: { needingConsent: () => [lost], giveUp } }, notes: [lost.message] }
 }
 
 interface EndDamage {

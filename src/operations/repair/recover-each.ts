@@ -15,7 +15,7 @@ import { type RecoverOptions, recoverPartition, RECOVERY } from './recover.ts'
 import { withUnmendedDamage } from './remaining-damage.ts'
 import { changedFile, type RepairResult } from './result.ts'
 import { changePartition, type RepairOptions } from './run.ts'
-import { ensureAccepted } from './stakes.ts'
+import { ensureAccepted } from './planned-losses.ts'
 import { canRepair, repairTargets } from './target.ts'
 
 /** Recovers each partition of a source, and answers for those whose directory is lost. `source` needs `takesLost`. */

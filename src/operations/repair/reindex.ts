@@ -229,7 +229,7 @@ function rebuild(
   const state = { logStartOffset, logEndOffset, segments: log.segments.length }
   log.close()
   const changedLog = changedLogIn(overlay)
-  const [lost] = losses.atStake(undefined)
+  const [lost] = losses.needingConsent(undefined)
   if (changedLog !== undefined || lost !== undefined) {
     const epochs = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
     if (corruptionOf(options.fs, epochs, (...each) => LeaderEpochs.read(...each)) !== undefined) {
@@ -295,7 +295,7 @@ function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem, losses: WriterL
   const { logStartOffset, recoveryPoint } = readRootState(fs, dir) ?? {}
   const trial = tryLoading(fs, dir, { cleanShutdown: false, logStartOffset, recoveryPoint })
   if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, shown)
-  if (trial?.lost.records === 0 && losses.atStake(trial.lost).length > 0)
+  if (trial?.lost.records === 0 && losses.needingConsent(trial.lost).length > 0)
     return consentHintOfRecover({ dir: shown, records: 0 })
   // Recovery does not see damage below the recovery point.
   if (trial?.changesLogs !== true) return salvageHint(shown)

@@ -55,7 +55,7 @@ import { opensAsTiered } from './tiered.ts'
 import { removedOffsets, withRecordCount } from './removed-records.ts'
 import { transactionsLeftOpen } from './left-open.ts'
 import { refuseLostStart } from './metadata-snapshots.ts'
-import { judgePlan, type Removal } from './stakes.ts'
+import { judgePlan, type Removal } from './planned-losses.ts'
 import { isWritersOwn } from './beside-writer.ts'
 import { withLocks } from './locks.ts'
 

@@ -9,7 +9,7 @@ import {
 import type { LogPlace } from '../../sources/locate/former-log.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { isAtStake } from '../../sources/losses/writer-losses.ts'
+import { needsConsent } from '../../sources/losses/writer-losses.ts'
 import { consentHintOfRecover, parsePartitionFolder } from '../../storage/index.ts'
 import type { PartitionReport } from './partition.ts'
 
@@ -35,7 +35,7 @@ export function insteadAfterLoss(log: LogPlace, report: PartitionReport): Instea
       missing.atStart(),
       ...gaps.map((gap) => missing.between(gap)),
       isEndKnown ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
-    ].some((each) => each !== undefined && isAtStake(each, missing.former))
+    ].some((each) => each !== undefined && needsConsent(each, missing.former))
   }
   if (isTooDeep || ifReadable(isLost) !== true) return instead
   const cure = consentHintOfRecover({ dir: log.dir, records: 0 })

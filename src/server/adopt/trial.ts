@@ -85,7 +85,10 @@ export function tryLogs(
   })
   const own = tryRoot(root, areClosed, options)
   const logs = [...own.logs, ...copies.flatMap(({ result }) => result.logs)]
-  const permit = permitFor({ logs, stakes: [...own.stakes, ...copies] }, { acceptLoss })
+  const permit = permitFor(
+    { logs, plannedLosses: [...own.plannedLosses, ...copies] },
+    { acceptLoss },
+  )
   return { tried: new Map(copies.map((copy) => [copy.name, copy])), permit }
 }
 

@@ -43,7 +43,7 @@ export function openLogs(
     .map(({ path }) => ({ path, ...planRecovery(path, options) }))
   const trial = {
     logs: plans.flatMap(({ logs }) => logs),
-    stakes: plans.flatMap(({ stakes }) => stakes),
+    plannedLosses: plans.flatMap(({ plannedLosses }) => plannedLosses),
   }
   const permit = permitFor(trial, options)
   const knownOffline = new Map(plans.flatMap(({ offline }) => [...offline]))

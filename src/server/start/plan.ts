@@ -196,7 +196,7 @@ function evidenceOf(
 ): LossEvidence {
   // Nothing is appended to the logs that are offline or strays, and the metadata log has its own checks.
   const unserved = new Set([METADATA_FOLDER, ...offline.keys(), ...strays.map(({ name }) => name)])
-  return { lostOffsets: () => prior?.atStake(unserved) ?? [] }
+  return { lostOffsets: () => prior?.needingConsent(unserved) ?? [] }
 }
 
 /** Throws LossNotAcceptedError, with the ways on of a broker. */

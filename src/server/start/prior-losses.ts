@@ -1,7 +1,7 @@
 /** What the logs of a directory had lost before a single node starts on it. No other replica could give it back. */
 import { ifReadable } from '../../base/machine-failure.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import type { LogManager, Stake } from '../../storage/index.ts'
+import type { LogManager, PlannedLoss } from '../../storage/index.ts'
 import { LostOffsets } from '../replicas/lost-offsets.ts'
 
 export interface PriorLosses {
@@ -14,7 +14,7 @@ export interface PriorLosses {
   /** What else the directory has that is not served, a sentence each. */
   readonly notes: readonly string[]
   /** Those whose proof a start would remove, or which it would give to new records. */
-  atStake(unserved: ReadonlySet<string>): readonly Stake[]
+  needingConsent(unserved: ReadonlySet<string>): readonly PlannedLoss[]
 }
 
 /**
@@ -27,16 +27,16 @@ export async function priorLosses(
   acceptLoss: boolean,
 ): Promise<PriorLosses | undefined> {
   if (!ifReadable(() => node.fs.list(root))?.length) return undefined
-  const { findUnserved, giveUpLost, stakesOf, unservedNote } =
+  const { findUnserved, giveUpLost, plannedLossesOf, unservedNote } =
     await import('../../sources/losses/root-losses.ts')
   const { notes, absences } = findUnserved(root, node, acceptLoss)
   if (acceptLoss) giveUpLost(root, absences)
-  const atStake = (unserved: ReadonlySet<string>): Stake[] =>
-    acceptLoss ? [] : stakesOf(absences.filter(({ path }) => !unserved.has(path.name)))
+  const needingConsent = (unserved: ReadonlySet<string>): PlannedLoss[] =>
+    acceptLoss ? [] : plannedLossesOf(absences.filter(({ path }) => !unserved.has(path.name)))
   const names = new Set(absences.map(({ path }) => path.name))
   const atEnds = absences.filter(({ absence }) => absence.where === 'end')
   const ends = new Map(atEnds.map(({ path, absence }) => [path.name, absence.to]))
-  return { names, ends, texts: absences.map(unservedNote), notes, atStake }
+  return { names, ends, texts: absences.map(unservedNote), notes, needingConsent }
 }
 
 /** What a read-only broker asks before a consumer passes a gap. */
@@ -44,8 +44,8 @@ export async function lostOffsetsIn(
   node: NodeLayout,
   onRefused: (partition: string, error: Error) => void,
 ): Promise<LostOffsets> {
-  const { lossesAtStake } = await import('../../sources/losses/root-losses.ts')
-  return new LostOffsets((dir) => lossesAtStake(node, dir), onRefused)
+  const { lossesNeedingConsent } = await import('../../sources/losses/root-losses.ts')
+  return new LostOffsets((dir) => lossesNeedingConsent(node, dir), onRefused)
 }
 
 /** Loads the logs that have lost offsets and checkpoints their ends, so that a start after a kill does not ask about them again. */

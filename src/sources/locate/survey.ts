@@ -28,10 +28,10 @@ import { lostLogs } from '../losses/loss-report.ts'
 import type { PartitionFilter } from '../losses/lost-partitions.ts'
 import {
   gapOmissions,
-  mirrorLackNotes,
+  mirrorGapNotes,
   unfinishedTopics,
   unplacedGapNotes,
-} from './mirror-lacks.ts'
+} from '../losses/mirror-omissions.ts'
 import type { NodePaths } from './nodes.ts'
 import type { TakingCommand } from './passed-over-note.ts'
 import type { PartitionPath } from './resolve-path.ts'
@@ -146,7 +146,7 @@ const replacedTopics: Finder = ({ fs, paths }) =>
   )
 
 /** What mirrors have recorded of the records that they lack, for a command whose answer is about the files. */
-const mirrorFacts: Finder = (source) => mirrorLackNotes(source.wholePartitions())
+const mirrorFacts: Finder = (source) => mirrorGapNotes(source.wholePartitions())
 
 /** The topics of which a mirror has only a part. A pass over records finds the gaps in its own range. */
 const mirrorParts: Finder = (source, survey) => {

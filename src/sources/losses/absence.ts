@@ -12,7 +12,7 @@ export interface OffsetSpan {
 
 /** Offsets that no segment of a log has, as `MissingOffsets` judges them. */
 export interface Absence extends OffsetSpan, Omit<Verdict, 'evidence'> {
-  /** Only `LackedOffsets` gives `mirror`. */
+  /** Only `OmittedOffsets` gives `mirror`. */
   readonly evidence: Verdict['evidence'] | 'mirror'
   readonly where: 'start' | 'between' | 'end'
   /** Its segment was gzipped in place: see {@link findGzipped}. */

@@ -59,7 +59,7 @@ export function mirroredTopicAt(partition: PartitionPath): MirroredTopicState | 
  * The offsets that an answer from a log lacks: those that its files show as missing, and in a mirror also those that the mirror has
  * missed or lost. Whoever checks or repairs the files asks {@link MissingOffsets}, because the latter are no fault of the files.
  */
-export class LackedOffsets extends MissingOffsets {
+export class OmittedOffsets extends MissingOffsets {
   readonly #partition: PartitionPath
 
   constructor(partition: PartitionPath) {

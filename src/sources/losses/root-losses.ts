@@ -16,11 +16,11 @@ import {
   lockDataRoot,
   parsePartitionFolder,
   refillHint,
-  type Stake,
+  type PlannedLoss,
   type TopicPartition,
 } from '../../storage/index.ts'
 import { type Absence, absenceNote, type OffsetSpan, reportedPart } from './absence.ts'
-import { isAtStake, lostOffsetsOf, WriterLosses } from './writer-losses.ts'
+import { needsConsent, lostOffsetsOf, WriterLosses } from './writer-losses.ts'
 import { FormerLog } from '../locate/former-log.ts'
 import { lostLogs } from './loss-report.ts'
 import { MissingOffsets } from './missing-offsets.ts'
@@ -115,7 +115,7 @@ function hiddenByLoading(missing: MissingOffsets, isThorough: boolean): readonly
 }
 
 /** Gives the offsets in a range of a log that a consumer must not pass unless their loss is accepted. */
-export function lossesAtStake(
+export function lossesNeedingConsent(
   node: NodeLayout,
   dir: string,
 ): (
@@ -126,7 +126,7 @@ export function lossesAtStake(
   const hint = '--accept-loss lets consumers pass them'
   return (range) =>
     (ifReadable(() => missing.within(range)) ?? [])
-      .filter((absence) => isAtStake(absence, missing.former))
+      .filter((absence) => needsConsent(absence, missing.former))
       .map((absence) => ({
         ...absence,
         error: new LossNotAcceptedError(`${absenceNote(absence, shownOn(fs, dir))}; ${hint}`),
@@ -146,14 +146,14 @@ export function unservedNote({ path, absence }: LogAbsence): string {
 export function ensureNoneLost(absences: readonly LogAbsence[], ways: string): void {
   // Nothing in a bucket or an archive can be repaired.
   const isOnDisk = absences.every(({ path }) => path.fs.mounts === undefined)
-  ensureLossAccepted(stakesOf(absences), {}, ({ dir }) =>
+  ensureLossAccepted(plannedLossesOf(absences), {}, ({ dir }) =>
     isOnDisk ? advice`${refillHint([dir])}; ${ways}` : { hint: ways },
   )
 }
 
 /** Those of the absences that need consent. */
-export function stakesOf(absences: readonly LogAbsence[]): Stake[] {
-  return absences.filter(needsConsent).map(({ path, absence }) => ({
+export function plannedLossesOf(absences: readonly LogAbsence[]): PlannedLoss[] {
+  return absences.filter(logNeedsConsent).map(({ path, absence }) => ({
     dir: path.shown,
     records: 0,
     lost: [lostOffsetsOf(absence, path.shown)],
@@ -162,7 +162,9 @@ export function stakesOf(absences: readonly LogAbsence[]): Stake[] {
 
 /** Gives up those of the absences in a log directory that need consent, because loading leaves some of their proof. */
 export function giveUpLost(root: string, absences: readonly LogAbsence[]): void {
-  const lost = absences.filter((each) => each.path.name !== METADATA_FOLDER && needsConsent(each))
+  const lost = absences.filter(
+    (each) => each.path.name !== METADATA_FOLDER && logNeedsConsent(each),
+  )
   const logs = new Map(lost.map(({ path }) => [path.dir, path]))
   if (logs.size === 0) return
   const lock = lockDataRoot(diskFileSystem, root, { brokerIsStopped: true })
@@ -173,8 +175,8 @@ export function giveUpLost(root: string, absences: readonly LogAbsence[]): void 
   }
 }
 
-function needsConsent({ path, absence }: LogAbsence): boolean {
-  return absence.evidence === 'directory' || isAtStake(absence, new FormerLog(path))
+function logNeedsConsent({ path, absence }: LogAbsence): boolean {
+  return absence.evidence === 'directory' || needsConsent(absence, new FormerLog(path))
 }
 
 /** Loading removes the indexes and snapshots that have no log, and the epochs before the first. */

@@ -53,7 +53,7 @@ export class WriterLosses {
     this.missing = missing
     this.absences = ifReadable(find) ?? []
     this.proven = this.absences.filter(
-      (each) => missing !== undefined && isAtStake(each, missing.former),
+      (each) => missing !== undefined && needsConsent(each, missing.former),
     )
   }
 
@@ -63,7 +63,7 @@ export class WriterLosses {
   }
 
   /** The lost offsets that are at stake. @param tried the log as recovery would leave it */
-  atStake(
+  needingConsent(
     tried: TriedLog | undefined,
     isAsked: (absence: Absence) => boolean = () => true,
   ): LostOffsets[] {
@@ -97,7 +97,7 @@ export class WriterLosses {
   #findLossAfter(from: bigint): Absence | undefined {
     if (this.missing === undefined) return undefined
     const absence = this.missing.atEnd(from, true)
-    if (absence !== undefined && isAtStake(absence, this.missing.former)) return absence
+    if (absence !== undefined && needsConsent(absence, this.missing.former)) return absence
     // A program's own recovery point counts only while the header of its batch is still there.
     const { fs, dir, root } = this.missing.former
     const batch = storedOffsetsOf(fs, dir, root).stored?.recoveryPoint?.batch
@@ -132,7 +132,7 @@ export class WriterLosses {
 }
 
 /** Whether a writer needs consent to give the offsets up. */
-export function isAtStake(absence: Absence, former: FormerLog): boolean {
+export function needsConsent(absence: Absence, former: FormerLog): boolean {
   const name = basename(former.dir)
   const { suffix } = parsePartitionFolder(name) ?? {}
   if (absence.fate !== 'lost' || suffix === '-delete' || suffix === '-stray') return false

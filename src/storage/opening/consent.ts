@@ -4,10 +4,10 @@ import { LossNotAcceptedError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import { Permit } from './permit.ts'
-import type { Stake, TrialResult } from './trial.ts'
+import type { PlannedLoss, TrialResult } from './trial.ts'
 
 /** Says what to do about the directories that have something at stake. */
-export type ConsentHint = (first: Stake, dirs: readonly string[]) => Advice
+export type ConsentHint = (first: PlannedLoss, dirs: readonly string[]) => Advice
 
 /** What the user has agreed to in advance. */
 export interface Consent {
@@ -18,11 +18,11 @@ export interface Consent {
 }
 
 /**
- * The permit for the cuts that a trial has shown, and for no others. Throws LossNotAcceptedError if something is at
- * stake that the user has not accepted.
+ * The permit for the cuts that a trial has shown, and for no others. Throws LossNotAcceptedError for a planned
+ * loss that the user has not accepted.
  */
 export function permitFor(trial: TrialResult, consent: Consent, hintOf?: ConsentHint): Permit {
-  ensureLossAccepted(trial.stakes, consent, hintOf)
+  ensureLossAccepted(trial.plannedLosses, consent, hintOf)
   return new Permit(trial.logs.flatMap(({ cuts }) => cuts))
 }
 
@@ -38,12 +38,12 @@ export function permitForAnyLoss(): Permit {
 
 /** The refusal of {@link permitFor}, for a command that checks all its plans before it carries out the first. */
 export function ensureLossAccepted(
-  stakes: readonly Stake[],
+  plannedLosses: readonly PlannedLoss[],
   { acceptLoss, acceptsCut }: Consent,
   hintOf?: ConsentHint,
 ): void {
-  const losing = stakes
-    .map((stake) => (acceptsCut === true ? { ...stake, records: 0 } : stake))
+  const losing = plannedLosses
+    .map((loss) => (acceptsCut === true ? { ...loss, records: 0 } : loss))
     .filter(
       ({ records, lost = [], takesKeptRecords = false }) =>
         records > 0 || lost.length > 0 || takesKeptRecords,
@@ -68,7 +68,7 @@ export function ensureLossAccepted(
  * @param accepting how the user agrees
  */
 function consentHint(
-  { dir, records, takesKeptRecords }: Stake,
+  { dir, records, takesKeptRecords }: PlannedLoss,
   accepting: Advice | string = '--accept-loss',
 ): Advice {
   if (takesKeptRecords === true)
@@ -81,15 +81,15 @@ function consentHint(
 }
 
 /** {@link consentHint} for a command that has no `--accept-loss` of its own. */
-export function consentHintOfRecover(stake: Stake): Advice {
-  const accepting = kafkats('recover', { dirs: [stake.dir], flags: ['--accept-loss'] })
-  return consentHint(stake, advice`${accepting}`)
+export function consentHintOfRecover(loss: PlannedLoss): Advice {
+  const accepting = kafkats('recover', { dirs: [loss.dir], flags: ['--accept-loss'] })
+  return consentHint(loss, advice`${accepting}`)
 }
 
 const MAX_NAMED = 5
 
-function removedText(stakes: readonly Stake[]): string[] {
-  const parts = stakes
+function removedText(plannedLosses: readonly PlannedLoss[]): string[] {
+  const parts = plannedLosses
     .filter(({ records, startBeyondEnd }) => records > 0 && startBeyondEnd === undefined)
     .map(({ dir, records }) => `${records} of ${basename(dir)}`)
   if (parts.length === 0) return []
@@ -98,8 +98,8 @@ function removedText(stakes: readonly Stake[]): string[] {
   return [`recovery would remove valid records that follow damage: ${shown.join(', ')}`]
 }
 
-function emptiedText(stakes: readonly Stake[]): string[] {
-  return stakes
+function emptiedText(plannedLosses: readonly PlannedLoss[]): string[] {
+  return plannedLosses
     .filter(({ records, startBeyondEnd }) => records > 0 && startBeyondEnd !== undefined)
     .slice(0, MAX_NAMED)
     .map(
@@ -108,8 +108,10 @@ function emptiedText(stakes: readonly Stake[]): string[] {
     )
 }
 
-function keptText(stakes: readonly Stake[]): string[] {
-  const names = stakes.filter((each) => each.takesKeptRecords).map(({ dir }) => basename(dir))
+function keptText(plannedLosses: readonly PlannedLoss[]): string[] {
+  const names = plannedLosses
+    .filter((each) => each.takesKeptRecords)
+    .map(({ dir }) => basename(dir))
   if (names.length === 0) return []
   const shown = names.slice(0, MAX_NAMED)
   if (names.length > MAX_NAMED) shown.push(`${names.length - MAX_NAMED} more`)
@@ -118,8 +120,8 @@ function keptText(stakes: readonly Stake[]): string[] {
   ]
 }
 
-function lostText(stakes: readonly Stake[]): string[] {
-  const all = stakes.flatMap(({ lost = [] }) => lost)
+function lostText(plannedLosses: readonly PlannedLoss[]): string[] {
+  const all = plannedLosses.flatMap(({ lost = [] }) => lost)
   if (all.length === 0) return []
   const shown = all.slice(0, MAX_NAMED).map(({ message }) => message)
   if (all.length > MAX_NAMED) shown.push(`${all.length - MAX_NAMED} more ranges are lost`)

@@ -13,7 +13,7 @@ export interface LostOffsets {
 }
 
 /** What a writer would take from a log beyond what its user has named. A torn tail is not part of it. */
-export interface Stake {
+export interface PlannedLoss {
   /** The partition directory. */
   readonly dir: string
   /** The valid records that recovery removes, because they follow damage. */
@@ -39,7 +39,7 @@ export interface TriedLog extends LostRecords {
 /** What a writer knows of its logs beyond what their loader sees. */
 export interface LossEvidence {
   /** The offsets that are lost already, given the logs as the trial has left them. */
-  readonly lostOffsets: (logs: readonly TriedLog[]) => readonly Pick<Stake, 'dir' | 'lost'>[]
+  readonly lostOffsets: (logs: readonly TriedLog[]) => readonly Pick<PlannedLoss, 'dir' | 'lost'>[]
   /** A snapshot holds the records below this offset, so they are no loss. */
   readonly heldBelow?: bigint | undefined
   /** The user has named all that the loader removes. */
@@ -52,7 +52,7 @@ export const NO_EVIDENCE: LossEvidence = { lostOffsets: () => [] }
 /** What the same loads would do on the disk. `permitFor` turns it into a permit. */
 export interface TrialResult {
   readonly logs: readonly TriedLog[]
-  readonly stakes: readonly Stake[]
+  readonly plannedLosses: readonly PlannedLoss[]
 }
 
 /** The files that a writer may change, and the permit with which it loads the logs among them. */
@@ -95,8 +95,11 @@ export class Trial implements Permitted<OverlayFileSystem> {
       const lost = lostRecords(this.#below, unnamed, { heldBelow, logStartOffset })
       return { dir, ...offsets, cuts, ...lost }
     })
-    const stakes = [...logs, ...evidence.lostOffsets(logs).map((each) => ({ ...each, records: 0 }))]
-    return { logs, stakes }
+    const plannedLosses = [
+      ...logs,
+      ...evidence.lostOffsets(logs).map((each) => ({ ...each, records: 0 })),
+    ]
+    return { logs, plannedLosses }
   }
 
   /** The changes of files that the cuts of these logs come to. */

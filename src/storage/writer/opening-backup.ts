@@ -35,7 +35,7 @@ export interface OpeningPlan {
 /** What a writer knows of the offsets that its log has lost. */
 export interface KnownLosses {
   /** @param tried undefined if the directory does not exist */
-  atStake(tried: TriedLog | undefined): readonly LostOffsets[]
+  needingConsent(tried: TriedLog | undefined): readonly LostOffsets[]
   /** Removes their proof. The log is locked, and is loaded next. */
   giveUp(fs: FileSystem): void
 }
@@ -61,7 +61,9 @@ export function planOpening(fs: FileSystem, dir: string, options: OpeningOptions
   const { losses, keepCutsFor: command } = options
   const trial = new Trial(fs)
   const tried = fs.exists(dir) ? loadIn(trial, dir, options) : undefined
-  const result = trial.judge({ lostOffsets: ([log]) => [{ dir, lost: losses?.atStake(log) }] })
+  const result = trial.judge({
+    lostOffsets: ([log]) => [{ dir, lost: losses?.needingConsent(log) }],
+  })
   const cuts = trial.changesOf(result.logs)
   const [first] = cuts
   if (
@@ -75,8 +77,8 @@ export function planOpening(fs: FileSystem, dir: string, options: OpeningOptions
       ...advice`nothing was changed; ${kafkats('recover')} would empty the log and keep a backup of it`,
     })
   }
-  const stakes = result.stakes.map((stake) => ({ ...stake, dir }))
-  const permit = permitFor({ ...result, stakes }, options, options.consentHint)
+  const plannedLosses = result.plannedLosses.map((loss) => ({ ...loss, dir }))
+  const permit = permitFor({ ...result, plannedLosses }, options, options.consentHint)
   const findings = tried?.loadFindings ?? []
   const keep = (): OpeningCut | undefined => {
     if (first === undefined || command === undefined) return undefined

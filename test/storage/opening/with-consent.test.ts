@@ -105,7 +105,7 @@ describe('a writable load', () => {
   test('gets none for valid records without consent', () => {
     const dir = crashed('damaged')
     const result = tried(dir)
-    expect(result.stakes).toMatchObject([{ dir, records: 8 }])
+    expect(result.plannedLosses).toMatchObject([{ dir, records: 8 }])
     expect(() => permitFor(result, {})).toThrow(LossNotAcceptedError)
     const log = Log.load(dir, { permit: permitFor(result, { acceptsCut: true }) })
     log.close()

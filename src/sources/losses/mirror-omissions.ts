@@ -13,10 +13,10 @@ import {
 import { offsetOfFileName, partitionFolderName } from '../../storage/index.ts'
 import { type Omission, omissionOf } from '../omission.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
-import { elsewhere, type Reading, type ReadRange } from './elsewhere.ts'
-import { absenceText } from '../losses/absence.ts'
-import { LackedOffsets, mirrorAround, mirroredTopicAt, stillLostIn } from '../losses/mirror-gaps.ts'
-import type { PartitionPath } from './resolve-path.ts'
+import { elsewhere, type Reading, type ReadRange } from '../locate/elsewhere.ts'
+import { absenceText } from './absence.ts'
+import { OmittedOffsets, mirrorAround, mirroredTopicAt, stillLostIn } from './mirror-gaps.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
 
 /** The partitions of one topic of a mirror. */
 interface MirroredPaths {
@@ -36,7 +36,7 @@ function mirroredAmong(partitions: readonly PartitionPath[]): MirroredPaths[] {
 }
 
 /** The sentences on all that the mirrors lack of some partitions, for a command that describes or changes their files. */
-export function mirrorLackNotes(partitions: readonly PartitionPath[]): string[] {
+export function mirrorGapNotes(partitions: readonly PartitionPath[]): string[] {
   const byRoot = Map.groupBy(mirroredAmong(partitions), ({ root }) => root)
   return [...byRoot].flatMap(([root, own]) => {
     const paths = own.flatMap(({ paths }) => paths)
@@ -100,7 +100,7 @@ export function gapOmissions(
   return partitions
     .filter((path) => path.hasLog && mirrorAround(path) !== undefined)
     .flatMap((path) =>
-      (ifReadable(() => new LackedOffsets(path).within({ from, to, endTimestamp })) ?? [])
+      (ifReadable(() => new OmittedOffsets(path).within({ from, to, endTimestamp })) ?? [])
         .filter(({ evidence }) => evidence === 'mirror')
         .map((absence) => {
           const details = { file: path.shown, kafkaError: undefined, hint: otherwise || undefined }

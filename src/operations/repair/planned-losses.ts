@@ -42,21 +42,25 @@ export function judgePlan(
     to < logStartOffset || (to === logStartOffset && from > (logStartOffsetBefore ?? to))
   const isAsked = (each: Absence): boolean =>
     !isPassed(each) && each.to > (heldBelow ?? 0n) && names?.(each) !== true
-  const { logs, stakes } = trial.judge({
+  const { logs, plannedLosses } = trial.judge({
     heldBelow,
     isCutWanted,
     lostOffsets: ([log]) => [
-      { dir, lost: loaded && losses?.atStake(isCutWanted ? undefined : log, isAsked) },
+      { dir, lost: loaded && losses?.needingConsent(isCutWanted ? undefined : log, isAsked) },
     ],
   })
-  const lost = stakes.flatMap((stake) => stake.lost ?? [])
+  const lost = plannedLosses.flatMap((loss) => loss.lost ?? [])
   const unnamed = {
     ...(!isCutWanted && { recordsRemoved: logs[0]?.records ?? 0 }),
     ...(lost.length > 0 && { lost }),
     ...(takesKept === true && { takesKeptRecords: true as const }),
   }
   const kept = takesKept === true ? [{ dir, records: 0, takesKeptRecords: true }] : []
-  return { logs, stakes: [...stakes, ...kept].map((stake) => ({ ...stake, dir: shown })), unnamed }
+  return {
+    logs,
+    plannedLosses: [...plannedLosses, ...kept].map((loss) => ({ ...loss, dir: shown })),
+    unnamed,
+  }
 }
 
 /** Throws LossNotAcceptedError unless the options accept all that the plans put at stake. */
@@ -64,7 +68,7 @@ export function ensureAccepted(
   plans: readonly (Unnamed & Pick<RepairResult, 'partition'>)[],
   consent: Consent,
 ): void {
-  const stakes = plans.map(
+  const plannedLosses = plans.map(
     ({ partition: dir, recordsRemoved: records = 0, lost, takesKeptRecords }) => ({
       dir,
       records,
@@ -72,5 +76,5 @@ export function ensureAccepted(
       takesKeptRecords,
     }),
   )
-  ensureLossAccepted(stakes, consent)
+  ensureLossAccepted(plannedLosses, consent)
 }
