@@ -15,7 +15,7 @@ import {
   LOG_SUFFIX,
   logFileName,
   LogWalk,
-  type LostRange,
+  type UnreadableRange,
   type OffsetBounds,
   offsetOfFileName,
   segmentBases,
@@ -99,7 +99,7 @@ export function* dumpLog(
   options: LogDumpOptions,
 ): Generator<LogDumpItem, void, void> {
   const { skipDamaged, showInvalid, range } = options
-  const unprovenIn = (event: DamagedBatch | LostRange): Iterable<Batch> =>
+  const unprovenIn = (event: DamagedBatch | UnreadableRange): Iterable<Batch> =>
     options.unproven === true ? unprovenBatches(file, event) : []
   const segment = offsetOfFileName(basename(path))
   const check =
@@ -128,7 +128,7 @@ export function* dumpLog(
     for (let event = walk.next(); event !== undefined; event = walk.next()) {
       if (range !== undefined && (nextOffset ?? 0n) >= range.endOffset) return
       const { kind, position } = event
-      if (kind === 'lost') {
+      if (kind === 'unreadable') {
         const { problem, next } = event
         const isIncomplete = problem.kind === 'incomplete'
         if (isIncomplete && end < size) return

@@ -17,7 +17,7 @@ import {
   headerProblem,
   type LogProblem,
   LogWalk,
-  type LostRange,
+  type UnreadableRange,
   type OffsetBounds,
   type OpenFile,
 } from '../../storage/index.ts'
@@ -78,7 +78,7 @@ export interface LogVisitor {
   /** A batch is here, but its contents or its offsets cannot be trusted. */
   damagedBatch(position: number): void
   /** From `position` to `end` nothing is known. */
-  lostRange(position: number, end: number): void
+  unreadableRange(position: number, end: number): void
 }
 
 export interface LogCheckOptions {
@@ -216,7 +216,7 @@ class LogCheck {
     }
     this.#isDamaged = true
     if (event.kind === 'damaged') this.#damaged(event)
-    else this.#lost(event)
+    else this.#unreadable(event)
     return true
   }
 
@@ -364,11 +364,11 @@ class LogCheck {
       this.#expected,
       `${range(position, end)} are not a batch${this.#lostOffsets(end)}`,
     )
-    this.#options.visitor.lostRange(position, end)
+    this.#options.visitor.unreadableRange(position, end)
   }
 
-  #lost(lost: LostRange): void {
-    const { position, end, problem, next, searchedTo } = lost
+  #unreadable(unreadable: UnreadableRange): void {
+    const { position, end, problem, next, searchedTo } = unreadable
     if (next === 'batch') this.#end = end
     if (next === 'zeros' && this.#options.nextBaseOffset !== undefined) {
       this.#say(
@@ -380,11 +380,11 @@ class LogCheck {
     } else if (next === 'zeros') {
       this.#zeroTailBytes = end - position
       this.#say('L1-zero-tail', position, undefined, `${end - position} zero bytes end the file`)
-    } else if (!this.#hasWrongLength(lost)) {
+    } else if (!this.#hasWrongLength(unreadable)) {
       const code = PROBLEM_CODES[problem.kind]
       const offset = code && this.#offsetAt(position)
       if (code !== undefined) this.#say(code, position, offset, problem.error.message)
-      this.#lostRange(lost)
+      this.#unreadableRange(unreadable)
       if (next === 'unknown') {
         this.#say(
           'L1-lost-range',
@@ -394,10 +394,10 @@ class LogCheck {
         )
       }
     }
-    this.#options.visitor.lostRange(position, end)
+    this.#options.visitor.unreadableRange(position, end)
   }
 
-  #lostRange({ position, end, problem, next }: LostRange): void {
+  #unreadableRange({ position, end, problem, next }: UnreadableRange): void {
     const bytes = range(position, end)
     if (next === 'batch') {
       this.#say(
@@ -428,7 +428,7 @@ class LogCheck {
   }
 
   /** Reports a batch of which nothing but the length is wrong: the checksum over what precedes the next batch is right. */
-  #hasWrongLength({ position, end }: LostRange): boolean {
+  #hasWrongLength({ position, end }: UnreadableRange): boolean {
     const { file } = this.#options
     const header = this.#read(position, LEGACY_HEADER_V0_BYTES + LEGACY_LENGTHS_BYTES)
     const magic = header?.readInt8(MAGIC_POSITION)

@@ -76,7 +76,7 @@ export class OffsetIndexCheck implements LogVisitor {
     this.#pending = undefined
   }
 
-  lostRange(_position: number, end: number): void {
+  unreadableRange(_position: number, end: number): void {
     this.#pending = undefined
     while (this.#next !== undefined && this.#next.position < end) this.#advance()
   }

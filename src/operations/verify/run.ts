@@ -482,7 +482,7 @@ class VerifyRun {
         visitor: {
           batch: () => undefined,
           damagedBatch: () => undefined,
-          lostRange: () => undefined,
+          unreadableRange: () => undefined,
         },
       })
       this.#totals.segments++

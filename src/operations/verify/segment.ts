@@ -151,9 +151,9 @@ function* walk(
       txnCheck.damaged()
       follower.damaged()
     },
-    lostRange(position, end) {
-      offsetCheck?.lostRange(position, end)
-      timeCheck?.lostRange()
+    unreadableRange(position, end) {
+      offsetCheck?.unreadableRange(position, end)
+      timeCheck?.unreadableRange()
       txnCheck.damaged()
       follower.damaged()
     },
@@ -182,7 +182,7 @@ function* walk(
         { file: files.log, position: end, offset: lastOffset + 1n },
         `the log ends after ${end} bytes, and its indexes name offset ${last}: ${offsetsAre(lastOffset + 1n, nextBaseOffset - 1n, 'lost')}`,
       )
-      visitor.lostRange(end, end)
+      visitor.unreadableRange(end, end)
     }
   }
   offsetCheck?.end()

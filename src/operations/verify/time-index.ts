@@ -75,7 +75,7 @@ export class TimeIndexCheck implements LogVisitor {
     this.#isUncertain = true
   }
 
-  lostRange(): void {
+  unreadableRange(): void {
     this.#isUncertain = true
   }
 

@@ -96,7 +96,7 @@ export function findSuffix(name: string, file: OpenFile, head: Buffer): Suffix |
     if (first?.kind === 'batch')
       return ifReadable(() => isSnapshotHeader(first.batch)) === true ? '.checkpoint' : '.log'
     if (suffix !== undefined) return suffix
-    if (first?.kind === 'lost' && first.next === 'batch') return '.log'
+    if (first?.kind === 'unreadable' && first.next === 'batch') return '.log'
     // A batch at offset 0 begins with zeros, up to the last byte of its size.
     if (head.length >= LOG_OVERHEAD_BYTES && isOnlyZeros(file)) return undefined
     const isCutHeader = head.length < RECORD_BATCH_OVERHEAD && head[0] === 0

@@ -73,7 +73,7 @@ function firstBatches(log: OpenFile): Record<'baseOffset' | 'lastOffset', bigint
   const walk = walkFromAnyOffset(log, 'checked')
   try {
     for (let event; found.length < SAMPLED_BATCHES && (event = walk.next()) !== undefined;) {
-      if (event.kind === 'lost') continue
+      if (event.kind === 'unreadable') continue
       const { batch, kind } = event
       const { lastOffset } = batch
       // A legacy wrapper has its first offset inside.

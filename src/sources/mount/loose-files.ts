@@ -334,7 +334,7 @@ function findCut(file: OpenFile, suffix: Suffix): CorruptObjectError | undefined
   try {
     while (walk.position < walk.end) walk.advance()
     const { fault } = walk
-    if (fault?.kind !== 'lost' || !fault.isTail || fault.problem.kind !== 'incomplete')
+    if (fault?.kind !== 'unreadable' || !fault.isTail || fault.problem.kind !== 'incomplete')
       return undefined
     return new CorruptObjectError(
       `the stream ${file.path} was cut inside a batch, after ${walk.end} bytes`,

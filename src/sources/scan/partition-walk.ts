@@ -11,7 +11,7 @@ import {
   logFileName,
   LogSegment,
   LogWalk,
-  type LostRange,
+  type UnreadableRange,
   type OffsetBounds,
   type OpenFile,
   readingContext,
@@ -275,7 +275,7 @@ export class PartitionWalk {
       }
       const corrected = this.#withRightSize(event, log)
       if (corrected !== undefined) return corrected
-      if (event.kind === 'lost' && event.isTail) return this.#tail(event)
+      if (event.kind === 'unreadable' && event.isTail) return this.#tail(event)
       return this.#damage(
         event.problem.error,
         event,
@@ -447,7 +447,7 @@ export class PartitionWalk {
     return { kind: 'damage', error }
   }
 
-  #withRightSize(event: DamagedBatch | LostRange, log: LogWalk): WalkEvent | undefined {
+  #withRightSize(event: DamagedBatch | UnreadableRange, log: LogWalk): WalkEvent | undefined {
     if (this.#options.corrects !== true) return undefined
     const { position, end, problem } = event
     const { file } = this.#openSegment()
@@ -481,7 +481,7 @@ export class PartitionWalk {
   }
 
   /** The walk stays before the tail: by the next call the file may have grown. */
-  #tail({ position, end, next, problem }: LostRange): WalkEvent {
+  #tail({ position, end, next, problem }: UnreadableRange): WalkEvent {
     this.#closeLog()
     this.#position = position
     const event = { kind: 'tail', error: problem.error } as const

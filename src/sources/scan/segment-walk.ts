@@ -7,7 +7,7 @@ import {
   isTornTail,
   LOG_SUFFIX,
   type LogWalk,
-  type LostRange,
+  type UnreadableRange,
   offsetOfFileName,
   type OpenFile,
   openWalk,
@@ -23,7 +23,7 @@ export interface EarlyEnd {
   readonly error: KafkatsError
 }
 
-export function earlyEndAt(fault: DamagedBatch | LostRange): EarlyEnd {
+export function earlyEndAt(fault: DamagedBatch | UnreadableRange): EarlyEnd {
   const kind = isTornTail(fault) ? 'tail' : 'damage'
   return { kind, error: fault.problem.error }
 }

@@ -67,8 +67,8 @@ export interface DamagedBatch {
 }
 
 /** Bytes that hold no batch. */
-export interface LostRange {
-  readonly kind: 'lost'
+export interface UnreadableRange {
+  readonly kind: 'unreadable'
   readonly position: number
   /** Byte position after the range. */
   readonly end: number
@@ -83,7 +83,7 @@ export interface LostRange {
   readonly isTail: boolean
 }
 
-export type LogEvent = IntactBatch | DamagedBatch | LostRange
+export type LogEvent = IntactBatch | DamagedBatch | UnreadableRange
 
 export interface LogWalkOptions {
   /** Byte position of the first batch; 0 by default. */
@@ -107,7 +107,7 @@ export interface LogWalkOptions {
 /**
  * Walks the batches of one `.log` file that may be damaged, from byte to byte: what it returns covers the file without a
  * gap. After damage it continues at the next intact batch. All searches share one budget, so that the work stays within a
- * few times the size of the file whatever the bytes are; when the budget is used up, the rest of the file is one lost range.
+ * few times the size of the file whatever the bytes are; when the budget is used up, the rest of the file is one unreadable range.
  * Memory is 1 MiB, and the batch for which {@link whole} is called. Close it.
  *
  * This is the one place that tells a clean end, a torn tail and damage apart.
@@ -122,7 +122,7 @@ export class LogWalk {
   #batch: Batch | undefined
   #batchPosition = -1
   #batchEnd = -1
-  #fault: DamagedBatch | LostRange | undefined
+  #fault: DamagedBatch | UnreadableRange | undefined
 
   constructor(file: OpenFile, options: LogWalkOptions) {
     this.#file = file
@@ -145,7 +145,7 @@ export class LogWalk {
     return this.#scanner.position
   }
 
-  /** Damage has used up the budget, so the rest of the file counts as lost. */
+  /** Damage has used up the budget, so the rest of the file counts as unreadable. */
   get hasGivenUp(): boolean {
     return this.#budget.bytes < 0
   }
@@ -199,7 +199,7 @@ export class LogWalk {
   }
 
   /** What {@link advance} has found in place of an intact batch; undefined at a clean end. */
-  get fault(): DamagedBatch | LostRange | undefined {
+  get fault(): DamagedBatch | UnreadableRange | undefined {
     return this.#fault
   }
 
@@ -209,7 +209,7 @@ export class LogWalk {
     return { kind: 'batch', batch: this.batch, position: this.#batchPosition }
   }
 
-  #faultAt(position: number): DamagedBatch | LostRange | undefined {
+  #faultAt(position: number): DamagedBatch | UnreadableRange | undefined {
     if (this.hasGivenUp) return this.#giveUp(position)
     const scanner = this.#scanner
     let isComplete: boolean
@@ -217,9 +217,9 @@ export class LogWalk {
       isComplete = scanner.advance()
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
-      return this.#lost(position, { kind: 'size', error })
+      return this.#unreadable(position, { kind: 'size', error })
     }
-    if (!isComplete) return this.#lost(position, undefined)
+    if (!isComplete) return this.#unreadable(position, undefined)
     if (scanner.isRecordBatch && (this.#options.read === 'headers' || scanner.provesCrc()))
       return undefined
     const { batch } = this
@@ -237,17 +237,18 @@ export class LogWalk {
   }
 
   /** Skips a batch with a problem: to where it claims to end, or to the next intact one if that claim is false. */
-  #pass(batch: Batch, position: number, problem: LogProblem): DamagedBatch | LostRange {
+  #pass(batch: Batch, position: number, problem: LogProblem): DamagedBatch | UnreadableRange {
     const end = position + batch.sizeInBytes
     if (this.#options.trustSizes === true) {
       return { kind: 'damaged', batch, position, end, problem }
     }
-    if (problem.kind === 'size' || !this.#mayContinueAt(end)) return this.#lost(position, problem)
+    if (problem.kind === 'size' || !this.#mayContinueAt(end))
+      return this.#unreadable(position, problem)
     const hidden = this.#hiddenBatch(position, end)
     this.#scanner.seek(hidden ?? end)
     if (hidden === undefined) return { kind: 'damaged', batch, position, end, problem }
     return {
-      kind: 'lost',
+      kind: 'unreadable',
       position,
       end: hidden,
       problem,
@@ -292,7 +293,7 @@ export class LogWalk {
   }
 
   /** @param problem undefined if the file ends before the batch does */
-  #lost(position: number, problem: LogProblem | undefined): LostRange {
+  #unreadable(position: number, problem: LogProblem | undefined): UnreadableRange {
     const { end } = this
     if (isZero(this.#file, position, end)) {
       this.#scanner.seek(end)
@@ -301,7 +302,7 @@ export class LogWalk {
       const error = this.#error(position, message, endHint(isTail), ZerosError)
       const kind = problem?.kind ?? 'incomplete'
       return {
-        kind: 'lost',
+        kind: 'unreadable',
         position,
         end,
         problem: { kind, error },
@@ -320,7 +321,7 @@ export class LogWalk {
     const next = found !== undefined ? 'batch' : searchedTo < end ? 'unknown' : 'nothing'
     const isTail = problem === undefined && next === 'nothing' && this.#isTorn(position)
     return {
-      kind: 'lost',
+      kind: 'unreadable',
       position,
       end: found ?? end,
       problem: problem ?? this.#incomplete(position, found ?? end, { next, isTail }),
@@ -348,7 +349,7 @@ export class LogWalk {
   #incomplete(
     position: number,
     end: number,
-    { next, isTail }: Pick<LostRange, 'next' | 'isTail'>,
+    { next, isTail }: Pick<UnreadableRange, 'next' | 'isTail'>,
   ): LogProblem {
     const bytes = end - position
     if (next === 'batch') {
@@ -367,11 +368,11 @@ export class LogWalk {
     )
   }
 
-  #giveUp(position: number): LostRange {
+  #giveUp(position: number): UnreadableRange {
     const { end } = this
     this.#scanner.seek(end)
     return {
-      kind: 'lost',
+      kind: 'unreadable',
       position,
       end,
       problem: { kind: 'given-up', error: this.#tooMuch(position) },
@@ -431,8 +432,8 @@ export function eventAfter(
 }
 
 /** Whether an event is what a writer leaves that has died or is still writing. */
-export function isTornTail(event: LogEvent): event is LostRange {
-  return event.kind === 'lost' && event.isTail
+export function isTornTail(event: LogEvent): event is UnreadableRange {
+  return event.kind === 'unreadable' && event.isTail
 }
 
 /** The header is read again, so that a walk without damage need not look at any offset. */

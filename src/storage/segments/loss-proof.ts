@@ -107,7 +107,7 @@ export class LossProof {
     const closedAt = (isDamaged ? this.#newestSnapshot : this.#closedAt) ?? 0n
     const wasClosedLater = closedAt > nextOffset
     const isNamed = (): boolean =>
-      after?.kind === 'lost' && after.next !== 'zeros'
+      after?.kind === 'unreadable' && after.next !== 'zeros'
         ? (this.#lastEntry(segment, closedAt)?.position ?? 0) > position
         : this.#lastNamed(segment, closedAt) >= nextOffset
     const hasLostSegment = lost !== undefined

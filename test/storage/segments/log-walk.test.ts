@@ -39,7 +39,8 @@ function walked(bytes: Buffer, trustSizes = false): Seen[] {
         first = event.batch.lastOffset + 1n
         seen.push({ kind, position, end: walk.position, offset: event.batch.baseOffset })
       } else {
-        const why = kind === 'lost' ? `${event.problem.kind}, ${event.next}` : event.problem.kind
+        const why =
+          kind === 'unreadable' ? `${event.problem.kind}, ${event.next}` : event.problem.kind
         seen.push({ kind, position, end: event.end, why })
       }
     }
@@ -82,7 +83,12 @@ describe('a walk over a damaged log', () => {
     bytes.writeInt32BE(times * size - 12, size + 8)
     const seen = walked(bytes)
     expect(offsets(seen)).toEqual([0n, 2n, 3n, 4n])
-    expect(seen[1]).toEqual({ kind: 'lost', position: size, end: 2 * size, why: 'crc, batch' })
+    expect(seen[1]).toEqual({
+      kind: 'unreadable',
+      position: size,
+      end: 2 * size,
+      why: 'crc, batch',
+    })
   })
 
   it('finds what a size hides when the number of offsets in the header is wrong, too', () => {
@@ -103,7 +109,11 @@ describe('a walk over a damaged log', () => {
     const bytes = Buffer.concat([large, Buffer.alloc(50, 0xff), batch(2n)])
     const seen = walked(bytes)
     expect(offsets(seen)).toEqual([0n, 2n])
-    expect(seen[1]).toMatchObject({ kind: 'lost', position: large.length, why: 'size, batch' })
+    expect(seen[1]).toMatchObject({
+      kind: 'unreadable',
+      position: large.length,
+      why: 'size, batch',
+    })
   })
 
   it('finds a batch that reaches over the end that a wrong size claims', () => {
@@ -135,7 +145,7 @@ describe('a walk over a damaged log', () => {
   ])('names an end of %s', (_, tail, why) => {
     const bytes = Buffer.concat([...batches, tail])
     expect(walked(bytes).at(-1)).toEqual({
-      kind: 'lost',
+      kind: 'unreadable',
       position: 5 * size,
       end: bytes.length,
       why,
