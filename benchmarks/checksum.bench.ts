@@ -1,6 +1,6 @@
 /**
  * Where a native CRC-32C call overtakes the JavaScript one: ns a call by buffer size, best of several rounds.
- * Run by `npx tsx benchmarks/checksum.bench.ts`.
+ * Run by `node benchmarks/checksum.bench.ts`.
  */
 import { createRequire } from 'node:module'
 import crc32cjs from 'crc-32/crc32c.js'

@@ -2,7 +2,7 @@
  * Replicas of kafkats beside those of Kafka, in a cluster with Kafka's controllers: how fast a new replica gets what the leader has, and
  * how long nobody takes records after a leader was killed.
  *
- *   npx tsx benchmarks/cluster.ts [GIB] [ROUNDS]       partitions of 2 GiB and 3 rounds unless given
+ *   node benchmarks/cluster.ts [GIB] [ROUNDS]       partitions of 2 GiB and 3 rounds unless given
  *
  * Needs what `npm run test:interop` needs, and disk space for four such partitions.
  */

@@ -2,7 +2,7 @@
  * How long `serve` takes to start and to stop over a data root with many partitions, each with one small batch: builds of
  * kafkats in turns, each on a copy of its own.
  *
- *   npm run build && npx tsx benchmarks/large-root.ts BUILD … [--partitions 5000] [--runs 5] [--topics 10] [--killed]
+ *   npm run build && node benchmarks/large-root.ts BUILD … [--partitions 5000] [--runs 5] [--topics 10] [--killed]
  *
  * A BUILD is a folder after `npm run build`. --root DIR takes copies of a data root instead of making one. With --killed each start follows a `kill -9` instead of a clean stop.
  */

@@ -2,7 +2,7 @@
  * How much later a broker is ready with a schema registry, which has then loaded all its schemas. Each start is a new process, and
  * those with and without the registry alternate.
  *
- *   npm run build && npx tsx benchmarks/registry-start.ts [ROUNDS]       9 rounds unless given
+ *   npm run build && node benchmarks/registry-start.ts [ROUNDS]       9 rounds unless given
  */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'

@@ -3,7 +3,7 @@
  * memory of the whole process then, the CPU time of ten idle seconds, and how long the election after a kill takes.
  * Each round starts a new process.
  *
- *   npm run build && npx tsx benchmarks/test-cluster.ts [ROUNDS]       5 rounds unless given
+ *   npm run build && node benchmarks/test-cluster.ts [ROUNDS]       5 rounds unless given
  */
 import { execFileSync } from 'node:child_process'
 import { median, threeDigits } from './peers/statistics.ts'

@@ -6,7 +6,7 @@
 import type { Interfaces } from '@oclif/core'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { extractEntries } from './declarations.ts'
 import { devBundle } from './dev-bundle.js'
 
@@ -97,7 +97,7 @@ export function allReports(): Map<string, string> {
   return libraryReports().set('commands.txt', commandReport())
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   mkdirSync(REPORTS, { recursive: true })
   for (const [name, text] of allReports()) writeFileSync(join(REPORTS, name), text)
 }

@@ -1,6 +1,6 @@
 /**
  * How much memory reading, verifying and drawing a partition of 10 GiB takes, in batches of 64 MiB: the largest resident set of
- * each command, as the kernel counts it. Run by `npm run build && npx tsx scripts/big-partition.ts [GIB] [RECORD-BYTES]`;
+ * each command, as the kernel counts it. Run by `npm run build && node scripts/big-partition.ts [GIB] [RECORD-BYTES]`;
  * the disk needs that much room, which is freed at the end. Ends with status 1 if a command takes 300 MB or more.
  */
 import { spawn } from 'node:child_process'

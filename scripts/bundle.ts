@@ -18,7 +18,7 @@ import { build, type Metafile, type OutputFile, type Plugin as BuildPlugin } fro
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join, resolve, sep } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { bundledWorker, WORKERS } from '../src/base/platform/worker-entry.ts'
 import { IMPORTER } from '../src/cli/start/bundle-loader.ts'
 import { moduleGroups, ownModules } from './bundle-chunks.ts'
@@ -345,7 +345,7 @@ async function writeManifest(folder: string): Promise<void> {
   writeFileSync(join(folder, 'oclif.manifest.json'), `${JSON.stringify(manifest)}\n`)
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   const [, , folder = ROOT] = process.argv
   const metafile = await bundle(folder)
   await writeManifest(folder)

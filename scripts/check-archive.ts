@@ -2,7 +2,7 @@
  * Unpacks an archive of `npm run archive`, and runs the six jobs from it with every codec, as in a pod: from a read-only
  * directory, with an empty environment, and under a uid without a name if this process may take one.
  *
- *   npx tsx scripts/check-archive.ts FILE.tar.gz [EMULATOR ARGUMENT…]
+ *   node scripts/check-archive.ts FILE.tar.gz [EMULATOR ARGUMENT…]
  *
  * An emulator, such as `/usr/bin/qemu-aarch64 -L /usr/aarch64-linux-gnu`, runs the Node of another processor.
  */

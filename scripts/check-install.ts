@@ -1,7 +1,7 @@
 /**
  * Installs kafkats as a user would, in an empty directory, and lets it do its main jobs on a real broker's files.
  *
- *   npx tsx scripts/check-install.ts tarball|git [project|global …]
+ *   node scripts/check-install.ts tarball|git [project|global …]
  *
  * `git` installs the last commit, not the work tree.
  * A project that has installed the tarball is also compiled as CommonJS, and bundled.

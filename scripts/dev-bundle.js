@@ -48,7 +48,7 @@ function build(folder) {
   cpSync(join(root, 'bin/run.js'), join(own, 'bin/run.js'))
   cpSync(join(root, 'package.json'), join(own, 'package.json'))
   symlinkSync(join(root, 'packages'), join(own, 'packages'), 'junction')
-  const argv = ['--import', 'tsx', 'scripts/bundle.ts', own]
+  const argv = ['scripts/bundle.ts', own]
   const { status } = spawnSync(process.execPath, argv, {
     cwd: root,
     stdio: ['ignore', 'ignore', 'inherit'],

@@ -88,8 +88,8 @@ for ((i = 0; i < count; i++)); do
   run=''
   if [ "$status" -eq 0 ]; then
     result=$(grep -oE '[0-9]+ passed' "$log" | tail -1)
-    # tsx and Node keep their caches there.
-    left=$(find "$tmp" -mindepth 1 -maxdepth 1 ! -name 'tsx-*' ! -name 'node-compile-cache' | wc -l)
+    # Node keeps its compile cache there.
+    left=$(find "$tmp" -mindepth 1 -maxdepth 1 ! -name 'node-compile-cache' | wc -l)
     changed=$(git -C "$clone" status --porcelain | wc -l)
     [ "$left" -eq 0 ] || result+=", $left entries left in TMPDIR"
     [ "$changed" -eq 0 ] || result+=", $changed files of the clone changed"

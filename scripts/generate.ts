@@ -18,8 +18,8 @@ function generate(files: string, args: readonly string[], env: NodeJS.ProcessEnv
   if (status !== 0) process.exit(status ?? 1)
 }
 
-generate('api/', ['--import', 'tsx', 'scripts/api-reports.ts'])
-generate('schemas/', ['--import', 'tsx', 'scripts/schemas.ts'])
+generate('api/', ['scripts/api-reports.ts'])
+generate('schemas/', ['scripts/schemas.ts'])
 // The file's other tests are left out, so that a fault in the help does not look like a failure to write the pages.
 generate(
   'docs/commands/',

@@ -2,8 +2,8 @@
  * Draws docs/terminal.svg, the picture of the README: real commands over a copy of a damaged fixture, in the colours of
  * a terminal. The lines appear one command after the other, and a viewer without animation shows them all.
  *
- *   npx tsx scripts/picture.ts            writes the picture
- *   npx tsx scripts/picture.ts --check    compares it with what the commands print now, exit status 1 if it differs
+ *   node scripts/picture.ts            writes the picture
+ *   node scripts/picture.ts --check    compares it with what the commands print now, exit status 1 if it differs
  *
  * The time that a command took is left out, so that the same code draws the same bytes.
  */
@@ -192,7 +192,7 @@ const picture = draw(await outputs())
 if (process.argv.includes('--check')) {
   if (readFileSync(PICTURE, 'utf8') !== picture) {
     process.stderr.write(
-      'docs/terminal.svg is not what the commands print: npx tsx scripts/picture.ts\n',
+      'docs/terminal.svg is not what the commands print: node scripts/picture.ts\n',
     )
     process.exitCode = 1
   }

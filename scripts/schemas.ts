@@ -8,7 +8,7 @@ import ts from 'typescript'
  * Writes `schemas/COMMAND.json`, the JSON schema of what each command prints with `--json`, from the type that its `run` returns,
  * and `schemas/error.json` for a command that failed.
  *
- *   npx tsx scripts/schemas.ts [--check]     --check: writes nothing, and fails if one is not what the types say
+ *   node scripts/schemas.ts [--check]     --check: writes nothing, and fails if one is not what the types say
  *
  * No library does it here: those that turn types into schemas have no integer for a bigint.
  */

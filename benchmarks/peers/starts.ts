@@ -2,7 +2,7 @@
  * The CPU time of whole programs that use the library once, beside one that puts a record into LMDB. The programs take turns, so
  * other work on the machine affects them alike.
  *
- *   npx tsx benchmarks/peers/starts.ts [--rounds N] [BUILD …]
+ *   node benchmarks/peers/starts.ts [--rounds N] [BUILD …]
  *
  * A build is a clone after `npm run build`, and by default this one.
  */

@@ -1,7 +1,7 @@
 /**
  * kafkats as a library: write a partition, read it back, look at it as a follower would.
  *
- *   npx tsx docs/examples/library.ts DIR
+ *   node docs/examples/library.ts DIR
  */
 import { join } from 'node:path'
 import { BatchBuilder, KafkatsError, Log, batchesIn } from '../../src/index.ts'

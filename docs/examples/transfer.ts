@@ -1,7 +1,7 @@
 /**
  * kafkats as a library: send what a fetch found to a socket, as a server would.
  *
- *   npx tsx docs/examples/transfer.ts DIR
+ *   node docs/examples/transfer.ts DIR
  */
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'

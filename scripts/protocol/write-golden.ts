@@ -4,7 +4,7 @@ import { KafkaOracle } from '../../test/support/kafka/oracle.ts'
 import { GOLDEN_FILE, goldenText } from '../../test/support/protocol/golden.ts'
 import { libsFolder, PROTOCOL_RELEASE, readSchemas } from './jars.ts'
 
-/** Writes fixtures/protocol/golden.ndjson: `npx tsx scripts/protocol/write-golden.ts`. Needs what test:interop needs. */
+/** Writes fixtures/protocol/golden.ndjson: `node scripts/protocol/write-golden.ts`. Needs what test:interop needs. */
 
 const kafka = await KafkaOracle.start('ProtocolJson', PROTOCOL_RELEASE)
 try {

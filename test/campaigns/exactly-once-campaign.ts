@@ -2,7 +2,7 @@
  * Clients copy a topic in transactions, two or three in a group, while clients and the broker are killed again and again. Then
  * `verify` must find nothing, and each copy must have each record of the topic once, in the same order.
  *
- *   npx tsx test/campaigns/exactly-once-campaign.ts [rounds]       28 unless given; SEED=n repeats a campaign's random moments
+ *   node test/campaigns/exactly-once-campaign.ts [rounds]       28 unless given; SEED=n repeats a campaign's random moments
  *
  * Needs what `npm run test:interop` needs. CAMPAIGN_LOG=1 prints what the clients complain about.
  */

@@ -3,7 +3,7 @@
  * process, and reports what ends in a signal or an unexpected error, takes more than 256 MB, or needs more than 20 times the
  * CPU time of the same command on an intact directory:
  *
- *   npx tsx test/campaigns/fuzz-commands.ts [directories] [seed]      100 directories unless given
+ *   node test/campaigns/fuzz-commands.ts [directories] [seed]      100 directories unless given
  *
  * Every second directory is one of `test/support/folders/hostile.ts`, until each has had its turn. The others are those that people
  * reported (fixtures/cases) and others of the fixtures, changed at random.

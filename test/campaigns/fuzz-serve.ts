@@ -2,7 +2,7 @@
  * Sends damaged requests to a broker in this process, and stops at the first sign of trouble: a failure that is not a
  * refusal of ours, memory that grows, or a later request without an answer.
  *
- *   npx tsx test/campaigns/fuzz-serve.ts [COUNT] [SECONDS]     1,000,000 unless given, or as many as the time allows; SEED=n repeats it
+ *   node test/campaigns/fuzz-serve.ts [COUNT] [SECONDS]     1,000,000 unless given, or as many as the time allows; SEED=n repeats it
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

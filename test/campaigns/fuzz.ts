@@ -2,7 +2,7 @@
  * Gives mutated files to what reads them, and stops at the first input that ends in anything but a value or a KafkatsError,
  * takes more than a few CPU seconds, or makes something outside its directory be touched:
  *
- *   npx tsx test/campaigns/fuzz.ts [COUNT] [SEED]
+ *   node test/campaigns/fuzz.ts [COUNT] [SEED]
  *
  * Of COUNT inputs (200,000 unless given) one in 20 is a directory for `verify --deep`, and one in 20 a directory that is opened
  * and read. The rest are bytes for the decoders: batches with their records in every codec and magic, transaction indexes,

@@ -2,7 +2,7 @@
  * Kills a writing process again and again, and looks each time whether the log holds everything that the process had
  * said to be durable, and nothing but a prefix of what it appended.
  *
- *   npx tsx test/campaigns/kill-campaign.ts [kills]      200 unless given; SEED=n repeats a campaign's random moments
+ *   node test/campaigns/kill-campaign.ts [kills]      200 unless given; SEED=n repeats a campaign's random moments
  *
  * A kill leaves the page cache alone, so this tries what the crash tests cannot: real processes, files and locks.
  */
@@ -53,7 +53,7 @@ function valueOf(offset: bigint): string {
 /** Lets a writer run for a while after its first append; returns the last log end that it printed, undefined if none. */
 async function writeAndKill(dir: string, lifeMs: number): Promise<bigint | undefined> {
   const script = fileURLToPath(import.meta.url)
-  const child = spawn(process.execPath, ['--import', 'tsx', script, WRITE, dir], {
+  const child = spawn(process.execPath, [script, WRITE, dir], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   let printed = ''

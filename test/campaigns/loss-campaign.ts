@@ -2,7 +2,7 @@
  * Runs brokers through kills, compaction, failing disks, elections and restored copies, and checks that no acknowledged
  * record or offset is lost, and that no aborted or deleted one comes back. The scenarios are in `loss/`.
  *
- *   npx tsx test/campaigns/loss-campaign.ts [--list] [TEXT ...]      those whose name contains a TEXT; all unless given
+ *   node test/campaigns/loss-campaign.ts [--list] [TEXT ...]      those whose name contains a TEXT; all unless given
  *
  * It needs Linux and prlimit, and strace for the system calls that fail. It exits with 1 if a scenario fails.
  */

@@ -1,7 +1,7 @@
 /**
  * Mirrors a real cluster while its brokers and the mirror fail at random, and compares the logs in the end, batch by batch.
  *
- *   npx tsx test/campaigns/mirror-campaign.ts [minutes]     5 unless given; SEED=n repeats the order of the faults
+ *   node test/campaigns/mirror-campaign.ts [minutes]     5 unless given; SEED=n repeats the order of the faults
  *
  * Two brokers hold all partitions. One of them at a time is killed, stopped or paused, so that leaders change without a loss:
  * a record that the mirror sets aside is a fault. KAFKA_VERSION=4.4.0 takes another release than 4.1.0.

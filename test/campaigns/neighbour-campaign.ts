@@ -8,7 +8,7 @@
  * - a command that refuses to write, and has written;
  * - a recovery that leaves something to recover.
  *
- *   npx tsx test/campaigns/neighbour-campaign.ts [directories] [more cases ...]     1,000 directories unless given; SEED=n repeats a campaign
+ *   node test/campaigns/neighbour-campaign.ts [directories] [more cases ...]     1,000 directories unless given; SEED=n repeats a campaign
  *
  * ONLY=n runs the directory of that number alone and keeps it. It exits with 1 if something was reported.
  */

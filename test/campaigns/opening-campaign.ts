@@ -3,7 +3,7 @@
  * what the log holds, and every byte of the directory. Half of the directories are marked as closed cleanly, so that nothing
  * recovers them.
  *
- *   npx tsx test/campaigns/opening-campaign.ts [directories]      20,000 unless given; SEED=n repeats a campaign
+ *   node test/campaigns/opening-campaign.ts [directories]      20,000 unless given; SEED=n repeats a campaign
  *
  * It needs Java and Maven (test/interop/oracle). ONLY=n runs the directory of that number alone and keeps both copies;
  * DIR names where the copies are made; MINUTES=n ends the campaign after that time.

@@ -2,7 +2,7 @@
  * Makes every log directory of the fixtures unfit for work in each way of `test/support/folders/unservable.ts`, lets every command that
  * writes, and a broker, work on a copy, and compares: one that refuses must leave every byte, name and time.
  *
- *   npx tsx test/campaigns/refusal-campaign.ts [root ...]      names below fixtures; all unless given
+ *   node test/campaigns/refusal-campaign.ts [root ...]      names below fixtures; all unless given
  *
  * It exits with 1 if something was touched.
  */

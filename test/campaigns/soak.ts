@@ -2,7 +2,7 @@
  * A day of a broker in half an hour: clients of all kinds come, go and die while segments roll, expire and are compacted. Memory and
  * descriptors must not grow after the first five minutes, `verify` must find nothing meanwhile, and a kill at the end must lose nothing.
  *
- *   npx tsx test/campaigns/soak.ts [MINUTES]       30 unless given; SEED=n repeats the choices, not their moments
+ *   node test/campaigns/soak.ts [MINUTES]       30 unless given; SEED=n repeats the choices, not their moments
  *
  * Needs what `npm run test:interop` needs: Kafka's own producer gives the load.
  */

@@ -2,7 +2,7 @@
  * Changes the log directory of a stopped broker a little, starts a real Kafka on it, and asks `verify` whether one starts: it must say
  * `fatal` of exactly those on which Kafka does not.
  *
- *   npx tsx test/campaigns/start-campaign.ts [roots]      100 unless given; SEED=n repeats a campaign
+ *   node test/campaigns/start-campaign.ts [roots]      100 unless given; SEED=n repeats a campaign
  *
  * ONLY=n takes the root of that number alone and keeps it. It exits with 1 if they disagree about one.
  */

@@ -10,7 +10,7 @@ import {
 /**
  * Turns over single bits in the files of a partition that a broker wrote, and prints those that `verify` does not find:
  *
- *   npx tsx test/campaigns/verify-bitflips.ts [COUNT] [SEED] [PARTITION]
+ *   node test/campaigns/verify-bitflips.ts [COUNT] [SEED] [PARTITION]
  *
  * COUNT (2000 unless given; `all` for every bit), SEED, PARTITION (a path below fixtures, broker-4.1.0/payments-0 unless
  * given). Half of the bits are taken anywhere, and half so that every kind of file, and the bytes of a batch that

@@ -25,7 +25,7 @@ it('the space for new objects stays small, also after a thread has started', () 
     await once(worker, 'online')
     sizes.push(largest())
     console.log(JSON.stringify(sizes))`
-  const argv = ['--import', 'tsx', '--input-type=module', '--eval', program]
+  const argv = ['--input-type=module', '--eval', program]
   const sizes = JSON.parse(execFileSync(process.execPath, argv, { encoding: 'utf8' })) as number[]
   for (const size of sizes) expect(size).toBeLessThan(16 * 1024 * 1024)
 })
@@ -47,7 +47,6 @@ it('the space for new objects grows to 8 MiB and no further when the broker is b
       return Math.round((young.space_used_size + young.space_available_size) / 2 ** 20)
     })
     console.log(JSON.stringify(sizes))`
-  // A loader of TypeScript would grow the space before the program begins.
   const argv = ['--input-type=module', '--eval', program]
   const [first = 0, ...sizes] = JSON.parse(
     execFileSync(process.execPath, argv, { encoding: 'utf8' }),
@@ -77,7 +76,7 @@ it('a long command stops the growth of a large young space, and with workers slo
     console.log(v8.cachedDataVersionTag() === before)`
   const outputWith = (size: number): string => {
     const flags = [`--min-semi-space-size=${size}`, `--max-semi-space-size=${size}`]
-    const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
+    const argv = [...flags, '--input-type=module', '--eval', program]
     return execFileSync(process.execPath, argv, { encoding: 'utf8' }).trim()
   }
   expect([outputWith(2), outputWith(16)]).toEqual([
@@ -101,7 +100,7 @@ it('a thread that starts does not let it grow until it is online', () => {
     await sleep(2)
     tags.push(cachedDataVersionTag())
     console.log(JSON.stringify(tags.map((tag) => tag === wanted)))`
-  const argv = ['--import', 'tsx', '--input-type=module', '--eval', program]
+  const argv = ['--input-type=module', '--eval', program]
   expect(JSON.parse(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toEqual([
     false,
     true,
@@ -124,7 +123,7 @@ it('the heap is collected while a start fills it in one go', () => {
     console.log(String(most))`
   // Then no other thread decides when a collection ends.
   const flags = ['--single-threaded-gc', '--expose-gc']
-  const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
+  const argv = [...flags, '--input-type=module', '--eval', program]
   // 100 MB are alive.
   expect(Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toBeLessThan(250e6)
 })
@@ -144,7 +143,7 @@ it('buffers that were freed between others go back to the system', () => {
     await sleep(2100)
     console.log(String(before - process.memoryUsage().rss))`
   const flags = ['--single-threaded-gc', '--expose-gc']
-  const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
+  const argv = [...flags, '--input-type=module', '--eval', program]
   expect(Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toBeGreaterThan(35e6)
 })
 

@@ -84,9 +84,9 @@ test('a failure keeps the earlier archive, and leaves no other file', () => {
   const folder = temporaryFolder()
   writeFileSync(join(folder, 'old.tar.gz'), 'earlier')
   const argv = ['scripts/archive/run.ts', 'old.tar.gz', '--node', madeNode(), '--package', 'no.tgz']
-  const { status, stderr } = spawnSync(process.execPath, ['--import', 'tsx', ...argv], {
+  const { status, stderr } = spawnSync(process.execPath, argv, {
     cwd: ROOT,
-    env: { ...process.env, INIT_CWD: folder, TMPDIR: folder, TSX_DISABLE_CACHE: '1' },
+    env: { ...process.env, INIT_CWD: folder, TMPDIR: folder },
     encoding: 'utf8',
   })
   expect(stderr).toContain(join(folder, 'no.tgz'))

@@ -2,8 +2,7 @@
  * Workers are started by name, because their files lie elsewhere in the bundle than in the sources.
  * This file lists them, and finds their files in either place.
  */
-import { fileURLToPath, pathToFileURL } from 'node:url'
-import { HERE, IS_BUNDLED, nodeRequire, warnIfMoved } from './packaged-files.ts'
+import { HERE, IS_BUNDLED, warnIfMoved } from './packaged-files.ts'
 
 /** The modules that worker threads and child processes run, below `src` and without their extension. */
 export const WORKERS = {
@@ -40,33 +39,9 @@ export const workerFiles = {
 
 /** What `new Worker` takes to run a worker in a thread. */
 export function workerEntry(name: WorkerName): URL {
-  return threadEntry(workerFiles.locate(name))
-}
-
-/** What `new Worker` takes to run a JavaScript or TypeScript file. */
-export function threadEntry(file: URL): URL {
-  const load = `await import(${JSON.stringify(file.href)})`
-  if (file.pathname.endsWith('.ts')) {
-    // A thread does not inherit the TypeScript loader of its process.
-    const loader = JSON.stringify(loaderUrl('tsx/esm/api'))
-    return moduleOf(`import { register } from ${loader}; register(); ${load}`)
-  }
+  const file = workerFiles.locate(name)
   // A thread inherits --input-type from a program such as `node --input-type=module -e`, and then refuses to start from a file.
-  return process.execArgv.some((flag) => flag.startsWith('--input-type')) ? moduleOf(load) : file
-}
-
-/** The arguments with which Node runs a worker as a child process. */
-export function workerArguments(name: WorkerName): string[] {
-  const path = fileURLToPath(workerFiles.locate(name))
-  return path.endsWith('.ts') ? ['--import', loaderUrl('tsx'), path] : [path]
-}
-
-/** Only the sources need tsx. A program's bundler would look for it if `import.meta.resolve` named it. */
-function loaderUrl(name: string): string {
-  // The CommonJS build of its API cannot register the loader.
-  return pathToFileURL(nodeRequire.resolve(name).replace(/\.cjs$/, '.mjs')).href
-}
-
-function moduleOf(code: string): URL {
-  return new URL(`data:text/javascript,${encodeURIComponent(code)}`)
+  if (!process.execArgv.some((flag) => flag.startsWith('--input-type'))) return file
+  const load = `await import(${JSON.stringify(file.href)})`
+  return new URL(`data:text/javascript,${encodeURIComponent(load)}`)
 }

@@ -5,8 +5,9 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { workerArguments } from '../../base/platform/worker-entry.ts'
+import { workerFiles } from '../../base/platform/worker-entry.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { canSendfile, Log, type LogSlice, transfer } from '../../storage/index.ts'
 import { BenchFolder } from './folder.ts'
@@ -284,7 +285,8 @@ async function send({ method }: StreamMode, socket: Socket, slice: LogSlice): Pr
 }
 
 function startReader({ to, reader }: StreamMode, path: string): ChildProcess & { stdout: object } {
-  const argv = [...workerArguments('stream-reader'), reader, ...(to === 'unix' ? [path] : [])]
+  const program = fileURLToPath(workerFiles.locate('stream-reader'))
+  const argv = [program, reader, ...(to === 'unix' ? [path] : [])]
   return spawn(process.execPath, argv, { stdio: ['pipe', 'pipe', 'inherit'] })
 }
 

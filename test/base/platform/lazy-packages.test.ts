@@ -12,7 +12,7 @@ for (const fd of taken) closeSync(fd)
 console.log(code, typeof loadPackage('js-xxhash').xxHash32)`
 
 it('a package that met a moment without descriptors loads afterwards', () => {
-  const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', PROGRAM]
+  const node = [process.execPath, '--input-type=module', '-e', PROGRAM]
   const printed = execFileSync('sh', ['-c', 'ulimit -n 128 && exec "$@"', 'sh', ...node])
   expect(String(printed)).toBe('EMFILE function\n')
 })

@@ -63,11 +63,10 @@ async function measureIn(
   const flags = (['sasl', 'tls', 'readOnly'] as const)
     .filter((name) => scenario[name])
     .map((name) => `--${name}`)
-  const options = { execArgv: ['--import', 'tsx'] }
-  const client = fork(LIGHT, [String(port), ...flags], options)
+  const client = fork(LIGHT, [String(port), ...flags])
   const root = join(`/proc/${pid}/root`, work, 'root')
   const priority = judgesTimes ? ['--low-priority'] : []
-  const attacker = fork(ATTACKER, [catalogue.href, scenario.name, root, ...priority], options)
+  const attacker = fork(ATTACKER, [catalogue.href, scenario.name, root, ...priority])
   try {
     const signal = AbortSignal.timeout(MAX_SCENARIO_MS)
     await Promise.all([client, attacker].map((child) => once(child, 'message', { signal })))

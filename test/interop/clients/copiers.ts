@@ -42,7 +42,6 @@ async function lookForCopiers(): Promise<ReadonlyMap<ClientName, Copier>> {
   const copiers = new Map<ClientName, Copier>([
     ['java', (protocol) => ['java', ...JAVA, '-cp', classPaths[protocol], 'Copier']],
     ['librdkafka', () => [...librdkafka, 'copy']],
-    // Node runs it without tsx, under which the client loads a class twice and then sends no request.
     ['platformatic', () => [process.execPath, join(CLIENTS, 'platformatic/copier.ts')]],
   ])
   const franzGo = await buildFranzGo()

@@ -24,7 +24,7 @@ async function otherProcess(path: string): Promise<{ said: string; end: () => Pr
     const { tryPosixLock } = await import(${JSON.stringify(MODULE)})
     console.log(tryPosixLock(openSync(${JSON.stringify(path)}, 'r+')))
     setInterval(() => {}, 1000)`
-  const child = spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', code], {
+  const child = spawn(process.execPath, ['--input-type=module', '-e', code], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const [said] = (await once(child.stdout, 'data')) as [Buffer]

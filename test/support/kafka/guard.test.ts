@@ -15,7 +15,7 @@ test('a process that is killed takes with it what it has started', async () => {
     ended.once('exit', () => console.log(left.pid))
     ended.kill()
     setInterval(() => {}, 1000)`
-  const parent = spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', program])
+  const parent = spawn(process.execPath, ['--input-type=module', '-e', program])
   const [pid] = (await once(parent.stdout, 'data')) as [Buffer]
   const folder = `/proc/${pid.toString().trim()}`
   expect(existsSync(folder)).toBe(true)

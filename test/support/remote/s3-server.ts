@@ -54,8 +54,8 @@ export async function startS3Server(dir: string, tls?: Certificate): Promise<S3S
   }
 }
 
-/** What the thread runs. Under tsx, the text of a function calls `__name`. */
-export const S3_SERVER_CODE = `const __name = (named) => named; (${serve.toString()})()`
+/** What the thread runs. */
+export const S3_SERVER_CODE = `(${serve.toString()})()`
 
 /** It is passed to the thread as text, so it uses nothing of this module. */
 function serve(): void {
