@@ -9,6 +9,7 @@ import { openLog } from '../../src/index.ts'
 import { PartitionReader } from '../../src/operations/cluster/partition-reader.ts'
 import { RecordPass } from '../../src/sources/read/record-pass.ts'
 import { TransactionScan } from '../../src/sources/read/transaction-scan.ts'
+import { logFileName } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -252,6 +253,19 @@ it('a cluster is read up to its first open transaction', async () => {
 })
 
 describe('missing markers', () => {
+  it('are not replaced by a later commit in a directory of copied segments', async () => {
+    const [dir, copy] = [join(temporaryFolder(), 'pay-0'), temporaryFolder()]
+    const flags = ['--transactional', '--producer-id', '1', '--config', 'segment.bytes=100']
+    await succeeds(Append, dir, '--key', 'undone', '--value', 'v', ...flags, '--abort')
+    await succeeds(Append, dir, '--key', 'paid', '--value', 'v', ...flags, '--commit')
+    // Each batch has its own segment, and the abort marker has offset 1.
+    for (const name of [0n, 2n, 3n].map((base) => logFileName(base)))
+      copyFileSync(join(dir, name), join(copy, name))
+    const refused = await runCommand(Export, [copy])
+    expect([refused.stdout, refused.exitStatus], refused.stderr).toEqual(['', 2])
+    expect(refused.stderr).toMatch(/transaction at offset 0 .* is undecided/)
+  })
+
   it('are undecided in a copied segment', async () => {
     const [dir, folder] = [await mixedLog(), temporaryFolder()]
     const file = join(folder, 'copied.log')

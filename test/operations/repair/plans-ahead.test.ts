@@ -7,7 +7,14 @@ import { repairEach, type RepairObservers } from '../../../src/operations/repair
 import { type RecoverOptions, RECOVERY } from '../../../src/operations/repair/recover.ts'
 import { REINDEXING } from '../../../src/operations/repair/reindex.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
-import { diskFileSystem, type FileSystem, Log, replaceFile } from '../../../src/storage/index.ts'
+import {
+  diskFileSystem,
+  type FileSystem,
+  Log,
+  replaceFile,
+  REPLICATION_OFFSET_CHECKPOINT_NAME,
+  writeOffsetCheckpoint,
+} from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import {
   closedDozen,
@@ -21,6 +28,8 @@ import {
 import { appendRecord, durable, filesOf, repairOptions } from '../../support/folders/repair-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { logsOf, nth } from '../../support/folders/written-replicas.ts'
+
+const HIGH_WATERMARKS = join(ROOT, REPLICATION_OFFSET_CHECKPOINT_NAME)
 
 type Kind = typeof RECOVERY
 
@@ -163,15 +172,22 @@ describe.each(KINDS)('%s of many partitions', (_, kind) => {
     expect(filesOf(durable(fs), /events-[01]\//)).toEqual(filesOf(closedDozen(), /events-[01]\//))
   })
 
-  test('plans a partition again that was written to after its plan', async () => {
+  test.each<[string, (fs: FaultFileSystem, dir: string) => unknown]>([
+    ['it was written to', appendRecord],
+    ['only its files have changed', DAMAGES['a torn end']],
+    [
+      'only its state in the log directory has changed',
+      (fs, dir) => writeOffsetCheckpoint(fs, HIGH_WATERMARKS, new Map([[basename(dir), 999n]])),
+    ],
+  ])('plans a partition again if, after its plan, %s', async (_, change) => {
     const [planned, before] = [withoutIndexes(), withoutIndexes()]
     const dir = nth(DIRS, 0)
-    let isWritten = false
+    let isChanged = false
     const beforeChange = (): void => {
-      if (!isWritten) appendRecord(planned, dir)
-      isWritten = true
+      if (!isChanged) change(planned, dir)
+      isChanged = true
     }
-    appendRecord(before, dir)
+    change(before, dir)
     expect(await repairAll(planned, kind, { beforeChange })).toEqual(await repairAll(before, kind))
     expect(planned.contents()).toEqual(before.contents())
   })

@@ -476,6 +476,17 @@ describe('what the metadata log has', () => {
     }
   })
 
+  it.each([
+    ['has users', { name: 'B', sasl: { users: [] } }],
+    ['is on a network', { name: 'B', host: '192.0.2.1' }],
+  ])('ACLs need an authorizer if one listener of two %s', (_, other) => {
+    const check = (listeners: Parameters<typeof checkAccess>[0]) => () =>
+      checkAccess(listeners, new BrokerConfig(), { allowAnonymous: true }, { aclCount: 1 })
+    expect(check([{ name: 'A' }, other])).toThrow('1 ACL,')
+    expect(check([other, { name: 'A' }])).toThrow('1 ACL,')
+    expect(check([{ name: 'A' }, { name: 'B' }])).not.toThrow()
+  })
+
   it('a dynamic config counts like one in the file', async () => {
     const name = 'listener.name.ssl.ssl.client.auth'
     const dir = await stored([], { [name]: 'required' })
