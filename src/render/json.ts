@@ -9,29 +9,12 @@ export { parseJsonExact } from '../base/text/exact-json.ts'
 
 /** Like `JSON.stringify`, with bigints as digits and escapes for all that a terminal acts on. `undefined` and functions are left out, `toJSON` is honoured. */
 export function stringify(value: unknown, indent = 0): string {
-  return escapeData(write(value, indent, '') ?? 'null')
+  return escapeData(JSON.stringify(value, withDigits, indent) ?? 'null')
 }
 
-function write(value: unknown, indent: number, margin: string): string | undefined {
-  if (typeof value === 'bigint') return value.toString()
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value)
-  if ('toJSON' in value && typeof value.toJSON === 'function') {
-    return write((value.toJSON as () => unknown)(), indent, margin)
-  }
-  const inner = margin + ' '.repeat(indent)
-  const parts: string[] = []
-  const isArray = Array.isArray(value)
-  if (isArray) {
-    for (const item of value) parts.push(write(item, indent, inner) ?? 'null')
-  } else {
-    const colon = indent > 0 ? ': ' : ':'
-    for (const [key, item] of Object.entries(value)) {
-      const text = write(item, indent, inner)
-      if (text !== undefined) parts.push(JSON.stringify(key) + colon + text)
-    }
-  }
-  const [open, close] = isArray ? '[]' : '{}'
-  if (parts.length === 0) return `${open}${close}`
-  if (indent === 0) return `${open}${parts.join(',')}${close}`
-  return `${open}\n${inner}${parts.join(`,\n${inner}`)}\n${margin}${close}`
+/** TypeScript 6, which writes the declarations, does not know this function. */
+const { rawJSON } = JSON as JSON & { readonly rawJSON: (text: string) => unknown }
+
+function withDigits(_: string, value: unknown): unknown {
+  return typeof value === 'bigint' ? rawJSON(value.toString()) : value
 }
