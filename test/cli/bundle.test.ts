@@ -186,7 +186,7 @@ describe('the library', () => {
     const files = filesOf(`../${entry}.js`)
     expect(files.length).toBeLessThan(limit)
     expect(files.flat()).toContain('src/base/errors.ts')
-    const foreign = /^src\/(cli|commands|render)\/|node_modules\/(?!crc-32|lossless-json)/
+    const foreign = /^src\/(cli|commands|render)\/|node_modules\/(?!crc-32)/
     // The toolkit and the broker decode files of settings. The engine reads none.
     const isForSettings = (path: string): boolean => entry !== 'index' && path.includes('@exodus/')
     expect(files.flat().filter((path) => foreign.test(path) && !isForSettings(path))).toEqual([])

@@ -44,6 +44,16 @@ describe('parseJsonExact', () => {
     expect(parseJsonExact('{"a":1,"a":9223372036854775807}')).toEqual({ a: 2n ** 63n - 1n })
   })
 
+  test('finds a large integer alone and after blanks', () => {
+    expect(parseJsonExact('-9007199254740993')).toBe(-9007199254740993n)
+    expect(parseJsonExact('[0.5,\n\t9007199254740993]')).toEqual([0.5, 9007199254740993n])
+  })
+
+  test('keeps __proto__ as a field', () => {
+    const text = '{"__proto__":{"__proto__":9007199254740993}}'
+    expect(stringify(parseJsonExact(text))).toBe(text)
+  })
+
   test('throws SyntaxError', () => {
     expect(() => parseJsonExact('{"a":9223372036854775807')).toThrow(SyntaxError)
   })

@@ -10,11 +10,20 @@
  *
  * Aiven: SegmentManifestV1.java, ChunkSizesBinaryCodec.java
  */
-import { isLosslessNumber, parse } from 'lossless-json'
 import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
+import { parseJsonWith } from '../../base/text/exact-json.ts'
+import {
+  afterBlanks,
+  afterColon,
+  afterString,
+  afterValue,
+  OPEN_OBJECT,
+  QUOTE,
+  stringAt,
+} from '../../base/text/json-scan.ts'
 import { decompress } from '../../records/compression.ts'
 import { type EpochEntry, isValidTopicName } from '../../storage/index.ts'
 import type { Encryption } from './encryption.ts'
@@ -55,7 +64,8 @@ export interface Manifest {
 /** Throws CorruptObjectError, also for an unknown version. @param file the name of the object */
 export function readManifest(bytes: Buffer, file: string): Manifest {
   try {
-    const json = new Json(parse(bytes.toString()), '')
+    const json = new Json(parseJsonWith(bytes.toString(), String), '')
+    refuseRepeatedNames(bytes, afterBlanks(bytes, 0, bytes.length))
     const version = json.at('version').scalar()
     if (version === '1') return manifestOf(json)
     throw new CorruptObjectError(`the manifest ${file} has version ${version}, which is unknown`, {
@@ -69,6 +79,24 @@ export function readManifest(bytes: Buffer, file: string): Manifest {
       file,
       cause,
     })
+  }
+}
+
+/** Throws if an object of checked JSON has two values for a name, because `JSON.parse` drops the first. */
+function refuseRepeatedNames(json: Buffer, start: number): void {
+  if (json[start] !== OPEN_OBJECT) return
+  const end = json.length
+  const values = new Map<string, string>()
+  for (let at = afterBlanks(json, start + 1, end); json[at] === QUOTE;) {
+    const nameEnd = afterString(json, at, end)
+    const valueStart = afterColon(json, nameEnd, end)
+    const valueEnd = afterValue(json, valueStart, end)
+    const name = stringAt(json, at, nameEnd)
+    const value = json.toString('latin1', valueStart, valueEnd)
+    if ((values.get(name) ?? value) !== value) throw new Error(`it has two values for "${name}"`)
+    values.set(name, value)
+    refuseRepeatedNames(json, valueStart)
+    at = afterBlanks(json, afterBlanks(json, valueEnd, end) + 1, end)
   }
 }
 
@@ -170,7 +198,7 @@ function variableSizes(frame: Buffer, count: number): (chunk: number) => number 
   }
 }
 
-/** A value of the manifest, which knows its path for errors. */
+/** A value of the manifest, which knows its path for errors. Its numbers are strings. */
 class Json {
   readonly #value: unknown
   readonly #path: string
@@ -195,7 +223,6 @@ class Json {
   /** A string, a number or a boolean, as text. */
   scalar(): string {
     const value = this.#value
-    if (isLosslessNumber(value)) return value.value
     if (typeof value === 'string' || typeof value === 'boolean') return String(value)
     throw this.#wrong('a value')
   }

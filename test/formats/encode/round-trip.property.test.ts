@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
-import { parse } from 'lossless-json'
 import { expect, test } from 'vitest'
+import { parseJsonWith } from '../../../src/base/text/exact-json.ts'
 import { jsonTextOf } from '../../../src/formats/decode/json-text.ts'
 import {
   AVRO_SCHEMAS,
@@ -9,6 +9,9 @@ import {
   type Typed,
 } from '../../support/random-schemas.ts'
 import { type SchemaFormat, SchemaLog } from '../../support/schema-log.ts'
+
+/** Numbers are compared as they are written, and none equals a string. */
+const parse = (text: string): unknown => parseJsonWith(text, (digits) => Symbol.for(digits))
 
 test.each<[SchemaFormat, number, fc.Arbitrary<Typed>]>([
   ['avro', 60, AVRO_SCHEMAS],

@@ -59,6 +59,13 @@ const DAMAGES: readonly (readonly [
   ],
   ['half a manifest', 'aiven-plain', '.rsm-manifest', halve, /the manifest .* is damaged/],
   [
+    'two starts of an epoch',
+    'aiven-plain',
+    '.rsm-manifest',
+    edit((text) => text.replace('"segmentLeaderEpochs":{', '$&"0":77,')),
+    /is damaged: it has two values for "0"/,
+  ],
+  [
     'a chunk size of 0',
     'aiven-zstd',
     '.rsm-manifest',
