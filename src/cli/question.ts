@@ -19,14 +19,10 @@ export function asksFirst(flags: {
 
 /** Asks on stderr and waits for a line. Only `y` and `yes` agree; an empty line and the end of the input do not. */
 export async function agrees(question: string): Promise<boolean> {
-  const lines = createInterface({ input: process.stdin, output: process.stderr })
+  using lines = createInterface({ input: process.stdin, output: process.stderr })
   const ended = new Promise<string>((resolve) => lines.once('close', () => resolve('')))
-  try {
-    const answer = await Promise.race([lines.question(`${forTerminal(question)} [y/N] `), ended])
-    return /^\s*y(es)?\s*$/i.test(answer)
-  } finally {
-    lines.close()
-  }
+  const answer = await Promise.race([lines.question(`${forTerminal(question)} [y/N] `), ended])
+  return /^\s*y(es)?\s*$/i.test(answer)
 }
 
 /** Does some work, and asks first if valid records would go, that is not accepted yet, and somebody is there to answer. */

@@ -76,17 +76,13 @@ function* decodeRecords(log: Log): Generator<Step, void, void> {
 function* checkBatches(log: Log): Generator<Step, void, void> {
   const step = { bytes: 0, records: 0 }
   for (const segment of log.segments) {
-    const scanner = segment.scanner({ read: 'headers' })
-    try {
-      for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
-        const computed = scanner.computeCrc(batch)
-        if (computed !== batch.crc) throw crcMismatch(batch.crc, computed, batch.place)
-        step.bytes = batch.sizeInBytes
-        step.records = batch.count ?? 0
-        yield step
-      }
-    } finally {
-      scanner.close()
+    using scanner = segment.scanner({ read: 'headers' })
+    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
+      const computed = scanner.computeCrc(batch)
+      if (computed !== batch.crc) throw crcMismatch(batch.crc, computed, batch.place)
+      step.bytes = batch.sizeInBytes
+      step.records = batch.count ?? 0
+      yield step
     }
   }
 }

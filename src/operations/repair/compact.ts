@@ -199,18 +199,14 @@ function countSegment(segment: LogSegment): SegmentCount {
   let batches = 0
   let records = 0
   let withoutKey = 0
-  const scanner = segment.scanner({ read: 'whole' })
-  try {
-    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
-      batch.ensureValid()
-      batches++
-      for (const { key } of batch.records()) {
-        records++
-        if (key === null && !batch.isControl) withoutKey++
-      }
+  using scanner = segment.scanner({ read: 'whole' })
+  for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
+    batch.ensureValid()
+    batches++
+    for (const { key } of batch.records()) {
+      records++
+      if (key === null && !batch.isControl) withoutKey++
     }
-  } finally {
-    scanner.close()
   }
   return { baseOffset: segment.baseOffset, batches, records, withoutKey }
 }

@@ -128,18 +128,14 @@ export interface LogTotals {
  * reached, every 8 MiB and while `ahead` is not as far as the walk.
  */
 export function* checkLog(options: LogCheckOptions): Generator<number, LogTotals, void> {
-  const check = new LogCheck(options)
-  try {
-    let yieldAt = YIELD_EVERY_BYTES
-    for (let step = check.step(); step !== false; step = check.step()) {
-      if (step === true && check.position < yieldAt) continue
-      yield check.position
-      yieldAt = check.position + YIELD_EVERY_BYTES
-    }
-    return check.totals()
-  } finally {
-    check.close()
+  using check = new LogCheck(options)
+  let yieldAt = YIELD_EVERY_BYTES
+  for (let step = check.step(); step !== false; step = check.step()) {
+    if (step === true && check.position < yieldAt) continue
+    yield check.position
+    yieldAt = check.position + YIELD_EVERY_BYTES
   }
+  return check.totals()
 }
 
 class LogCheck {
@@ -182,7 +178,7 @@ class LogCheck {
     return this.#walk.position
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     this.#walk.close()
   }
 

@@ -90,25 +90,21 @@ export function findSuffix(name: string, file: OpenFile, head: Buffer): Suffix |
   // Only the name speaks for or against an empty file.
   if (head.length === 0) return suffix ?? (['', '.gz'].includes(extname(name)) ? '.log' : undefined)
   if (suffix === '.log' || suffix === '.checkpoint') return suffix
-  const walk = walkFromAnyOffset(file, 'checked')
-  try {
-    const first = walk.next()
-    if (first?.kind === 'batch')
-      return ifReadable(() => isSnapshotHeader(first.batch)) === true ? '.checkpoint' : '.log'
-    if (suffix !== undefined) return suffix
-    if (first?.kind === 'unreadable' && first.next === 'batch') return '.log'
-    // A batch at offset 0 begins with zeros, up to the last byte of its size.
-    if (head.length >= LOG_OVERHEAD_BYTES && isOnlyZeros(file)) return undefined
-    const isCutHeader = head.length < RECORD_BATCH_OVERHEAD && head[0] === 0
-    const isLog =
-      isZeroBytes(head) ||
-      isCutHeader ||
-      first?.kind === 'damaged' ||
-      mayBeBatch(file, 0, MAX_INT32, ANY_OFFSET)
-    return suffixOfEntries(head, file.size()) ?? (isLog ? '.log' : undefined)
-  } finally {
-    walk.close()
-  }
+  using walk = walkFromAnyOffset(file, 'checked')
+  const first = walk.next()
+  if (first?.kind === 'batch')
+    return ifReadable(() => isSnapshotHeader(first.batch)) === true ? '.checkpoint' : '.log'
+  if (suffix !== undefined) return suffix
+  if (first?.kind === 'unreadable' && first.next === 'batch') return '.log'
+  // A batch at offset 0 begins with zeros, up to the last byte of its size.
+  if (head.length >= LOG_OVERHEAD_BYTES && isOnlyZeros(file)) return undefined
+  const isCutHeader = head.length < RECORD_BATCH_OVERHEAD && head[0] === 0
+  const isLog =
+    isZeroBytes(head) ||
+    isCutHeader ||
+    first?.kind === 'damaged' ||
+    mayBeBatch(file, 0, MAX_INT32, ANY_OFFSET)
+  return suffixOfEntries(head, file.size()) ?? (isLog ? '.log' : undefined)
 }
 
 function isOnlyZeros(file: OpenFile): boolean {

@@ -70,21 +70,17 @@ function mayBeBase(base: bigint, firstOffset: bigint): boolean {
 
 function firstBatches(log: OpenFile): Record<'baseOffset' | 'lastOffset', bigint>[] {
   const found: ReturnType<typeof firstBatches> = []
-  const walk = walkFromAnyOffset(log, 'checked')
-  try {
-    for (let event; found.length < SAMPLED_BATCHES && (event = walk.next()) !== undefined;) {
-      if (event.kind === 'unreadable') continue
-      const { batch, kind } = event
-      const { lastOffset } = batch
-      // A legacy wrapper has its first offset inside.
-      const baseOffset =
-        ifReadable(() => (kind === 'batch' ? walk.whole(batch) : batch).baseOffset) ?? lastOffset
-      if (baseOffset >= 0n) found.push({ baseOffset, lastOffset })
-    }
-    return found
-  } finally {
-    walk.close()
+  using walk = walkFromAnyOffset(log, 'checked')
+  for (let event; found.length < SAMPLED_BATCHES && (event = walk.next()) !== undefined;) {
+    if (event.kind === 'unreadable') continue
+    const { batch, kind } = event
+    const { lastOffset } = batch
+    // A legacy wrapper has its first offset inside.
+    const baseOffset =
+      ifReadable(() => (kind === 'batch' ? walk.whole(batch) : batch).baseOffset) ?? lastOffset
+    if (baseOffset >= 0n) found.push({ baseOffset, lastOffset })
   }
+  return found
 }
 
 /** For each of the first entries, its batch's last offset less its relative offset; -1 if it has no batch. */
@@ -98,27 +94,19 @@ function impliedBases({ log, offsetIndex, timeIndex }: SegmentParts): bigint[] {
   // A time index may have its entries far apart, and the first one is near the start.
   const times = sample(timeIndex, TIME_INDEX_ENTRY_BYTES).slice(0, 1)
   const bases: bigint[] = []
-  const walk = walkFromAnyOffset(log, 'headers')
-  try {
-    while (positions.length + times.length > 0 && walk.advance()) {
-      const { batch, batchPosition } = walk
-      const add = (isHit: boolean, relative: number): number =>
-        bases.push(isHit ? batch.lastOffset - BigInt(relative) : -1n)
-      for (
-        ;
-        positions[0] !== undefined && positions[0].readInt32BE(4) <= batchPosition;
-        positions.shift()
-      )
-        add(positions[0].readInt32BE(4) === batchPosition, positions[0].readInt32BE())
-      for (
-        ;
-        times[0] !== undefined && times[0].readBigInt64BE() <= batch.maxTimestamp;
-        times.shift()
-      )
-        add(times[0].readBigInt64BE() === batch.maxTimestamp, times[0].readInt32BE(8))
-    }
-    return [...bases, ...[...positions, ...times].map(() => -1n)]
-  } finally {
-    walk.close()
+  using walk = walkFromAnyOffset(log, 'headers')
+  while (positions.length + times.length > 0 && walk.advance()) {
+    const { batch, batchPosition } = walk
+    const add = (isHit: boolean, relative: number): number =>
+      bases.push(isHit ? batch.lastOffset - BigInt(relative) : -1n)
+    for (
+      ;
+      positions[0] !== undefined && positions[0].readInt32BE(4) <= batchPosition;
+      positions.shift()
+    )
+      add(positions[0].readInt32BE(4) === batchPosition, positions[0].readInt32BE())
+    for (; times[0] !== undefined && times[0].readBigInt64BE() <= batch.maxTimestamp; times.shift())
+      add(times[0].readBigInt64BE() === batch.maxTimestamp, times[0].readInt32BE(8))
   }
+  return [...bases, ...[...positions, ...times].map(() => -1n)]
 }

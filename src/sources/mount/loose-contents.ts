@@ -64,12 +64,8 @@ export class LooseContents {
     const bytes = this.bytesAt(fs, path)
     const stored = bufferOf(bytes, 0, Math.min(bytes.size, length))
     if (!isGzip(stored)) return stored
-    const inflater = new Inflater('gzip', bytes, path)
-    try {
-      return inflater.read(0, length)
-    } finally {
-      inflater.close()
-    }
+    using inflater = new Inflater('gzip', bytes, path)
+    return inflater.read(0, length)
   }
 
   /** A file as it is stored. */

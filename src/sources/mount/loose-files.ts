@@ -330,20 +330,16 @@ function findCut(file: OpenFile, suffix: Suffix): CorruptObjectError | undefined
     )
   }
   if (suffix !== '.log' && suffix !== '.checkpoint') return undefined
-  const walk = walkFromAnyOffset(file, 'headers')
-  try {
-    while (walk.position < walk.end) walk.advance()
-    const { fault } = walk
-    if (fault?.kind !== 'unreadable' || !fault.isTail || fault.problem.kind !== 'incomplete')
-      return undefined
-    return new CorruptObjectError(
-      `the stream ${file.path} was cut inside a batch, after ${walk.end} bytes`,
-      {
-        file: file.path,
-        hint: 'send it again; if it ends there again, the segment itself has a torn tail',
-      },
-    )
-  } finally {
-    walk.close()
-  }
+  using walk = walkFromAnyOffset(file, 'headers')
+  while (walk.position < walk.end) walk.advance()
+  const { fault } = walk
+  if (fault?.kind !== 'unreadable' || !fault.isTail || fault.problem.kind !== 'incomplete')
+    return undefined
+  return new CorruptObjectError(
+    `the stream ${file.path} was cut inside a batch, after ${walk.end} bytes`,
+    {
+      file: file.path,
+      hint: 'send it again; if it ends there again, the segment itself has a torn tail',
+    },
+  )
 }

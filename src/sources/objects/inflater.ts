@@ -73,6 +73,10 @@ export class Inflater {
     this.#stream.close()
   }
 
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
   #step(): void {
     if (this.#failure !== undefined) {
       throwIfMachineFailure(this.#failure)

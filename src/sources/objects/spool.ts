@@ -45,7 +45,7 @@ export class Spool {
   ): { readonly bytes: Bytes; readonly walk: Generator<number, void, void> } {
     const bytes = this.#begin(name, 'decompress')
     function* inflate(): Generator<number, void, void> {
-      const inflater = new Inflater('gzip', input, name)
+      using inflater = new Inflater('gzip', input, name)
       try {
         for (let piece; bytes.size <= limit && (piece = inflater.next(Infinity)) !== undefined;) {
           bytes.append(piece)
@@ -54,8 +54,6 @@ export class Spool {
       } catch (error) {
         if (!(error instanceof CorruptObjectError)) throw error
         onDamage(error)
-      } finally {
-        inflater.close()
       }
     }
     return { bytes, walk: inflate() }

@@ -43,20 +43,16 @@ export function* checkChunk(
   const { to, end } = range
   const start = findStart(file, baseOffset, range)
   if (start === undefined) return
-  const scanner = new BatchScanner(file, { read: 'headers', start, end, readTo: to })
+  using scanner = new BatchScanner(file, { read: 'headers', start, end, readTo: to })
   const check = new SoundnessCheck(file, scanner, deep)
-  try {
-    for (let { position } = scanner; position < to; { position } = scanner) {
-      const batch = scanner.nextLazy()
-      if (batch === undefined || batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES) return
-      if (!check.isSound(batch)) return
-      const length = headerBytesOf(batch.buffer, 0)
-      // A small control batch is in the window whole, unless the window ends inside it.
-      const { buffer } = length > batch.buffer.length ? scanner.whole(batch) : batch
-      yield { header: buffer.subarray(0, length), position }
-    }
-  } finally {
-    scanner.close()
+  for (let { position } = scanner; position < to; { position } = scanner) {
+    const batch = scanner.nextLazy()
+    if (batch === undefined || batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES) return
+    if (!check.isSound(batch)) return
+    const length = headerBytesOf(batch.buffer, 0)
+    // A small control batch is in the window whole, unless the window ends inside it.
+    const { buffer } = length > batch.buffer.length ? scanner.whole(batch) : batch
+    yield { header: buffer.subarray(0, length), position }
   }
 }
 

@@ -11,7 +11,7 @@ export interface NewestRecord {
 /** Finds it by the headers of the batches, as far as they can be read; undefined if no record has a timestamp. */
 export function newestRecord(segment: LogSegment): NewestRecord | undefined {
   let newest: NewestRecord | undefined
-  const scanner = segment.scanner({ read: 'headers' })
+  using scanner = segment.scanner({ read: 'headers' })
   try {
     for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       const { maxTimestamp: timestamp, lastOffset: offset } = batch
@@ -19,8 +19,6 @@ export function newestRecord(segment: LogSegment): NewestRecord | undefined {
     }
   } catch (error) {
     if (!(error instanceof CorruptBatchError)) throw error
-  } finally {
-    scanner.close()
   }
   return newest
 }

@@ -37,22 +37,18 @@ export function findSegmentEnd(
   segment: LogSegment,
   { read, isLast = true, visit }: SegmentEndOptions,
 ): SegmentEnd {
-  const walk = openWalk(segment.file, { read, end: segment.size, isFollowed: () => !isLast })
-  try {
-    const entries = lastEntriesOf(segment).slice(read === 'checked' ? 1 : 0)
-    walk.seek(entries.find((entry) => isConfirmed(walk, entry))?.position ?? 0)
-    let nextOffset = segment.baseOffset
-    let early: EarlyEnd | undefined
-    for (let event = walk.next(); event !== undefined; event = walk.next()) {
-      if (event.kind === 'batch') {
-        nextOffset = event.batch.lastOffset + 1n
-        visit?.(event.batch, event.position)
-      } else early ??= earlyEndAt(event)
-    }
-    return { nextOffset, early }
-  } finally {
-    walk.close()
+  using walk = openWalk(segment.file, { read, end: segment.size, isFollowed: () => !isLast })
+  const entries = lastEntriesOf(segment).slice(read === 'checked' ? 1 : 0)
+  walk.seek(entries.find((entry) => isConfirmed(walk, entry))?.position ?? 0)
+  let nextOffset = segment.baseOffset
+  let early: EarlyEnd | undefined
+  for (let event = walk.next(); event !== undefined; event = walk.next()) {
+    if (event.kind === 'batch') {
+      nextOffset = event.batch.lastOffset + 1n
+      visit?.(event.batch, event.position)
+    } else early ??= earlyEndAt(event)
   }
+  return { nextOffset, early }
 }
 
 /** {@link findSegmentEnd} of a segment that is not open. Only a walk with checksums reads an unclosed segment whole. */

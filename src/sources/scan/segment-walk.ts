@@ -39,7 +39,7 @@ export function* walkSegment(
   options: WalkRange,
   visit: (at: Pick<LogWalk, 'batch' | 'whole'>) => void,
 ): Generator<number, EarlyEnd | undefined, void> {
-  const walk = openWalk(file, options)
+  using walk = openWalk(file, options)
   try {
     let yieldAt = YIELD_EVERY_BYTES
     while (walk.advance()) {
@@ -52,8 +52,6 @@ export function* walkSegment(
   } catch (error) {
     if (!isDataError(error)) throw error
     return { kind: 'damage', error }
-  } finally {
-    walk.close()
   }
 }
 

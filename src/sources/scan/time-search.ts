@@ -86,33 +86,29 @@ function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
   const [before, last, next] = [older - 2, older - 1, older].map((n) =>
     n >= 0 && n < used ? timeIndex.entry(n) : undefined,
   )
-  const walk = openWalk(segment.file, { read: 'headers', end: segment.size })
-  try {
-    let below = last === undefined ? baseOffset : last.offset + 1n
-    // Closing a segment trims the index, and gives its last entry the largest time.
-    if (last !== undefined && older === timeIndex.entries) below = MAX_INT64
-    // Each entry of the offset index brings the time index up to date.
-    else if (next !== undefined && isConfirmed(segment, walk, next)) {
-      const indexed = offsetIndex.lookup(next.offset - 1n, true)
-      if (indexed.position > 0 && indexed.offset < next.offset)
-        below = highest(below, indexed.offset + 1n)
-    }
-    const from =
-      before !== undefined && before.offset < (last?.offset ?? 0n) ? before.offset : baseOffset
-    // This pass usually meets the batch of the last entry, which saves reading that part twice.
-    let hasMetLast = false
-    for (const batch of headersFrom(segment, walk, from)) {
-      hasMetLast ||= batch.lastOffset === last?.offset && batch.maxTimestamp === last.timestamp
-      if (batch.maxTimestamp >= timestamp && walk.isIntact(batch)) {
-        if (batch.lastOffset < below) below = from
-        break
-      }
-      if (batch.lastOffset + 1n >= below && batch.lastOffset <= (next?.offset ?? MAX_INT64)) break
-    }
-    return last === undefined || hasMetLast || isConfirmed(segment, walk, last) ? below : baseOffset
-  } finally {
-    walk.close()
+  using walk = openWalk(segment.file, { read: 'headers', end: segment.size })
+  let below = last === undefined ? baseOffset : last.offset + 1n
+  // Closing a segment trims the index, and gives its last entry the largest time.
+  if (last !== undefined && older === timeIndex.entries) below = MAX_INT64
+  // Each entry of the offset index brings the time index up to date.
+  else if (next !== undefined && isConfirmed(segment, walk, next)) {
+    const indexed = offsetIndex.lookup(next.offset - 1n, true)
+    if (indexed.position > 0 && indexed.offset < next.offset)
+      below = highest(below, indexed.offset + 1n)
   }
+  const from =
+    before !== undefined && before.offset < (last?.offset ?? 0n) ? before.offset : baseOffset
+  // This pass usually meets the batch of the last entry, which saves reading that part twice.
+  let hasMetLast = false
+  for (const batch of headersFrom(segment, walk, from)) {
+    hasMetLast ||= batch.lastOffset === last?.offset && batch.maxTimestamp === last.timestamp
+    if (batch.maxTimestamp >= timestamp && walk.isIntact(batch)) {
+      if (batch.lastOffset < below) below = from
+      break
+    }
+    if (batch.lastOffset + 1n >= below && batch.lastOffset <= (next?.offset ?? MAX_INT64)) break
+  }
+  return last === undefined || hasMetLast || isConfirmed(segment, walk, last) ? below : baseOffset
 }
 
 function isConfirmed(segment: LogSegment, walk: LogWalk, entry: TimestampOffset): boolean {

@@ -74,35 +74,30 @@ function startByHeaders(
   { sought, takesRequests }: StartSearch,
 ): WalkStart | undefined {
   const start = Math.min(position, indexedBefore(segment, sought, takesRequests ? 1 : ENTRIES_BACK))
-  const walk = openWalk(segment.file, { read: 'headers', start, end: segment.size })
-  try {
-    let nextOffset: bigint | undefined
-    let isInOrder = true
-    while (walk.position < position && walk.advance()) {
-      const before = claimOf(walk.batch)
-      isInOrder = before.baseOffset >= (nextOffset ?? segment.baseOffset)
-      nextOffset = before.lastOffset + 1n
-    }
-    if (walk.fault !== undefined || walk.position !== position || !walk.advance())
-      return { position }
-    const { baseOffset, lastOffset } = claimOf(walk.batch)
-    // The search passes a batch that reaches the sought offset only if the index contradicts it.
-    if (nextOffset !== undefined && nextOffset > sought) return { position }
-    if (nextOffset !== undefined && nextOffset > baseOffset) return undefined
-    // The batch before is no measure if it overlaps its own predecessor, and it may have had the sought offset.
-    if (!isInOrder) {
-      // A compressed message of format 0 or 1 has its first offset inside.
-      const firstOffset = ifReadable(() => walk.whole(walk.batch).baseOffset) ?? baseOffset
-      return firstOffset <= sought ? { position } : undefined
-    }
-    // After a gap the walk would fetch many headers. The index or the next header is enough.
-    const isConfirmed =
-      takesRequests &&
-      (nextOffset === undefined || (walk.advance() && claimOf(walk.batch).baseOffset > lastOffset))
-    return { position, nextOffset: isConfirmed ? lowest(baseOffset, sought) : nextOffset }
-  } finally {
-    walk.close()
+  using walk = openWalk(segment.file, { read: 'headers', start, end: segment.size })
+  let nextOffset: bigint | undefined
+  let isInOrder = true
+  while (walk.position < position && walk.advance()) {
+    const before = claimOf(walk.batch)
+    isInOrder = before.baseOffset >= (nextOffset ?? segment.baseOffset)
+    nextOffset = before.lastOffset + 1n
   }
+  if (walk.fault !== undefined || walk.position !== position || !walk.advance()) return { position }
+  const { baseOffset, lastOffset } = claimOf(walk.batch)
+  // The search passes a batch that reaches the sought offset only if the index contradicts it.
+  if (nextOffset !== undefined && nextOffset > sought) return { position }
+  if (nextOffset !== undefined && nextOffset > baseOffset) return undefined
+  // The batch before is no measure if it overlaps its own predecessor, and it may have had the sought offset.
+  if (!isInOrder) {
+    // A compressed message of format 0 or 1 has its first offset inside.
+    const firstOffset = ifReadable(() => walk.whole(walk.batch).baseOffset) ?? baseOffset
+    return firstOffset <= sought ? { position } : undefined
+  }
+  // After a gap the walk would fetch many headers. The index or the next header is enough.
+  const isConfirmed =
+    takesRequests &&
+    (nextOffset === undefined || (walk.advance() && claimOf(walk.batch).baseOffset > lastOffset))
+  return { position, nextOffset: isConfirmed ? lowest(baseOffset, sought) : nextOffset }
 }
 
 /**
@@ -115,24 +110,20 @@ function startAfterIntact(segment: LogSegment, position: number, sought: bigint)
   let start: WalkStart = { position: indexedBefore(segment, sought, ENTRIES_BACK) }
   let earlier = start
   let nextOffset = segment.baseOffset
-  const walk = openWalk(segment.file, { read: 'checked', start: start.position, end: segment.size })
-  try {
-    while (walk.position <= position) {
-      const event = walk.next()
-      if (event === undefined) break
-      if (event.kind !== 'batch') continue
-      const { baseOffset, lastOffset } = claimOf(event.batch)
-      if (baseOffset < nextOffset) start = earlier
-      else if (lastOffset < sought && walk.position <= position) {
-        earlier = start
-        nextOffset = lastOffset + 1n
-        start = { position: walk.position, nextOffset }
-      }
+  using walk = openWalk(segment.file, { read: 'checked', start: start.position, end: segment.size })
+  while (walk.position <= position) {
+    const event = walk.next()
+    if (event === undefined) break
+    if (event.kind !== 'batch') continue
+    const { baseOffset, lastOffset } = claimOf(event.batch)
+    if (baseOffset < nextOffset) start = earlier
+    else if (lastOffset < sought && walk.position <= position) {
+      earlier = start
+      nextOffset = lastOffset + 1n
+      start = { position: walk.position, nextOffset }
     }
-    return start.position <= position ? start : { position }
-  } finally {
-    walk.close()
   }
+  return start.position <= position ? start : { position }
 }
 
 /** The byte position of the index entry that lies so many entries before an offset. */

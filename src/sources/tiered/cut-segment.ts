@@ -38,18 +38,14 @@ export function cutSegment(remote: RemoteSegment, endOffset: bigint): CutSegment
   // The time index is up to date at each entry of the offset index, so only the batches after the last of those can be newer.
   const indexed = timeIndex.lastBelow(endOffset)
   let largest: TimestampOffset = indexed
-  const scanner = segment.scanner({
+  using scanner = segment.scanner({
     start: segment.indexedPosition(endOffset - 1n),
     end: size,
     read: 'headers',
   })
-  try {
-    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
-      if (batch.maxTimestamp > largest.timestamp)
-        largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
-    }
-  } finally {
-    scanner.close()
+  for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
+    if (batch.maxTimestamp > largest.timestamp)
+      largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
   }
   const closing = Buffer.alloc(TIME_INDEX_ENTRY_BYTES)
   closing.writeInt32BE(

@@ -36,20 +36,16 @@ export function identifyBatch(
 function identifyIn(segment: LogSegment, offset: bigint): BatchIdentity | undefined {
   const position = segment.translateOffset(offset)?.position
   if (position === undefined) return undefined
-  const scanner = segment.scanner({ start: position, read: 'headers' })
-  try {
-    const batch = scanner.nextLazy()
-    return (
-      batch && {
-        segment: segment.baseOffset,
-        position,
-        lastOffset: batch.lastOffset,
-        crc: batch.crc,
-      }
-    )
-  } finally {
-    scanner.close()
-  }
+  using scanner = segment.scanner({ start: position, read: 'headers' })
+  const batch = scanner.nextLazy()
+  return (
+    batch && {
+      segment: segment.baseOffset,
+      position,
+      lastOffset: batch.lastOffset,
+      crc: batch.crc,
+    }
+  )
 }
 
 /** The log end as a recovery point, which holds once the log and its indexes are synced. */

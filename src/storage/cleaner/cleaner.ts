@@ -195,38 +195,34 @@ export class Cleaner {
     const { firstDirtyOffset } = this.#params
     const limit = Math.floor(map.slotCount * LOAD_FACTOR)
     const start = segment.indexedPosition(firstDirtyOffset)
-    const scanner = segment.scanner({ start, read: 'buffered' })
+    using scanner = segment.scanner({ start, read: 'buffered' })
     const check = new RewriteCheck(this.#local, segment)
-    try {
-      for (let batch; (batch = yield* this.#next(scanner, check)) !== undefined;) {
-        yield* aborts.catchUp(batch.lastOffset)
-        if (batch.isControl) transactions.onControlBatch(batch)
-        else if (!transactions.onDataBatch(batch)) {
-          const whole = batch
-          const isFull = yield* withUnpacked(batch, this.#params.codecs, function* (options) {
-            const isPauseDue = pauses(RECORDS_PER_STEP)
-            for (const record of whole.records(options)) {
-              if (isPauseDue(record)) yield
-              const { key, offset } = record
-              if (key === null || offset < firstDirtyOffset) continue
-              if (map.size >= limit) return true
-              map.put(key, offset)
-            }
-            return false
-          })
-          if (isFull) {
-            // A producer may give its records any offsets. Kafka believes them.
-            if (map.latestOffset > batch.lastOffset) map.latestOffset = batch.lastOffset
-            return true
+    for (let batch; (batch = yield* this.#next(scanner, check)) !== undefined;) {
+      yield* aborts.catchUp(batch.lastOffset)
+      if (batch.isControl) transactions.onControlBatch(batch)
+      else if (!transactions.onDataBatch(batch)) {
+        const whole = batch
+        const isFull = yield* withUnpacked(batch, this.#params.codecs, function* (options) {
+          const isPauseDue = pauses(RECORDS_PER_STEP)
+          for (const record of whole.records(options)) {
+            if (isPauseDue(record)) yield
+            const { key, offset } = record
+            if (key === null || offset < firstDirtyOffset) continue
+            if (map.size >= limit) return true
+            map.put(key, offset)
           }
+          return false
+        })
+        if (isFull) {
+          // A producer may give its records any offsets. Kafka believes them.
+          if (map.latestOffset > batch.lastOffset) map.latestOffset = batch.lastOffset
+          return true
         }
-        if (batch.lastOffset >= firstDirtyOffset) map.latestOffset = batch.lastOffset
       }
-      if (start === 0) this.#refuseLoss(segment, check.nextOffset)
-      return false
-    } finally {
-      scanner.close()
+      if (batch.lastOffset >= firstDirtyOffset) map.latestOffset = batch.lastOffset
     }
+    if (start === 0) this.#refuseLoss(segment, check.nextOffset)
+    return false
   }
 
   *#next(scanner: BatchScanner, check: RewriteCheck): Steps<Batch | undefined> {
@@ -388,32 +384,28 @@ export class Cleaner {
       deleteRetentionMs: this.#local.context.config.deleteRetentionMs,
     })
     let syncedBytes = target.size
-    const scanner = source.scanner({ read: 'buffered' })
+    using scanner = source.scanner({ read: 'buffered' })
     const check = new RewriteCheck(this.#local, source)
-    try {
-      for (let batch; (batch = yield* this.#next(scanner, check)) !== undefined;) {
-        yield* aborts.catchUp(batch.lastOffset)
-        const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
-        if (bytes === undefined) continue
-        // A batch that is rebuilt may be packed worse, and nobody could open such a segment.
-        if (target.size + bytes.length > MAX_INT32) {
-          throw new RecordListTooLargeError(
-            `compaction would make a segment of more than ${MAX_INT32} bytes`,
-            {
-              ...batch.place,
-              hint: 'the segment stays as it is; copy its records to another topic to compact them',
-            },
-          )
-        }
-        yield* target.appendInSteps(batchAt(bytes))
-        if (target.size - syncedBytes < BYTES_A_SYNC) continue
-        yield* this.#sync(target.file)
-        syncedBytes = target.size
+    for (let batch; (batch = yield* this.#next(scanner, check)) !== undefined;) {
+      yield* aborts.catchUp(batch.lastOffset)
+      const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
+      if (bytes === undefined) continue
+      // A batch that is rebuilt may be packed worse, and nobody could open such a segment.
+      if (target.size + bytes.length > MAX_INT32) {
+        throw new RecordListTooLargeError(
+          `compaction would make a segment of more than ${MAX_INT32} bytes`,
+          {
+            ...batch.place,
+            hint: 'the segment stays as it is; copy its records to another topic to compact them',
+          },
+        )
       }
-      this.#refuseLoss(source, check.nextOffset)
-    } finally {
-      scanner.close()
+      yield* target.appendInSteps(batchAt(bytes))
+      if (target.size - syncedBytes < BYTES_A_SYNC) continue
+      yield* this.#sync(target.file)
+      syncedBytes = target.size
     }
+    this.#refuseLoss(source, check.nextOffset)
   }
 }
 

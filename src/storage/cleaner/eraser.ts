@@ -180,14 +180,10 @@ function isIntact(local: LocalLog, segment: LogSegment): boolean {
 /** Each batch is good until the next. */
 function* validBatches(local: LocalLog, segment: LogSegment): Generator<Batch, void> {
   const check = new RewriteCheck(local, segment)
-  const scanner = segment.scanner({ read: 'whole' })
-  try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      check.ensureSound(batch)
-      yield batch
-    }
-    check.ensureEnded(scanner)
-  } finally {
-    scanner.close()
+  using scanner = segment.scanner({ read: 'whole' })
+  for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+    check.ensureSound(batch)
+    yield batch
   }
+  check.ensureEnded(scanner)
 }

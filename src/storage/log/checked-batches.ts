@@ -20,7 +20,7 @@ export interface CheckedRange {
  * The batches of one segment, which are views as those of a `BatchScanner` are. It throws
  * CorruptBatchError before a batch that is damaged, and where offsets are provably missing. No
  * checksum covers the size, the base offset and the magic, so those are compared with the bytes
- * around them. Close it.
+ * around them.
  */
 export class CheckedBatches {
   readonly #segment: LogSegment
@@ -62,7 +62,7 @@ export class CheckedBatches {
     return undefined
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     this.#scanner.close()
   }
 

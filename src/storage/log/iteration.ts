@@ -58,13 +58,9 @@ function* checkedBatches(
   while (segment !== undefined && (endOffset === undefined || startOffset < endOffset)) {
     const limit = segments.higher(segment.baseOffset)?.baseOffset
     const filter = range.committedOnly ? abortedFilter(state, segment, startOffset) : undefined
-    const batches = new CheckedBatches(segment, limit, { startOffset, endOffset, checkCrcs, proof })
-    try {
-      for (let batch = batches.next(); batch !== undefined; batch = batches.next()) {
-        if (filter?.isAborted(batch) !== true) yield reuseBuffer ? batch : copyOfBatch(batch)
-      }
-    } finally {
-      batches.close()
+    using batches = new CheckedBatches(segment, limit, { startOffset, endOffset, checkCrcs, proof })
+    for (let batch = batches.next(); batch !== undefined; batch = batches.next()) {
+      if (filter?.isAborted(batch) !== true) yield reuseBuffer ? batch : copyOfBatch(batch)
     }
     if (limit === undefined) return
     // The loop's own program may have compacted or deleted the segments meanwhile.
@@ -90,16 +86,12 @@ function* uncheckedBatches(state: LogState, range: Range, needsWholeSegments: bo
     const start =
       startOffset <= segment.baseOffset ? 0 : segment.translateOffset(startOffset)?.position
     if (start === undefined) continue
-    const scanner = segment.scanner({ start, read: 'whole' })
+    using scanner = segment.scanner({ start, read: 'whole' })
     let nextOffset = segment.baseOffset
-    try {
-      for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-        if (endOffset !== undefined && beginsAtOrAbove(batch, endOffset)) return
-        if (needsWholeSegments) nextOffset = batch.lastOffset + 1n
-        if (filter?.isAborted(batch) !== true) yield batch
-      }
-    } finally {
-      scanner.close()
+    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      if (endOffset !== undefined && beginsAtOrAbove(batch, endOffset)) return
+      if (needsWholeSegments) nextOffset = batch.lastOffset + 1n
+      if (filter?.isAborted(batch) !== true) yield batch
     }
     const { position } = scanner
     const end = segments.higher(segment.baseOffset)?.baseOffset ?? logEndOffset

@@ -329,7 +329,7 @@ function readLeaderEpochs({ fs, dir }: SegmentContext, segments: LogSegments): L
   if (damageOf(fs, path, read) === undefined) return read()
   const epochs = new LeaderEpochs()
   for (const segment of segments.all) {
-    const scanner = segment.scanner({ read: 'headers' })
+    using scanner = segment.scanner({ read: 'headers' })
     try {
       for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
         const epoch = batch.partitionLeaderEpoch
@@ -337,8 +337,6 @@ function readLeaderEpochs({ fs, dir }: SegmentContext, segments: LogSegments): L
       }
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
-    } finally {
-      scanner.close()
     }
   }
   return epochs

@@ -92,7 +92,7 @@ function* replaySegment(
   let damage: CorruptBatchError | undefined
   let infos = new JavaLongHashMap<ProducerAppendInfo>()
   let completed: CompletedTxn[] = []
-  const scanner = segment.scanner({ start: start.position, end, read: 'headers' })
+  using scanner = segment.scanner({ start: start.position, end, read: 'headers' })
   let count = 0
   const isStepOver = (): boolean => ++count % BATCHES_PER_STEP === 0
   function* takeOver(): Steps<void> {
@@ -132,8 +132,6 @@ function* replaySegment(
   } catch (error) {
     if (!segment.isReadOnly || !(error instanceof CorruptBatchError)) throw error
     damage = error
-  } finally {
-    scanner.close()
   }
   yield* takeOver()
   return damage

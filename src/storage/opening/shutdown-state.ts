@@ -84,7 +84,7 @@ export function completeEnd(
     const start = index.lookup(index.lastOffset).position
     if (start < 0) return undefined
     let [end, lastPosition] = [baseOffset, start]
-    const scanner = new BatchScanner(file, { start, read: 'headers' })
+    using scanner = new BatchScanner(file, { start, read: 'headers' })
     try {
       for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
         end = batch.lastOffset + 1n
@@ -93,8 +93,6 @@ export function completeEnd(
     } catch (error) {
       if (error instanceof CorruptBatchError) return undefined
       throw error
-    } finally {
-      scanner.close()
     }
     const fitsIndex = index.entries === 0 || index.lastOffset < end
     return scanner.position === file.size() ? { offset: end, lastPosition, fitsIndex } : undefined

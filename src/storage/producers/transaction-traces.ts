@@ -28,7 +28,7 @@ export function traceTransactions(
     if (segment.baseOffset >= endOffset) break
     if ((segments[i + 1]?.baseOffset ?? endOffset) <= from) continue
     // An index could be wrong, and opening one for writing may change its file.
-    const scanner = segment.scanner({ read: 'headers' })
+    using scanner = segment.scanner({ read: 'headers' })
     try {
       for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
         const trace = batch.isTransactional ? traces.get(batch.producerId) : undefined
@@ -41,8 +41,6 @@ export function traceTransactions(
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
       return []
-    } finally {
-      scanner.close()
     }
   }
   return [...traces.values()]

@@ -167,21 +167,17 @@ export function splitOverflowedSegment(
 }
 
 function firstBaseOffset(segment: LogSegment, position: number): bigint {
-  const scanner = segment.scanner({ start: position, read: 'whole' })
-  try {
-    const batch = scanner.nextLazy()
-    if (batch === undefined) {
-      throw new CorruptBatchError('no complete batch follows', { file: segment.logPath, position })
-    }
-    return batch.baseOffset
-  } finally {
-    scanner.close()
+  using scanner = segment.scanner({ start: position, read: 'whole' })
+  const batch = scanner.nextLazy()
+  if (batch === undefined) {
+    throw new CorruptBatchError('no complete batch follows', { file: segment.logPath, position })
   }
+  return batch.baseOffset
 }
 
 /** Copies batches whose offsets fit `target`; returns how many bytes. */
 function appendFrom(source: LogSegment, start: number, target: LogSegment): number {
-  const scanner = source.scanner({ start, read: 'whole' })
+  using scanner = source.scanner({ start, read: 'whole' })
   let batches: Batch[] = []
   let bytes = 0
   let copied = 0
@@ -193,16 +189,12 @@ function appendFrom(source: LogSegment, start: number, target: LogSegment): numb
     batches = []
     bytes = 0
   }
-  try {
-    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
-      if (!target.canConvertToRelativeOffset(batch.lastOffset)) break
-      if (bytes > 0 && bytes + batch.sizeInBytes >= COPY_BYTES) flush()
-      batches.push(batchAt(Buffer.from(batch.buffer)))
-      bytes += batch.sizeInBytes
-    }
-    flush()
-  } finally {
-    scanner.close()
+  for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
+    if (!target.canConvertToRelativeOffset(batch.lastOffset)) break
+    if (bytes > 0 && bytes + batch.sizeInBytes >= COPY_BYTES) flush()
+    batches.push(batchAt(Buffer.from(batch.buffer)))
+    bytes += batch.sizeInBytes
   }
+  flush()
   return copied
 }

@@ -169,6 +169,10 @@ export class LogWalk {
     this.#scanner.close()
   }
 
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
   /**
    * Goes to the next batch, and returns whether that is intact. If not, {@link fault} says what is there. For an intact batch of
    * magic 2 it creates no event, no view of the batch and no bigint.
@@ -423,12 +427,8 @@ export function eventAfter(
 ): LogEvent | undefined {
   if (start >= end) return undefined
   const bounds = { first, last: first + BigInt(MAX_OFFSET_DELTA) }
-  const walk = new LogWalk(file, { start, end, read: 'checked', bounds: () => bounds })
-  try {
-    return walk.next()
-  } finally {
-    walk.close()
-  }
+  using walk = new LogWalk(file, { start, end, read: 'checked', bounds: () => bounds })
+  return walk.next()
 }
 
 /** Whether an event is what a writer leaves that has died or is still writing. */

@@ -80,7 +80,7 @@ export function* recoverSegment(
   let hasProducers = false
   let endOffset: bigint | undefined
   let reason = 'the last batch is not complete'
-  const scanner = log.scanner({ start, read: 'headers', name: logPath })
+  using scanner = log.scanner({ start, read: 'headers', name: logPath })
   try {
     for (let stepEnd = STEP_BYTES; ;) {
       const { position } = scanner
@@ -134,8 +134,6 @@ export function* recoverSegment(
   } catch (error) {
     if (!(error instanceof CorruptBatchError || error instanceof InvalidRecordError)) throw error
     reason = error.message
-  } finally {
-    scanner.close()
   }
   verifiedLogs?.learn(logPath, size, validBytes)
   if (validBytes === size && !hasProducers) {

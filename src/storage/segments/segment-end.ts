@@ -29,18 +29,14 @@ export function* readLargestTimestamp(
       ? (findUntrimmedTime(segment, MAX_INT64) ?? timeIndex.lastEntry)
       : timeIndex.lastBelow(cut.offset)
   const start = segment.indexedPosition(largest.offset)
-  const scanner = segment.scanner({ start, read: 'headers', ...(cut && { end: cut.position }) })
+  using scanner = segment.scanner({ start, read: 'headers', ...(cut && { end: cut.position }) })
   let count = 0
-  try {
-    for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
-      if (batch.maxTimestamp > largest.timestamp)
-        largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
-      if (++count % HEADERS_PER_STEP === 0) yield
-    }
-    return largest
-  } finally {
-    scanner.close()
+  for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
+    if (batch.maxTimestamp > largest.timestamp)
+      largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
+    if (++count % HEADERS_PER_STEP === 0) yield
   }
+  return largest
 }
 
 /** See `LogSegment.readNextOffset`. The last entry of the index may lie millions of batches before the end. */
@@ -70,14 +66,10 @@ export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
 export function* endsWithWholeBatch(segment: WalkedSegment): Steps<boolean> {
   const start = segment.translateOffsetAsKafka(segment.offsetIndex.lastOffset)?.position
   if (start === undefined) return false
-  const scanner = segment.scanner({ start, read: 'headers' })
-  try {
-    for (let count = 1; scanner.nextLazy() !== undefined; count++)
-      if (count % HEADERS_PER_STEP === 0) yield
-    return scanner.position === scanner.end
-  } finally {
-    scanner.close()
-  }
+  using scanner = segment.scanner({ start, read: 'headers' })
+  for (let count = 1; scanner.nextLazy() !== undefined; count++)
+    if (count % HEADERS_PER_STEP === 0) yield
+  return scanner.position === scanner.end
 }
 
 /** Where a segment ends once it is cut at an offset. That is earlier inside a batch, and after a gap. */
@@ -86,19 +78,15 @@ export function endBelow(segment: IndexedSegment | undefined, offset: bigint): b
   const read = (): bigint => {
     let end = segment.baseOffset
     if (offset === end) return end
-    const scanner = segment.scanner({
+    using scanner = segment.scanner({
       start: segment.indexedPosition(offset - 1n),
       read: 'headers',
     })
-    try {
-      for (let batch; end < offset && (batch = scanner.nextLazy()) !== undefined;) {
-        if (batch.lastOffset >= offset) break
-        end = batch.lastOffset + 1n
-      }
-      return end
-    } finally {
-      scanner.close()
+    for (let batch; end < offset && (batch = scanner.nextLazy()) !== undefined;) {
+      if (batch.lastOffset >= offset) break
+      end = batch.lastOffset + 1n
     }
+    return end
   }
   return ifReadable(read) ?? offset
 }

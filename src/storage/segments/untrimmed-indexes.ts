@@ -69,14 +69,12 @@ function hasBatch(
   lastOffset: bigint,
   fits: (batch: Batch) => boolean = () => true,
 ): boolean {
-  const scanner = segment.scanner({ start, read: 'headers' })
+  using scanner = segment.scanner({ start, read: 'headers' })
   try {
     for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy())
       if (batch.lastOffset >= lastOffset) return batch.lastOffset === lastOffset && fits(batch)
   } catch (error) {
     if (!(error instanceof CorruptBatchError)) throw error
-  } finally {
-    scanner.close()
   }
   return false
 }

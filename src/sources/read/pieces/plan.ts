@@ -123,18 +123,14 @@ function sampleOf(fs: FileSystem, { segment, path, size }: LogFile, n: number): 
 
 function sampleAt(file: OpenFile, start: number): Sample {
   const end = Math.min(file.size(), start + MAX_BATCH_BYTES)
-  const scanner = new BatchScanner(file, { read: 'whole', start, end })
+  using scanner = new BatchScanner(file, { read: 'whole', start, end })
   let [count, storedBytes, recordBytes] = [0, 0, 0]
-  try {
-    for (; storedBytes < SAMPLE_BYTES && recordBytes < MAX_BATCH_BYTES; count++) {
-      const batch = scanner.next()
-      if (!(batch instanceof RecordBatch) || !batch.isValid()) break
-      const { length } = batch.payload({ maxDecompressedBytes: MAX_BATCH_BYTES })
-      storedBytes += batch.sizeInBytes
-      recordBytes += Math.max(length, batch.sizeInBytes, batch.count * RECORD_BYTES)
-    }
-  } finally {
-    scanner.close()
+  for (; storedBytes < SAMPLE_BYTES && recordBytes < MAX_BATCH_BYTES; count++) {
+    const batch = scanner.next()
+    if (!(batch instanceof RecordBatch) || !batch.isValid()) break
+    const { length } = batch.payload({ maxDecompressedBytes: MAX_BATCH_BYTES })
+    storedBytes += batch.sizeInBytes
+    recordBytes += Math.max(length, batch.sizeInBytes, batch.count * RECORD_BYTES)
   }
   return count === 0
     ? NO_SAMPLE
