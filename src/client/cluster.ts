@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { ZERO_UUID } from '../base/bytes/uuid.ts'
+import { closeAfter } from '../base/close-after.ts'
 import { Retries } from '../base/concurrency/retries.ts'
 import { ERROR_CODES, errorName, RETRIABLE_ERRORS } from '../base/error-codes.ts'
 import { BrokerRefusedError, BrokerUnreachableError, KafkatsError } from '../base/errors.ts'
@@ -383,12 +384,7 @@ export async function withCluster<T>(
   options: ClusterOptions,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
-  const cluster = await Cluster.connect(options)
-  try {
-    return await work(cluster)
-  } finally {
-    await cluster.close()
-  }
+  return closeAfter(await Cluster.connect(options), work)
 }
 
 const NO_TOPIC = {

@@ -3,6 +3,7 @@
  * those of all schemas that a topic's records may have: the one file, or the versions of its subject. Where only records name their
  * schemas, those at the two ends of the log stand in for the versions.
  */
+import { closeAfter } from '../../base/close-after.ts'
 import { consume } from '../../sources/read/consume.ts'
 import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
 import { type ColumnType, NULL_TYPE, withColumnsOf } from './column-type.ts'
@@ -67,9 +68,8 @@ async function addEnds(
   let hasRecords = false
   const add = async (selection: SourceSelection): Promise<void> => {
     const source = decodedSource(stored, { [met.part]: factory(stored) })
-    const pass = await source.open({ ...selection, maxRecords: END_RECORDS })
-    let left = END_RECORDS
-    try {
+    await closeAfter(await source.open({ ...selection, maxRecords: END_RECORDS }), async (pass) => {
+      let left = END_RECORDS
       await consume(pass, source, {
         skipDamaged: false,
         onNote: () => undefined,
@@ -84,9 +84,7 @@ async function addEnds(
           return true
         },
       })
-    } finally {
-      pass.close()
-    }
+    })
   }
   await ifUsable(() => add({}))
   await ifUsable(() => add({ last: END_RECORDS }))

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { pendingSignals } from '../../base/concurrency/yield-every.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -143,8 +144,7 @@ export async function copyToTopic(
   const dirs = Array.from({ length: partitions }, (_, n) =>
     join(root, partitionFolderName(topic, n)),
   )
-  const created = newCopies(fs, dirs, inputs)
-  try {
+  return closeAfter(newCopies(fs, dirs, inputs), async (created) => {
     const staged = created.begin(dirs, origins)
     const writing = created.fileSystemOf(staged)
     // An append creates the log of a partition that gets no record only if its directory is missing.
@@ -153,9 +153,7 @@ export async function copyToTopic(
     if (outcome.failure !== undefined) return { ...outcome, totals: [] }
     created.finish()
     return outcome
-  } finally {
-    created.close()
-  }
+  })
 }
 
 /** Whether a topic of a directory is the one that is read. */

@@ -1,4 +1,5 @@
 import { basename, dirname, join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import {
   MAGIC_POSITION,
   MAGIC_VALUE_V2,
@@ -199,11 +200,8 @@ function copyIndex(
     const position = moved?.get(bytes.readInt32BE(at))
     if (position !== undefined) bytes.writeInt32BE(position, at)
   }
-  const file = disk.open(to, 'create-new')
-  try {
+  closeAfter(disk.open(to, 'create-new'), (file) => {
     file.write(bytes, 0)
     file.sync()
-  } finally {
-    file.close()
-  }
+  })
 }

@@ -1,3 +1,4 @@
+import { closeAfter } from '../../base/close-after.ts'
 import {
   CorruptCheckpointError,
   CorruptIndexError,
@@ -66,8 +67,7 @@ export function indexUse(
   kind: 'offset-index' | 'time-index' | 'txn-index',
 ): IndexUse {
   if (!fs.exists(path)) return NO_USE
-  const file = fs.open(path, 'read')
-  try {
+  return closeAfter(fs.open(path, 'read'), (file) => {
     const size = file.size()
     const entryBytes = ENTRY_BYTES[kind]
     const slots = Math.floor(size / entryBytes)
@@ -77,9 +77,7 @@ export function indexUse(
     const used = usedSlots(file, slots, entryBytes)
     // A time index of nothing but (timestamp 0, base offset) was trimmed to it.
     return { slots, used: kind === 'time-index' && slots === 1 ? 1 : used, oddBytes }
-  } finally {
-    file.close()
-  }
+  })
 }
 
 const ENTRY_BYTES = {

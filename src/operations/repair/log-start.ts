@@ -1,4 +1,5 @@
 /** Where a log began when its backup was made, and what follows for the undoing if that has changed since. */
+import { closeAfter } from '../../base/close-after.ts'
 import { highest } from '../../base/collections/highest.ts'
 import {
   type BackupManifest,
@@ -69,12 +70,9 @@ export function keepingOwnStart(fs: FileSystem, dir: string, restore: () => void
   restore()
   const restored = readConfirmedOffsets(fs, dir)
   if (logStartOffset === undefined || (restored.logStartOffset ?? 0n) >= logStartOffset) return
-  const log = Log.load(dir, { fs, readOnly: true, logStartOffset })
-  try {
-    new PartitionOffsets(log, { ...restored, logStartOffset }).write()
-  } finally {
-    log.close()
-  }
+  closeAfter(Log.load(dir, { fs, readOnly: true, logStartOffset }), (log) =>
+    new PartitionOffsets(log, { ...restored, logStartOffset }).write(),
+  )
 }
 
 /** The base offsets of the segments that a backup has from their first byte on. */

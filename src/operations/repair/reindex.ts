@@ -1,3 +1,4 @@
+import { closeAfter } from '../../base/close-after.ts'
 import { remedyFor, directRemedyFor, salvageHint } from '../../sources/start-checks/remedy.ts'
 import { WriterLosses } from '../../sources/losses/writer-losses.ts'
 import { isRefusal, RepairRefusedError } from '../../sources/start-checks/refusal.ts'
@@ -337,8 +338,7 @@ function staysAsItIs(
 
 /** The first offset that compaction or retention has removed; what is below has all its records. */
 function completeBelow(dir: string, fs: FileSystem): bigint {
-  const log = Log.load(dir, { fs, readOnly: true })
-  try {
+  return closeAfter(Log.load(dir, { fs, readOnly: true }), (log) => {
     let next = 0n
     for (const { baseOffset, lastOffset, count } of log.uncheckedBatches({
       startOffset: 0n,
@@ -348,9 +348,7 @@ function completeBelow(dir: string, fs: FileSystem): bigint {
       next = lastOffset + 1n
     }
     return next
-  } finally {
-    log.close()
-  }
+  })
 }
 
 function isSnapshotRight(
@@ -400,14 +398,11 @@ function hasEnded(
     producerId,
     firstOffset,
   }))
-  const log = Log.load(dir, { fs, readOnly: true })
-  try {
+  return closeAfter(Log.load(dir, { fs, readOnly: true }), (log) => {
     return traceTransactions(log.segments, open, offset).some(
       ({ markerOffset }) => markerOffset !== undefined,
     )
-  } finally {
-    log.close()
-  }
+  })
 }
 
 function readEntries(
@@ -458,13 +453,10 @@ function isExpired(entry: ProducerSnapshotEntry, now: bigint): boolean {
 
 /** Restores the file in the overlay to its state on the disk. */
 function restore(path: string, fs: FileSystem, overlay: OverlayFileSystem): void {
-  const file = overlay.open(path, 'create')
-  try {
+  closeAfter(overlay.open(path, 'create'), (file) => {
     file.truncate(0)
     file.write(fs.readFile(path, MAX_DERIVED_BYTES), 0)
-  } finally {
-    file.close()
-  }
+  })
 }
 
 function findingOf(

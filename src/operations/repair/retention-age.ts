@@ -1,4 +1,5 @@
 /** How old a segment is for `retain`. A broker believes the time index, which a copy or a crash can leave wrong. */
+import { closeAfter } from '../../base/close-after.ts'
 import { type NewestRecord, newestRecord } from '../../sources/scan/segment-age.ts'
 import { type FileSystem, type LogSegment, openWalk } from '../../storage/index.ts'
 
@@ -30,17 +31,13 @@ function newestIntact(
 ): { readonly newest: NewestRecord | undefined; readonly isDamaged: boolean } {
   let newest: NewestRecord | undefined
   let isDamaged = false
-  const file = fs.open(segment.logPath, 'read')
-  const walk = openWalk(file, { read: 'checked', end: segment.size })
-  try {
+  closeAfter(fs.open(segment.logPath, 'read'), (file) => {
+    using walk = openWalk(file, { read: 'checked', end: segment.size })
     for (let event = walk.next(); event !== undefined; event = walk.next()) {
       if (event.kind !== 'batch') isDamaged = true
       else if (event.batch.maxTimestamp > (newest?.timestamp ?? -1n))
         newest = { offset: event.batch.lastOffset, timestamp: event.batch.maxTimestamp }
     }
-  } finally {
-    walk.close()
-    file.close()
-  }
+  })
   return { newest, isDamaged }
 }

@@ -1,4 +1,5 @@
 import { dirname, join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { PartitionLockedError } from '../../base/errors.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import { RepairRefusedError } from '../../sources/start-checks/refusal.ts'
@@ -419,16 +420,13 @@ function folderState(
   dir: string,
   start: Pick<LogOptions, 'logStartOffset' | 'isTiered'>,
 ): FolderState {
-  const log = Log.load(dir, { fs, readOnly: true, ...start })
-  try {
+  return closeAfter(Log.load(dir, { fs, readOnly: true, ...start }), (log) => {
     return {
       logStartOffset: log.logStartOffset,
       logEndOffset: log.logEndOffset,
       segments: log.segments.length,
     }
-  } finally {
-    log.close()
-  }
+  })
 }
 
 /** The end of the last batch of the last segment, as far as its headers can be followed; undefined without a segment. */

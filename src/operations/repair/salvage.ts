@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { ifReadable, isDataError } from '../../base/machine-failure.ts'
 import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
@@ -119,15 +120,13 @@ export function salvagePartition(
   const created = newCopies(fs, [salvaged], new Inputs([target.dir]), '--salvage')
   requireEmpty(fs, folder)
   if (options.dryRun) return { ...salvageInto(undefined, target, salvaged, options), dryRun: true }
-  try {
+  return closeAfter(created, () => {
     const [staged] = created.begin([salvaged], [{ fs, dir: target.dir }])
     const result = salvageInto(staged, target, salvaged, options)
     options.beforeChange?.()
     created.finish()
     return result
-  } finally {
-    created.close()
-  }
+  })
 }
 
 export interface Replacement extends Pick<SalvageResult, 'partition' | 'salvaged'> {
@@ -274,10 +273,9 @@ class Salvage {
       this.#lose(path, 0, 0, 'the file is missing, and only its index is left')
       return
     }
-    const file = this.#fs.open(path, 'read')
-    this.#beginSegment(baseOffset, file.size() === 0)
-    const walk = new LogWalk(file, { read: 'checked', bounds: () => this.#bounds() })
-    try {
+    closeAfter(this.#fs.open(path, 'read'), (file) => {
+      this.#beginSegment(baseOffset, file.size() === 0)
+      using walk = new LogWalk(file, { read: 'checked', bounds: () => this.#bounds() })
       for (let event = walk.next(); event !== undefined; event = walk.next()) {
         const { position } = event
         const place = { path, segment: baseOffset, position, end: walk.position }
@@ -296,10 +294,7 @@ class Salvage {
         walk.seek(end)
         this.#take(batch, { ...place, end })
       }
-    } finally {
-      walk.close()
-      file.close()
-    }
+    })
   }
 
   #bounds(): OffsetBounds {

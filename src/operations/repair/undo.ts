@@ -1,4 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { InvalidInputError, KafkatsError, StorageIoError } from '../../base/errors.ts'
 import {
   BACKUP_MANIFEST_NAME,
@@ -438,12 +439,9 @@ function restorePiece(
   { from, bytes }: Pick<BackupEntry, 'from' | 'bytes'>,
   target: OpenFile,
 ): void {
-  const file = fs.open(kept, 'read')
-  try {
-    copyWithHoles({ file, range: [0, bytes], isIndex: false }, target, from)
-  } finally {
-    file.close()
-  }
+  closeAfter(fs.open(kept, 'read'), (file) =>
+    copyWithHoles({ file, range: [0, bytes], isIndex: false }, target, from),
+  )
 }
 
 /** Does the work while brokers are kept out, and would recover the root because the clean marker is away. */

@@ -1,4 +1,5 @@
 import { basename, dirname, join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import {
   dataRootOf,
   type FileChange,
@@ -121,13 +122,10 @@ function staysUntrimmed(dir: string): boolean {
 }
 
 function endsWithZeros(fs: FileSystem, path: string, entryBytes: number): boolean {
-  const file = fs.open(path, 'read')
-  try {
+  return closeAfter(fs.open(path, 'read'), (file) => {
     const size = file.size()
     return size > entryBytes && isZero(file, size - entryBytes, size)
-  } finally {
-    file.close()
-  }
+  })
 }
 
 function faultyFiles(

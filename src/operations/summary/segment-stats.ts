@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { COMPRESSION_TYPES, decompress, type CompressionType } from '../../records/compression.ts'
@@ -179,14 +180,11 @@ function codecStats(
 /** Entries of an index, without the space that a running writer has preallocated; 0 if there is none. */
 function countEntries(fileSystem: FileSystem, path: string, entryBytes: number): number {
   if (!fileSystem.exists(path)) return 0
-  const file = fileSystem.open(path, 'read')
-  try {
+  return closeAfter(fileSystem.open(path, 'read'), (file) => {
     return new IndexEntries(file, entryBytes, file.size(), {
       mayBeZero: entryBytes === TIME_INDEX_ENTRY_BYTES,
     }).count
-  } finally {
-    file.close()
-  }
+  })
 }
 
 /** What of a batch is not records: of a message of magic 0 or 1, which is its own record, the head. */

@@ -1,3 +1,4 @@
+import { closeAfter } from '../../base/close-after.ts'
 import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
 import { memoized, weaklyMemoized } from '../../base/collections/memoized.ts'
 import { HeaderCheck } from '../../sources/scan/header-check.ts'
@@ -82,29 +83,26 @@ export function checkIndexes(
 function walk(fs: FileSystem, segment: SegmentFiles, reporter: FindingReporter): void {
   const { baseOffset } = segment
   const replay = replayFrom(fs, segment)
-  const headers = headerCheckOf(fs, segment)
-  const task = {
-    files: {
-      ...segment,
-      hasOffsetIndex: fs.exists(segment.offsetIndex),
-      hasTimeIndex: fs.exists(segment.timeIndex),
-      hasTxnIndex: fs.exists(segment.txnIndex),
-    },
-    nextBaseOffset: headers.baseAfter(baseOffset),
-    expectedOffset: baseOffset,
-    wasClosed: false,
-    mayLackTimeIndex: false,
-    deep: false,
-    headers,
-    ahead: undefined,
-  }
-  const follower = { batch: replay.apply.bind(replay), damaged: () => undefined }
-  try {
+  closeAfter(headerCheckOf(fs, segment), (headers) => {
+    const task = {
+      files: {
+        ...segment,
+        hasOffsetIndex: fs.exists(segment.offsetIndex),
+        hasTimeIndex: fs.exists(segment.timeIndex),
+        hasTxnIndex: fs.exists(segment.txnIndex),
+      },
+      nextBaseOffset: headers.baseAfter(baseOffset),
+      expectedOffset: baseOffset,
+      wasClosed: false,
+      mayLackTimeIndex: false,
+      deep: false,
+      headers,
+      ahead: undefined,
+    }
+    const follower = { batch: replay.apply.bind(replay), damaged: () => undefined }
     const steps = verifySegment(fs, task, follower, reporter)
     while (steps.next().done !== true);
-  } finally {
-    headers.close()
-  }
+  })
 }
 
 /** Producers and transactions as they are where the segment begins; what they do wrong is not a matter of its indexes. */

@@ -1,6 +1,7 @@
 import { linkSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
+import { closeAfter } from '../../base/close-after.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
   asideName,
@@ -85,12 +86,7 @@ export function isPartOfLog(name: string): boolean {
 
 function copyFile(fs: FileSystem, from: string, to: string): void {
   fs.copy(from, to)
-  const file = fs.open(to, 'read-write')
-  try {
-    file.sync()
-  } finally {
-    file.close()
-  }
+  closeAfter(fs.open(to, 'read-write'), (file) => file.sync())
   // Retention goes by the time of the last change if records have none.
   const stat = fs.stat(from)
   if (stat !== undefined) fs.setModified(to, stat.mtimeMs)

@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { dirname, join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
@@ -283,13 +284,10 @@ export class KraftMetadataStore implements FallibleStore {
     const refused = this.#refused
     // A shorter one is still being copied back.
     if (refused === undefined || (this.#fs.stat(refused.path)?.size ?? -1) < refused.size) return
-    const file = this.#fs.open(refused.path, 'read-write')
-    try {
+    closeAfter(this.#fs.open(refused.path, 'read-write'), (file) => {
       file.truncate(refused.size)
       this.#refused = undefined
-    } finally {
-      file.close()
-    }
+    })
   }
 
   /** Leaves everything as a crash would. */

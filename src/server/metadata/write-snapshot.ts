@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { snapshotBatches } from '../../internal-topics/metadata/kraft-control.ts'
 import {
   METADATA_FOLDER,
@@ -38,8 +39,7 @@ export function writeSnapshot(fs: FileSystem, root: string, offset: bigint, now:
   const path = join(dir, kraftSnapshotFileName(offset, epoch))
   const part = join(dir, kraftSnapshotFileName(offset, epoch, PART_SUFFIX))
   removePartialSnapshots(fs, root)
-  const file = fs.open(part, 'create-new')
-  try {
+  closeAfter(fs.open(part, 'create-new'), (file) => {
     let position = 0
     const groups = batched(valuesOf(log))
     for (const batch of snapshotBatches({ epoch, timestamp: now }, groups, log.snapshotStart)) {
@@ -47,9 +47,7 @@ export function writeSnapshot(fs: FileSystem, root: string, offset: bigint, now:
       position += batch.length
     }
     file.sync()
-  } finally {
-    file.close()
-  }
+  })
   fs.rename(part, path)
   fs.syncDirectory(dir)
   for (const old of snapshotsIn(fs, dir).slice(0, -KEPT_SNAPSHOTS)) fs.remove(old.file)

@@ -1,3 +1,4 @@
+import { closeAfter } from '../../base/close-after.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
   eventAfter,
@@ -26,8 +27,7 @@ function findEnd(fs: FileSystem, path: string, maxSize: number): number {
     end = { position: end.position + sizeInBytes, nextOffset: lastOffset + 1n }
   }
   if (end.position === maxSize) return maxSize
-  const file = fs.open(path, 'read')
-  try {
+  return closeAfter(fs.open(path, 'read'), (file) => {
     const isPassing = (): boolean => {
       const event = eventAfter(file, end, file.size())
       return event === undefined || event.kind === 'batch' || isTornTail(event)
@@ -40,7 +40,5 @@ function findEnd(fs: FileSystem, path: string, maxSize: number): number {
       eventAfter(file, last, end.position)?.kind !== 'batch' &&
       isZero(file, end.position - 1, Math.min(end.position + 1, maxSize))
     return isBegun ? (last?.position ?? 0) : end.position
-  } finally {
-    file.close()
-  }
+  })
 }

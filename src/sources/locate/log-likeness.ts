@@ -1,6 +1,7 @@
 /** Tells from its name and its first bytes whether a file that nobody has named holds a part of a log. */
 import { basename } from 'node:path'
 import { constants, gunzipSync, inflateRawSync } from 'node:zlib'
+import { closeAfter } from '../../base/close-after.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { isGzip } from '../../base/bytes/signatures.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2 } from '../../records/layout.ts'
@@ -41,8 +42,7 @@ export function findLikeness(
   path: string,
   { name, isInPartition }: { readonly name: string; readonly isInPartition: boolean },
 ): Likeness | undefined {
-  const file = fs.open(path, 'read')
-  try {
+  return closeAfter(fs.open(path, 'read'), (file) => {
     const stored = bytesAt(file, 0, HEAD_BYTES)
     const head = decompressed(stored)
     const packer = packerOf(head)
@@ -62,9 +62,7 @@ export function findLikeness(
     // gzip ends with the size of its data.
     const size = isGzipped ? bytesAt(file, file.size() - 4, 4).readUInt32LE() : file.size()
     return { kind: 'segment', head, size, isGzipped }
-  } finally {
-    file.close()
-  }
+  })
 }
 
 /** Whether a name shows a segment, which may be renamed or packed. */
@@ -74,8 +72,7 @@ export function isNamedLikeSegment(name: string): boolean {
 
 /** The base offset of the last batch that begins in the first megabytes of a segment, which may be gzipped. Throws StorageIoError. */
 export function findLastBase(fs: FileSystem, path: string): bigint | undefined {
-  const file = fs.open(path, 'read')
-  try {
+  return closeAfter(fs.open(path, 'read'), (file) => {
     const bytes = decompressed(bytesAt(file, 0, ARCHIVE_HEAD_BYTES))
     let last: bigint | undefined
     for (
@@ -85,9 +82,7 @@ export function findLastBase(fs: FileSystem, path: string): bigint | undefined {
     )
       last = bytes.readBigInt64BE(at)
     return last
-  } finally {
-    file.close()
-  }
+  })
 }
 
 function isSegment(name: string, head: Buffer): boolean {

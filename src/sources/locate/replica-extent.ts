@@ -3,6 +3,7 @@
  * completely, so that a damaged replica is ranked lower.
  */
 import { join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
@@ -130,34 +131,31 @@ function tailOf(context: SegmentContext, bases: readonly bigint[], read: Depth):
 
 /** A batch with false offsets does not count, and a false leader epoch is corrected. */
 function tailOfSegment(context: SegmentContext, segment: bigint, options: SegmentEndOptions): Tail {
-  const headers = HeaderCheck.ofPartition(context.fs, context.dir)
-  let last: Tail['last']
-  let lastEnd = 0
-  let hasFalseHeader = false as boolean
-  const visit = (batch: Batch, position: number): void => {
-    const claim = claimOf(batch)
-    const place = { segment, end: position + batch.sizeInBytes }
-    const before = { nextOffset: last?.nextOffset ?? segment, isAdjacent: position === lastEnd }
-    if (headers.offsetProblem(claim, place, before) !== undefined) {
-      hasFalseHeader = true
-      return
+  return closeAfter(HeaderCheck.ofPartition(context.fs, context.dir), (headers) => {
+    let last: Tail['last']
+    let lastEnd = 0
+    let hasFalseHeader = false as boolean
+    const visit = (batch: Batch, position: number): void => {
+      const claim = claimOf(batch)
+      const place = { segment, end: position + batch.sizeInBytes }
+      const before = { nextOffset: last?.nextOffset ?? segment, isAdjacent: position === lastEnd }
+      if (headers.offsetProblem(claim, place, before) !== undefined) {
+        hasFalseHeader = true
+        return
+      }
+      const corrected = headers.correctEpoch(batch, place)
+      hasFalseHeader ||= corrected !== undefined
+      const isGapKnown = claim.epoch !== undefined && before.isAdjacent && !hasFalseHeader
+      lastEnd = place.end
+      last = {
+        epoch: corrected ?? claim.epoch ?? NO_PARTITION_LEADER_EPOCH,
+        nextOffset: claim.lastOffset + 1n,
+        timestamp: batch.maxTimestamp,
+        gap: isGapKnown ? claim.baseOffset - before.nextOffset : 0n,
+      }
     }
-    const corrected = headers.correctEpoch(batch, place)
-    hasFalseHeader ||= corrected !== undefined
-    const isGapKnown = claim.epoch !== undefined && before.isAdjacent && !hasFalseHeader
-    lastEnd = place.end
-    last = {
-      epoch: corrected ?? claim.epoch ?? NO_PARTITION_LEADER_EPOCH,
-      nextOffset: claim.lastOffset + 1n,
-      timestamp: batch.maxTimestamp,
-      gap: isGapKnown ? claim.baseOffset - before.nextOffset : 0n,
-    }
-  }
-  try {
     const { early } = endOfSegmentAt(context, segment, { ...options, visit })
     if (hasFalseHeader || early?.kind === 'damage') return { last, end: 'damaged' }
     return { last, end: early === undefined ? 'clean' : 'torn' }
-  } finally {
-    headers.close()
-  }
+  })
 }

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { countUpTo } from '../../base/collections/count-while.ts'
 import { LOG_OVERHEAD_BYTES, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { offsetOfFileName } from '../../storage/index.ts'
@@ -33,11 +34,8 @@ export function isCopyOfSegment(
   }
   if (position + size > sizeOf(log)) return false
   const header = Buffer.alloc(Math.min(head.length, RECORD_BATCH_OVERHEAD))
-  const file = fs.open(join(dir, log), 'read')
-  try {
-    file.read(header, 0, header.length, position)
-  } finally {
-    file.close()
-  }
+  closeAfter(fs.open(join(dir, log), 'read'), (file) =>
+    file.read(header, 0, header.length, position),
+  )
   return header.equals(head.subarray(0, header.length))
 }

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import {
   type FileStat,
@@ -99,15 +100,12 @@ export abstract class ReadOnlyMount extends ForwardingFileSystem {
     const found = this.#find(from)
     if (found === 'below') return this.below.copy(from, to)
     if (found === 'absent' || found.kind === 'directory') throw systemError('copy', from, 'ENOENT')
-    const file = this.below.open(to, 'create-new')
-    try {
+    closeAfter(this.below.open(to, 'create-new'), (file) => {
       const bytes = found.open()
       for (let at = 0; at < bytes.size; at += COPIED_BYTES) {
         file.write(bufferOf(bytes, at, Math.min(COPIED_BYTES, bytes.size - at)), at)
       }
-    } finally {
-      file.close()
-    }
+    })
   }
 
   override makeDirectory(dir: string): void {

@@ -1,4 +1,5 @@
 /** Recognizes bytes that have passed through a terminal, which puts a CR before each LF. */
+import { closeAfter } from '../../base/close-after.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { countIntactBatches } from './first-batches.ts'
@@ -31,14 +32,11 @@ export function findTerminalNote(
 
 /** {@link findTerminalNote} for a `.log` file in which damage was found. */
 export function findTerminalNoteOfLog(fs: FileSystem, path: string): string | undefined {
-  return ifReadable(() => {
-    const file = fs.open(path, 'read')
-    try {
+  return ifReadable(() =>
+    closeAfter(fs.open(path, 'read'), (file) => {
       const head = Buffer.alloc(Math.min(file.size(), SAMPLE_BYTES))
       file.read(head, 0, head.length, 0)
       return findTerminalNote(path, head, 'log')
-    } finally {
-      file.close()
-    }
-  })
+    }),
+  )
 }

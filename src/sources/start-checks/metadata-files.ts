@@ -1,4 +1,5 @@
 import { basename, dirname, join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { isDataError } from '../../base/machine-failure.ts'
@@ -223,9 +224,8 @@ export function readRecords(
     failure,
   })
   try {
-    const file = fs.open(path, 'read')
-    const scanner = new BatchScanner(file, { read: 'whole' })
-    try {
+    return closeAfter(fs.open(path, 'read'), (file) => {
+      using scanner = new BatchScanner(file, { read: 'whole' })
       for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
         if (options.checksums) batch.ensureValid()
         replay.add(batch)
@@ -233,10 +233,7 @@ export function readRecords(
         hasFooter = isSnapshotFooter(batch)
       }
       return result()
-    } finally {
-      scanner.close()
-      file.close()
-    }
+    })
   } catch (error) {
     if (isDataError(error)) return result(error)
     throw error

@@ -2,6 +2,7 @@
  * Kafka and a plain `Log` truncate a log without its `kafkats-checkpoint`. So an
  * offset in that file counts only as far as the log confirms it.
  */
+import { closeAfter } from '../../base/close-after.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
@@ -72,19 +73,14 @@ export function endPositionOf(
 ): number | undefined {
   return ifReadable(() => {
     const { segment, position: start, lastOffset, crc } = batch
-    const file = fs.open(pathIn(dir, logFileName(segment)), 'read')
-    let scanner: BatchScanner | undefined
-    try {
-      scanner = new BatchScanner(file, {
+    return closeAfter(fs.open(pathIn(dir, logFileName(segment)), 'read'), (file) => {
+      using scanner = new BatchScanner(file, {
         start,
         readTo: start + RECORD_BATCH_OVERHEAD,
         read: 'headers',
       })
       const found = scanner.nextLazy()
       return found?.lastOffset === lastOffset && found.crc === crc ? scanner.position : undefined
-    } finally {
-      scanner?.close()
-      file.close()
-    }
+    })
   })
 }

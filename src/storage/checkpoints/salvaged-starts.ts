@@ -3,6 +3,7 @@
  * Kafka takes such a file for one without entries, and then serves the records that were deleted.
  */
 import { join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -92,17 +93,13 @@ export function findStartInEpochs(fs: FileSystem, dir: string): bigint | undefin
 
 /** The leader epoch of a segment's last batch that begins below an offset, or of the last one before damage. */
 function epochBefore(fs: FileSystem, path: string, offset: bigint): number | undefined {
-  const file = fs.open(path, 'read')
-  const scanner = new BatchScanner(file, { read: 'headers' })
-  let epoch: number | undefined
-  try {
+  return closeAfter(fs.open(path, 'read'), (file) => {
+    using scanner = new BatchScanner(file, { read: 'headers' })
+    let epoch: number | undefined
     ifReadable(() => {
       while (scanner.advance() && scanner.current().baseOffset < offset)
         epoch = scanner.current().partitionLeaderEpoch
     })
     return epoch
-  } finally {
-    scanner.close()
-    file.close()
-  }
+  })
 }

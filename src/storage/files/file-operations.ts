@@ -1,5 +1,6 @@
 /** What the engine does with any {@link FileSystem} in more than one call. */
 import { dirname, resolve } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
@@ -25,14 +26,11 @@ export function replaceFile(
 ): void {
   const temporary = path + TMP_SUFFIX
   fileSystem.remove(temporary) // a left-over of another program may be longer, or not a file at all
-  const file = fileSystem.open(temporary, 'create-new')
-  try {
+  closeAfter(fileSystem.open(temporary, 'create-new'), (file) => {
     file.write(bytes, 0)
     if (paddedSize > bytes.length) file.truncate(paddedSize)
     file.sync()
-  } finally {
-    file.close()
-  }
+  })
   fileSystem.rename(temporary, path)
   fileSystem.syncDirectory(dirname(path))
 }
@@ -52,7 +50,7 @@ export async function replaceFileAside(
   const temporary = path + TMP_SUFFIX
   fileSystem.remove(temporary)
   const file = fileSystem.open(temporary, 'create-new')
-  try {
+  await closeAfter(file, async () => {
     let position = 0
     for (const piece of pieces) {
       if (position > 0) await nextTurn()
@@ -60,9 +58,7 @@ export async function replaceFileAside(
       position += piece.length
     }
     await syncAside(file)
-  } finally {
-    file.close()
-  }
+  })
   if (!isWanted()) return false
   // The disk frees the old file's blocks with its last descriptor, which may take as long as a sync.
   const isHeld = file.closeAside !== undefined && renamesOpenFiles()
@@ -78,8 +74,7 @@ export async function replaceFileAside(
 
 /** Writes all bytes of the file at `path` into an open one, which may be of another file system. */
 export function copyInto(fs: FileSystem, path: string, target: OpenFile, position: number): void {
-  const source = fs.open(path, 'read')
-  try {
+  closeAfter(fs.open(path, 'read'), (source) => {
     const buffer = Buffer.allocUnsafe(COPY_BYTES)
     for (let at = 0; ;) {
       const read = source.read(buffer, 0, buffer.length, at)
@@ -87,9 +82,7 @@ export function copyInto(fs: FileSystem, path: string, target: OpenFile, positio
       target.write(buffer.subarray(0, read), position + at)
       at += read
     }
-  } finally {
-    source.close()
-  }
+  })
 }
 
 /**
@@ -97,24 +90,18 @@ export function copyInto(fs: FileSystem, path: string, target: OpenFile, positio
  * @param target the file system of the copy
  */
 export function copyAndSync(fs: FileSystem, from: string, to: string, target = fs): void {
-  const file = target.open(to, 'create-new')
-  try {
+  closeAfter(target.open(to, 'create-new'), (file) => {
     copyInto(fs, from, file, 0)
     file.sync()
-  } finally {
-    file.close()
-  }
+  })
 }
 
 /** Makes a file durable although an earlier sync of it may have failed. */
 export function writeFileAgain(fs: FileSystem, path: string): void {
-  const file = fs.open(path, 'read-write')
-  try {
+  closeAfter(fs.open(path, 'read-write'), (file) => {
     file.writeAgain?.(0)
     file.sync()
-  } finally {
-    file.close()
-  }
+  })
 }
 
 /** Creates a directory and those above it that are missing, so that all their names outlive a power loss. */
@@ -174,7 +161,7 @@ export function restoreModified(fileSystem: FileSystem, path: string, mtimeMs: n
 
 /** Reads all of a file that was just opened, and closes it. Throws StorageIoError if it has more than `maxBytes`. */
 export function readWhole(file: OpenFile, path: string, maxBytes: number): Buffer {
-  try {
+  return closeAfter(file, () => {
     const size = file.openedSize ?? file.size()
     if (size > maxBytes) {
       throw new StorageIoError(
@@ -184,9 +171,7 @@ export function readWhole(file: OpenFile, path: string, maxBytes: number): Buffe
     }
     const bytes = Buffer.allocUnsafe(size)
     return bytes.subarray(0, file.read(bytes, 0, size, 0))
-  } finally {
-    file.close()
-  }
+  })
 }
 
 /** {@link FileSystem.entries} of any file system. */

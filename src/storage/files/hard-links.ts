@@ -5,6 +5,7 @@
  * can therefore replace `LogSegment.file`.
  */
 import { dirname, join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { restoreModified } from './file-operations.ts'
 import type { FileSystem, OpenFile } from './file-system.ts'
@@ -60,12 +61,9 @@ export function ensureRoomToUnshare(fs: FileSystem, paths: readonly string[]): v
   const drafts: string[] = []
   try {
     for (const path of shared) {
-      const file = fs.open(path, 'read')
-      try {
-        drafts.push(writeDraft(fs, path, file, { sync: false }))
-      } finally {
-        file.close()
-      }
+      closeAfter(fs.open(path, 'read'), (file) =>
+        drafts.push(writeDraft(fs, path, file, { sync: false })),
+      )
     }
   } finally {
     for (const draft of drafts) fs.remove(draft)
@@ -82,15 +80,12 @@ function writeDraft(
   const draft = unsharedDraftPath(path)
   const stat = fs.stat(path)
   try {
-    const copy = fs.open(draft, 'create-new')
-    try {
+    closeAfter(fs.open(draft, 'create-new'), (copy) => {
       copyWithHoles({ file, range: [0, file.size()], isIndex: false }, copy, 0)
       // Retention goes by the time of the last change if records have none.
       if (stat !== undefined) restoreModified(fs, draft, stat.mtimeMs)
       if (options.sync) copy.sync()
-    } finally {
-      copy.close()
-    }
+    })
     return draft
   } catch (error) {
     if (!(error instanceof StorageIoError)) throw error

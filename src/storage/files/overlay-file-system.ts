@@ -1,4 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
@@ -425,12 +426,10 @@ class OverlayFile implements OpenFile {
   dataRanges(range: ByteRange): readonly ByteRange[] {
     const { source, pages } = this.#opened('read')
     if (source === undefined || pages.size > 0) return [range]
-    const file = this.#below.open(source, 'read')
-    try {
-      return file.dataRanges?.(range) ?? [range]
-    } finally {
-      file.close()
-    }
+    return closeAfter(
+      this.#below.open(source, 'read'),
+      (file) => file.dataRanges?.(range) ?? [range],
+    )
   }
 
   /** Bytes of the file below as far as they are still seen, zeros after them. */

@@ -1,5 +1,6 @@
 import { accessSync, constants, statfsSync } from 'node:fs'
 import { join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { errorCodeOf, isSystemError } from '../../base/platform/system-errors.ts'
 import type { FileSystem } from './file-system.ts'
 import { isOutOfSpace } from './io-errors.ts'
@@ -43,12 +44,7 @@ function failureOfProbe(fs: FileSystem, dir: string): unknown {
   const path = join(dir, PROBE_NAME)
   try {
     try {
-      const file = fs.open(path, 'create')
-      try {
-        file.write(Buffer.alloc(PROBE_BYTES), 0)
-      } finally {
-        file.close()
-      }
+      closeAfter(fs.open(path, 'create'), (file) => file.write(Buffer.alloc(PROBE_BYTES), 0))
     } finally {
       fs.remove(path)
     }

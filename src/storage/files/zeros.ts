@@ -1,3 +1,4 @@
+import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import type { FileSystem, OpenFile } from './file-system.ts'
@@ -107,14 +108,11 @@ export function copyWithHoles(
 
 /** Whether an index was not trimmed to its entries. */
 export function endsInZeroSlot(fs: FileSystem, path: string, entryBytes: number): boolean {
-  const file = fs.open(path, 'read')
-  try {
+  return closeAfter(fs.open(path, 'read'), (file) => {
     const entries = Math.floor(file.size() / entryBytes)
     if (entries === 0) return false
     const slot = Buffer.alloc(entryBytes)
     file.read(slot, 0, slot.length, (entries - 1) * entryBytes)
     return isZeroBytes(slot)
-  } finally {
-    file.close()
-  }
+  })
 }

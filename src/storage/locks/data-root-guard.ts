@@ -1,5 +1,6 @@
 import { closeSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { PartitionLockedError } from '../../base/errors.ts'
 import { BrokerMayRunError } from '../../base/lock-errors.ts'
 import { readProc } from '../../base/platform/system.ts'
@@ -173,12 +174,9 @@ function tryLock(
   path: string,
   probe: LockProbe,
 ): 'acquired' | 'held' | 'unavailable' {
-  const file = fs.open(path, 'read-write')
-  try {
-    return file.fd < 0 ? 'unavailable' : probe.lock(file.fd)
-  } finally {
-    file.close()
-  }
+  return closeAfter(fs.open(path, 'read-write'), (file) =>
+    file.fd < 0 ? 'unavailable' : probe.lock(file.fd),
+  )
 }
 
 /**

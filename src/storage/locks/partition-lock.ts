@@ -1,5 +1,6 @@
 import { closeSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { PartitionLockedError } from '../../base/errors.ts'
 import { WriterMayRunError } from '../../base/lock-errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
@@ -163,15 +164,12 @@ export class PartitionLock {
     // The next lock of this process may get the same inode and descriptor, and must differ from this one.
     const held = { ...openFileId(fd), fd, isLocked: this.#hasOsLock, nonce: uniqueNumber() }
     const text = lockText({ ...owner, file: held })
-    const file = this.#fs.open(this.#path, 'read-write')
-    try {
+    closeAfter(this.#fs.open(this.#path, 'read-write'), (file) => {
       file.write(text, 0)
       this.#text = text
       // After a power loss, only a free OS lock shows the death of a writer in another container.
       if (this.#hasOsLock) file.sync()
-    } finally {
-      file.close()
-    }
+    })
   }
 
   /** A dead writer's lock was found. */
@@ -220,12 +218,7 @@ export class PartitionLock {
       stuckPaths.add(this.#path)
       return
     }
-    const file = this.#fs.open(this.#path, 'read-write')
-    try {
-      file.truncate(0)
-    } finally {
-      file.close()
-    }
+    closeAfter(this.#fs.open(this.#path, 'read-write'), (file) => file.truncate(0))
   }
 
   /** The lock there now may be another's: only our own is touched. */

@@ -1,4 +1,5 @@
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { closeAfter } from '../../base/close-after.ts'
 import { CorruptBatchError, InvalidRecordError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LOG_SUFFIX, logFileName, offsetsOfFiles } from '../files/names.ts'
@@ -33,19 +34,20 @@ export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolea
   const left = { batches: MAX_BATCHES }
   return unflushed.every((base) => {
     const path = pathIn(dir, logFileName(base))
-    const file = fs.open(path, 'read')
-    const scanner = new BatchScanner(file, { end: file.openedSize ?? file.size(), read: 'headers' })
-    try {
-      if (!hasOnlyPlainBatches(scanner, base, left)) return false
-      verifiedLogs.learn(path, scanner.end, scanner.end)
-      return true
-    } catch (error) {
-      if (error instanceof CorruptBatchError || error instanceof InvalidRecordError) return false
-      throw error
-    } finally {
-      scanner.close()
-      file.close()
-    }
+    return closeAfter(fs.open(path, 'read'), (file) => {
+      using scanner = new BatchScanner(file, {
+        end: file.openedSize ?? file.size(),
+        read: 'headers',
+      })
+      try {
+        if (!hasOnlyPlainBatches(scanner, base, left)) return false
+        verifiedLogs.learn(path, scanner.end, scanner.end)
+        return true
+      } catch (error) {
+        if (error instanceof CorruptBatchError || error instanceof InvalidRecordError) return false
+        throw error
+      }
+    })
   })
 }
 

@@ -9,6 +9,7 @@
  */
 import { basename, join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { closeAfter } from '../../base/close-after.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -42,12 +43,9 @@ export function isSegmentFile(fs: FileSystem, dir: string, name: string): boolea
 }
 
 function beginsWithBatch(fs: FileSystem, path: string): boolean {
-  const file = fs.open(path, 'read')
-  try {
-    return mayBeBatch(file, 0, file.size(), { first: 0n, last: MAX_INT64 })
-  } finally {
-    file.close()
-  }
+  return closeAfter(fs.open(path, 'read'), (file) =>
+    mayBeBatch(file, 0, file.size(), { first: 0n, last: MAX_INT64 }),
+  )
 }
 
 /** Whether a path is a directory with an {@link isSegmentFile}. */

@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -106,10 +107,9 @@ function intactRecords(
   let [records, deleted] = [0, 0]
   let end: bigint | undefined
   if (fs.stat(path)?.isFile !== true) return { records, deleted, end, onlyZeros: true }
-  const file = fs.open(path, 'read')
-  const size = Math.min(range.to ?? Infinity, file.size())
-  const scanner = new BatchScanner(file, { start, read: 'headers' })
-  try {
+  return closeAfter(fs.open(path, 'read'), (file) => {
+    const size = Math.min(range.to ?? Infinity, file.size())
+    using scanner = new BatchScanner(file, { start, read: 'headers' })
     if (isZero(file, start, size)) return { records, deleted, end, onlyZeros: true }
     const budget = searchBudget(size - start)
     const bounds = { first: offsetOfFileName(basename(path)) ?? 0n, last: MAX_INT64 }
@@ -126,8 +126,5 @@ function intactRecords(
       end = batch.lastOffset + 1n
     }
     return { records, deleted, end, onlyZeros: false }
-  } finally {
-    scanner.close()
-    file.close()
-  }
+  })
 }

@@ -1,4 +1,5 @@
 /** What a log's own files show, for a program that has no toolkit to ask. */
+import { closeAfter } from '../../base/close-after.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -72,12 +73,9 @@ function findLostEnd(
 ): ProvenLoss | undefined {
   const end = { position, nextOffset }
   if (!fs.exists(logPath)) return proof.findLaterEnd(baseOffset, end, undefined)
-  const file = fs.open(logPath, 'read')
-  try {
-    return proof.findLaterEnd(baseOffset, end, eventAfter(file, end, file.size()))
-  } finally {
-    file.close()
-  }
+  return closeAfter(fs.open(logPath, 'read'), (file) =>
+    proof.findLaterEnd(baseOffset, end, eventAfter(file, end, file.size())),
+  )
 }
 
 /** Kafka's recovery believes the base offset of the last batch. @returns where that batch is, if the offset is false */

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import {
@@ -52,13 +53,10 @@ export function findDamagedEnd(fs: FileSystem, dir: string): bigint | undefined 
   const base = offsetsOfFiles(names, LOG_SUFFIX).findLast(hasBytes)
   const position = base === undefined ? undefined : completeEnd(fs, dir, base)?.lastPosition
   if (base === undefined || position === undefined) return undefined
-  const file = fs.open(join(dir, logFileName(base)), 'read')
-  try {
+  return closeAfter(fs.open(join(dir, logFileName(base)), 'read'), (file) => {
     const last = eventAfter(file, { position, nextOffset: base }, file.size())
     return last?.kind === 'batch' ? undefined : base
-  } finally {
-    file.close()
-  }
+  })
 }
 
 interface CompleteEnd {

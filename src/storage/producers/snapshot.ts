@@ -1,5 +1,6 @@
 import { crc32c } from '../../base/bytes/checksum.ts'
 import { Reader } from '../../base/bytes/reader.ts'
+import { closeAfter } from '../../base/close-after.ts'
 import { CorruptSnapshotError } from '../../base/errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { unshare } from '../files/hard-links.ts'
@@ -168,14 +169,10 @@ export function* readSnapshotInSteps(
     return eachOfSnapshotFile(fileSystem, path)
   const piece = Buffer.alloc(BYTES_PER_STEP)
   // No file stays open in a pause: the steps may be given up.
-  const readAt = (position: number): Buffer => {
-    const file = fileSystem.open(path, 'read')
-    try {
-      return piece.subarray(0, file.read(piece, 0, piece.length, position))
-    } finally {
-      file.close()
-    }
-  }
+  const readAt = (position: number): Buffer =>
+    closeAfter(fileSystem.open(path, 'read'), (file) =>
+      piece.subarray(0, file.read(piece, 0, piece.length, position)),
+    )
   let read = readAt(0)
   const count = Math.max(0, piece.readInt32BE(ENTRIES_POSITION))
   const wanted = HEADER_BYTES + count * SNAPSHOT_ENTRY_BYTES

@@ -1,3 +1,4 @@
+import { closeAfter } from '../../base/close-after.ts'
 import { firstAbove } from '../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
@@ -214,12 +215,5 @@ function readIndex<Index extends { close(): void }, Entry>(
   open: () => Index,
   read: (index: Index) => Entry,
 ): Entry | undefined {
-  return ifReadable(() => {
-    const index = open()
-    try {
-      return read(index)
-    } finally {
-      index.close()
-    }
-  })
+  return ifReadable(() => closeAfter(open(), read))
 }

@@ -1,4 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { LOG_START_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import {
@@ -323,13 +324,10 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   #isZero(path: string, from: number, end: number): boolean {
-    const file = this.below.open(path, 'read')
-    try {
+    return closeAfter(this.below.open(path, 'read'), (file) => {
       // The preallocated megabytes of an index are not worth reading.
       return isIndex(path) ? usedSlots(file, end, 1) <= from : isZero(file, from, end)
-    } finally {
-      file.close()
-    }
+    })
   }
 
   /** A second name costs no space; false if the file system has no hard links. */
@@ -352,12 +350,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     limitPermissions(to, { original: from })
     const modified = this.below.stat(from)?.mtimeMs
     if (modified !== undefined) this.below.setModified(to, modified)
-    const file = this.below.open(to, 'read-write')
-    try {
-      file.sync()
-    } finally {
-      file.close()
-    }
+    closeAfter(this.below.open(to, 'read-write'), (file) => file.sync())
   }
 
   #copyRange(path: string, to: string, from: number, end: number): void {

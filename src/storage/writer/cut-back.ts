@@ -1,6 +1,7 @@
 /** Removes what the list of an unfinished append names, and nothing that another writer has added since. */
 import { basename, dirname, join } from 'node:path'
 import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
+import { closeAfter } from '../../base/close-after.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -166,12 +167,11 @@ function hasOnlyOwn(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
     const oldBytes = base === end.segment ? end.bytes : 0
     const path = join(end.dir, logFileName(base))
     if ((fs.stat(path)?.size ?? 0) <= oldBytes) return true
-    const file = fs.open(path, 'read')
-    const walk = new LogWalk(file, {
-      read: 'checked',
-      bounds: () => ({ first: base, last: MAX_INT64 }),
-    })
-    try {
+    return closeAfter(fs.open(path, 'read'), (file) => {
+      using walk = new LogWalk(file, {
+        read: 'checked',
+        bounds: () => ({ first: base, last: MAX_INT64 }),
+      })
       for (let event = walk.next(); event !== undefined; event = walk.next()) {
         if (event.kind !== 'batch') continue
         const { batch, position } = event
@@ -179,10 +179,7 @@ function hasOnlyOwn(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
         if (!isOld && !(position >= oldBytes && isOwn(batch.baseOffset, batch.crc))) return false
       }
       return !walk.hasGivenUp
-    } finally {
-      walk.close()
-      file.close()
-    }
+    })
   })
 }
 

@@ -1,4 +1,5 @@
 import { basename, dirname, join } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { BackupFileSystem, backupFolderIn } from './backup-file-system.ts'
 import { offsetOfFileName, parseFileName, PARTITION_LOCK_NAME } from '../files/names.ts'
@@ -110,12 +111,7 @@ function loadIn(
 export function beginsLikeLog(fs: FileSystem, path: string): boolean {
   const [found, expected] = [Buffer.alloc(8), Buffer.alloc(8)]
   expected.writeBigInt64BE(offsetOfFileName(basename(path)) ?? 0n)
-  const file = fs.open(path, 'read')
-  try {
-    file.read(found, 0, found.length, 0)
-  } finally {
-    file.close()
-  }
+  closeAfter(fs.open(path, 'read'), (file) => file.read(found, 0, found.length, 0))
   return found.every((byte, at) => byte === 0 || byte === expected[at])
 }
 
@@ -141,14 +137,11 @@ function restoring(fs: FileSystem, dir: string, plan: OverlayFileSystem): () => 
 
 /** A file without the zeros at its end, of which a preallocated index has megabytes. */
 function readUsedBytes(fs: FileSystem, path: string): Buffer {
-  const file = fs.open(path, 'read')
-  try {
+  return closeAfter(fs.open(path, 'read'), (file) => {
     const bytes = Buffer.alloc(usedSlots(file, file.size(), 1))
     file.read(bytes, 0, bytes.length, 0)
     return bytes
-  } finally {
-    file.close()
-  }
+  })
 }
 
 /**

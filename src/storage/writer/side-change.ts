@@ -1,4 +1,5 @@
 /** Writes the files beside the segments of a partition from a plan, without opening its log. */
+import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { writeFileAgain } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -58,23 +59,15 @@ export function writeSideFiles(fs: FileSystem, change: SideChange): void {
 }
 
 function syncFile(fs: FileSystem, path: string): void {
-  const file = fs.open(path, 'read-write')
-  try {
-    file.sync()
-  } finally {
-    file.close()
-  }
+  closeAfter(fs.open(path, 'read-write'), (file) => file.sync())
 }
 
 function write(fs: FileSystem, path: string, bytes: Uint8Array, from: number | 'new'): void {
-  const file = fs.open(path, from === 'new' ? 'create-new' : 'read-write')
-  try {
+  closeAfter(fs.open(path, from === 'new' ? 'create-new' : 'read-write'), (file) => {
     if (from !== 'new') file.truncate(from)
     if (bytes.length > 0) file.write(bytes, 0)
     file.sync()
-  } finally {
-    file.close()
-  }
+  })
 }
 
 /** Does one of the {@link namingSteps}. All that came before it must be durable. */

@@ -1,3 +1,4 @@
+import { closeAfter } from '../../../base/close-after.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
 import { highest } from '../../../base/collections/highest.ts'
 import { NO_TIMESTAMP } from '../../../records/batch.ts'
@@ -115,8 +116,7 @@ export class SourceLog {
   async #firstPass(): Promise<void> {
     const { onRead, onNote } = this.#options
     const { name } = this.path
-    const pass = await this.#source.open({ corrects: true, control: true })
-    try {
+    await closeAfter(await this.#source.open({ corrects: true, control: true }), async (pass) => {
       for (let event = await pass.next(); event !== undefined; event = await pass.next()) {
         if (event.kind === 'tail') break
         if (event.kind === 'omission' && event.cause === 'overtaken') throw this.#hasChanged()
@@ -125,9 +125,7 @@ export class SourceLog {
         this.#take(event)
         await onRead(event.batch.sizeInBytes)
       }
-    } finally {
-      pass.close()
-    }
+    })
     for (const marker of this.#transactions.lostAtEnd()) this.#endByLost(marker)
     for (const doubt of this.#transactions.doubts)
       onNote(doubtText(doubt, name), {

@@ -1,5 +1,6 @@
 /** The files of a revived metadata log are made in memory, and then put on the disk whole, one by one. */
 import { basename, join } from 'node:path'
+import { closeAfter } from '../../../base/close-after.ts'
 import { onlyVoterBatch } from '../../../internal-topics/metadata/kraft-control.ts'
 import { METADATA_TOPIC_ID } from '../../../internal-topics/metadata/log.ts'
 import {
@@ -131,11 +132,8 @@ export function writeRevival(
 /** Writes a file of the draft durably under its temporary name. */
 function copyAcross(draft: FileSystem, fs: FileSystem, path: string): void {
   fs.remove(path + TMP_SUFFIX)
-  const file = fs.open(path + TMP_SUFFIX, 'create-new')
-  try {
+  closeAfter(fs.open(path + TMP_SUFFIX, 'create-new'), (file) => {
     copyInto(draft, path, file, 0)
     file.sync()
-  } finally {
-    file.close()
-  }
+  })
 }

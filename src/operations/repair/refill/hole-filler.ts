@@ -1,3 +1,4 @@
+import { closeAfter } from '../../../base/close-after.ts'
 import { positionAmong } from '../../../base/collections/count-while.ts'
 import { highest, lowest } from '../../../base/collections/highest.ts'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
@@ -61,8 +62,7 @@ export class HoleFiller {
     const others = this.#others.filter((other) =>
       this.#admits(other, historyProblem(log, other, found)),
     )
-    const remains = new Remains(log, found)
-    try {
+    return closeAfter(new Remains(log, found), (remains) => {
       const hole = found.where === 'log-end' ? this.#withLastBatches(found, others, remains) : found
       const { lacking } = new Filling(this.#examined, hole, remains)
       let best: Fill = { ...hole, runs: [], lacking }
@@ -73,9 +73,7 @@ export class HoleFiller {
         }
       }
       return best
-    } finally {
-      remains.close()
-    }
+    })
   }
 
   /** The batches that were here go before those that mean the same to a consumer. */

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { closeAfter } from '../../../base/close-after.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
 import {
   CLEANED_SUFFIX,
@@ -200,13 +201,10 @@ function replaceSegments(
   try {
     for (const segment of segments) {
       fs.remove(draftOf(segment))
-      const file = fs.open(draftOf(segment), 'create-new')
-      try {
+      closeAfter(fs.open(draftOf(segment), 'create-new'), (file) => {
         segment.writeTo(file)
         file.sync()
-      } finally {
-        file.close()
-      }
+      })
     }
   } catch (error) {
     for (const segment of segments) fs.remove(draftOf(segment))

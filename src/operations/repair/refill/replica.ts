@@ -1,4 +1,5 @@
 import { basename, join } from 'node:path'
+import { closeAfter } from '../../../base/close-after.ts'
 import { countWhile } from '../../../base/collections/count-while.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
 import { isPlaceholder } from '../../../records/placeholder.ts'
@@ -178,12 +179,9 @@ export class Replica implements RepairTarget {
     const flipped = claim.baseOffset ^ expected
     if (claim.baseOffset <= expected || (flipped & (flipped - 1n)) !== 0n) return false
     const bytes = Buffer.alloc(SIZE_POSITION)
-    const file = this.fs.open(this.logPath(segment), 'read')
-    try {
-      file.read(bytes, 0, bytes.length, end)
-    } finally {
-      file.close()
-    }
+    closeAfter(this.fs.open(this.logPath(segment), 'read'), (file) =>
+      file.read(bytes, 0, bytes.length, end),
+    )
     return bytes.readBigInt64BE() === expected + claim.lastOffset - claim.baseOffset + 1n
   }
 

@@ -1,3 +1,4 @@
+import { closeAfter } from '../../../base/close-after.ts'
 import type { LogRecord } from '../../../records/record.ts'
 import { yieldToEventLoop } from '../../operation.ts'
 import { consume, type ConsumeOptions } from '../consume.ts'
@@ -123,12 +124,9 @@ async function walk(
   { source, range }: Part,
   options: Pick<ConsumeOptions, 'take' | 'onPassed' | 'signal'>,
 ): Promise<void> {
-  const pass = await source.open(range)
-  try {
+  await closeAfter(await source.open(range), async (pass) => {
     const silent = { skipDamaged: true, ...REPORTED_ELSEWHERE, yieldToEventLoop }
     await consume(pass, source, { ...options, ...silent })
-  } finally {
-    pass.close()
-  }
+  })
   options.signal?.throwIfAborted()
 }

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
+import { closeAfter } from '../../../base/close-after.ts'
 import type { Batch } from '../../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../../records/layout.ts'
 import {
@@ -112,15 +113,12 @@ export class PieceReader {
   #moveTo({ from: { segment, position: from }, to }: Piece): void {
     if (!this.#bases.includes(segment)) giveUp()
     if (from === 0) return this.#walk.moveTo({ segment, position: 0 }, segment)
-    const file = this.#context.fs.open(this.#pathOf(segment), 'read')
-    try {
+    closeAfter(this.#context.fs.open(this.#pathOf(segment), 'read'), (file) => {
       const end = file.size()
       const range = { from, to: to?.segment === segment ? to.position : end, end }
       const position = findStart(file, segment, range) ?? giveUp()
       this.#walk.moveTo({ segment, position }, claimOf(headerAt(file, position)).baseOffset)
-    } finally {
-      file.close()
-    }
+    })
   }
 
   #open(selection: Selection, marks: BatchMarks): SourcePass {

@@ -1,3 +1,4 @@
+import { closeAfter } from '../../../base/close-after.ts'
 import type { ReadEvent, SourcePass, SourceSelection } from '../record-pass.ts'
 import { folderSource, type RecordSource } from '../record-source.ts'
 import type { Cut } from './cut.ts'
@@ -37,13 +38,10 @@ export class WholePartitions {
     this.#orders.delete(index)
     const result = order && (await this.#pool.resultOf(order, [...this.#orders.values()]))
     if (!source || !order || !result || this.#isClosed) return undefined
-    const pass = await source.open({ ...selection, hasCuts: true })
-    try {
+    return closeAfter(await source.open({ ...selection, hasCuts: true }), async (pass) => {
       const events = await eventsWith(pass, order, result)
       return events && replayed(events, pass.isDone)
-    } finally {
-      pass.close()
-    }
+    })
   }
 
   close(): void {
