@@ -380,6 +380,19 @@ describe('every file of src', () => {
     expect(files.filter((file) => pattern.test(texts.get(file) ?? '')).sort()).toEqual(owners)
   })
 
+  it('offers to `using` only what cannot fail to close', () => {
+    const offering = /Symbol\.dispose|DisposableStack/
+    expect(files.filter((file) => offering.test(texts.get(file) ?? '')).sort()).toEqual([
+      'operations/verify/log.ts',
+      'server/interceptors/interceptors.ts',
+      'server/transactions/completion.ts',
+      'sources/objects/inflater.ts',
+      'storage/log/checked-batches.ts',
+      'storage/segments/batch-scanner.ts',
+      'storage/segments/log-walk.ts',
+    ])
+  })
+
   it('starts the workers of commands within their budget', () => {
     const starting = files.filter((file) => /\bnew (\w+\.)?Worker\(/.test(texts.get(file) ?? ''))
     // The broker has a fixed number of threads, and a bucket cannot be read without its one.

@@ -76,9 +76,7 @@ and otherwise group,topic,partition,offset. Groups and rows that are left out ge
     const { argv, flags } = await this.parse(Groups)
     const onNote = (text: string): void => this.note(text)
     const isDryRun = flags['reset-offsets'] && !flags.execute
-    const disk = isDryRun
-      ? this.resources.use(new DryRunDisk({ onNote, isRepair: false }))
-      : undefined
+    const disk = isDryRun ? this.closeAtEnd(new DryRunDisk({ onNote, isRepair: false })) : undefined
     const source = await this.open(argv, { ...flags, topic: undefined }, { disk })
     const connection = connectionInsteadOf(argv, flags)
     if (flags['all-groups'] && flags.group !== undefined) {

@@ -121,7 +121,7 @@ test.each(['appends', 'rolls and trims the indexes', 'deletes segments', 'swaps 
     const { home, root } = running()
     const dir = join(root, PARTITION)
     const disk = new DryRunDisk({ isRepair: true })
-    onTestFinished(() => disk[Symbol.dispose]())
+    onTestFinished(() => disk.close())
     const seen = () => disk.list(dir).map((file) => [file, disk.readFile(join(dir, file), 1e6)])
     const before = seen()
     for (const step of CHANGES[name]().steps) step(home)

@@ -57,7 +57,7 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
   /** What a dry run writes with. */
   protected inMemory(): Pick<Writing, 'fs'> {
     const onNote = (text: string): void => this.note(text)
-    return { fs: withoutBatches(this.resources.use(new DryRunDisk({ onNote, isRepair: false }))) }
+    return { fs: withoutBatches(this.closeAtEnd(new DryRunDisk({ onNote, isRepair: false }))) }
   }
 
   /** Appends to a partition directory, or to several of a log directory. */

@@ -59,7 +59,8 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
       },
       (text) => this.note(text),
     )
-    return this.resources.adopt(options, leaveDisk)
+    this.closeAtEnd({ close: () => leaveDisk(options) })
+    return options
   }
 
   /** Repairs take their paths as they are on the disk. */

@@ -127,7 +127,7 @@ export function onDisk(
 
 /** Closes the files that a dry run has held beside a writer. */
 export function leaveDisk({ fs }: RepairOptions): void {
-  if (fs instanceof DryRunDisk) fs[Symbol.dispose]()
+  if (fs instanceof DryRunDisk) fs.close()
 }
 
 /** What the work reports when it is done. */

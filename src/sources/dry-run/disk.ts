@@ -34,7 +34,7 @@ export interface DryRunOptions {
  * The disk of every dry run. It can only be read, so a dry run neither writes nor takes a lock, and
  * makes its changes in an overlay. The locks of log directories and of running writers are hidden
  * from that overlay. A directory that a writer has is shown as it was when it was first looked at.
- * The owner disposes of it.
+ * The owner closes it.
  */
 export class DryRunDisk implements FileSystem, DryRunLocks {
   readonly dryRun: DryRunLocks = this
@@ -179,7 +179,7 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
     return new Map([...entries].filter(([name]) => name !== PARTITION_LOCK_NAME))
   }
 
-  [Symbol.dispose](): void {
+  close(): void {
     for (const held of [...this.#roots.values(), ...this.#partitions.values()]) held?.release()
     this.#roots.clear()
     this.#partitions.clear()
