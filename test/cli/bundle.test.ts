@@ -124,7 +124,7 @@ describe('what is loaded', () => {
   test('for read: the native checksum, and no other module that takes long to load', () => {
     const { loaded, status } = run(['read', PARTITION, '-n', '1'])
     expect(status).toBe(0)
-    expect(loaded.join('\n')).toMatch(/\/crc32c\/prebuilt\/.*\.node|\/@node-rs\/crc32\//)
+    expect(loaded.join('\n')).toMatch(/\/crc32c\/prebuilt\/.*\.node/)
     expect(loaded.join('\n')).not.toContain('/linux/prebuilt/')
     for (const name of ['crypto', 'zlib']) expect(loaded).not.toContain(name)
   })

@@ -23,7 +23,7 @@ function madeNode({
   machine = 62,
   loader = '/lib64/ld-linux-x86-64.so.2',
   libraries = ['libstdc++.so.6', 'libc.so.6'],
-  version = '26.1.0',
+  version = '26.14.0',
   licence = 'Node.js is licensed for use as follows:',
   length = 1024,
 } = {}): string {
@@ -51,7 +51,7 @@ function madeNode({
 
 describe('the Node of an archive', () => {
   test.each(TARGETS)('tells its target, $name', (target) => {
-    expect(portableNode(madeNode(target))).toMatchObject({ target, version: '26.1.0' })
+    expect(portableNode(madeNode(target))).toMatchObject({ target, version: '26.14.0' })
   })
 
   test.each([
@@ -67,7 +67,7 @@ describe('the Node of an archive', () => {
       /lack: libnode.so.127, libcrypto.so.3$/,
     ],
     [{ version: '' }, /does not name a version/],
-    [{ version: '24.9.0' }, /is Node 24.9.0, and kafkats needs 26 or newer/],
+    [{ version: '26.9.0' }, /is Node 26.9.0, and kafkats needs 26.14 or newer/],
     [{ licence: 'of another program' }, /without its licence/],
   ])('is refused with %j', (made, cause) => {
     expect(() => portableNode(madeNode(made), 'linux-x64')).toThrow(cause)

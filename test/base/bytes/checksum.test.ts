@@ -2,7 +2,8 @@ import crc32js from 'crc-32'
 import crc32cjs from 'crc-32/crc32c.js'
 import * as fc from 'fast-check'
 import { createRequire } from 'node:module'
-import { describe, expect, it } from 'vitest'
+import zlib from 'node:zlib'
+import { describe, expect, it, vi } from 'vitest'
 import {
   checksumImplementation,
   countCrc32cMatches,
@@ -30,10 +31,10 @@ const AROUND_CROSSOVER = [NATIVE_CRC32C_FROM_BYTES, NATIVE_FROM_BYTES].flatMap((
 
 type Crc = (bytes: Uint8Array, initial: number) => number
 
-/** The native codes that load here, by the name of the file or package. */
+/** The native codes that load here, by the name of the file or module. */
 const NATIVE = [
   `../../../packages/crc32c/prebuilt/${process.platform}-${process.arch}.node`,
-  '@node-rs/crc32',
+  'node:zlib',
 ].flatMap((name) => {
   try {
     const module = require(name) as Crc | { readonly crc32c: Crc }
@@ -44,8 +45,8 @@ const NATIVE = [
 })
 
 describe('a native code', () => {
-  it('is used if there is one', () => {
-    expect(NATIVE.map(([name]) => name).join() === '').toBe(checksumImplementation() === 'crc-32')
+  it('is used, and our own if it is built for this machine', () => {
+    expect(NATIVE[0]?.[0]).toContain(checksumImplementation())
   })
 
   it.each(NATIVE)(
@@ -68,7 +69,7 @@ describe('a native code', () => {
 
   it('refuses what is not bytes', () => {
     for (const [name, native] of NATIVE) {
-      if (name === '@node-rs/crc32') continue
+      if (name === 'node:zlib') continue
       for (const wrong of [undefined, 7, 'text', new Uint16Array(9)]) {
         expect(() => native(wrong as never, 0)).toThrow(TypeError)
       }
@@ -103,6 +104,19 @@ describe('checksums', () => {
     expect(crc32c(bytes.subarray(0, 7), crc32c(tail))).toBe(
       crc32c(Buffer.concat([tail, bytes.subarray(0, 7)])),
     )
+  })
+
+  it('continue a signed sum', () => {
+    const bytes = sample(NATIVE_FROM_BYTES)
+    expect(crc32(bytes, -7)).toBe(crc32js.buf(bytes, -7) >>> 0)
+  })
+
+  it("give node:zlib no buffer that may lie in V8's heap", () => {
+    using native = vi.spyOn(zlib, 'crc32')
+    for (const length of [0, 61, 64, 1000]) crc32(Buffer.alloc(length))
+    expect(native.mock.calls.map(([bytes]) => Buffer.byteLength(bytes))).toEqual([1000])
+    // Only a machine without our own module takes its CRC-32C from node:zlib.
+    expect(NATIVE_CRC32C_FROM_BYTES).toBeGreaterThan(64)
   })
 
   it('see every changed bit', () => {
