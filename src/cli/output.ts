@@ -1,6 +1,7 @@
 import type { Writable } from 'node:stream'
 import { StringDecoder } from 'node:string_decoder'
 import { StorageIoError } from '../base/errors.ts'
+import { unpooledBuffer } from '../base/platform/allocation.ts'
 import { enlargePipe } from '../base/platform/linux.ts'
 import { systemErrorReason } from '../base/platform/system-errors.ts'
 import { EXIT, isClosedPipe } from './errors.ts'
@@ -107,10 +108,10 @@ export class Output {
 
   #add(bytes: Uint8Array): void {
     const needed = this.#length + bytes.length
-    let block = this.#block ?? this.#spare ?? Buffer.allocUnsafeSlow(Math.max(needed, BLOCK_BYTES))
+    let block = this.#block ?? this.#spare ?? unpooledBuffer(Math.max(needed, BLOCK_BYTES))
     if (this.#block === undefined) this.#spare = undefined
     if (needed > block.length) {
-      const grown = Buffer.allocUnsafeSlow(Math.max(needed, block.length * 2))
+      const grown = unpooledBuffer(Math.max(needed, block.length * 2))
       grown.set(block.subarray(0, this.#length))
       block = grown
     }

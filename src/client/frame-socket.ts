@@ -1,5 +1,6 @@
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
+import { unpooledBuffer, zeroedBuffer } from '../base/platform/allocation.ts'
 import { clearTimeout, performance, setTimeout, sleep } from '../base/platform/timers.ts'
 import { FRAME_SIZE_BYTES } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
@@ -39,7 +40,7 @@ export class FrameSocket {
   readonly connected: Promise<unknown>
   readonly #socket: Socket
   readonly #pending: Pending[] = []
-  readonly #size = Buffer.alloc(FRAME_SIZE_BYTES)
+  readonly #size = zeroedBuffer(FRAME_SIZE_BYTES)
   /** Where arriving bytes go: {@link #size}, or the frame that it has announced. */
   #target = this.#size
   #filledBytes = 0
@@ -51,7 +52,7 @@ export class FrameSocket {
   /** @param timeoutMs how long connecting may take */
   constructor({ host, port }: HostPort, credentials: ClientCredentials, timeoutMs: number) {
     const { tlsCa, certificate, checksCertificate = true, checksHostName = true } = credentials
-    const buffer = (arrived ??= Buffer.allocUnsafeSlow(READ_BYTES))
+    const buffer = (arrived ??= unpooledBuffer(READ_BYTES))
     const callback = (length: number): true => {
       this.#receive(buffer.subarray(0, length))
       return true

@@ -1,3 +1,4 @@
+import { zeroedBuffer } from '../base/platform/allocation.ts'
 import { NO_TIMESTAMP } from '../records/batch.ts'
 import { buildEndTransactionMarker, writeRecordBatchHeader } from '../records/batch-builder.ts'
 import { RECORD_BATCH_OVERHEAD } from '../records/layout.ts'
@@ -34,7 +35,7 @@ export function fillGap(log: Log, endOffset: bigint): readonly bigint[] {
   }
   while (log.logEndOffset < endOffset) {
     const left = endOffset - log.logEndOffset
-    const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+    const header = zeroedBuffer(RECORD_BATCH_OVERHEAD)
     writeRecordBatchHeader(header, {
       baseOffset: log.logEndOffset,
       lastOffsetDelta: Number(left < MAX_BATCH_OFFSETS ? left : MAX_BATCH_OFFSETS) - 1,

@@ -1,4 +1,5 @@
 import { InvalidRecordError, type Place } from '../base/errors.ts'
+import { zeroedBuffer } from '../base/platform/allocation.ts'
 import type { LogRecord } from './record.ts'
 
 /**
@@ -69,9 +70,9 @@ export function encodeEndTransactionMarker(marker: EndTransactionMarker): {
   readonly key: Buffer
   readonly value: Buffer
 } {
-  const key = Buffer.alloc(CONTROL_KEY_BYTES)
+  const key = zeroedBuffer(CONTROL_KEY_BYTES)
   key.writeInt16BE(marker.type === 'ABORT' ? 0 : 1, 2)
-  const value = Buffer.alloc(MARKER_VALUE_BYTES)
+  const value = zeroedBuffer(MARKER_VALUE_BYTES)
   value.writeInt32BE(marker.coordinatorEpoch, 2)
   return { key, value }
 }

@@ -6,6 +6,7 @@ import {
   type Place,
 } from '../base/errors.ts'
 import { machineFailureOf } from '../base/machine-failure.ts'
+import { unpooledBuffer } from '../base/platform/allocation.ts'
 
 /** A piece takes some hundred bytes beside its own, so this many are joined if they are small. */
 const JOINED_PIECES = 1000
@@ -49,7 +50,7 @@ export class DecompressedOutput {
    * @param bytes what they amount to as far as that is known, in proportion to the input
    */
   expect(bytes: number): void {
-    this.#whole = Buffer.allocUnsafeSlow(Math.min(bytes, this.room))
+    this.#whole = unpooledBuffer(Math.min(bytes, this.room))
   }
 
   add(piece: Uint8Array): void {

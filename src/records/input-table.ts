@@ -1,6 +1,7 @@
 import { copyRange, padded } from '../base/bytes/copy-range.ts'
 import { decodeVarint, encodeVarint, sizeOfVarint } from '../base/bytes/varint.ts'
 import { asBuffer, Views } from '../base/bytes/views.ts'
+import { unpooledBuffer, zeroedBuffer } from '../base/platform/allocation.ts'
 import { NO_TIMESTAMP } from './batch.ts'
 import type { InputName, InputPlace } from './input-place.ts'
 import { encodeNullable, type RecordInput, sizeOfNullable } from './record.ts'
@@ -157,7 +158,7 @@ export class InputTable {
   /** Every row has these headers after its own. */
   setCommonHeaders(headers: Headers): void {
     if (headers === this.#common.headers) return
-    const bytes = Buffer.alloc(sizeOfHeaders(headers))
+    const bytes = zeroedBuffer(sizeOfHeaders(headers))
     encodeHeaders(bytes, 0, headers)
     this.#common = { headers, source: padded(bytes), length: bytes.length }
   }
@@ -165,7 +166,7 @@ export class InputTable {
   /** Returns where a copy goes. Earlier rows keep the buffer that they have. */
   #reserve(length: number): number {
     if (this.#copies === NO_BYTES || this.#copiedBytes + length > this.#copies.length) {
-      this.#copies = new Views(Buffer.allocUnsafeSlow(Math.max(length, 2 * WINDOW_BYTES)))
+      this.#copies = new Views(unpooledBuffer(Math.max(length, 2 * WINDOW_BYTES)))
       this.#copiedBytes = 0
     }
     return (this.#copiedBytes += length) - length

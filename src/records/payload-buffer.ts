@@ -1,5 +1,6 @@
 import { asDataView } from '../base/bytes/views.ts'
 import { KafkatsError } from '../base/errors.ts'
+import { unpooledBuffer } from '../base/platform/allocation.ts'
 import { decompress } from './compression.ts'
 import { RECORD_BATCH_OVERHEAD } from './layout.ts'
 import { readSmallLz4 } from './lz4-frame.ts'
@@ -20,7 +21,7 @@ export class PayloadBuffer {
   #source: { readonly bytes: Buffer; readonly words: DataView } | undefined
 
   constructor(capacity: number) {
-    this.bytes = Buffer.allocUnsafeSlow(capacity)
+    this.bytes = unpooledBuffer(capacity)
     this.#words = asDataView(this.bytes)
   }
 

@@ -132,9 +132,9 @@ function unescape(text: string): Buffer {
   for (const match of text.matchAll(/\\(?:x([0-9a-f]{1,2})|([0-9]{1,3})|(.))/gisu)) {
     chunks.push(Buffer.from(text.slice(at, match.index)))
     const [whole, hex, digits, other = ''] = match
-    if (hex !== undefined) chunks.push(Buffer.of(Number.parseInt(hex, 16)))
+    if (hex !== undefined) chunks.push(Buffer.from([Number.parseInt(hex, 16)]))
     else if (digits !== undefined) {
-      chunks.push(Buffer.of(Number.parseInt(digits, digits.startsWith('0') ? 8 : 10) & 0xff))
+      chunks.push(Buffer.from([Number.parseInt(digits, digits.startsWith('0') ? 8 : 10) & 0xff]))
     } else chunks.push(Buffer.from(ESCAPES[other] ?? other))
     at = match.index + whole.length
   }

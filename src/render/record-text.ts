@@ -149,6 +149,6 @@ const NOT_PLAIN_ASCII = /[^ -[\]-~]/g
 
 /** {@link latin1ToText} of each byte that it changes. */
 const BYTE_ESCAPES = new ByteEscapes((byte) => {
-  const text = latin1ToText(Buffer.of(byte))
+  const text = latin1ToText(Buffer.from([byte]))
   return text.charCodeAt(0) === byte && text.length === 1 ? undefined : text
 })

@@ -3,7 +3,6 @@ import * as fc from 'fast-check'
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { promisify } from 'node:util'
-import { setFlagsFromString } from 'node:v8'
 import { afterAll, afterEach } from 'vitest'
 import { endFile, endTest } from './cleanup.ts'
 import './equal-buffers.ts'
@@ -23,9 +22,6 @@ const TERMINAL_VARIABLES = [
   'TERM',
 ]
 for (const name of TERMINAL_VARIABLES) Reflect.deleteProperty(process.env, name)
-
-// Node 26.15 can abort at random if it deoptimizes a function during one of its fast calls.
-setFlagsFromString('--no-turbo-fast-api-calls')
 
 // Hints are quoted for the user's shell.
 process.env['SHELL'] = '/bin/bash'

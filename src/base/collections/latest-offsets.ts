@@ -1,4 +1,5 @@
 import { createHash, hash } from 'node:crypto'
+import { zeroedBuffer } from '../platform/allocation.ts'
 import { freeBuffer } from '../platform/free-buffer.ts'
 import { HashTable, TABLE_COUNT } from './hash-table.ts'
 import { type OffsetList, offsetListOf } from './offset-list.ts'
@@ -39,7 +40,7 @@ function randomWordsOf(seed: string): Int32Array {
 export class LatestOffsets {
   readonly #tables = Array.from({ length: TABLE_COUNT }, () => new HashTable(SLOT_WORDS))
   readonly #slot = new Int32Array(SLOT_WORDS)
-  readonly #digest = Buffer.alloc(DIGEST_BYTES)
+  readonly #digest = zeroedBuffer(DIGEST_BYTES)
   readonly #random: Int32Array
 
   /** @param seed a random text, with which every thread gives a key the same hash */

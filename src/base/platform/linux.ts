@@ -1,3 +1,4 @@
+import { zeroedBuffer } from './allocation.ts'
 import { nodeRequire, packagedFile } from './packaged-files.ts'
 
 /**
@@ -89,7 +90,7 @@ export function pollOne(
   events: number,
   timeoutMs: number,
 ): number {
-  const entry = Buffer.alloc(POLL_ENTRY_BYTES)
+  const entry = zeroedBuffer(POLL_ENTRY_BYTES)
   writePollEntry(entry, 0, fd, events)
   return poll(entry, timeoutMs) > 0 ? polledEvents(entry, 0) : 0
 }

@@ -191,7 +191,7 @@ function afterNested(bytes: Uint8Array, start: number, end: number): number {
 }
 
 function doubled(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
-  const longer = new Uint8Array(bytes.length * 2)
+  const longer = new Uint8Array(new ArrayBuffer(bytes.length * 2))
   longer.set(bytes)
   return longer
 }

@@ -1,6 +1,7 @@
 import { grownBuffer } from '../bytes/grown-buffer.ts'
 import { int64ToNumber } from '../bytes/int64.ts'
 import { asDataView } from '../bytes/views.ts'
+import { unpooledBuffer, zeroedBuffer } from '../platform/allocation.ts'
 import { isPlain, isPlainWord, plainTextBytes } from './plain-text.ts'
 
 const CAPACITY = 16 * 1024
@@ -23,7 +24,7 @@ export class ByteEscapes {
   /** By byte: the length of its escape, or 0 if it has none. */
   readonly lengths = new Uint8Array(256)
   /** The escape of a byte begins at {@link LONGEST_ESCAPE} times its value. */
-  readonly texts = Buffer.alloc(256 * LONGEST_ESCAPE)
+  readonly texts = zeroedBuffer(256 * LONGEST_ESCAPE)
 
   /** @param escapeOf returns ASCII of at most {@link LONGEST_ESCAPE} characters, or undefined for a byte that stays */
   constructor(escapeOf: (byte: number) => string | undefined) {
@@ -38,7 +39,7 @@ export class ByteEscapes {
  * text already is copied here from where it lies, without a separate string or small buffer.
  */
 export class TextBuffer {
-  #buffer = Buffer.allocUnsafeSlow(CAPACITY)
+  #buffer = unpooledBuffer(CAPACITY)
   #words = asDataView(this.#buffer)
   /** Records come from few buffers, so the DataView of the last one is kept. */
   #source: Buffer = this.#buffer
@@ -278,7 +279,7 @@ export class TextBuffer {
   clear(): void {
     this.#length = 0
     this.#large = []
-    if (this.#buffer.length > KEPT_CAPACITY) this.#use(Buffer.allocUnsafeSlow(CAPACITY))
+    if (this.#buffer.length > KEPT_CAPACITY) this.#use(unpooledBuffer(CAPACITY))
     this.#source = this.#buffer
     this.#sourceWords = this.#words
   }

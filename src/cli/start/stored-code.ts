@@ -13,6 +13,7 @@ import {
 } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 
 export interface FileCode {
   readonly sourceChecksum: number
@@ -105,7 +106,7 @@ function encode(stored: StoredCode): Buffer {
   // V8 copies code that does not begin at a multiple of 8. Its own lengths are such multiples.
   const list = Buffer.from(json.padEnd(8 * Math.ceil(json.length / 8)))
   const codes = Array.from(stored.values(), ({ code }) => code)
-  const file = Buffer.concat([Buffer.alloc(LIST_POSITION), list, ...codes])
+  const file = Buffer.concat([zeroedBuffer(LIST_POSITION), list, ...codes])
   file.writeUInt32BE(list.length, CHECKSUM_BYTES)
   file.writeUInt32BE(checksumOfFile(file))
   return file

@@ -28,7 +28,7 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
   const long = avro.types.LongType.__with({
     fromBuffer: (bytes: Buffer) => bytes.readBigInt64LE(),
     toBuffer: (value: bigint) => {
-      const bytes = Buffer.alloc(8)
+      const bytes = Buffer.allocUnsafe(8)
       bytes.writeBigInt64LE(value)
       return bytes
     },
@@ -140,7 +140,7 @@ function withQuickRead(long: avsc.Type): avsc.Type {
 }
 
 function withLength(bytes: Buffer): Buffer {
-  const length = Buffer.alloc(sizeOfVarint(bytes.length))
+  const length = Buffer.allocUnsafe(sizeOfVarint(bytes.length))
   encodeVarint(length, 0, bytes.length)
   return Buffer.concat([length, bytes])
 }

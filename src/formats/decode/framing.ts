@@ -1,4 +1,5 @@
 import { uuidText } from '../../base/bytes/uuid.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { RecordHeader } from '../../records/record.ts'
 
 /**
@@ -36,7 +37,7 @@ export interface FramedBytes {
 
 /** The bytes that name an id in front of a key or value. */
 export function frameOf(id: number): Buffer {
-  const frame = Buffer.alloc(ID_BYTES, ID_MAGIC)
+  const frame = zeroedBuffer(ID_BYTES).fill(ID_MAGIC)
   frame.writeInt32BE(id, 1)
   return frame
 }

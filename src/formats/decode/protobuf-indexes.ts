@@ -67,7 +67,7 @@ export function indexesByName(
 
 export function writeIndexes(path: readonly number[]): Buffer {
   const numbers = path.length === 1 && path[0] === 0 ? path : [path.length, ...path]
-  const bytes = Buffer.alloc(numbers.reduce((sum, each) => sum + sizeOfVarint(each), 0))
+  const bytes = Buffer.allocUnsafe(numbers.reduce((sum, each) => sum + sizeOfVarint(each), 0))
   let at = 0
   for (const each of numbers) at = encodeVarint(bytes, at, each)
   return bytes

@@ -1,3 +1,4 @@
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
   afterDigits,
   LETTER_F,
@@ -117,7 +118,7 @@ class Field {
     this.#fields = fields.map(([each, itsType]) => new Field(each, itsType, cells, hasSchema))
     this.#members = fields.length > 0 ? new JsonMembers(fields.map(([each]) => each)) : undefined
     const width = this.#fields.reduce((sum, field) => sum + field.#empty.length, 0)
-    this.#empty = Buffer.alloc(Math.max(width, 1), cells.delimiter)
+    this.#empty = zeroedBuffer(Math.max(width, 1)).fill(cells.delimiter)
     this.#needsPoint = hasSchema && (type.kind === 'double' || type.kind === 'float')
     this.#hasTimes = hasTimes(type)
     this.#takesNumbers = NUMBER_KINDS.includes(type.kind) && !this.#hasTimes

@@ -3,6 +3,7 @@ import { ByteWriter } from 'hyparquet-writer'
 import { writePageHeader } from 'hyparquet-writer/src/datapage.js'
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 import { asDataView } from '../../base/bytes/views.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { codecPool } from '../../records/codec-pool.ts'
 import type { ByteRange } from '../../sources/read/record-view.ts'
 import { Dictionary } from './parquet-dictionary.ts'
@@ -426,7 +427,7 @@ function copyShort(
 }
 
 function withLength(bytes: Uint8Array): Buffer {
-  const whole = Buffer.concat([Buffer.alloc(4), bytes])
+  const whole = Buffer.concat([zeroedBuffer(4), bytes])
   whole.writeUInt32LE(bytes.length)
   return whole
 }

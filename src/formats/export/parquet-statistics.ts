@@ -1,4 +1,5 @@
 import type { ColumnMetaData, ParquetType } from 'hyparquet'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { asDataView } from '../../base/bytes/views.ts'
 
 /** The library shortens the smallest and the largest text of a column to less than this. */
@@ -103,5 +104,5 @@ function isBefore(plain: DataView, first: number, second: number): boolean {
 
 function boundAt(plain: Buffer, at: number): Uint8Array {
   const length = Math.min(plain.readInt32LE(at), BOUND_BYTES)
-  return new Uint8Array(plain.subarray(at + 4, at + 4 + length))
+  return lastingCopy(plain.subarray(at + 4, at + 4 + length))
 }

@@ -1,6 +1,7 @@
 import { copyRange, padded } from '../../base/bytes/copy-range.ts'
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 import { Views } from '../../base/bytes/views.ts'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import type { Field, InputTable } from '../../records/input-table.ts'
 
 const QUOTE = 0x22
@@ -21,7 +22,7 @@ export class RowBuffer {
   #views: Views
 
   constructor(capacity = CAPACITY) {
-    this.#views = new Views(Buffer.allocUnsafeSlow(capacity))
+    this.#views = new Views(unpooledBuffer(capacity))
   }
 
   /** The buffer as it is now. Writing may replace it. */

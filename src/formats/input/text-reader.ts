@@ -10,7 +10,7 @@ import type { TableFiller } from './table-filler.ts'
 
 export const LINE_FEED = 0x0a
 export const CARRIAGE_RETURN = 0x0d
-export const LINE_END = Buffer.of(LINE_FEED)
+export const LINE_END = Buffer.from([LINE_FEED])
 
 /** An incomplete row of up to this size is parsed again with every chunk. */
 const SMALL_ROW_BYTES = 4096

@@ -1,5 +1,6 @@
 import { crc32 } from '../../base/bytes/checksum.ts'
 import { joinedCrc32 } from '../../base/bytes/joined-crc.ts'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { codecPool } from '../../records/codec-pool.ts'
 import { GZIP_HEADER, type GzipSum, writeGzipEnd } from '../../records/gzip.ts'
 import type { OutputFile } from './output-path.ts'
@@ -11,7 +12,7 @@ export class GzipBody {
   /** Of all parts that have ended. */
   sum: GzipSum = { crc: 0, size: 0 }
   readonly #take: (part: Buffer) => void
-  readonly #plain = Buffer.allocUnsafeSlow(PART_BYTES)
+  readonly #plain = unpooledBuffer(PART_BYTES)
   #length = 0
 
   /** @param take has to copy what it keeps */

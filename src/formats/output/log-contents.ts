@@ -2,6 +2,7 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
 import { constants, gunzipSync } from 'node:zlib'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { findEntry, ifReachable } from '../../base/platform/file-identity.ts'
 import { isGzip } from '../../base/bytes/signatures.ts'
 import { findSuffix, isText, splitName } from '../../sources/locate/file-kind.ts'
@@ -57,7 +58,7 @@ function headOf(path: string, length: number): Buffer | undefined {
   const fd = findEntry(path)?.isFile() === true ? ifReachable(() => openSync(path, 'r')) : undefined
   if (fd === undefined) return undefined
   try {
-    const head = Buffer.alloc(length)
+    const head = zeroedBuffer(length)
     return head.subarray(0, readSync(fd, head))
   } finally {
     closeSync(fd)

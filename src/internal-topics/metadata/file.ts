@@ -1,6 +1,7 @@
 import { int64At } from '../../base/bytes/int64.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
@@ -168,7 +169,7 @@ function judged(
 }
 
 function offsetAt(file: OpenFile, position: number): bigint {
-  const bytes = Buffer.alloc(8)
+  const bytes = zeroedBuffer(8)
   file.read(bytes, 0, bytes.length, position)
   return int64At(bytes, 0)
 }

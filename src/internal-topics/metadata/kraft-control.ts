@@ -1,3 +1,4 @@
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { LogRecord } from '../../records/record.ts'
@@ -96,7 +97,7 @@ function controlBatch(
   records: readonly (readonly [type: number, value: Buffer])[],
 ): Buffer {
   const keyed = records.map(([type, value]) => {
-    const key = Buffer.alloc(4)
+    const key = zeroedBuffer(4)
     key.writeInt16BE(type, 2)
     return { key, value }
   })
@@ -166,7 +167,7 @@ export function* snapshotBatches(
   groups: Iterable<readonly Buffer[]>,
   { lastTimestamp = 0n, quorum }: SnapshotStart = {},
 ): Generator<Buffer, void, void> {
-  const header = Buffer.alloc(11) // version 0, lastContainedLogTimestamp, no tags
+  const header = zeroedBuffer(11) // version 0, lastContainedLogTimestamp, no tags
   header.writeBigInt64BE(lastTimestamp, 2)
   const first: [number, Buffer][] = [[TYPE.snapshotHeader, header]]
   if (quorum !== undefined) {
@@ -184,7 +185,7 @@ export function* snapshotBatches(
     yield metadataBatch({ ...place, baseOffset }, values)
     baseOffset += BigInt(values.length)
   }
-  const footer = Buffer.alloc(3) // version 0, no tags
+  const footer = zeroedBuffer(3) // version 0, no tags
   yield controlBatch({ ...place, baseOffset }, [[TYPE.snapshotFooter, footer]])
 }
 

@@ -13,6 +13,7 @@
  */
 import { createHash } from 'node:crypto'
 import { uuidText } from '../../base/bytes/uuid.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { isRecord } from '../../schema-types/is-record.ts'
 import { hashedText, metadataOf } from './metadata.ts'
 import {
@@ -133,7 +134,7 @@ export function guidOf({
   if (typeof md5 === 'string') return uuidText(Buffer.from(md5, 'base64'))
   const hash = createHash('md5').update(schema)
   for (const { name, subject, version } of references ?? []) {
-    const int32 = Buffer.alloc(4)
+    const int32 = zeroedBuffer(4)
     int32.writeInt32BE(version | 0)
     hash.update(name).update(subject).update(int32)
   }

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { CompressionType } from '../../records/compression.ts'
 
@@ -24,7 +25,7 @@ export class BatchPool {
 
   finish(builder: BatchBuilder): Buffer {
     if (builder.uncompressedSize > this.#memory.length)
-      this.#memory = Buffer.allocUnsafeSlow(2 * builder.uncompressedSize)
+      this.#memory = unpooledBuffer(2 * builder.uncompressedSize)
     const batch = builder.build()
     if (batch === undefined) throw new InvalidArgumentError('a batch needs at least one record')
     return batch

@@ -1,4 +1,5 @@
 import { createServer, type Socket } from 'node:net'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { linuxCalls, POLLIN, pollOne, type LinuxCalls } from '../../base/platform/linux.ts'
 
 /**
@@ -25,7 +26,7 @@ const server = createServer({ pauseOnConnect: true }, (socket) => {
 /** Takes everything from a socket without looking at it; ends when the sender has. */
 function drop(socket: Socket, calls: LinuxCalls): void {
   const { _handle: handle } = socket as unknown as { readonly _handle: { readonly fd: number } }
-  const buffer = Buffer.alloc(READ_BYTES)
+  const buffer = zeroedBuffer(READ_BYTES)
   do pollOne(calls, handle.fd, POLLIN, -1)
   while (calls.recv(handle.fd, buffer, MSG_TRUNC) > 0)
   socket.destroy()

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Headers } from '../../records/input-table.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { BatchPool, type BenchCodec } from './batch-pool.ts'
@@ -79,7 +80,7 @@ export class BenchWorkload implements Workload {
     }
     this.#options = options
     this.#pool = new BatchPool(options)
-    this.#key = Buffer.alloc(keyBytesOf(options.keys), KEY_PREFIX)
+    this.#key = zeroedBuffer(keyBytesOf(options.keys)).fill(KEY_PREFIX)
     const count = poolSize(options.recordSize)
     const random = randomNumbers(42)
     this.#values =

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import {
   defaultPartitioner,
   type HasRoom,
@@ -203,7 +204,7 @@ export class TopicAppender implements RecordSink {
 
   #newBatch(lane: Lane): OpenBatch {
     const { producer } = lane
-    const memory = this.#spare.pop() ?? Buffer.allocUnsafeSlow(this.#size.memoryBytes)
+    const memory = this.#spare.pop() ?? unpooledBuffer(this.#size.memoryBytes)
     const builder = new BatchBuilder({
       memory,
       compressionType: this.#options.compressionType,

@@ -1,3 +1,4 @@
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import type { Log } from '../../storage/index.ts'
 
 const GATHERED_BYTES = 256 * 1024
@@ -11,7 +12,7 @@ let spare: Buffer | undefined
  */
 export class GatheredBatches {
   readonly #log: Log
-  readonly #buffer = spare ?? Buffer.allocUnsafeSlow(GATHERED_BYTES)
+  readonly #buffer = spare ?? unpooledBuffer(GATHERED_BYTES)
   #length = 0
 
   constructor(log: Log) {

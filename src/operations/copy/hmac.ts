@@ -1,4 +1,5 @@
 import { createHash, createHmac, hash } from 'node:crypto'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 
 const BLOCK_BYTES = 64
 const DIGEST_BYTES = 32
@@ -11,8 +12,8 @@ const SHORT_BYTES = 4096
 export function hmacSha256(secret: string): (bytes: Buffer) => string {
   const given = Buffer.from(secret)
   const key = given.length > BLOCK_BYTES ? createHash('sha256').update(given).digest() : given
-  const inner = Buffer.alloc(BLOCK_BYTES + SHORT_BYTES)
-  const outer = Buffer.alloc(BLOCK_BYTES + DIGEST_BYTES)
+  const inner = zeroedBuffer(BLOCK_BYTES + SHORT_BYTES)
+  const outer = zeroedBuffer(BLOCK_BYTES + DIGEST_BYTES)
   for (let i = 0; i < BLOCK_BYTES; i++) {
     inner[i] = (key[i] ?? 0) ^ 0x36
     outer[i] = (key[i] ?? 0) ^ 0x5c

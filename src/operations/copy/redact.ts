@@ -1,5 +1,6 @@
 import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
   MAGIC_POSITION,
   MAGIC_VALUE_V2,
@@ -176,7 +177,7 @@ function coverRange(
   range: { readonly from: number; readonly end: number; readonly at: number },
   redaction: Redaction,
 ): number {
-  const buffer = Buffer.alloc(Math.min(PIECE_BYTES, range.end - range.from))
+  const buffer = zeroedBuffer(Math.min(PIECE_BYTES, range.end - range.from))
   for (let position = range.from; position < range.end;) {
     const length = source.read(buffer, 0, Math.min(buffer.length, range.end - position), position)
     if (length === 0) break

@@ -59,7 +59,7 @@ class SizeOnlyFile extends ForwardingFile {
   override write(bytes: Uint8Array, position: number): void {
     this.#onWrite(bytes)
     // No log begins with this byte: a comparison with another log finds no beginning that they share.
-    if (position === 0) this.file.write(Buffer.of(0xff), 0)
+    if (position === 0) this.file.write(Buffer.from([0xff]), 0)
     this.file.truncate(Math.max(this.file.size(), position + bytes.length))
   }
 

@@ -1,4 +1,5 @@
 /** The backup of a recovery consists of damaged bytes. They are no batch, but may still show a record that must be gone. */
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
   LEGACY_HEADER_V0_BYTES,
   MAGIC_POSITION,
@@ -46,7 +47,7 @@ export function mayHoldRecord(
   const length = end - position
   if (length <= LEGACY_HEADER_V0_BYTES || isZero(file, position, end)) return false
   if (length > MAX_SEARCHED_BYTES) return true
-  const bytes = Buffer.alloc(length)
+  const bytes = zeroedBuffer(length)
   file.read(bytes, 0, length, position)
   const hasHeader = bytes[MAGIC_POSITION] === MAGIC_VALUE_V2
   if (hasHeader && length <= RECORD_BATCH_OVERHEAD) return false

@@ -1,5 +1,6 @@
 /** What a repair or its undoing leaves in a partition when it fails or the power does. */
 import { join } from 'node:path'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
   type BackupEntry,
   type BackupManifest,
@@ -62,7 +63,7 @@ function hasOnlyKeptBytes(
     if (kept !== null) piece = fs.open(join(backupDir, kept), 'read')
     for (let at = 0; at < length; at += COMPARE_BYTES) {
       const count = Math.min(COMPARE_BYTES, length - at)
-      const [found, expected] = [Buffer.alloc(count), Buffer.alloc(count)]
+      const [found, expected] = [zeroedBuffer(count), zeroedBuffer(count)]
       file.read(found, 0, count, from + at)
       piece?.read(expected, 0, count, at)
       if (!found.equals(expected) && found.some((byte, i) => byte !== 0 && byte !== expected[i]))

@@ -4,6 +4,7 @@
  * partition that needs more, such as a cut or a consent, gets no such plan.
  */
 import { basename, dirname, join } from 'node:path'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import type { Done } from '../../base/platform/work-ahead.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
@@ -191,8 +192,7 @@ function sideWriteOf(fs: FileSystem, dir: string, plan: RepairPlan): SideWrite {
   const fileOf = (change: FileChange): SideFile => {
     const { path, sizeAfter } = change
     if (sizeAfter === undefined) return { path, bytes: undefined }
-    // A slice of Node's pool would take the whole pool to another thread.
-    const bytes = new Uint8Array(overlay.readFile(path, sizeAfter))
+    const bytes = lastingCopy(overlay.readFile(path, sizeAfter))
     return { path, bytes, inPlaceFrom: isRepeatedAfterCrash ? inPlaceFrom(fs, change) : undefined }
   }
   const changed = new Set(changes.map(({ path }) => path))

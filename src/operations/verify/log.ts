@@ -1,4 +1,5 @@
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {
@@ -467,7 +468,7 @@ class LogCheck {
   #read(position: number, length: number): Buffer | undefined {
     const { file, size } = this.#options
     if (size - position < length) return undefined
-    const bytes = Buffer.alloc(length)
+    const bytes = zeroedBuffer(length)
     return file.read(bytes, 0, length, position) === length ? bytes : undefined
   }
 

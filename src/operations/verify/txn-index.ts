@@ -1,3 +1,4 @@
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
   ABORTED_TXN_BYTES,
   ABORTED_TXN_LAYOUT,
@@ -269,7 +270,7 @@ export class TxnIndexCheck {
   }
 
   #entry(n: number): Entry {
-    const bytes = this.#entries?.entry(n) ?? Buffer.alloc(ABORTED_TXN_BYTES)
+    const bytes = this.#entries?.entry(n) ?? zeroedBuffer(ABORTED_TXN_BYTES)
     return {
       n,
       ...abortedTxnAt(new DataView(bytes.buffer, bytes.byteOffset, bytes.length), 0),

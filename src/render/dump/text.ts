@@ -205,7 +205,7 @@ function largeVisibleText(): (piece: Buffer) => string | Buffer {
 
 /** {@link visibleText} of each character below U+0080 that it changes. */
 const ASCII_ESCAPES = new ByteEscapes((code) => {
-  const text = visibleText(Buffer.of(code))
+  const text = visibleText(Buffer.from([code]))
   return text.length === 1 ? undefined : text
 })
 

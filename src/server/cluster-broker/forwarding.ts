@@ -1,3 +1,4 @@
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { addressBytes } from '../network/address-bytes.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { type Api, APIS } from '../../protocol/api-keys.ts'
@@ -111,7 +112,7 @@ function unreadHandler(api: Api, forward: Forward): ApiHandler {
       const frame = frameOf(context, correlationId, reader.bytes(reader.remaining))
       const answer = await forward(context, frame)
       if (answer === undefined) return 'close'
-      const size = Buffer.alloc(4)
+      const size = zeroedBuffer(4)
       size.writeInt32BE(answer.length)
       return { parts: [size, answer] }
     },

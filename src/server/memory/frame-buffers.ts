@@ -2,6 +2,7 @@
  * Memory for the bytes of requests, which is used again. New memory is slow to fill, and V8 collects the whole heap for each
  * 64 MiB of it. A buffer from here holds the bytes of an earlier request until it is filled.
  */
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { clearTimeout, setTimeout } from '../../base/platform/timers.ts'
 
@@ -26,7 +27,7 @@ export function frameBuffer(bytes: number): Buffer {
   const step = 1 << (28 - Math.clz32(bytes))
   const size = Math.min(MAX_REUSED_BYTES, (bytes + step - 1) & -step)
   let memory = free.get(size)?.pop()
-  if (memory === undefined) own.add((memory = Buffer.allocUnsafeSlow(size).buffer))
+  if (memory === undefined) own.add((memory = unpooledBuffer(size).buffer))
   else freeBytes -= size
   return Buffer.from(memory, 0, bytes)
 }
@@ -37,7 +38,7 @@ export function recycle(buffer: Buffer): void {
   const memory = buffer.buffer
   if (!own.has(memory)) return freeBuffer(buffer)
   const size = memory.byteLength
-  if (freeBytes + size > KEPT_BYTES) return freeBuffer(new Uint8Array(memory))
+  if (freeBytes + size > KEPT_BYTES) return freeBuffer(new Uint8Array(memory, 0))
   if (free.get(size)?.push(memory) === undefined) free.set(size, [memory])
   freeBytes += size
   expiry ??= setTimeout(freeKeptBuffers, KEPT_MS).unref()
@@ -45,7 +46,7 @@ export function recycle(buffer: Buffer): void {
 
 export function freeKeptBuffers(): void {
   clearTimeout(expiry)
-  for (const memory of [...free.values()].flat()) freeBuffer(new Uint8Array(memory))
+  for (const memory of [...free.values()].flat()) freeBuffer(new Uint8Array(memory, 0))
   free.clear()
   freeBytes = 0
   expiry = undefined

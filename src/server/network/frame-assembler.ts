@@ -2,11 +2,12 @@ import { strict as assert } from 'node:assert'
 import { int32At } from '../../base/bytes/int32.ts'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { KafkatsError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { frameBuffer, MAX_REUSED_BYTES, recycle } from '../memory/frame-buffers.ts'
 
 const SIZE_BYTES = 4
 
-const skippedSize = Buffer.alloc(SIZE_BYTES)
+const skippedSize = zeroedBuffer(SIZE_BYTES)
 
 /** The broker does not accept a frame of this size: it closes the connection without an answer. */
 export class InvalidFrameSizeError extends KafkatsError {

@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { inLaterTurn, runSteps } from '../../base/concurrency/run-steps.ts'
 import { CorruptBatchError, InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 import { SCHEMAS_PARTITION, SCHEMAS_TOPIC } from '../../internal-topics/internal-topics.ts'
@@ -126,7 +127,7 @@ function readPiece(
       needsWholeSegments: true,
     })) {
       bytes += batch.sizeInBytes
-      batches.push(new Uint8Array(batch.buffer))
+      batches.push(lastingCopy(batch.buffer))
       // No checksum covers an offset, so one that cannot be right ends no piece.
       if (offsetAfter(batch) <= startOffset || offsetAfter(batch) > end) continue
       next = offsetAfter(batch)

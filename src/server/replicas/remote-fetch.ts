@@ -1,4 +1,5 @@
 import type { Steps } from '../../base/concurrency/steps.ts'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import {
   type AbortedTransaction,
   type FetchData,
@@ -53,7 +54,7 @@ function* withRecords(
     return result
   try {
     if (slice.file.fd >= 0) return result
-    const records = Buffer.allocUnsafeSlow(slice.length)
+    const records = unpooledBuffer(slice.length)
     const length = yield* withoutBlocking(() =>
       inOneStep(() => slice.file.read(records, 0, slice.length, slice.position)),
     )

@@ -1,3 +1,4 @@
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { sleep } from '../../base/platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
@@ -259,7 +260,7 @@ export class Authentication implements RequestGate {
   async #raw(token: Buffer, connection: Connection, session: ClientSession): Promise<Answer> {
     const { errorCode, authBytes } = await this.authenticate(token, { connection, session })
     if (errorCode !== ERROR_CODES.NONE) return 'close'
-    const size = Buffer.alloc(SIZE_BYTES)
+    const size = zeroedBuffer(SIZE_BYTES)
     size.writeInt32BE(authBytes.length)
     return { parts: [size, authBytes] }
   }

@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { Socket } from 'node:net'
 import { constants } from 'node:os'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { linuxCalls } from '../../base/platform/linux.ts'
 import { addressBytes } from '../network/address-bytes.ts'
 import { ensureFree } from '../network/free-address.ts'
@@ -82,7 +83,7 @@ function notKept(port: number): BrokerPort {
 function socketAddressOf({ host, port }: Endpoint): Buffer {
   const ip = addressBytes(host)
   const isV4 = ip.length === 4
-  const bytes = Buffer.alloc(isV4 ? 16 : 28)
+  const bytes = zeroedBuffer(isV4 ? 16 : 28)
   bytes.writeUInt16LE(isV4 ? AF_INET : AF_INET6, 0)
   bytes.writeUInt16BE(port, 2)
   ip.copy(bytes, isV4 ? 4 : 8)

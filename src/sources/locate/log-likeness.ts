@@ -4,6 +4,7 @@ import { constants, gunzipSync, inflateRawSync } from 'node:zlib'
 import { closeAfter } from '../../base/close-after.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { isGzip } from '../../base/bytes/signatures.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../../storage/index.ts'
 import { isArchive } from '../objects/archive-magic.ts'
@@ -164,6 +165,6 @@ function isDamagedGzip(stored: Buffer): boolean {
 }
 
 function bytesAt(file: OpenFile, position: number, length: number): Buffer {
-  const bytes = Buffer.alloc(Math.min(length, file.size()))
+  const bytes = zeroedBuffer(Math.min(length, file.size()))
   return bytes.subarray(0, file.read(bytes, 0, bytes.length, Math.max(0, position)))
 }

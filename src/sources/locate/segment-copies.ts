@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { countUpTo } from '../../base/collections/count-while.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { LOG_OVERHEAD_BYTES, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { offsetOfFileName } from '../../storage/index.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
@@ -33,7 +34,7 @@ export function isCopyOfSegment(
     position += batch.sizeInBytes
   }
   if (position + size > sizeOf(log)) return false
-  const header = Buffer.alloc(Math.min(head.length, RECORD_BATCH_OVERHEAD))
+  const header = zeroedBuffer(Math.min(head.length, RECORD_BATCH_OVERHEAD))
   closeAfter(fs.open(join(dir, log), 'read'), (file) =>
     file.read(header, 0, header.length, position),
   )

@@ -1,3 +1,5 @@
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
+
 /** The content of a read-only file, which may be fetched and decoded only when it is read. */
 export interface Bytes {
   readonly size: number
@@ -16,7 +18,7 @@ export function bytesOf(buffer: Buffer): Bytes {
 
 /** A range in a buffer of its own; by default everything. */
 export function bufferOf(bytes: Bytes, position = 0, length = bytes.size - position): Buffer {
-  const buffer = Buffer.allocUnsafeSlow(length)
+  const buffer = unpooledBuffer(length)
   bytes.copy(buffer, position)
   return buffer
 }

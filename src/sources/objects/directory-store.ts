@@ -1,6 +1,7 @@
 import { closeSync, fstatSync, openSync, readdirSync, readSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { StoreError } from '../../base/errors.ts'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { errorCodeOf, systemErrorReason } from '../../base/platform/system-errors.ts'
 import {
   changedError,
@@ -61,7 +62,7 @@ export class DirectoryStore implements Store {
       let fd: number | undefined
       try {
         fd = openSync(path, 'r')
-        const bytes = Buffer.allocUnsafeSlow(length)
+        const bytes = unpooledBuffer(length)
         for (let done = 0, count = -1; done < length && count !== 0; done += count) {
           count = readSync(fd, bytes, done, length - done, position + done)
         }

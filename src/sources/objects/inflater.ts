@@ -2,6 +2,7 @@ import { Gunzip, InflateRaw, type ZlibOptions } from 'minizlib'
 import { crc32 } from '../../base/bytes/checksum.ts'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
 import { freeBuffer } from '../../base/platform/free-buffer.ts'
@@ -61,7 +62,7 @@ export class Inflater {
   /** Reads from a position at or after {@link position}. The result is shorter only at the end of the stream. */
   read(position: number, length: number): Buffer {
     while (this.position < position && this.next(position - this.position) !== undefined);
-    const bytes = Buffer.allocUnsafeSlow(length)
+    const bytes = unpooledBuffer(length)
     let done = 0
     for (let piece; done < length && (piece = this.next(length - done)) !== undefined;) {
       done += piece.copy(bytes, done)
@@ -90,7 +91,7 @@ export class Inflater {
       // A piece is a copy, or the only one in a chunk of zlib's.
       const { buffer } = piece
       freeBuffer(
-        buffer.byteLength === OUTPUT_CHUNK_BYTES ? new Uint8Array(buffer) : piece,
+        buffer.byteLength === OUTPUT_CHUNK_BYTES ? new Uint8Array(buffer, 0) : piece,
         STEP_BYTES,
       )
     }

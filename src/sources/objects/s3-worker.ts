@@ -4,6 +4,7 @@ import { IDLE_TIMEOUT_MS } from '../../base/aws-settings.ts'
 import type { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { parentPort, workerData } from 'node:worker_threads'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { errorCodeOf, messageOf } from '../../base/platform/system-errors.ts'
 import { findHomeDirectory } from '../../base/platform/user.ts'
 import { s3Client } from './s3-client.ts'
@@ -43,7 +44,7 @@ async function read(key: string, position: number, length: number): Promise<S3Ra
 }
 
 async function collect(body: Readable, length: number): Promise<ArrayBuffer> {
-  const bytes = Buffer.allocUnsafeSlow(length)
+  const bytes = unpooledBuffer(length)
   let done = 0
   const idle = setTimeout(
     () => body.destroy(new Error('the response has stalled')),

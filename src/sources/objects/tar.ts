@@ -1,5 +1,6 @@
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { StoreError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { type ArchiveStore, keyOfEntry, type ReadEntry } from './archive-store.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
 import { Inflater } from './inflater.ts'
@@ -91,7 +92,7 @@ function readerOf({ stored, extents }: TarEntry, read: ReadEntry): ReadEntry {
       return from < to ? [{ from, pending: read(at, to - from) }] : []
     })
     return () => {
-      const bytes = Buffer.alloc(length)
+      const bytes = zeroedBuffer(length)
       for (const { from, pending } of parts) pending().copy(bytes, from - position)
       return bytes
     }

@@ -3,6 +3,7 @@ import { closeSync, openSync, readSync, statfsSync, unlinkSync, writeSync } from
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { StoreError } from '../../base/errors.ts'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { systemErrorReason } from '../../base/platform/system-errors.ts'
 import { isZeroBytes } from '../../storage/index.ts'
 
@@ -44,7 +45,7 @@ export class TemporaryFile {
   }
 
   read(position: number, length: number): Buffer {
-    const bytes = Buffer.allocUnsafeSlow(length)
+    const bytes = unpooledBuffer(length)
     this.copy(bytes, position)
     return bytes
   }

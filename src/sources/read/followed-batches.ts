@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
@@ -161,7 +162,7 @@ function isThere({ segment, position, header }: SeenBatch, { fs, dir }: ListedPa
   const file = ifReadable(() => fs.current.open(join(dir, segment), 'read'))
   if (file === undefined) return false
   try {
-    const bytes = Buffer.alloc(header.length)
+    const bytes = zeroedBuffer(header.length)
     file.read(bytes, 0, bytes.length, position)
     return bytes.equals(header)
   } finally {

@@ -1,4 +1,5 @@
 import { isAt } from '../../base/bytes/is-at.ts'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 
 /** By their first byte: Confluent's id, its GUID, and the header of AWS Glue. */
@@ -44,7 +45,7 @@ export class KeySchemas {
     const before = this.#changeCount
     this.#see(bytes, start, length)
     if (this.#changeCount !== before)
-      this.telling.push(new Uint8Array(bytes.subarray(start, start + length)))
+      this.telling.push(lastingCopy(bytes.subarray(start, start + length)))
   }
 
   get #changeCount(): number {

@@ -1,4 +1,5 @@
 import { countWhile } from '../../base/collections/count-while.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { findLoops, type Loops } from '../../base/platform/loops.ts'
 import { escapeText } from '../../base/text/escape.ts'
 import type { TextBuffer } from '../../base/text/text-buffer.ts'
@@ -66,7 +67,7 @@ function partsOf(items: readonly (number | string)[], encodings: readonly number
   const parts: number[] = []
   let text: number[] = []
   const endPart = (token: number): void => {
-    const padding = new Uint8Array(TEXT_BYTES - text.length)
+    const padding = zeroedBuffer(TEXT_BYTES - text.length)
     parts.push(...text, ...padding, text.length, token, ...encodings)
     text = []
   }

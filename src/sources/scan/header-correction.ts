@@ -1,3 +1,4 @@
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {
@@ -34,11 +35,11 @@ export function withRightSize(
   // So few bytes are no batch: the size may have been too small by them.
   const end = logEnd - range.end <= HEADER_SIZE_UP_TO_MAGIC ? logEnd : range.end
   if (end - position < RECORD_BATCH_OVERHEAD) return undefined
-  const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+  const header = zeroedBuffer(RECORD_BATCH_OVERHEAD)
   file.read(header, 0, header.length, position)
   const isV2 = header.readInt8(MAGIC_POSITION) === MAGIC_VALUE_V2
   if (!isV2 || !hasRightCrc(file, position, end, MAGIC_VALUE_V2)) return undefined
-  const bytes = Buffer.alloc(end - position)
+  const bytes = zeroedBuffer(end - position)
   file.read(bytes, 0, bytes.length, position)
   const size = bytes.length - LOG_OVERHEAD_BYTES
   bytes.writeInt32BE(size, SIZE_POSITION)

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { countUpTo } from '../../base/collections/count-while.ts'
 import { CorruptBatchError, NotAPartitionError, StorageIoError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { MAX_OFFSET_DELTA, OFFSET_POSITION, SIZE_POSITION } from '../../records/layout.ts'
@@ -494,7 +495,7 @@ export class PartitionWalk {
     const zeros = this.#zeros
     if (zeros === undefined) return undefined
     const { file } = this.#openSegment()
-    const size = Buffer.alloc(SIZE_BYTES)
+    const size = zeroedBuffer(SIZE_BYTES)
     file.read(size, 0, SIZE_BYTES, this.#position + SIZE_POSITION)
     if (size.readInt32BE() === 0 && file.size() === zeros.end) return zeros.event
     this.#zeros = undefined

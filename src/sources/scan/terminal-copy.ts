@@ -1,6 +1,7 @@
 /** Recognizes bytes that have passed through a terminal, which puts a CR before each LF. */
 import { closeAfter } from '../../base/close-after.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { countIntactBatches } from './first-batches.ts'
 
@@ -34,7 +35,7 @@ export function findTerminalNote(
 export function findTerminalNoteOfLog(fs: FileSystem, path: string): string | undefined {
   return ifReadable(() =>
     closeAfter(fs.open(path, 'read'), (file) => {
-      const head = Buffer.alloc(Math.min(file.size(), SAMPLE_BYTES))
+      const head = zeroedBuffer(Math.min(file.size(), SAMPLE_BYTES))
       file.read(head, 0, head.length, 0)
       return findTerminalNote(path, head, 'log')
     }),

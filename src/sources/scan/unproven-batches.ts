@@ -1,5 +1,6 @@
 import { decodeVarint } from '../../base/bytes/varint.ts'
 import { InvalidRecordError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import {
@@ -45,7 +46,7 @@ export function* unprovenBatches(
   file: OpenFile,
   { position, end }: DamagedRange,
 ): Generator<Batch, void, void> {
-  const bytes = Buffer.alloc(Math.min(end - position, MAX_BYTES))
+  const bytes = zeroedBuffer(Math.min(end - position, MAX_BYTES))
   const range = bytes.subarray(0, file.read(bytes, 0, bytes.length, position))
   const budget = searchBudget(range.length)
   for (let start = 0; range.length - start >= RECORD_BATCH_OVERHEAD;) {

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
@@ -47,7 +48,7 @@ export interface WalkedFile {
 
 /** The header of a batch, which nothing has checked. What the file lacks of it is zeros. */
 export function headerAt(file: OpenFile, position: number): Batch {
-  const bytes = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+  const bytes = zeroedBuffer(RECORD_BATCH_OVERHEAD)
   file.read(bytes, 0, bytes.length, position)
   return batchAt(bytes, file.path, position)
 }

@@ -1,5 +1,6 @@
 import { countWhile } from '../../base/collections/count-while.ts'
 import { CorruptObjectError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
   ABORTED_TXN_BYTES,
   ABORTED_TXN_LAYOUT,
@@ -47,7 +48,7 @@ export function cutSegment(remote: RemoteSegment, endOffset: bigint): CutSegment
     if (batch.maxTimestamp > largest.timestamp)
       largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
   }
-  const closing = Buffer.alloc(TIME_INDEX_ENTRY_BYTES)
+  const closing = zeroedBuffer(TIME_INDEX_ENTRY_BYTES)
   closing.writeInt32BE(
     Number(largest.offset - baseOffset),
     closing.writeBigInt64BE(largest.timestamp),

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { parseUuid } from '../../base/bytes/uuid.ts'
 import { StoreError } from '../../base/errors.ts'
 import { isDataError } from '../../base/machine-failure.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { RemoteLogRecord } from '../../protocol/messages/remote-log-records.ts'
 import { readFramedRecord, REMOTE_LOG_CODECS } from '../../protocol/metadata-record.ts'
 import { partitionForKey } from '../../records/murmur2.ts'
@@ -139,9 +140,9 @@ function apply(segments: Segments, { type, value }: RemoteLogRecord): void {
 
 /** The four bytes of Java's `Objects.hash(leastSignificantBits, mostSignificantBits, partition)`. */
 function keyOf(topicId: string, partition: number): Buffer {
-  const id = parseUuid(topicId) ?? Buffer.alloc(16)
+  const id = parseUuid(topicId) ?? zeroedBuffer(16)
   const hashOfLong = (at: number): number => id.readInt32BE(at) ^ id.readInt32BE(at + 4)
-  const key = Buffer.alloc(4)
+  const key = zeroedBuffer(4)
   key.writeInt32BE(
     [hashOfLong(8), hashOfLong(0), partition].reduce(
       (hash, each) => (Math.imul(hash, 31) + each) | 0,

@@ -1,5 +1,6 @@
 import { asBuffer } from '../../base/bytes/views.ts'
 import { KafkatsError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { setImmediate } from '../../base/platform/timers.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { COMPRESSED_PER_STEP } from '../segments/unpacking.ts'
@@ -77,7 +78,7 @@ export class BatchWorkers implements BatchCodecs {
     origin: BatchOrigin,
     signal?: AbortSignal,
   ): Promise<Buffer> {
-    const own = new Uint8Array(bytes.length)
+    const own = zeroedBuffer(bytes.length)
     for (let at = 0; at < bytes.length; at += BYTES_PER_STEP) {
       if (at > 0) await new Promise((goOn) => setImmediate(goOn))
       own.set(bytes.subarray(at, at + BYTES_PER_STEP), at)

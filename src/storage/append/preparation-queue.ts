@@ -1,4 +1,5 @@
 import { Worker } from 'node:worker_threads'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { FairQueue } from '../../base/collections/queues.ts'
 import {
   CompressionFailedError,
@@ -85,7 +86,7 @@ export class PreparationQueue {
     try {
       this.#worker ??= this.#start()
       // Of a request's memory that waits, no copy is made before its turn.
-      const bytes = order.work === 'prepare' ? new Uint8Array(order.bytes) : order.bytes
+      const bytes = order.work === 'prepare' ? lastingCopy(order.bytes) : order.bytes
       this.#worker.postMessage({ ...order, bytes }, [bytes.buffer as ArrayBuffer])
     } catch (cause) {
       return this.#skip(job, noThread(cause))

@@ -1,4 +1,5 @@
 import { parentPort } from 'node:worker_threads'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { KafkatsError, type ErrorCode, type KafkatsErrorOptions } from '../../base/errors.ts'
 import { machineFailureOf } from '../../base/machine-failure.ts'
 import { compress, decompress, type CompressionType } from '../../records/compression.ts'
@@ -49,16 +50,16 @@ function answerTo(order: PreparationOrder): PreparationAnswer {
         if (prepared === undefined || prepared.bytes.buffer === bytes.buffer) {
           return { result: prepared }
         }
-        return { result: { ...prepared, bytes: new Uint8Array(prepared.bytes) } }
+        return { result: { ...prepared, bytes: lastingCopy(prepared.bytes) } }
       }
       // Copies, as above, because the memory of a codec is not to be given away.
       case 'compress':
-        return { result: new Uint8Array(compress(order.type, bytes)) }
+        return { result: lastingCopy(compress(order.type, bytes)) }
       case 'decompress': {
         const result = decompress(order.type, bytes, order.origin)
         // These two can make 100 MB of a few KB, and leave it in memory of its own.
         const isOwn = ['gzip', 'zstd'].includes(order.type) && result.length > Buffer.poolSize
-        return { result: isOwn ? result : new Uint8Array(result) }
+        return { result: isOwn ? result : lastingCopy(result) }
       }
     }
   } catch (error) {

@@ -1,4 +1,5 @@
 import { InvalidRecordError } from '../../base/errors.ts'
+import { unpooledBuffer, zeroedBuffer } from '../../base/platform/allocation.ts'
 import { NO_TIMESTAMP, type Batch, type ReadRecordsOptions } from '../../records/batch.ts'
 import {
   BatchBuilder,
@@ -125,7 +126,7 @@ function* rebuild(
   // To grow, a builder copies all that it has. What is never written takes no memory.
   const memory =
     unpackedBytes > BYTES_PER_STEP
-      ? Buffer.allocUnsafeSlow(RECORD_BATCH_OVERHEAD + unpackedBytes + GROWTH_BYTES * stays.length)
+      ? unpooledBuffer(RECORD_BATCH_OVERHEAD + unpackedBytes + GROWTH_BYTES * stays.length)
       : undefined
   let builder: BatchBuilder | undefined
   const isPauseDue = pauses(RECORDS_PER_STEP)
@@ -155,7 +156,7 @@ function* rebuild(
   if (compressed === undefined || compressed.length <= BYTES_PER_STEP)
     return builder.build(lastOffset, compressed)
   // The producer may have packed it a hundred times better.
-  const room = Buffer.allocUnsafeSlow(RECORD_BATCH_OVERHEAD + compressed.length)
+  const room = unpooledBuffer(RECORD_BATCH_OVERHEAD + compressed.length)
   yield* touch(room)
   const built = builder.build(lastOffset, compressed, room)
   free(compressed)
@@ -234,7 +235,7 @@ export function emptyBatch(
   fields: Pick<Batch, 'baseOffset' | 'maxTimestamp'> = batch,
 ): Buffer {
   const { baseOffset, maxTimestamp } = fields
-  const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+  const header = zeroedBuffer(RECORD_BATCH_OVERHEAD)
   const { lastOffset } = batch
   writeRecordBatchHeader(header, {
     baseOffset,

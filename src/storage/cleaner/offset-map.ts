@@ -1,5 +1,6 @@
 import { hash as digest } from 'node:crypto'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { int32Key } from '../../base/collections/safe-key.ts'
 
@@ -23,7 +24,7 @@ export class OffsetMap {
   /** @param memoryBytes `log.cleaner.dedupe.buffer.size` for one log */
   constructor(memoryBytes: number) {
     this.slotCount = Math.floor(memoryBytes / SLOT_BYTES)
-    this.#slots = Buffer.alloc(this.slotCount * SLOT_BYTES)
+    this.#slots = zeroedBuffer(this.slotCount * SLOT_BYTES)
   }
 
   /** Number of keys. */
@@ -74,7 +75,7 @@ export class OffsetMap {
   }
 }
 
-const lastHash = Buffer.alloc(HASH_BYTES)
+const lastHash = zeroedBuffer(HASH_BYTES)
 
 /** Valid until the next call. A `Hash` and a buffer for each key would pile up outside of the heap until they are collected. */
 function md5(key: Uint8Array): Buffer {

@@ -2,6 +2,7 @@ import * as fs from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { StorageIoError } from '../../base/errors.ts'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { type ByteRange, dataRangesOf } from '../../base/platform/file-holes.ts'
 import { syncsDirectories } from '../../base/platform/system.ts'
 import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
@@ -22,7 +23,7 @@ const MAX_WRITE_BYTES = 1 << 30
 const REWRITTEN_BYTES = 256 * 1024
 
 /** Prefetched bytes all go here. */
-const DISCARDED = Buffer.allocUnsafeSlow(65_536)
+const DISCARDED = unpooledBuffer(65_536)
 
 class DiskFile implements OpenFile {
   readonly path: string

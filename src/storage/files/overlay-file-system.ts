@@ -1,6 +1,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { writeEach } from './forwarding.ts'
@@ -455,7 +456,7 @@ class OverlayFile implements OpenFile {
       const n = Math.min(PAGE_BYTES - inPage, bytes.length - done)
       let page = node.pages.get(number)
       if (page === undefined) {
-        page = Buffer.alloc(PAGE_BYTES)
+        page = zeroedBuffer(PAGE_BYTES)
         if (n < PAGE_BYTES) this.#readSource(page, 0, PAGE_BYTES, number * PAGE_BYTES)
         node.pages.set(number, page)
       }

@@ -1,6 +1,7 @@
 import { accessSync, constants, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { errorCodeOf, isSystemError } from '../../base/platform/system-errors.ts'
 import type { FileSystem } from './file-system.ts'
 import { isOutOfSpace } from './io-errors.ts'
@@ -44,7 +45,7 @@ function failureOfProbe(fs: FileSystem, dir: string): unknown {
   const path = join(dir, PROBE_NAME)
   try {
     try {
-      closeAfter(fs.open(path, 'create'), (file) => file.write(Buffer.alloc(PROBE_BYTES), 0))
+      closeAfter(fs.open(path, 'create'), (file) => file.write(zeroedBuffer(PROBE_BYTES), 0))
     } finally {
       fs.remove(path)
     }

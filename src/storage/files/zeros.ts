@@ -1,11 +1,12 @@
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import type { FileSystem, OpenFile } from './file-system.ts'
 
 const FIRST_WINDOW_BYTES = 4096
 const WINDOW_BYTES = 256 * 1024
-const ZEROS = Buffer.alloc(WINDOW_BYTES)
+const ZEROS = zeroedBuffer(WINDOW_BYTES)
 
 /** Whether every byte of `bytes` is zero. Runs at the speed of memory. */
 export function isZeroBytes(bytes: Buffer): boolean {
@@ -111,7 +112,7 @@ export function endsInZeroSlot(fs: FileSystem, path: string, entryBytes: number)
   return closeAfter(fs.open(path, 'read'), (file) => {
     const entries = Math.floor(file.size() / entryBytes)
     if (entries === 0) return false
-    const slot = Buffer.alloc(entryBytes)
+    const slot = zeroedBuffer(entryBytes)
     file.read(slot, 0, slot.length, (entries - 1) * entryBytes)
     return isZeroBytes(slot)
   })

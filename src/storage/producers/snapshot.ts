@@ -2,6 +2,7 @@ import { crc32c } from '../../base/bytes/checksum.ts'
 import { Reader } from '../../base/bytes/reader.ts'
 import { closeAfter } from '../../base/close-after.ts'
 import { CorruptSnapshotError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { unshare } from '../files/hard-links.ts'
 
@@ -114,7 +115,7 @@ export function joinSnapshot(pieces: readonly Buffer[]): Buffer {
 }
 
 function headerOf(pieces: readonly Buffer[]): Buffer {
-  const header = Buffer.alloc(HEADER_BYTES)
+  const header = zeroedBuffer(HEADER_BYTES)
   const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
   header.writeInt16BE(SNAPSHOT_VERSION, 0)
   header.writeInt32BE(bytes / SNAPSHOT_ENTRY_BYTES, ENTRIES_POSITION)
@@ -167,7 +168,7 @@ export function* readSnapshotInSteps(
   const size = fileSystem.stat(path)?.size ?? 0
   if (size <= BYTES_PER_STEP || size > MAX_SNAPSHOT_BYTES)
     return eachOfSnapshotFile(fileSystem, path)
-  const piece = Buffer.alloc(BYTES_PER_STEP)
+  const piece = zeroedBuffer(BYTES_PER_STEP)
   // No file stays open in a pause: the steps may be given up.
   const readAt = (position: number): Buffer =>
     closeAfter(fileSystem.open(path, 'read'), (file) =>
@@ -176,7 +177,7 @@ export function* readSnapshotInSteps(
   let read = readAt(0)
   const count = Math.max(0, piece.readInt32BE(ENTRIES_POSITION))
   const wanted = HEADER_BYTES + count * SNAPSHOT_ENTRY_BYTES
-  const bytes = Buffer.alloc(wanted <= size ? wanted : HEADER_BYTES)
+  const bytes = zeroedBuffer(wanted <= size ? wanted : HEADER_BYTES)
   let crc = 0
   let at = 0
   for (; read.length > 0; read = readAt(at)) {

@@ -6,6 +6,7 @@ import {
   InvalidConfigError,
   OffsetOverflowError,
 } from '../../base/errors.ts'
+import { unpooledBuffer, zeroedBuffer } from '../../base/platform/allocation.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { unshare } from '../files/hard-links.ts'
@@ -255,7 +256,7 @@ export abstract class IndexFile {
     const number = Math.floor(at / WINDOW_BYTES)
     const start = number * WINDOW_BYTES
     const length = Math.min(WINDOW_BYTES, this.#writtenBytes - start)
-    const bytes = Buffer.allocUnsafeSlow(length)
+    const bytes = unpooledBuffer(length)
     this.#read(bytes, start, length)
     if (pages[number] === undefined) keptPageCount++
     return (pages[number] = { bytes, start, length })
@@ -282,14 +283,14 @@ export abstract class IndexFile {
     const length = Math.min(WINDOW_BYTES, this.#writtenBytes - start)
     // It stays, so it must not be a part of the shared pool.
     const old = this.#window?.bytes
-    const bytes = old !== undefined && old.length >= length ? old : Buffer.allocUnsafeSlow(length)
+    const bytes = old !== undefined && old.length >= length ? old : unpooledBuffer(length)
     this.#window = undefined // it holds nothing should reading fail half-way
     this.#read(bytes, start, length)
     return (this.#window = { bytes, start, length })
   }
 
   #probe(n: number, span: number): Buffer {
-    const bytes = Buffer.alloc(this.#entryBytes) // small, and must not hold on to a shared pool
+    const bytes = zeroedBuffer(this.#entryBytes) // small, and must not hold on to a shared pool
     this.#read(bytes, n * this.#entryBytes, this.#entryBytes)
     if (span * MAX_PROBES >= this.#entries) {
       // Searches of an index that grows step on other slots than before.

@@ -1,6 +1,7 @@
 import { basename } from 'node:path'
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt, offsetAfter } from '../../records/batches.ts'
 import {
@@ -291,7 +292,7 @@ export class LogWalk {
 
   #offsetAt(position: number): bigint | undefined {
     if (this.end - position <= HEADER_SIZE_UP_TO_MAGIC) return undefined
-    const bytes = Buffer.alloc(OFFSET_BYTES)
+    const bytes = zeroedBuffer(OFFSET_BYTES)
     this.#file.read(bytes, 0, bytes.length, position)
     return bytes.readBigInt64BE()
   }
@@ -345,7 +346,7 @@ export class LogWalk {
   /** Whether a range has the checksum that it begins with, whatever size it claims. */
   #holdsBatch(position: number, end: number): boolean {
     if (end - position < LEGACY_HEADER_V0_BYTES + LEGACY_LENGTHS_BYTES) return false
-    const magic = Buffer.alloc(1)
+    const magic = zeroedBuffer(1)
     this.#file.read(magic, 0, 1, position + MAGIC_POSITION)
     return hasRightCrc(this.#file, position, end, magic.readInt8())
   }
@@ -440,7 +441,7 @@ export function isTornTail(event: LogEvent): event is UnreadableRange {
 function boundsAfter(file: OpenFile, batchPosition: number): OffsetBounds {
   let first = offsetOfFileName(basename(file.path)) ?? 0n
   if (batchPosition >= 0) {
-    const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+    const header = zeroedBuffer(RECORD_BATCH_OVERHEAD)
     file.read(header, 0, header.length, batchPosition)
     first = offsetAfter(batchAt(header))
   }

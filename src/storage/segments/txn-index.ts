@@ -5,6 +5,7 @@ import {
   type Place,
   UnsupportedVersionError,
 } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { unshare } from '../files/hard-links.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
@@ -186,7 +187,7 @@ export class TransactionIndex {
     const file = (this.#file ??= this.#fileSystem.open(this.#path, 'create'))
     const end = this.#entries * ABORTED_TXN_BYTES
     if (file.size() > end) file.truncate(end)
-    const bytes = Buffer.alloc(ABORTED_TXN_BYTES)
+    const bytes = zeroedBuffer(ABORTED_TXN_BYTES)
     writeAbortedTxn(bytes, 0, txn)
     file.write(bytes, end)
     this.#note(this.#entries++, txn)
@@ -356,7 +357,7 @@ export class TransactionIndex {
    * Kafka walks from the start, so entries that are known to be out of order, and zeros, must not lead the search past any.
    */
   #entryBefore(offset: bigint): number {
-    const marker = Buffer.alloc(BigInt64Array.BYTES_PER_ELEMENT)
+    const marker = zeroedBuffer(BigInt64Array.BYTES_PER_ELEMENT)
     const { count } = this.#rising
     let [before, after] = [0, count < this.#notedCount ? count : this.#entries]
     while (after - before > CHUNK_ENTRIES) {

@@ -1,4 +1,5 @@
 import { TransferFailedError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import { PAGE_BYTES } from '../files/io-buffer.ts'
 import type { LogSlice } from '../segments/segment.ts'
@@ -57,7 +58,7 @@ const shortFiles = new WeakSet<OpenFile>()
 export function ensureSendable({ file, position, length }: LogSlice): void {
   if (length === 0 || !shortFiles.has(file)) return
   const end = position + length
-  if (file.read(Buffer.alloc(1), 0, 1, end - 1) === 0)
+  if (file.read(zeroedBuffer(1), 0, 1, end - 1) === 0)
     throw shortFileError(file, file.size(), end, 0)
 }
 

@@ -1,4 +1,5 @@
 import { readSync } from 'node:fs'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import {
   POLL_ENTRY_BYTES,
@@ -67,8 +68,8 @@ export class SendfileLoop {
   readonly #tell: (end: SendfileEnd) => void
   #ready: Job[] = []
   #full: Job[] = []
-  #polled = Buffer.alloc(POLL_ENTRY_BYTES * 16)
-  readonly #rung = Buffer.alloc(BELL_BYTES)
+  #polled = zeroedBuffer(POLL_ENTRY_BYTES * 16)
+  readonly #rung = zeroedBuffer(BELL_BYTES)
   #isStopped = false
 
   /** @param bell eventfd that is raised after an order was put where `nextOrder` finds it */
@@ -169,7 +170,7 @@ export class SendfileLoop {
   #poll(): void {
     const jobs = this.#full
     const bytes = (jobs.length + 1) * POLL_ENTRY_BYTES
-    if (this.#polled.length < bytes) this.#polled = Buffer.alloc(bytes * 2)
+    if (this.#polled.length < bytes) this.#polled = zeroedBuffer(bytes * 2)
     const entries = this.#polled.subarray(0, bytes)
     writePollEntry(entries, 0, this.#bell, POLLIN)
     jobs.forEach((job, i) => {

@@ -1,5 +1,6 @@
 import { writeSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
+import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import type { SendfileEnd, SendfileOrder, SendfilePart } from './sendfile-loop.ts'
 import type { SendfileAnswer, SendfileWorkerData } from './sendfile-worker.ts'
 import { Sendfile } from './sendfile.ts'
@@ -129,7 +130,7 @@ export class SendfileThread {
     for (const part of parts) {
       const fd = part instanceof Uint8Array ? undefined : copyOf(part.fd)
       // A separate copy, because a view takes its whole memory along.
-      if (part instanceof Uint8Array) ownParts.push(new Uint8Array(part))
+      if (part instanceof Uint8Array) ownParts.push(lastingCopy(part))
       else if (fd !== undefined) ownParts.push({ ...part, fd })
     }
     if (ownSocket !== undefined && ownParts.length === parts.length) {

@@ -1,3 +1,4 @@
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { batchAt } from '../../records/batches.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import { BatchPlaces } from '../../records/batch-places.ts'
@@ -148,7 +149,7 @@ export class BatchAppender {
     if (batchBytes <= MAX_REUSED_BYTES) {
       const spare = spares.pop()
       const fits = spare !== undefined && spare.length >= batchBytes
-      this.#memory = fits ? spare : Buffer.allocUnsafeSlow(batchBytes)
+      this.#memory = fits ? spare : unpooledBuffer(batchBytes)
     }
     const { config } = this.#log
     const levels: Partial<Record<CompressionType, number>> = {

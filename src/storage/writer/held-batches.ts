@@ -1,3 +1,4 @@
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { CRC_POSITION, LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../records/layout.ts'
 import { syncAside } from '../files/file-operations.ts'
@@ -58,7 +59,7 @@ export class HeldBatches {
     const length = buffers.reduce((sum, each) => sum + each.length, 0)
     if (this.#byteCount + length > HELD_BYTES) this.#write()
     if (this.#writes.length === 0) this.#sinceMs = performance.now()
-    const memory = (this.#memory ??= Buffer.allocUnsafeSlow(HELD_BYTES))
+    const memory = (this.#memory ??= unpooledBuffer(HELD_BYTES))
     const bytes =
       length > HELD_BYTES
         ? Buffer.allocUnsafe(length)

@@ -1,6 +1,7 @@
 import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
+import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { BackupFileSystem, backupFolderIn } from './backup-file-system.ts'
 import { offsetOfFileName, parseFileName, PARTITION_LOCK_NAME } from '../files/names.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -109,7 +110,7 @@ function loadIn(
 
 /** Whether a file begins with the offset in its name, as far as those bytes have reached the disk. */
 export function beginsLikeLog(fs: FileSystem, path: string): boolean {
-  const [found, expected] = [Buffer.alloc(8), Buffer.alloc(8)]
+  const [found, expected] = [zeroedBuffer(8), zeroedBuffer(8)]
   expected.writeBigInt64BE(offsetOfFileName(basename(path)) ?? 0n)
   closeAfter(fs.open(path, 'read'), (file) => file.read(found, 0, found.length, 0))
   return found.every((byte, at) => byte === 0 || byte === expected[at])
@@ -138,7 +139,7 @@ function restoring(fs: FileSystem, dir: string, plan: OverlayFileSystem): () => 
 /** A file without the zeros at its end, of which a preallocated index has megabytes. */
 function readUsedBytes(fs: FileSystem, path: string): Buffer {
   return closeAfter(fs.open(path, 'read'), (file) => {
-    const bytes = Buffer.alloc(usedSlots(file, file.size(), 1))
+    const bytes = zeroedBuffer(usedSlots(file, file.size(), 1))
     file.read(bytes, 0, bytes.length, 0)
     return bytes
   })

@@ -1,6 +1,7 @@
 import { uuidText } from '../../../base/bytes/uuid.ts'
 import { decodeVarint } from '../../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
+import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import {
   type AvroObject,
   DURATION_PARTS,
@@ -197,7 +198,7 @@ function uuidBytes(node: number, to: AvroWriter): Uint8Array {
 }
 
 function durationBytes(node: number, to: AvroWriter): Uint8Array {
-  const bytes = Buffer.alloc(4 * DURATION_PARTS.length)
+  const bytes = zeroedBuffer(4 * DURATION_PARTS.length)
   const members = to.json.membersOf(node)
   for (const [name, member] of members) {
     if (!DURATION_PARTS.includes(name)) throw unknownField(name, DURATION_PARTS)

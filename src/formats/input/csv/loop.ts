@@ -1,4 +1,5 @@
 import { Views } from '../../../base/bytes/views.ts'
+import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import { findLoops, type Loops } from '../../../base/platform/loops.ts'
 import type { JsonMember, RowBuffer } from '../row-buffer.ts'
 import { type CsvFields, type CsvSyntax, FIELD_NUMBERS, QUOTINGS } from './fields.ts'
@@ -43,7 +44,7 @@ export function findCsvLoop(
   )
   if (loops === undefined || size > FORMAT_BYTES) return undefined
   const address = (loops.calls as Calls).csvFormat()
-  const format = Buffer.alloc(size)
+  const format = zeroedBuffer(size)
   const numbers = [
     syntax.delimiter,
     QUOTINGS.indexOf(syntax.quoting),

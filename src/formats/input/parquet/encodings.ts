@@ -122,7 +122,7 @@ function joinedStreams(
   const width =
     type === 'FIXED_LEN_BYTE_ARRAY' ? length : type === 'INT32' || type === 'FLOAT' ? 4 : 8
   const count = width > 0 ? Math.floor(bytes.length / width) : 0
-  const joined = new Uint8Array(bytes.length)
+  const joined = new Uint8Array(new ArrayBuffer(bytes.length))
   for (let index = 0, at = 0; index < count; index++)
     for (let stream = 0; stream < width; stream++) joined[at++] = bytes[stream * count + index] ?? 0
   return joined

@@ -52,7 +52,7 @@ export async function* parquetRecords(
   try {
     const read: ReadBytes = (position, length) => {
       if (!(position >= 0)) throw new RangeError(`a page begins at byte ${position}`)
-      const bytes = new Uint8Array(Math.max(0, Math.min(length, size - position)))
+      const bytes = new Uint8Array(new ArrayBuffer(Math.max(0, Math.min(length, size - position))))
       source.copy(bytes, position)
       return bytes
     }

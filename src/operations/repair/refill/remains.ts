@@ -1,3 +1,4 @@
+import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import {
   ATTRIBUTES_POSITION,
   CRC_POSITION,
@@ -28,7 +29,7 @@ export class Remains {
   /** Whether the bytes at a position were this batch, or another one at its offset; undefined if they do not tell. They are `cut` if too few are left, which agree. */
   compare({ view, size }: PlacedBatch, position: number): 'same' | 'other' | 'cut' | undefined {
     if (this.#file === undefined || position >= this.#end) return undefined
-    const left = Buffer.alloc(Math.min(size, this.#end - position))
+    const left = zeroedBuffer(Math.min(size, this.#end - position))
     this.#file.read(left, 0, left.length, position)
     const { buffer, magic } = view
     const agree = (from: number, to: number): boolean =>

@@ -2,6 +2,7 @@ import { basename, join } from 'node:path'
 import { closeAfter } from '../../../base/close-after.ts'
 import { countWhile } from '../../../base/collections/count-while.ts'
 import { ifReadable } from '../../../base/machine-failure.ts'
+import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import { isPlaceholder } from '../../../records/placeholder.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'
 import { SIZE_POSITION } from '../../../records/layout.ts'
@@ -178,7 +179,7 @@ export class Replica implements RepairTarget {
     // One flipped bit is the usual cause, and the gaps of a compacted log would cost a read each.
     const flipped = claim.baseOffset ^ expected
     if (claim.baseOffset <= expected || (flipped & (flipped - 1n)) !== 0n) return false
-    const bytes = Buffer.alloc(SIZE_POSITION)
+    const bytes = zeroedBuffer(SIZE_POSITION)
     closeAfter(this.fs.open(this.logPath(segment), 'read'), (file) =>
       file.read(bytes, 0, bytes.length, end),
     )

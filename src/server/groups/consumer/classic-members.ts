@@ -1,5 +1,6 @@
 import { randomUuid } from '../../../base/bytes/uuid.ts'
 import type { ErrorName } from '../../../base/error-codes.ts'
+import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { type JoinAnswer, type LeaveAnswer, refusedJoin, type SyncAnswer } from '../answers.ts'
 import { CONSUMER_PROTOCOL_TYPE } from '../classic-group.ts'
@@ -149,7 +150,7 @@ export class ClassicMembers {
     this.#membership.timersOf(group, member.memberId).sync.stop()
     this.#membership.restartSession(group, member)
     const { image } = this.#membership.options
-    const metadata = first?.metadata ?? Buffer.alloc(2)
+    const metadata = first?.metadata ?? zeroedBuffer(2)
     return {
       error: 'NONE',
       protocolType,

@@ -1,3 +1,4 @@
+import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import { loadCodecLibrary } from '../../../records/codec-library.ts'
 import { parseUuid, UUID_BYTES } from '../../../base/bytes/uuid.ts'
 import type { TopicImage } from '../../../internal-topics/metadata/image.ts'
@@ -26,9 +27,9 @@ export function topicHash(topic: TopicImage, rack?: string): bigint {
   const known = rack === undefined ? hashes.get(topic) : undefined
   if (known !== undefined) return known
   const { name, topicId, partitions } = topic
-  const id = parseUuid(topicId) ?? Buffer.alloc(UUID_BYTES)
+  const id = parseUuid(topicId) ?? zeroedBuffer(UUID_BYTES)
   const rackBytes = rack === undefined ? 0 : 4 + sizeOfText(rack)
-  const bytes = Buffer.alloc(
+  const bytes = zeroedBuffer(
     1 + UUID_BYTES + sizeOfText(name) + 4 + partitions.length * (4 + rackBytes),
   )
   let at = 1
@@ -54,7 +55,7 @@ export function topicHash(topic: TopicImage, rack?: string): bigint {
  */
 export function* groupHash(topicHashes: ReadonlyMap<string, bigint>): Steps<bigint> {
   if (topicHashes.size === 0) return 0n
-  const bytes = Buffer.alloc(8 * topicHashes.size)
+  const bytes = zeroedBuffer(8 * topicHashes.size)
   let at = 0
   yield* eachInSteps(yield* sortInSteps([...topicHashes.keys()]), (name) => {
     at = bytes.writeBigInt64LE(topicHashes.get(name) ?? 0n, at)

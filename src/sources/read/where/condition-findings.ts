@@ -46,7 +46,7 @@ export class ConditionFindings {
     this.#fields = [...fields.keys()]
     this.#paths = [...fields.values()]
     let size = FIELDS + fields.size
-    this.known = known ?? new Uint8Array(size + checks.length * KIND_CHECK_BYTES)
+    this.known = known ?? new Uint8Array(new ArrayBuffer(size + checks.length * KIND_CHECK_BYTES))
     this.#checks = checks
     for (const check of checks) check.seen = this.known.subarray(size, (size += KIND_CHECK_BYTES))
   }
