@@ -1,8 +1,8 @@
 /** An archive is often unpacked where it cannot store V8's code, so it comes with that of the main commands. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { NODE, PACKAGE } from './contents.ts'
+import { LAUNCHER, PROGRAMS } from './contents.ts'
 
 /** A command keeps the code of its first run, so each line takes the usual way through its command. */
 const MAIN_COMMANDS = [
@@ -26,20 +26,20 @@ const MAIN_COMMANDS = [
 ]
 
 /**
- * Runs the main commands with the Node of an unpacked archive.
+ * Runs the main commands with the launcher of an unpacked archive.
  *
  * @param cwd a path for their data
- * @returns false if that Node cannot run on this machine
+ * @returns false if its Node cannot run on this machine
  */
 export function storeCodeOfMainCommands(dir: string, cwd: string): boolean {
-  const node = join(dir, NODE)
+  const kafkats = join(dir, LAUNCHER)
+  for (const name of PROGRAMS) chmodSync(join(dir, name), 0o755)
   // The code fits only the flags that stored it, and NODE_OPTIONS may have some.
   const options = { cwd, env: { TMPDIR: cwd }, stdio: 'pipe' } as const
   mkdirSync(cwd)
-  if (spawnSync(node, ['--version'], options).status !== 0) return false
+  if (spawnSync(kafkats, ['--version'], options).status !== 0) return false
   const lines = Array.from({ length: 4000 }, (_, id) => `${id}:{"id":${id}}\n`)
   writeFileSync(join(cwd, 'lines'), lines.join(''))
-  for (const line of MAIN_COMMANDS)
-    execFileSync(node, [join(dir, PACKAGE, 'bin/run.js'), ...line.split(' ')], options)
+  for (const line of MAIN_COMMANDS) execFileSync(kafkats, line.split(' '), options)
   return true
 }

@@ -4,6 +4,7 @@
  *   bin/kafkats    the launcher
  *   libexec/node   not in bin, so that it hides no other Node when bin is on the PATH
  *   lib/kafkats    the package, with its dependencies in the versions of the lock file
+ *   lib/shared     libatomic, if the Node or an addon needs it
  *   LICENSE, licenses/
  */
 import { spawnSync } from 'node:child_process'
@@ -12,13 +13,14 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { extractSync } from 'tar'
 import { licenceTexts, NOTICES } from '../licences.ts'
+import { checkAddons, LIBATOMIC, libatomicFor } from './libraries.ts'
 import type { PortableNode, Target } from './node.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const LOCK = 'package-lock.json'
-const LAUNCHER = 'bin/kafkats'
-export const NODE = 'libexec/node'
-export const PACKAGE = 'lib/kafkats'
+export const LAUNCHER = 'bin/kafkats'
+const NODE = 'libexec/node'
+const PACKAGE = 'lib/kafkats'
 export const PROGRAMS = [LAUNCHER, NODE]
 
 interface LockedPackage {
@@ -63,12 +65,17 @@ export function writeContents(
   // Scanners would report the development packages that the lock file names.
   fs.rmSync(join(own, LOCK))
   const dependencies = installedDependencies(own, node.target)
+  const libatomic = checkAddons(own, node.target) ? libatomicFor(node) : node.libatomicPath
 
   for (const [name, source] of Object.entries({
     [LAUNCHER]: join(ROOT, 'scripts/archive/launcher.sh'),
     [NODE]: node.path,
     LICENSE: join(own, 'LICENSE'),
     'licenses/LICENSE-node.txt': node.licencePath,
+    ...(libatomic !== undefined && {
+      [`lib/shared/${LIBATOMIC}`]: libatomic,
+      'licenses/LICENSE-libatomic.txt': join(ROOT, 'scripts/archive/LICENSE-libatomic.txt'),
+    }),
   })) {
     fs.mkdirSync(dirname(join(dir, name)), { recursive: true })
     fs.copyFileSync(source, join(dir, name))

@@ -3,8 +3,9 @@ import { dirname, join } from 'node:path'
 import manifest from '../../package.json' with { type: 'json' }
 import { InvalidArgumentError } from '../../src/base/errors.ts'
 import { readElfProgram } from './elf.ts'
+import { LIBATOMIC, libatomicFor, missingLibraries } from './libraries.ts'
 
-/** `cpu` and `libc` are npm's words; `machine` and `loader` are those of a program's ELF headers. */
+/** `cpu` and `libc` are npm's words; `machine` and `loader` are those of a program's ELF headers; `triplet` is GCC's. */
 export const TARGETS = [
   {
     name: 'linux-x64',
@@ -12,6 +13,7 @@ export const TARGETS = [
     libc: 'glibc',
     machine: 62,
     loader: '/lib64/ld-linux-x86-64.so.2',
+    triplet: 'x86_64-linux-gnu',
   },
   {
     name: 'linux-arm64',
@@ -19,6 +21,7 @@ export const TARGETS = [
     libc: 'glibc',
     machine: 183,
     loader: '/lib/ld-linux-aarch64.so.1',
+    triplet: 'aarch64-linux-gnu',
   },
   {
     name: 'linux-x64-musl',
@@ -26,6 +29,7 @@ export const TARGETS = [
     libc: 'musl',
     machine: 62,
     loader: '/lib/ld-musl-x86_64.so.1',
+    triplet: 'x86_64-linux-musl',
   },
   {
     name: 'linux-arm64-musl',
@@ -33,6 +37,7 @@ export const TARGETS = [
     libc: 'musl',
     machine: 183,
     loader: '/lib/ld-musl-aarch64.so.1',
+    triplet: 'aarch64-linux-musl',
   },
 ] as const
 export type Target = (typeof TARGETS)[number]
@@ -43,10 +48,11 @@ export interface PortableNode {
   readonly version: string
   readonly target: Target
   readonly licencePath: string
+  readonly glibcMinor: number
+  /** It is undefined if the Node does not need that library. */
+  readonly libatomicPath: string | undefined
 }
 
-/** The runtimes of C and C++, which Node's own builds also take from the host. */
-const HOST_LIBRARY = /^(ld-linux|lib(c|m|dl|rt|pthread|atomic|gcc_s|stdc\+\+)\.)/
 /** Where downloads, images and system packages keep Node's licence, from the directory of the program. */
 const LICENCES = [
   'LICENSE',
@@ -81,7 +87,7 @@ export function portableNode(path: string, wanted?: string): PortableNode {
     throw refusal(`needs the loader ${program.loader}, which other hosts lack`)
   if (wanted !== undefined && wanted !== target.name)
     throw refusal(`is for ${target.name}, not ${wanted}`, `name a Node for ${wanted} with --node`)
-  const shared = program.libraries.filter((name) => !HOST_LIBRARY.test(name))
+  const shared = missingLibraries(program)
   if (shared.length > 0)
     throw refusal(`needs shared libraries that other hosts may lack: ${shared.join(', ')}`)
 
@@ -100,7 +106,9 @@ export function portableNode(path: string, wanted?: string): PortableNode {
       'comes without its licence, which the archive must hold',
       `put the LICENSE of Node ${version} into ${dir}`,
     )
-  return { path, version, target, licencePath }
+  const node = { path, version, target, licencePath, glibcMinor: program.glibcMinor }
+  const libatomicPath = program.libraries.includes(LIBATOMIC) ? libatomicFor(node) : undefined
+  return { ...node, libatomicPath }
 }
 
 function findVersion(program: Buffer): string | undefined {

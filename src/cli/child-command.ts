@@ -36,7 +36,10 @@ export function runChild(
   onError: (reason: string) => void,
 ): Promise<number> {
   return new Promise((done) => {
-    const child = start(command, args, { stdio: 'inherit', env: { ...process.env, ...env } })
+    const child = start(command, args, {
+      stdio: 'inherit',
+      env: { ...environmentOfUser(), ...env },
+    })
     const pass = (signal: NodeJS.Signals): void => {
       // On Windows every signal comes from the console, which tells the command too, and kill() would end it at once.
       if (isWindows()) return
@@ -56,6 +59,14 @@ export function runChild(
       finish(status ?? SIGNALED + (signal === null ? 0 : constants.signals[signal]))
     })
   })
+}
+
+/** The launcher of an archive appends a directory to the library path, which is meant for its own Node alone. */
+function environmentOfUser(): NodeJS.ProcessEnv {
+  const { KAFKATS_LIBRARY_PATH: packed, ...env } = process.env
+  if (packed === undefined) return env
+  const dirs = env['LD_LIBRARY_PATH']?.split(':').filter((dir) => dir !== packed) ?? []
+  return { ...env, LD_LIBRARY_PATH: dirs.length > 0 ? dirs.join(':') : undefined }
 }
 
 function start(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {

@@ -5,14 +5,17 @@ import {
   readdirSync,
   readFileSync,
   realpathSync,
+  renameSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { installedDependencies } from '../../scripts/archive/contents.ts'
+import { checkAddons, libatomicFor } from '../../scripts/archive/libraries.ts'
 import { portableNode, TARGETS } from '../../scripts/archive/node.ts'
+import { runChild } from '../../src/cli/child-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
 
@@ -25,6 +28,8 @@ function madeNode({
   libraries = ['libstdc++.so.6', 'libc.so.6'],
   version = '26.14.0',
   licence = 'Node.js is licensed for use as follows:',
+  glibc = 'GLIBC_2.28',
+  isLibrary = false,
   length = 1024,
 } = {}): string {
   const bytes = Buffer.alloc(1024)
@@ -35,13 +40,14 @@ function madeNode({
   bytes.writeUInt16LE(machine, 18)
   write(32, 64)
   bytes.writeUInt16LE(56, 54)
-  bytes.writeUInt16LE(loader === '' ? 1 : 3, 56)
+  bytes.writeUInt16LE(loader === '' ? 1 : isLibrary ? 2 : 3, 56)
   write(64, 1, 0, address, 0, bytes.length)
   write(120, 2, dynamicAt, address + dynamicAt, 0, namesAt - dynamicAt)
   write(176, 3, loaderAt, address + loaderAt, 0, loader.length + 1)
   bytes.write(loader, loaderAt)
-  write(dynamicAt, 5, address + namesAt, ...libraries.flatMap((_, i) => [1, 32 * i]))
+  write(dynamicAt, 5, address + namesAt, 10, 300, ...libraries.flatMap((_, i) => [1, 32 * i]))
   libraries.forEach((name, i) => bytes.write(name, namesAt + 32 * i))
+  bytes.write(glibc, namesAt + 200)
   bytes.write(`node.js/v${version}`, 900)
   const folder = temporaryFolder()
   writeFileSync(join(folder, 'LICENSE'), licence)
@@ -71,6 +77,44 @@ describe('the Node of an archive', () => {
     [{ licence: 'of another program' }, /without its licence/],
   ])('is refused with %j', (made, cause) => {
     expect(() => portableNode(madeNode(made), 'linux-x64')).toThrow(cause)
+  })
+})
+
+describe('the shared libraries of an archive', () => {
+  const libraries = ['libatomic.so.1', 'libc.so.6']
+  function withLibatomic(made: Parameters<typeof madeNode>[0]): { node: string; library: string } {
+    const node = realpathSync(madeNode({ ...TARGETS[1], libraries }))
+    const library = join(dirname(node), 'libatomic.so.1')
+    cpSync(madeNode({ machine: TARGETS[1].machine, isLibrary: true, ...made }), library)
+    return { node, library }
+  }
+
+  test('include the libatomic beside a Node that needs it', () => {
+    const { node, library } = withLibatomic({})
+    expect(portableNode(node).libatomicPath).toBe(library)
+    expect(portableNode(madeNode()).libatomicPath).toBeUndefined()
+  })
+
+  test.each([
+    [{ machine: 62 }, /none was found; .* is not a library for that processor$/],
+    [{ libraries: ['libc.musl-aarch64.so.1'] }, /is not for glibc/],
+    [{ glibc: 'GLIBC_2.34' }, /needs glibc 2.34/],
+    [{ glibc: 'GLIBC_ABI_DT_RELR' }, /needs glibc 2.36/],
+    [{ libraries: ['libc.so.6', 'libz.so.1'] }, /needs libz.so.1/],
+  ])('include no libatomic with %j', (made, cause) => {
+    const node = { ...portableNode(madeNode(TARGETS[1])), path: withLibatomic(made).node }
+    expect(() => libatomicFor(node, [])).toThrow(cause)
+  })
+
+  test('are checked for each addon of the target', () => {
+    const check = (made: Parameters<typeof madeNode>[0]): boolean => {
+      const dir = temporaryFolder()
+      cpSync(madeNode({ isLibrary: true, ...made }), join(dir, 'node_modules/codec/x.node'))
+      return checkAddons(dir, TARGETS[0])
+    }
+    expect([check({}), check({ libraries })]).toEqual([false, true])
+    expect(() => check({ libraries: ['libz.so.1'] })).toThrow(/x.node needs .*: libz.so.1$/)
+    expect(check({ machine: 183, libraries: ['libz.so.1'] })).toBe(false)
   })
 })
 
@@ -128,6 +172,30 @@ describe('the launcher', () => {
   ])('passes on the arguments, the environment and the status as %s', (line) => {
     const stdout = `mine|${folder}/top/lib/kafkats/bin/run.js|a b||*|`
     expect(run(line)).toMatchObject({ stdout, stderr: '', status: 3 })
+  })
+
+  test.each([
+    ['top', '', 'TOP/lib/shared'],
+    ['top', '/mine', '/mine:TOP/lib/shared'],
+    ['a:b', '', '$ORIGIN/../lib/shared'],
+  ])('in %s adds the packed libraries to the library path "%s"', (top, given, expected) => {
+    mkdirSync(join(folder, 'top/lib/shared'), { recursive: true })
+    writeFileSync(join(folder, 'top/libexec/node'), '#!/bin/sh\nprintf %s "$LD_LIBRARY_PATH"')
+    renameSync(join(folder, 'top'), join(folder, top))
+    const { stdout } = run(`LD_LIBRARY_PATH=${given} ${top}/bin/kafkats`)
+    expect(stdout).toBe(expected.replace('TOP', join(folder, top)))
+  })
+
+  test.each([
+    ['/packed', 'unset'],
+    ['/mine::/other:/packed', '/mine::/other'],
+  ])('has made the library path %s, and a command of the user gets %s', async (path, expected) => {
+    vi.stubEnv('KAFKATS_LIBRARY_PATH', '/packed')
+    vi.stubEnv('LD_LIBRARY_PATH', path)
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const script = 'printf %s "${LD_LIBRARY_PATH-unset}$KAFKATS_LIBRARY_PATH" >"$0"'
+    await runChild(['/bin/sh', '-c', script, join(folder, 'seen')], {}, expect.unreachable)
+    expect(readFileSync(join(folder, 'seen'), 'utf8')).toBe(expected)
   })
 
   test('says that a copy of it does not work', () => {
