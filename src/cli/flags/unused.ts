@@ -1,4 +1,5 @@
 import type { Interfaces } from '@oclif/core'
+import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseS3Url } from '../../sources/mount/store-paths.ts'
 import type { CommandLine } from './roles.ts'
 
@@ -14,19 +15,24 @@ interface Mode {
   readonly namesBucket: boolean
 }
 
+/** Returns what to do instead, if the result without a flag is not what its value asks for. */
+type Refusal = (value: unknown, mode: Mode) => string | undefined
+
 /** The commands (`*` for all), their flags, and in words and as a test the mode in which those do nothing. */
 type UnusedFlags = readonly [
   commands: string,
   flags: string,
   when: string,
   applies: (mode: Mode) => boolean,
+  refusal?: Refusal,
 ]
 
 const ENCODINGS = 'encoding key-encoding value-encoding'
 const OF_EXISTING_LOGS = 'accept-loss follow-links broker-is-stopped'
 const ON_CLUSTER = ['with --bootstrap-server', ({ has }: Mode) => has('bootstrap-server')] as const
+const WITHOUT_TOPIC = ['without --topic', ({ has }: Mode) => !has('topic')] as const
 
-/** Releases have accepted these combinations, so they get a note. A new flag refuses with `dependsOn` or `exclusive`. */
+/** Releases have accepted these combinations, so they get a note if the result is right without the flag. A new flag refuses with `dependsOn` or `exclusive`. */
 const UNUSED: readonly UnusedFlags[] = [
   ['*', 's3-endpoint no-sign-request', 'without an s3:// path', ({ namesBucket }) => !namesBucket],
   [
@@ -35,6 +41,10 @@ const UNUSED: readonly UnusedFlags[] = [
     'without --value-decoder or --key-decoder',
     ({ has, decoder }) =>
       decoder !== 'debezium' && !has('value-decoder', 'key-decoder', 'header-decoder'),
+    (_, { has }) =>
+      has('decoder')
+        ? undefined
+        : 'name the format, as in --value-decoder avro, or remove the flag',
   ],
   [
     '*',
@@ -44,11 +54,38 @@ const UNUSED: readonly UnusedFlags[] = [
   ],
   ['*', 'verbose', 'with --json', ({ has }) => has('json')],
   ['append', `linger-ms ${ENCODINGS}`, 'with --input batches', ({ input }) => input === 'batches'],
-  ['copy import', `fsync ${OF_EXISTING_LOGS}`, ...ON_CLUSTER],
-  ['copy', `batch-size fsync ${OF_EXISTING_LOGS}`, 'without --topic', ({ has }) => !has('topic')],
-  ['dump', ENCODINGS, 'without --format ndjson', ({ format }) => format !== 'ndjson'],
+  ['copy import', OF_EXISTING_LOGS, ...ON_CLUSTER],
+  [
+    'copy import',
+    'fsync',
+    ...ON_CLUSTER,
+    (fsync: unknown) =>
+      fsync === 'batch'
+        ? "remove it; the topic's flush.messages tells brokers when to sync"
+        : undefined,
+  ],
+  ['copy', `fsync ${OF_EXISTING_LOGS}`, ...WITHOUT_TOPIC],
+  [
+    'copy',
+    'batch-size',
+    ...WITHOUT_TOPIC,
+    () => 'give --topic for new batches, or remove the flag',
+  ],
+  [
+    'dump',
+    ENCODINGS,
+    'without --format ndjson',
+    ({ format }) => format !== 'ndjson',
+    (encoding) => (encoding === 'utf8' ? undefined : 'give --format ndjson, or remove the flag'),
+  ],
   ['dump', 'kafka-version', 'without --format kafka', ({ format }) => format !== 'kafka'],
-  ['dump', 'skip-record-metadata', 'with --format ndjson', ({ format }) => format === 'ndjson'],
+  [
+    'dump',
+    'skip-record-metadata',
+    'with --format ndjson',
+    ({ format }) => format === 'ndjson',
+    () => 'choose another --format, or remove the flag',
+  ],
   ['export', 'force', 'without --output', ({ has }) => !has('output')],
   [
     'groups',
@@ -76,7 +113,11 @@ export class TypedFlags {
     this.#parsed = parsed
   }
 
-  /** The notes for the modes that the command line alone shows. */
+  /**
+   * The notes for the modes that the command line alone shows.
+   *
+   * @throws InvalidArgumentError for a flag without which the result is not what it asks for
+   */
   modeNotes(command: string): readonly string[] {
     const { argv, flags } = this.#parsed
     const mode: Mode = {
@@ -88,11 +129,16 @@ export class TypedFlags {
         .flat()
         .some((word) => typeof word === 'string' && parseS3Url(word) !== undefined),
     }
-    return UNUSED.flatMap(([commands, names, when, applies]) =>
-      (commands === '*' || commands.split(' ').includes(command)) && applies(mode)
-        ? this.notes(names.split(' '), when)
-        : [],
-    )
+    return UNUSED.flatMap(([commands, names, when, applies, refusal]) => {
+      if (!(commands === '*' || commands.split(' ').includes(command)) || !applies(mode)) return []
+      const typed = names.split(' ').filter((name) => this.has(name))
+      for (const name of typed) {
+        const hint = refusal?.(flags[name], mode)
+        if (hint !== undefined)
+          throw new InvalidArgumentError(`--${name} would have no effect ${when}`, { hint })
+      }
+      return this.notes(typed, when)
+    })
   }
 
   /** One note for each of the flags that was typed, unless `--quiet` was too. */
