@@ -250,12 +250,6 @@ export class ProtocolWriter extends Writer {
     )
   }
 
-  override clear(): void {
-    super.clear()
-    this.#seams.length = 0
-    this.#sliceBytes = 0
-  }
-
   /**
    * What was written, cut where slices of records belong: views and slices in the order to send them in, none of them
    * empty. The views stay valid as long as nothing more is written.

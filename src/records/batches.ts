@@ -31,17 +31,6 @@ export function* batchesIn(buffer: Buffer, file?: string): Generator<Batch, void
   }
 }
 
-/** How many bytes at the start of `buffer` are complete batches. Throws like {@link batchesIn}. */
-export function completeBytes(buffer: Buffer): number {
-  let at = 0
-  while (buffer.length - at >= HEADER_SIZE_UP_TO_MAGIC) {
-    const size = checkedSize(buffer, at, undefined)
-    if (size > buffer.length - at) break
-    at += size
-  }
-  return at
-}
-
 function checkedSize(buffer: Buffer, at: number, file: string | undefined): number {
   const size = buffer.readInt32BE(at + SIZE_POSITION)
   const magic = buffer.readInt8(at + MAGIC_POSITION)

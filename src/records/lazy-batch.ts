@@ -7,7 +7,11 @@ import { RecordBatch } from './record-batch.ts'
 export class LazyBatch extends RecordBatch {
   #buffer: Buffer | undefined
 
-  override within(words: DataView, start: number, end: number): this {
+  /**
+   * Shows the batch in this range of the window.
+   * @param words all of the window
+   */
+  within(words: DataView, start: number, end: number): this {
     this.narrow(words, start, end)
     this.#buffer = undefined
     return this

@@ -40,6 +40,7 @@ import {
   abortedTxnAt,
   ensureTxnVersion,
 } from '../../src/storage/segments/txn-index.ts'
+import { abortedTxnsOf } from '../support/aborted-txns.ts'
 
 const [countText = '200000', seedText] = process.argv.slice(2)
 const count = Number(countText)
@@ -257,7 +258,7 @@ function openAndRead(dir: string): void {
     const offset = logStartOffset + BigInt(pick(Number(logEndOffset - logStartOffset)))
     orRefusal(() => readRecords(log.batches()))
     orRefusal(() => log.read(offset))
-    orRefusal(() => log.collectAbortedTransactions(offset, logEndOffset))
+    orRefusal(() => abortedTxnsOf(log, offset, logEndOffset))
     orRefusal(() => log.offsetForTimestamp(oneOf([0n, 1_767_225_600_000n, 2n ** 63n - 1n])))
     orRefusal(() => log.endOffsetForEpoch(pick(3)))
   } finally {

@@ -13,7 +13,6 @@ import { batchesIn } from '../../src/records/batches.ts'
 import { MAGIC_POSITION, RECORD_BATCH_OVERHEAD, SIZE_POSITION } from '../../src/records/layout.ts'
 import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/index.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
-import { adopt } from '../../src/server/adopt/adopt.ts'
 import { lookingLines, lookingRootLines } from '../support/command-lines.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { unpackedFixture } from '../support/folders/unpacked.ts'
@@ -24,6 +23,7 @@ import { partOfRow } from '../support/part.ts'
 import { type Named, outcomeOf, READERS, Refusal, rootWith, runLine } from '../support/readers.ts'
 import { copyAsBroker } from '../support/folders/replicas.ts'
 import { newTarget } from '../support/restore.ts'
+import { adopt } from '../support/whole-steps.ts'
 
 /** Changes the bytes of a segment. @param starts the positions of its batches */
 type Harm = (bytes: Buffer, starts: readonly number[]) => Buffer

@@ -15,6 +15,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { newStateDirectory, newTarget, offsetsIn } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
+import { expireOffsets } from '../support/whole-steps.ts'
 
 const DAY_MS = 86_400_000
 const EARLIER = { key: 'earlier', value: '0' }
@@ -82,7 +83,7 @@ async function afterChecks(dir: string) {
   for (const { log } of logs.logs.values()) if (log.logEndOffset > 0n) log.roll()
   await runInBackground(logs.deleteOldSegmentsInSteps())
   await runInBackground(logs.cleanDirtyInSteps())
-  services.groups.expireOffsets()
+  expireOffsets(services.groups)
   return target
 }
 
@@ -138,7 +139,7 @@ test.each(['adopt', 'reset'])('the offsets of an old directory stay after %s', a
   else await succeeds(Groups, source, ...reset)
   const target = await newTarget(how === 'adopt' ? { dir } : { dir: source, acceptLoss: true })
   await positionsIn(...target.flags)
-  target.broker.services.groups.expireOffsets()
+  expireOffsets(target.broker.services.groups)
   expect(before).toHaveLength(7)
   expect(await positionsIn(...target.flags)).toEqual(before)
 })

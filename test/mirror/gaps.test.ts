@@ -7,6 +7,7 @@ import Read from '../../src/commands/read.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
+import { deleteTopic } from '../support/whole-steps.ts'
 
 async function cluster(...topics: string[]) {
   const broker = await source({ topics: Object.fromEntries(topics.map((name) => [name, {}])) })
@@ -20,7 +21,8 @@ async function cluster(...topics: string[]) {
       runToCompletion(
         services.replicas.deleteRecords(services.replicas.partition(topic, 0), offset),
       ),
-    remove: (topic: string) => services.topics.delete(services.metadata.image.topics.get(topic)),
+    remove: (topic: string) =>
+      deleteTopic(services.topics, services.metadata.image.topics.get(topic)),
   }
 }
 

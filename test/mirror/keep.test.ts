@@ -20,6 +20,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf, commit, committed, once, produce, source } from '../support/mirrored.ts'
 import { runCommand } from '../support/run-command.ts'
 import { connected, served } from '../support/server/served.ts'
+import { deleteTopic } from '../support/whole-steps.ts'
 
 const DAY_MS = 86_400_000
 const CONFIGS = new Map([['retention.ms', '-1']])
@@ -47,13 +48,13 @@ async function deleteGroup(broker: Broker): Promise<void> {
   await (await connected(broker)).call(messages, 2, { groupsNames: ['billing'] })
 }
 
-function deleteTopic({ services: { topics, metadata } }: Broker): void {
+function deleteOrders({ services: { topics, metadata } }: Broker): void {
   const old = metadata.image.topics.get('orders')
-  if (old !== undefined) topics.delete(old)
+  if (old !== undefined) deleteTopic(topics, old)
 }
 
 function recreate(broker: Broker): void {
-  deleteTopic(broker)
+  deleteOrders(broker)
   broker.services.topics.create('orders', 2, CONFIGS)
 }
 
@@ -207,7 +208,7 @@ describe('--keep', () => {
     const { broker, root } = await mirrored()
     deleteRecords(broker, 1n)
     await once(broker, root)
-    deleteTopic(broker)
+    deleteOrders(broker)
     await once(broker, root, { keepMs: DAY_MS })
     expect([await offsetsIn(root), committed(root, 'billing')]).toEqual(['1 2 3 4 5', 4n])
     recreate(broker)

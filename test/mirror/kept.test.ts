@@ -8,6 +8,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { once, source } from '../support/mirrored.ts'
 import { commandNamed } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
+import { deleteTopic } from '../support/whole-steps.ts'
 
 async function kafkats(name: string, ...argv: string[]) {
   const { stdout, stderr, exitStatus } = await runCommand(await commandNamed(name), argv)
@@ -67,7 +68,7 @@ describe('an erasure', () => {
     const root = temporaryFolder()
     for (const count of [2, 1]) {
       const old = metadata.image.topics.get('orders')
-      if (old !== undefined) topics.delete(old)
+      if (old !== undefined) deleteTopic(topics, old)
       topics.create('orders', count, new Map())
       for (let partition = 0; partition < count; partition++)
         await broker.seed(

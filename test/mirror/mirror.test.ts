@@ -13,6 +13,7 @@ import { addressOf, commit, committed, logsOf, once, produce, source } from '../
 import { runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { addPartitions, deleteTopic, fetchOffsets } from '../support/whole-steps.ts'
 
 const SCHEMA = fileURLToPath(new URL('../../schemas/mirror.json', import.meta.url))
 
@@ -38,7 +39,7 @@ it('has the logs, topic ids, settings and groups of the cluster, and serves them
   expect(services.metadata.image.topics.get('orders')?.topicId).toBe(topicId)
   expect(services.metadata.image.topicConfigs.get('orders')).toEqual(config)
   expect(
-    services.groups.fetchOffsets('billing', [{ topic: 'orders', partition: 0 }], true),
+    fetchOffsets(services.groups, 'billing', [{ topic: 'orders', partition: 0 }], true),
   ).toMatchObject([{ offset: 0n, metadata: 'here' }])
 })
 
@@ -103,7 +104,7 @@ describe('a second run', () => {
     const root = temporaryFolder()
     await once(broker, root)
     const old = broker.services.metadata.image.topics.get('orders')
-    if (old !== undefined) topics.delete(old)
+    if (old !== undefined) deleteTopic(topics, old)
     topics.create('orders', 1, new Map())
     produce(broker, 'orders', 3)
     const { notes, partitions } = await once(broker, root)
@@ -140,7 +141,7 @@ describe('a mirror that runs', () => {
     topics.create('orders2', 1, new Map([['segment.bytes', '1048576']]))
     produce(broker, 'orders2', 1)
     const orders = metadata.image.topics.get('orders')
-    if (orders !== undefined) topics.addPartitions(orders, 2)
+    if (orders !== undefined) await addPartitions(topics, orders, 2)
     produce(broker, 'orders', 1, 1)
     await commit(broker, 'billing', 14n)
     for (const name of ['orders-0', 'orders-1', 'orders2-0']) {

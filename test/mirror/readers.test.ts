@@ -22,6 +22,7 @@ import { withPieces } from '../support/pieces.ts'
 import { commandNamed } from '../support/readers.ts'
 import { newTarget } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
+import { deleteTopic } from '../support/whole-steps.ts'
 
 const DAY_MS = 86_400_000
 const FIRST_MS = Date.UTC(2026, 0, 1)
@@ -64,7 +65,8 @@ async function scene(keepMs = Infinity, segmentMs = DAY_MS) {
         await broker.seed('orders', [{ key: `k${n}`, value: 'v', timestamp: FIRST_MS + n * 1000 }])
     },
     purge: (offset: bigint) => runToCompletion(replicas.deleteRecords(partition(), offset)),
-    drop: () => metadata.image.topics.forEach((it) => it.name === 'orders' && topics.delete(it)),
+    drop: () =>
+      metadata.image.topics.forEach((it) => it.name === 'orders' && deleteTopic(topics, it)),
     /** A run that is stopped at its first fetch. */
     stoppedRun: async (day: number) => {
       const stop = new AbortController()

@@ -57,8 +57,10 @@ test('records are encoded as the format defines, at every size of delta and fiel
       const base = records[0]?.timestamp ?? 0n
       for (const [index, { timestamp: time, ...input }] of records.entries()) {
         const one = naive(BigInt(index), time - base, input)
-        expect(builder.sizeWith(time, input)).toBe(builder.uncompressedSize + one.length)
-        builder.append(time, input)
+        const size = builder.uncompressedSize + one.length
+        if (index > 0) expect(builder.appendWithin(size - 1, time, input)).toBe(false)
+        expect(builder.appendWithin(size, time, input)).toBe(true)
+        expect(builder.uncompressedSize).toBe(size)
         expected.push(one)
       }
       const built = builder.build() ?? Buffer.alloc(0)

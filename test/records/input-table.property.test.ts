@@ -59,10 +59,12 @@ test('the rows of a table give the same batches as their records one by one', as
           { table, order: undefined, end: given.length, loop: undefined },
           start,
         )
+        const unlimited = new BatchBuilder({ allowsBefore1970: true })
         for (const { timestamp = 1n, ...own } of given.slice(start)) {
           const record = { ...own, headers: [...own.headers, ...common] }
+          unlimited.append(timestamp, record)
           if (ofRecords.appendWithin(maxBytes, timestamp, record)) continue
-          expect(ofRows.sizeWithRow(table, end)).toBe(ofRecords.sizeWith(timestamp, record))
+          expect(ofRows.sizeWithRow(table, end)).toBe(unlimited.uncompressedSize)
           break
         }
         const batch = ofRows.build()

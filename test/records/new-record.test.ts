@@ -6,10 +6,11 @@ const text = Buffer.from('text')
 
 function built(record: NewRecord): Buffer | undefined {
   const builder = new BatchBuilder()
-  const size = builder.sizeWith(5n, record)
   builder.append(5n, record)
-  expect(builder.uncompressedSize).toBe(size)
-  return builder.build()
+  const size = builder.uncompressedSize
+  const batch = builder.build()
+  expect(batch).toHaveLength(size)
+  return batch
 }
 
 test('a missing key or value is null', () => {

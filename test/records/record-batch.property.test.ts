@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { KafkatsError } from '../../src/base/errors.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
-import { batchAt, batchesIn, completeBytes } from '../../src/records/batches.ts'
+import { batchAt, batchesIn } from '../../src/records/batches.ts'
 import { COMPRESSION_TYPES } from '../../src/records/compression.ts'
 import { LegacyBatch } from '../../src/records/legacy-message.ts'
 import { RecordBatch } from '../../src/records/record-batch.ts'
@@ -103,9 +103,8 @@ test('what is written is read', async () => {
       expect(read.producerId).toBe(producer?.id ?? -1n)
       expect(read.partitionLeaderEpoch).toBe(wanted.leaderEpoch)
       expect(read.deleteHorizonMs).toBe(wanted.deleteHorizonMs ?? undefined)
-      expect(completeBytes(Buffer.concat([built, built.subarray(0, built.length - 1)]))).toBe(
-        built.length,
-      )
+      const torn = Buffer.concat([built, built.subarray(0, built.length - 1)])
+      expect(Array.from(batchesIn(torn), ({ buffer }) => buffer.length)).toEqual([built.length])
     }),
     { numRuns: runs(40) },
   )

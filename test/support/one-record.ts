@@ -1,12 +1,16 @@
 /** Functions for one record or file, which the product does not need because it writes into buffers. */
 import assert from 'node:assert/strict'
+import { mkdtempDisposableSync, readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { TextBuffer } from '../../src/base/text/text-buffer.ts'
 import { readAnyMetadataRecord } from '../../src/protocol/metadata-record.ts'
 import type { LogRecord } from '../../src/records/record.ts'
 import { writeRecordText } from '../../src/render/record-text.ts'
 import { type Encodings, writeRecordJson } from '../../src/sources/read/record-json.ts'
 import { type RecordContext, RecordView } from '../../src/sources/read/record-view.ts'
-import { encodeSnapshotEntries, joinSnapshot } from '../../src/storage/producers/snapshot.ts'
+import { encodeSnapshotEntries, writeSnapshotFile } from '../../src/storage/producers/snapshot.ts'
+import { diskFileSystem } from '../../src/storage/index.ts'
 
 export function recordToText(record: LogRecord, context: RecordContext, encodings: Encodings) {
   const out = new TextBuffer()
@@ -26,6 +30,18 @@ export function readMetadataRecord(value: Buffer) {
   const { record, newer } = readAnyMetadataRecord(value)
   assert(record !== undefined && newer === undefined, 'the metadata record is not known')
   return record
+}
+
+/** The bytes of the snapshot file that has these encoded entries. */
+export function joinSnapshot(pieces: readonly Buffer[]): Buffer {
+  const folder = mkdtempDisposableSync(join(tmpdir(), 'kafkats-snapshot-'))
+  try {
+    const path = join(folder.path, 'snapshot')
+    writeSnapshotFile(diskFileSystem, path, pieces, { sync: false })
+    return readFileSync(path)
+  } finally {
+    folder.remove()
+  }
 }
 
 export function encodeProducerSnapshot(entries: Parameters<typeof encodeSnapshotEntries>[0]) {

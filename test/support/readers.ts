@@ -41,10 +41,10 @@ import {
 import type { RecordJson } from '../../src/operations/library/read-records.ts'
 import { takesRecords } from '../../src/operations/repair/result.ts'
 import { stringify } from '../../src/render/json.ts'
-import { adopt } from '../../src/server/adopt/adopt.ts'
 import { FIXTURES } from './fixtures.ts'
 import { temporaryFolder } from './folders/temporary.ts'
 import { type CommandRun, runCommand, shellWords } from './run-command.ts'
+import { adopt } from './whole-steps.ts'
 
 /** A source, in the words of the library. */
 export interface Named extends ReadingOptions {

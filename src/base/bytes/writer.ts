@@ -1,9 +1,7 @@
 import { grownBuffer } from './grown-buffer.ts'
 import { putInt16, putInt32 } from './int32.ts'
 import { putInt64 } from './int64.ts'
-import { encodeVarint, encodeVarlong } from './varint.ts'
 
-const MAX_VARLONG_BYTES = 10
 /** ASCII up to this length takes less than a call out of JavaScript. */
 const SHORT_TEXT_BYTES = 32
 
@@ -14,7 +12,7 @@ export function textBytes(value: string): number {
   return isShortAscii ? value.length : Buffer.byteLength(value, 'utf8')
 }
 
-/** A buffer that grows as it is written: the mirror of {@link Reader}, method by method. Big-endian. */
+/** A buffer that grows as it is written, big-endian. {@link Reader} reads it. */
 export class Writer {
   #buffer: Buffer
   #length = 0
@@ -56,29 +54,9 @@ export class Writer {
     return this
   }
 
-  uint32(value: number): this {
-    const at = this.#reserve(4)
-    this.#buffer.writeUInt32BE(value, at)
-    return this
-  }
-
   int64(value: bigint): this {
     const at = this.#reserve(8)
     putInt64(this.#buffer, at, value)
-    return this
-  }
-
-  /** Zigzag varint of an int32. */
-  varint(value: number): this {
-    const at = this.#reserve(5)
-    this.#length = encodeVarint(this.#buffer, at, value)
-    return this
-  }
-
-  /** Zigzag varlong of an int64. */
-  varlong(value: bigint): this {
-    const at = this.#reserve(MAX_VARLONG_BYTES)
-    this.#length = encodeVarlong(this.#buffer, at, value)
     return this
   }
 
@@ -102,11 +80,6 @@ export class Writer {
   /** Overwrites an int32 that was written before. */
   setInt32(at: number, value: number): void {
     putInt32(this.#buffer, at, value)
-  }
-
-  /** Forgets what was written, keeps the memory. */
-  clear(): void {
-    this.#length = 0
   }
 
   /** A view of what was written; later writes may change or leave it. */

@@ -165,10 +165,6 @@ export class TimelineMap<Value> {
     return this.#listed.map(({ value }) => value)
   }
 
-  entries(): [string, Value][] {
-    return this.#listed.map(({ key, value }) => [key, value])
-  }
-
   /** Each slot becomes two, whose keys keep their order. */
   #grow(): void {
     this.#slotBits++

@@ -97,7 +97,7 @@ export class PartitionCopy {
   prepare(data: PartitionData, isWanted: () => boolean): Promise<void> | undefined {
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
-      return this.#prepareTruncation?.(followerTruncation(this.log, diverging).offset, isWanted)
+      return this.#prepareTruncation?.(followerTruncation(this.log, diverging), isWanted)
     }
     const { records } = data
     if (!Buffer.isBuffer(records) || records.length < RECORD_BATCH_OVERHEAD) return undefined
@@ -119,7 +119,7 @@ export class PartitionCopy {
     const { records, highWatermark, logStartOffset = -1n } = data
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
-      this.#truncateTo(followerTruncation(log, diverging).offset)
+      this.#truncateTo(followerTruncation(log, diverging))
       // A leader never names an offset below its log start, so the markers of open transactions may have been
       // deleted there. The copy starts afresh; Kafka keeps such transactions open.
       if (log.logEndOffset === logStartOffset && log.producerState.ongoingCount > 0)

@@ -126,10 +126,6 @@ export class ReplicaFetcher {
     return this.#followed.size
   }
 
-  get copies(): readonly PartitionCopy[] {
-    return Array.from(this.#followed.values(), ({ copy }) => copy)
-  }
-
   /** The fetcher was stopped, or something failed that concerns all partitions. */
   get isStopped(): boolean {
     return this.#isStopped

@@ -57,10 +57,6 @@ export class EpochCheck {
     }
   }
 
-  get isEmpty(): boolean {
-    return (this.#entries?.length ?? 0) === 0
-  }
-
   #read(fileSystem: FileSystem): EpochEntry[] {
     const entries = readCheckpoint(fileSystem, this.#path, 2).map(({ fields, error }) => {
       const [epochText = '', startText = ''] = fields

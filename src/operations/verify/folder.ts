@@ -55,8 +55,6 @@ export interface PartitionFiles {
   readonly segments: readonly SegmentFiles[]
   /** Offsets of the snapshots, rising. */
   readonly snapshots: readonly bigint[]
-  /** A name or more that Kafka writes into a partition directory. */
-  readonly isPartition: boolean
   /** The directory has nothing but another of its name with the files that belong here, as a copy into a directory that exists leaves it. */
   readonly isTooDeep: boolean
   /** How many files of macOS keep a broker from loading the partition: a copy has one beside each file. */
@@ -80,7 +78,6 @@ export function listPartition(
     readonly kind: PartitionFileKind
     readonly base: bigint
   }[] = []
-  let isPartition = false
   let below: string | undefined
   let macOsFiles = 0
   for (const name of fileSystem.list(dir)) {
@@ -110,7 +107,6 @@ export function listPartition(
       }
       continue
     }
-    isPartition = true
     const { kind, baseOffset, suffix } = parsed
     if (suffix === '.swap') {
       swaps.add(name)
@@ -178,7 +174,7 @@ export function listPartition(
     .filter((baseOffset) => !isReplaced(logFileName(baseOffset)))
     .sort(byOffset)
     .map((baseOffset) => segmentFiles(dir, baseOffset, present, swaps))
-  return { segments, snapshots: snapshots.sort(byOffset), isPartition, isTooDeep, macOsFiles }
+  return { segments, snapshots: snapshots.sort(byOffset), isTooDeep, macOsFiles }
 }
 
 /** False also for the empty log that a broker creates in a directory without one. */

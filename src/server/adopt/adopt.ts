@@ -43,7 +43,7 @@ import { keepRegistered } from '../../internal-topics/placement/keep-registered.
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
 import type { FormerRetention } from '../../internal-topics/placement/destination-configs.ts'
-import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
+import type { Steps } from '../../base/concurrency/steps.ts'
 import type { StoredAccess } from '../security/access.ts'
 import { aclNotes, aclsToAdopt } from './acls.ts'
 import { copyFiles } from './copy-partition.ts'
@@ -134,15 +134,12 @@ interface PlannedTopic extends AdoptedTopic, PlannedConfigs {
  * of ZooKeeper's time, or of a node of a larger cluster, becomes one of its own like this.
  *
  * Retention is off for the adopted topics, and the offsets of groups count as committed now, because a broker would delete old ones at once.
+ *
+ * There is a step for each file that is copied. Nothing is written before the first step ends, and an error thrown into the steps undoes all.
  * @param dirs partition directories
  * @throws LossNotAcceptedError if valid records would go or a batch is damaged, and KafkatsError for a root that cannot be written to, or that has
  * one of the partitions; nothing is changed
  */
-export function adopt(dirs: readonly string[], root: string, options: AdoptOptions = {}): Adoption {
-  return runToCompletion(adoptInSteps(diskFileSystem, dirs, root, options))
-}
-
-/** {@link adopt} with a step for each file that it copies. Nothing is written before the first step ends, and an error thrown into the steps undoes all. */
 export function* adoptInSteps(
   fs: FileSystem,
   dirs: readonly string[],

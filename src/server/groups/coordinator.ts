@@ -10,7 +10,6 @@ import {
   awaitInSteps,
   mapInSteps,
   retryIfChanged,
-  runToCompletion,
   type Steps,
 } from '../../base/concurrency/steps.ts'
 import { CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
@@ -199,7 +198,7 @@ export class GroupCoordinator {
     if (this.#readOnly) return
     this.#expiry.every(this.#config.number('offsets.retention.check.interval.ms'), () => {
       if (this.#nextExpiry.isRunning || !this.#table.loadSlice()) return
-      const steps = this.#expirySteps()
+      const steps = this.expireOffsetsInSteps()
       const step = (): boolean => steps.next().done !== true
       if (step()) this.#nextExpiry.repeat(step)
     })
@@ -209,7 +208,8 @@ export class GroupCoordinator {
     this.#loader.repeat(() => this.#table.loadNext())
   }
 
-  #expirySteps(): Generator<void, void, void> {
+  /** Removes the offsets that have expired. A timer runs these steps. */
+  expireOffsetsInSteps(): Generator<void, void, void> {
     return expireOffsets(this.#table, this.#config.number('offsets.retention.minutes') * 60_000)
   }
 
@@ -384,7 +384,7 @@ export class GroupCoordinator {
     this.#table.transactionEnded(partition, producerId, outcome)
   }
 
-  /** Changes no answer, but leaves {@link fetchOffsets} less to do after a large transaction. */
+  /** Changes no answer, but leaves {@link fetchOffsetsInSteps} less to do after a large transaction. */
   settleOffsets(groupId: string): Generator<undefined, void, void> {
     return this.#table.offsets.settleInSteps(groupId)
   }
@@ -413,12 +413,6 @@ export class GroupCoordinator {
     member: Pick<OffsetQuery, 'memberId' | 'memberEpoch'> = ANYBODY,
   ): Steps<ErrorName | readonly FetchedOffset[]> {
     return this.#offsets.fetch({ groupId, wanted, requireStable, ...member })
-  }
-
-  fetchOffsets(
-    ...query: Parameters<GroupCoordinator['fetchOffsetsInSteps']>
-  ): ErrorName | readonly FetchedOffset[] {
-    return runToCompletion(this.fetchOffsetsInSteps(...query))
   }
 
   /** All offsets of a group, for a reader that pauses. */
@@ -457,11 +451,6 @@ export class GroupCoordinator {
       yield
     }
     yield* rest
-  }
-
-  /** Removes expired offsets; a timer does the same. */
-  expireOffsets(): void {
-    runToCompletion(this.#expirySteps())
   }
 
   /** Undefined if there is no such group, `consumer` for a group of the consumer protocol. */

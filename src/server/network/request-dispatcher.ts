@@ -70,10 +70,6 @@ export class RequestDispatcher {
     return this.#requests
   }
 
-  get handlers(): Iterable<ApiHandler> {
-    return this.#handlers.values()
-  }
-
   dispatch(frame: Buffer, connection: Connection, advertised: Endpoint): Answer | Promise<Answer> {
     const session = this.sessionOf(connection)
     const token = this.#gate?.token(frame, connection, session)

@@ -37,7 +37,6 @@ type Durability = 'at once' | 'awaited' | 'later'
 
 /** How partitions are added to a topic. */
 export interface Growth {
-  readonly durability?: Durability
   /** The replicas of each new partition, if the request names them. A single node has no choice. */
   readonly assignments?: readonly (readonly number[])[] | undefined
 }
@@ -226,11 +225,6 @@ export class TopicManager {
     }
   }
 
-  /** {@link deleteInSteps} without a pause. */
-  delete(topic: TopicImage): void {
-    runToCompletion(this.deleteInSteps(topic, 'at once'))
-  }
-
   /**
    * The topic is deleted with its metadata, which comes first; a directory that cannot be renamed is an error, and stray at the
    * next start. So is one whose new name a power loss takes: `syncRoot` of the logs makes the names durable.
@@ -347,26 +341,18 @@ export class TopicManager {
     if (failures.length > 0) throw failures[0]
   }
 
-  /** @param partitionCount the new total, above the old one */
-  addPartitions(topic: TopicImage, partitionCount: number): void {
-    runToCompletion(this.addPartitionsInSteps(topic, partitionCount, { durability: 'at once' }))
-  }
-
   /**
-   * {@link addPartitions} with a step for each.
+   * Adds partitions to a topic, with a step for each.
+   * @param partitionCount the new total, above the old one
    * @returns false if another change of the topic came first
    */
-  *addPartitionsInSteps(
-    topic: TopicImage,
-    partitionCount: number,
-    { durability = 'awaited' }: Growth = {},
-  ): Steps<boolean> {
+  *addPartitionsInSteps(topic: TopicImage, partitionCount: number): Steps<boolean> {
     const { topicId } = topic
     const change = { kind: 'create-partitions', topicId, partitionCount } as const
     const isUnchanged = (): boolean => this.#metadata.image.topicsById.get(topicId) === topic
-    if (!(yield* this.#change(change, isUnchanged, durability))) return false
+    if (!(yield* this.#change(change, isUnchanged, 'awaited'))) return false
     try {
-      yield* this.#makeLogs(topic, topic.partitions.length, partitionCount, durability)
+      yield* this.#makeLogs(topic, topic.partitions.length, partitionCount, 'awaited')
     } catch (error) {
       this.#lackingLogs.add(topicId)
       throw error

@@ -340,7 +340,7 @@ export class Source implements TopicChoice {
   /**
    * The chosen partitions that have a log. A file stands for its whole partition, which is noted.
    * @param options.joinsFiles the files of one log give one partition, and not one each
-   * @param options.repeats it still comes once for each file with Kafka's name, because programs rely on that list
+   * @param options.repeats it still comes once for each file with Kafka's name, as docs/sources.md promises for JSON
    */
   partitions({ joinsFiles = false, repeats = false } = {}): readonly PartitionPath[] {
     const taken = new Set<JoinedLog>()

@@ -40,11 +40,6 @@ export class CheckedBatches {
     this.#scanner = segment.scanner({ start: this.#start, read: 'whole' })
   }
 
-  /** The offset after the last batch that was read. */
-  get nextOffset(): bigint {
-    return this.#nextOffset
-  }
-
   /** The next batch of the range; undefined at its end, and at that of the segment. */
   next(): Batch | undefined {
     const scanner = this.#scanner

@@ -13,13 +13,6 @@ export interface LeaderEpochAnswer {
   readonly endOffset: bigint
 }
 
-export interface FollowerTruncation {
-  /** Everything from here on is removed. */
-  readonly offset: bigint
-  /** False: the follower truncates and asks again with the epoch it then has. */
-  readonly isFinal: boolean
-}
-
 /** What the comparison needs of a log. */
 export type EpochHistory = Pick<Log, 'leaderEpochs' | 'logEndOffset'>
 
@@ -36,20 +29,21 @@ export function endOnLeader(leader: EpochHistory, epoch: number): EpochEndOffset
 
 /**
  * To which offset a follower truncates when the leader has answered where the follower's latest epoch ends.
+ * If the follower lacks the epoch of the answer, its next fetch may show that it has to truncate further.
  * @param log the follower's
  */
 export function followerTruncation(
   log: EpochHistory & Pick<Log, 'highWatermark'>,
   answer: LeaderEpochAnswer,
-): FollowerTruncation {
+): bigint {
   const { logEndOffset } = log
-  if (answer.endOffset === -1n) return { offset: log.highWatermark, isFinal: true }
-  if (answer.epoch === -1) return { offset: min(answer.endOffset, logEndOffset), isFinal: true }
+  if (answer.endOffset === -1n) return log.highWatermark
+  if (answer.epoch === -1) return min(answer.endOffset, logEndOffset)
   const own = log.leaderEpochs.endOffsetFor(answer.epoch, logEndOffset)
-  if (own.endOffset === -1n) return { offset: min(answer.endOffset, logEndOffset), isFinal: true }
+  if (own.endOffset === -1n) return min(answer.endOffset, logEndOffset)
   return own.epoch === answer.epoch
-    ? { offset: min(own.endOffset, answer.endOffset, logEndOffset), isFinal: true }
-    : { offset: min(own.endOffset, logEndOffset), isFinal: false }
+    ? min(own.endOffset, answer.endOffset, logEndOffset)
+    : min(own.endOffset, logEndOffset)
 }
 
 /**
@@ -77,7 +71,7 @@ export function matchingOffset(follower: EpochHistory, leader: EpochHistory): bi
     if (!hasDiverged({ lastFetchedEpoch, fetchOffset }, end)) return fetchOffset
     // The high watermark counts only if the leader does not know the end, and this one always does.
     const log = { leaderEpochs, logEndOffset: fetchOffset, highWatermark: fetchOffset }
-    fetchOffset = followerTruncation(log, end).offset
+    fetchOffset = followerTruncation(log, end)
   }
 }
 

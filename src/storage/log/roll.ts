@@ -43,7 +43,7 @@ export function* rollInSteps(state: LogState): Steps<void> {
 }
 
 /** fsync of what lies above the recovery point; see `Log.flush`. */
-export function flush(state: LogState, includeEmptyActive = false): void {
+export function flush(state: LogState): void {
   state.checkWritable()
   if (state.isAsClosed) return
   state.writing(() => {
@@ -51,7 +51,7 @@ export function flush(state: LogState, includeEmptyActive = false): void {
     const parent = isFlushDue ? state.flusher?.unsyncedParent : undefined
     if (parent !== undefined) state.context.fs.syncDirectory(parent)
     state.flusher?.settle()
-    state.local.flushUpTo(state.logEndOffset, includeEmptyActive)
+    state.local.flushUpTo(state.logEndOffset)
     if (isFlushDue) state.advanceHighWatermark()
   })
 }

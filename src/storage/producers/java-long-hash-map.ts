@@ -53,10 +53,6 @@ export class JavaLongHashMap<V> {
     return this.#find(key, hashOf(key))?.value
   }
 
-  has(key: bigint): boolean {
-    return this.#find(key, hashOf(key)) !== undefined
-  }
-
   #find(key: bigint, hash: number): Node<V> | undefined {
     let node = this.#table[hash & (this.#table.length - 1)]
     for (let depth = 0; node !== undefined && node.key !== key; depth++) {

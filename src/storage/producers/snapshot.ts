@@ -109,11 +109,6 @@ function readEntry(reader: Reader): ProducerSnapshotEntry {
   }
 }
 
-/** The bytes of a snapshot whose entries {@link encodeSnapshotEntries} has encoded. */
-export function joinSnapshot(pieces: readonly Buffer[]): Buffer {
-  return Buffer.concat([headerOf(pieces), ...pieces])
-}
-
 function headerOf(pieces: readonly Buffer[]): Buffer {
   const header = zeroedBuffer(HEADER_BYTES)
   const bytes = pieces.reduce((sum, { length }) => sum + length, 0)

@@ -75,10 +75,6 @@ export class ProducerStateEntry {
     return this.#batches.at(-1)?.lastOffset ?? -1n
   }
 
-  get lastOffsetDelta(): number {
-    return this.#batches.at(-1)?.offsetDelta ?? 0
-  }
-
   /** The same producer without its batches, to gather the effects of one append. */
   withoutBatches(): ProducerStateEntry {
     return new ProducerStateEntry(this.producerId, {

@@ -110,8 +110,6 @@ export type SlotComparison = (bytes: Buffer, at: number) => number
 export abstract class IndexFile {
   readonly baseOffset: bigint
   readonly writable: boolean
-  /** A read-only index whose file is absent. */
-  readonly missing: boolean
   readonly maxIndexBytes: number
   readonly #baseNumber: number
   readonly #baseIsExact: boolean
@@ -144,7 +142,6 @@ export abstract class IndexFile {
     this.#baseIsExact = Number.isSafeInteger(this.#baseNumber)
     this.writable = opened.writable
     this.maxIndexBytes = opened.maxIndexBytes
-    this.missing = opened.file === undefined
     const { file, isNew } = opened
     this.#length = (isNew ? undefined : file?.openedSize) ?? file?.size() ?? 0
     this.#fileLength = this.#length
@@ -182,11 +179,6 @@ export abstract class IndexFile {
   /** How many more entries fit before the index {@link isFull}. */
   get room(): number {
     return this.maxEntries - this.#entries
-  }
-
-  /** Size of the file in bytes, including unused space. */
-  get length(): number {
-    return this.#length
   }
 
   /** Bytes that entries take. */
@@ -433,24 +425,8 @@ export abstract class IndexFile {
   /** Called when entries were removed, to read again what is known of the last one. */
   protected abstract entriesChanged(): void
 
-  /** Throws a {@link CorruptIndexError} for what cannot be an index of this segment; reads only a few entries. */
-  abstract sanityCheck(): void
-
-  protected requireWholeEntries(): void {
-    if (this.#length % this.#entryBytes === 0) return
-    throw new CorruptIndexError(`${this.#length} bytes are not a multiple of ${this.#entryBytes}`, {
-      file: this.#path,
-      position: this.sizeInBytes,
-    })
-  }
-
   /** Removes the entries with offsets at or above `offset`. */
   abstract truncateTo(offset: bigint): void
-
-  /** Removes all entries. */
-  truncate(): void {
-    this.truncateToEntries(0)
-  }
 
   /** Changes the size of the file to `bytes`, rounded down to whole entries; returns whether it had another size. */
   resize(bytes: number): boolean {
@@ -529,17 +505,6 @@ export abstract class IndexFile {
   /** Sets the path of the file after the directory was renamed. */
   updatePath(path: string): void {
     this.#path = path
-  }
-
-  renameTo(path: string): void {
-    this.#fileSystem.rename(this.#path, path)
-    this.#path = path
-  }
-
-  /** Closes and removes the file; an absent one is not an error. */
-  deleteIfExists(): void {
-    this.closeHandle()
-    this.#fileSystem.remove(this.#path)
   }
 }
 

@@ -137,17 +137,17 @@ export class SegmentIndexes {
     // Kafka leaves the removed entries in the files, where they would prove a loss after a kill.
     this.offset.trimToValidSize()
     this.time.trimToValidSize()
-    this.resizeToFull()
+    this.#resizeToFull()
   }
 
   /** Sets the offset and the time index to their largest size, as the active segment has them. */
-  resizeToFull(): void {
+  #resizeToFull(): void {
     const { segmentIndexBytes } = this.#context.config
     this.offset.resize(segmentIndexBytes)
     this.time.resize(segmentIndexBytes)
   }
 
-  /** {@link resizeToFull} that changes no file before the next entry is written. */
+  /** Gives both indexes their largest size, but changes no file before the next entry is written. */
   reserveFull(): void {
     const { segmentIndexBytes } = this.#context.config
     this.offset.reserve(segmentIndexBytes)

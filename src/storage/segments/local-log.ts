@@ -180,13 +180,12 @@ export class LocalLog {
   }
 
   /**
-   * fsync of the segments with data in recoveryPoint .. `offset` (excluded, unless `inclusive`), and of the directory if
+   * fsync of the segments with data in recoveryPoint .. `offset` (excluded), and of the directory if
    * one of them is new; then `offset` is the recovery point.
    */
-  flushUpTo(offset: bigint, inclusive = false): void {
-    const flushOffset = inclusive ? offset + 1n : offset
-    if (flushOffset <= this.#recoveryPoint) return
-    const toFlush = this.segments.range(this.#recoveryPoint, flushOffset)
+  flushUpTo(offset: bigint): void {
+    if (offset <= this.#recoveryPoint) return
+    const toFlush = this.segments.range(this.#recoveryPoint, offset)
     for (const segment of toFlush) segment.flush()
     if (toFlush.some(({ baseOffset }) => baseOffset >= this.#recoveryPoint)) {
       this.context.fs.syncDirectory(this.context.dir)

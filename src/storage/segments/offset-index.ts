@@ -1,5 +1,5 @@
 import { int32At, putInt32 } from '../../base/bytes/int32.ts'
-import { CorruptIndexError, InvalidOffsetError } from '../../base/errors.ts'
+import { InvalidOffsetError } from '../../base/errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { IndexFile, type IndexOptions, type OpenedIndex, openIndexFile } from './index-file.ts'
@@ -137,16 +137,5 @@ export class OffsetIndex extends IndexFile {
 
   #readLastOffset(): bigint {
     return this.entries === 0 ? this.baseOffset : this.entry(this.entries - 1).offset
-  }
-
-  /** Throws a {@link CorruptIndexError} for a last offset below the base, or a size that is not whole entries. */
-  override sanityCheck(): void {
-    if (this.entries > 0 && this.#lastOffset < this.baseOffset) {
-      throw new CorruptIndexError(
-        `the last offset ${this.#lastOffset} is below the base offset ${this.baseOffset}`,
-        { file: this.path, position: this.sizeInBytes - OFFSET_INDEX_ENTRY_BYTES },
-      )
-    }
-    this.requireWholeEntries()
   }
 }

@@ -138,29 +138,4 @@ export class TimeIndex extends IndexFile {
       ? { timestamp: NO_TIMESTAMP, offset: this.baseOffset }
       : this.entry(count - 1)
   }
-
-  /**
-   * Throws a {@link CorruptIndexError} for a last timestamp below the first, a last offset below the base,
-   * or a size that is not whole entries.
-   */
-  override sanityCheck(): void {
-    if (this.entries > 0) {
-      const place = { file: this.path, position: this.sizeInBytes - TIME_INDEX_ENTRY_BYTES }
-      const { timestamp, offset } = this.#lastEntry
-      const first = this.entry(0).timestamp
-      if (timestamp < first) {
-        throw new CorruptIndexError(
-          `the last timestamp ${timestamp} is below the first, ${first}`,
-          place,
-        )
-      }
-      if (offset < this.baseOffset) {
-        throw new CorruptIndexError(
-          `the last offset ${offset} is below the base offset ${this.baseOffset}`,
-          place,
-        )
-      }
-    }
-    this.requireWholeEntries()
-  }
 }

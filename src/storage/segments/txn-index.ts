@@ -170,10 +170,6 @@ export class TransactionIndex {
     return this.#entries
   }
 
-  get isEmpty(): boolean {
-    return this.#entries === 0
-  }
-
   /** @throws InvalidArgumentError unless `txn.lastOffset` is above that of the entry appended before */
   append(txn: AbortedTxn): void {
     assert(this.#writable, `${this.#path} is open for reading only`)
@@ -281,10 +277,6 @@ export class TransactionIndex {
         yield found
       }
     }
-  }
-
-  allAbortedTxns(): AbortedTxn[] {
-    return [...this.abortedTxns()]
   }
 
   /**
@@ -441,17 +433,5 @@ export class TransactionIndex {
 
   updatePath(path: string): void {
     this.#path = path
-  }
-
-  /** Renames the file if there is one. */
-  renameTo(path: string): void {
-    if (this.#fileSystem.exists(this.#path)) this.#fileSystem.rename(this.#path, path)
-    this.#path = path
-  }
-
-  /** Closes and removes the file; an absent one is not an error. */
-  deleteIfExists(): void {
-    this.close()
-    this.#fileSystem.remove(this.#path)
   }
 }

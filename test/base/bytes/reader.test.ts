@@ -6,15 +6,15 @@ import { CorruptIndexError, InvalidRecordError } from '../../../src/base/errors.
 const place = { file: 'a.log', position: 1000, offset: 7n }
 
 describe('Reader', () => {
-  it('reads back what Writer wrote, method by method', () => {
+  it('reads back what Writer wrote', () => {
     const writer = new Writer(1)
       .int8(-2)
       .int16(-300)
       .int32(-70000)
-      .uint32(4000000000)
+      .bytes(Buffer.from('ee6b2800', 'hex'))
       .int64(-(2n ** 63n))
-      .varint(-(2 ** 31))
-      .varlong(2n ** 63n - 1n)
+      .bytes(Buffer.from('ffffffff0f', 'hex'))
+      .bytes(Buffer.from('feffffffffffffffff01', 'hex'))
       .bytes(Buffer.from('tail'))
     const reader = new Reader(writer.view())
     expect(reader.int8()).toBe(-2)

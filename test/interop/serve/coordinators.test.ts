@@ -10,6 +10,7 @@ import { callJson } from '../../support/protocol/json-requests.ts'
 import { shareGroupRecords } from '../../support/server/other-groups.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { expireOffsets } from '../../support/whole-steps.ts'
 
 /** A broker whose coordinators are loaded, with a topic `orders`. */
 async function prepared(port: number): Promise<RawClient> {
@@ -78,7 +79,7 @@ it('Kafka loads a partition from which share groups were deleted', async () => {
   const second = await startBroker(options)
   const deletion = { groupsNames: ['empty', 'used'] }
   const deleted = await callJson(await prepared(second.address.port), 'DeleteGroups', 2, deletion)
-  second.services.groups.expireOffsets()
+  expireOffsets(second.services.groups)
   await second.close()
   expect(deleted).toMatchObject({ results: [{ errorCode: 0 }, { errorCode: 0 }] })
   const kafka = await KafkaBroker.over(temporaryFolder(), dir)

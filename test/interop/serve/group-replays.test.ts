@@ -19,6 +19,7 @@ import {
   shareGroupRecords,
   STREAMS_GROUP,
 } from '../../support/server/other-groups.ts'
+import { expireOffsets } from '../../support/whole-steps.ts'
 
 type Choose = <Item>(...items: Item[]) => Item
 
@@ -57,7 +58,7 @@ function act(groups: GroupHarness, epochs: Map<string, number>, choose: Choose):
     () => runToCompletion(coordinator.commitOffsets(ANY_COMMIT)),
     choose<() => unknown>(
       () => groups.restart(),
-      () => coordinator.expireOffsets(),
+      () => expireOffsets(coordinator),
       () => runToCompletion(coordinator.delete('g')),
     ),
   )()

@@ -14,6 +14,7 @@ import { freePort } from '../../support/kafka/free-port.ts'
 import { JUDGE_VERSION } from '../../support/kafka/oracle.ts'
 import { verified } from '../../support/verified.ts'
 import { TransactionProgram } from '../clients/transaction-client.ts'
+import { fetchOffsets } from '../../support/whole-steps.ts'
 
 const KAFKATS = fileURLToPath(new URL('../../../bin/dev.js', import.meta.url))
 
@@ -199,7 +200,7 @@ describe('a broker that was killed at each step of transactions', () => {
     opened.push(() => again.close())
     const found = TRANSACTIONS.map(({ end, writes }, index) => {
       const partitions = [{ topic: 'orders', partition: 2 * index }]
-      const committed = again.services.groups.fetchOffsets(IDS[index] ?? '', partitions, true)
+      const committed = fetchOffsets(again.services.groups, IDS[index] ?? '', partitions, true)
       const values = [0, 1].map((n) =>
         committedIn(join(root, `orders-${2 * index + n}`)).map(({ value }) => value),
       )

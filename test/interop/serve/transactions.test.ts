@@ -11,6 +11,7 @@ import {
   TransactionProgram,
   type TransactionClient,
 } from '../clients/transaction-client.ts'
+import { fetchOffsets } from '../../support/whole-steps.ts'
 
 /** Transactions of real clients against the broker, and directories that change hands with transactions in every state. */
 
@@ -101,7 +102,7 @@ describe('a client', () => {
     })
     if (client.sendsOffsets) {
       expect(
-        broker.services.groups.fetchOffsets('g', [{ topic: 'orders', partition: 0 }], true),
+        fetchOffsets(broker.services.groups, 'g', [{ topic: 'orders', partition: 0 }], true),
       ).toMatchObject([{ offset: 1n, error: 'NONE' }])
     }
     await Promise.allSettled([first.close(), second.close()])
@@ -183,7 +184,8 @@ describe('a directory that was closed with transactions in every state', () => {
       prepared: 'CompleteCommit',
     })
     expect(
-      again.services.groups.fetchOffsets(
+      fetchOffsets(
+        again.services.groups,
         'g',
         [0, 1].map((partition) => ({ topic: 'orders', partition })),
         true,

@@ -13,7 +13,6 @@ import { describe, expect, it } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
-import { adopt } from '../../../src/server/adopt/adopt.ts'
 import { coordinatorPartition } from '../../../src/internal-topics/coordinator-partition.ts'
 import { Broker } from '../../../src/server/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
@@ -22,6 +21,7 @@ import { runCommand, shellWords } from '../../support/run-command.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
+import { adopt } from '../../support/whole-steps.ts'
 
 const newRoot = (): string => join(temporaryFolder(), 'data')
 

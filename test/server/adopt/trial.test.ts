@@ -5,12 +5,13 @@ import Adopt from '../../../src/commands/adopt.ts'
 import Recover from '../../../src/commands/recover.ts'
 import Reindex from '../../../src/commands/reindex.ts'
 import Serve from '../../../src/commands/serve.ts'
-import { adopt, type Adoption } from '../../../src/server/adopt/adopt.ts'
+import type { Adoption } from '../../../src/server/adopt/adopt.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
+import { adopt } from '../../support/whole-steps.ts'
 
 /** A byte is wrong near the beginning of its first segment, and nothing says that it was flushed. */
 function damagedPartition(): string {

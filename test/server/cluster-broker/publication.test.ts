@@ -13,6 +13,7 @@ import { clientOf, NODE, recordAt, started } from '../../support/kafka/mini-clus
 import { MiniController } from '../../support/kafka/mini-controller.ts'
 import { callJson, errorsOf } from '../../support/protocol/json-requests.ts'
 import { connected } from '../../support/server/served.ts'
+import { fetchOffsets } from '../../support/whole-steps.ts'
 
 test('lets clients have a turn while it takes over many partitions, and their deletion', async () => {
   const controller = await MiniController.start()
@@ -44,7 +45,7 @@ test('forgets what groups have committed for a topic that is deleted', async () 
     topic: 'orders',
     partitions: [{ partition: 0, offset: '1' }],
   })
-  const committed = (): unknown => broker.services.groups.fetchOffsets('readers', undefined, false)
+  const committed = (): unknown => fetchOffsets(broker.services.groups, 'readers', undefined, false)
   expect(committed()).toMatchObject([{ topic: 'orders', offset: 1n }])
   controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
   controller.createTopic('orders', [NODE])
@@ -195,7 +196,7 @@ describe('between a change of the metadata and the new role of a partition', () 
       controller.createTopic('orders', [NODE])
     })
     const committed = (): unknown =>
-      broker.services.groups.fetchOffsets('readers', undefined, false)
+      fetchOffsets(broker.services.groups, 'readers', undefined, false)
     expect(committed()).toEqual([])
     expect(await commit(5)).toBe(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS)
     goOn()

@@ -9,6 +9,7 @@ import { FIXTURES } from '../../support/fixtures.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
+import { addPartitions, deleteTopic } from '../../support/whole-steps.ts'
 
 /** Conversations of group members with a real Kafka 4.1.0, and what it answered: fixtures/coordinators/groups.json.gz. */
 interface Step {
@@ -86,9 +87,9 @@ it('conversations go as with Kafka', async () => {
       if (step.createTopic !== undefined) {
         topics.create(step.createTopic, step.partitions ?? 1, new Map())
       } else if (step.createPartitions !== undefined) {
-        topics.addPartitions(topicOf(step.createPartitions), step.partitions ?? 1)
+        await addPartitions(topics, topicOf(step.createPartitions), step.partitions ?? 1)
       } else if (step.deleteTopic !== undefined) {
-        topics.delete(topicOf(step.deleteTopic))
+        deleteTopic(topics, topicOf(step.deleteTopic))
       } else if (step.wait !== undefined) {
         clock.advance(step.wait)
         // Its regular expression is resolved in a thread.

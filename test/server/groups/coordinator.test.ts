@@ -10,6 +10,7 @@ import { coordinatorPartition } from '../../../src/internal-topics/coordinator-p
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { offsetRecord } from '../../../src/internal-topics/groups/offset-record.ts'
+import { expireOffsets, fetchOffsets } from '../../support/whole-steps.ts'
 
 const DAY_MS = 86_400_000
 
@@ -69,7 +70,7 @@ function fetched(
   topic = 'orders',
   requireStable = false,
 ): bigint | string {
-  const answer = coordinator.fetchOffsets(groupId, [{ topic, partition: 0 }], requireStable)
+  const answer = fetchOffsets(coordinator, groupId, [{ topic, partition: 0 }], requireStable)
   if (typeof answer === 'string') return answer
   const [one] = answer
   return one?.error === 'NONE' ? one.offset : String(one?.error)
@@ -82,10 +83,10 @@ describe('offsets', () => {
     groups.restart()
     const offline = vi.spyOn(groups.replicas, 'partition').mockReturnValue('KAFKA_STORAGE_ERROR')
     const wanted = [{ topic: 'orders', partition: 0 }]
-    expect(groups.coordinator.fetchOffsets('g', wanted, true)).toBe('NOT_COORDINATOR')
+    expect(fetchOffsets(groups.coordinator, 'g', wanted, true)).toBe('NOT_COORDINATOR')
     expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([])
     offline.mockRestore()
-    expect(groups.coordinator.fetchOffsets('g', wanted, true)).toMatchObject([{ offset: 42n }])
+    expect(fetchOffsets(groups.coordinator, 'g', wanted, true)).toMatchObject([{ offset: 42n }])
   })
 
   it('are kept with what was said, also by another coordinator afterwards', () => {
@@ -101,11 +102,11 @@ describe('offsets', () => {
       { ...wanted[0], error: 'NONE', offset: 43n, leaderEpoch: 3, metadata: 'note' },
       { ...wanted[1], error: 'NONE', offset: -1n, leaderEpoch: -1, metadata: '' },
     ]
-    expect(groups.coordinator.fetchOffsets('g', wanted, true)).toEqual(expected)
+    expect(fetchOffsets(groups.coordinator, 'g', wanted, true)).toEqual(expected)
     groups.restart()
-    expect(groups.coordinator.fetchOffsets('g', wanted, true)).toEqual(expected)
-    expect(groups.coordinator.fetchOffsets('g', undefined, true)).toEqual([expected[0]])
-    expect(groups.coordinator.fetchOffsets('nobody', undefined, true)).toEqual([])
+    expect(fetchOffsets(groups.coordinator, 'g', wanted, true)).toEqual(expected)
+    expect(fetchOffsets(groups.coordinator, 'g', undefined, true)).toEqual([expected[0]])
+    expect(fetchOffsets(groups.coordinator, 'nobody', undefined, true)).toEqual([])
     expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([
       expect.objectContaining({ groupId: 'g', protocolType: '', state: 'Empty' }),
       expect.objectContaining({ groupId: 'h', protocolType: '', state: 'Empty' }),
@@ -147,10 +148,10 @@ describe('offsets', () => {
     commit(groups, 'g', 1n, { retentionMs: 5000n })
     groups.restart()
     groups.clock.advance(4999)
-    groups.coordinator.expireOffsets()
+    expireOffsets(groups.coordinator)
     expect(fetched(groups, 'g')).toBe(1n)
     groups.clock.advance(1)
-    groups.coordinator.expireOffsets()
+    expireOffsets(groups.coordinator)
     expect(fetched(groups, 'g')).toBe(-1n)
   })
 
@@ -194,7 +195,7 @@ describe('offsets', () => {
     )
     const asked = vi.spyOn(ClassicGroup.prototype, 'isSubscribedTo')
     groups.clock.advance(8 * DAY_MS)
-    groups.coordinator.expireOffsets()
+    expireOffsets(groups.coordinator)
     expect(asked).toHaveBeenCalledTimes(3)
     expect(groups.batches().map(({ count }) => count)).toEqual([2500, 1000, 1000, 500, 1])
     expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([])
@@ -225,14 +226,14 @@ describe('offsets', () => {
       const beat = { memberId, groupInstanceId: null, generation: 1 }
       expect(groups.coordinator.heartbeat('g', beat)).toBe('NONE')
     }
-    groups.coordinator.expireOffsets()
+    expireOffsets(groups.coordinator)
     expect([fetched(groups, 'g', 'orde'), fetched(groups, 'g', 'other')]).toEqual([1n, -1n])
     groups.coordinator.leave('g', [{ memberId, groupInstanceId: null }])
     groups.clock.advance(7 * DAY_MS - 1)
-    groups.coordinator.expireOffsets()
+    expireOffsets(groups.coordinator)
     expect(fetched(groups, 'g', 'orde')).toBe(1n)
     groups.clock.advance(1)
-    groups.coordinator.expireOffsets()
+    expireOffsets(groups.coordinator)
     expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([])
   })
 
@@ -335,7 +336,7 @@ describe('offsets of transactions that a broker has left', () => {
     expect(fetched(groups, 'g', 'orders', true)).toBe('UNSTABLE_OFFSET_COMMIT')
     expect(fetched(groups, 'g', 'orders', false)).toBe(1n)
     groups.clock.advance(30 * DAY_MS)
-    groups.coordinator.expireOffsets()
+    expireOffsets(groups.coordinator)
     expect(fetched(groups, 'g', 'orders', false)).toBe(1n)
   })
 
@@ -499,7 +500,7 @@ describe('groups', () => {
     const beat = { memberId, groupInstanceId: null, generation: 1 }
     expect(coordinator.heartbeat('g', beat)).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(commit(groups, 'g', 1n)).toBe('COORDINATOR_NOT_AVAILABLE')
-    expect(coordinator.fetchOffsets('g', undefined, false)).toBe('COORDINATOR_NOT_AVAILABLE')
+    expect(fetchOffsets(coordinator, 'g', undefined, false)).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(runToCompletion(coordinator.listInSteps())).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(runToCompletion(coordinator.delete('g'))).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(coordinator.leave('g', [])).toEqual({ error: 'COORDINATOR_NOT_AVAILABLE', members: [] })

@@ -9,6 +9,7 @@ import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { served } from '../../support/server/served.ts'
+import { deleteTopic, fetchOffsets } from '../../support/whole-steps.ts'
 
 /** One in each partition. */
 const GROUPS = ['a', 'b', 'c']
@@ -32,7 +33,7 @@ function commit(groups: GroupCoordinator, groupId: string, topic: string, offset
 }
 
 function committed(groups: GroupCoordinator, groupId: string, topic: string): unknown {
-  const found = groups.fetchOffsets(groupId, [{ topic, partition: 0 }], false)
+  const found = fetchOffsets(groups, groupId, [{ topic, partition: 0 }], false)
   return typeof found === 'string' ? found : found[0]?.offset
 }
 
@@ -195,7 +196,7 @@ it('a start takes away what an interrupted deletion has left, and nothing else',
   const first = await served(options)
   const { groups, topics, metadata } = first.services
   const remove = (name: string): void =>
-    topics.delete(metadata.image.topics.get(name) ?? expect.fail(name))
+    deleteTopic(topics, metadata.image.topics.get(name) ?? expect.fail(name))
   topics.create(OFFSETS_TOPIC, 2, new Map())
   remove('pay')
   topics.create('pay', 1, new Map())
@@ -242,7 +243,7 @@ it('offsets with the id of the topic that has the name now are neither hidden no
   groups.createTopic('orders', newId, 3)
   const wanted = offsets.map(({ topic, partition }) => ({ topic, partition }))
   const found = (): unknown[] =>
-    [wanted, undefined].map((each) => groups.coordinator.fetchOffsets('a', each, false))
+    [wanted, undefined].map((each) => fetchOffsets(groups.coordinator, 'a', each, false))
   const kept = { partition: 1, offset: 7n }
   const expected = [[{ offset: -1n }, kept, { offset: -1n }], [kept]]
   const steps = groups.coordinator.topicsDeleted(['orders'])

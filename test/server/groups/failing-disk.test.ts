@@ -11,6 +11,7 @@ import type { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { served } from '../../support/server/served.ts'
+import { deleteTopic, fetchOffsets } from '../../support/whole-steps.ts'
 
 const PLACE = { topic: 'orders', partition: 0 }
 
@@ -23,7 +24,7 @@ function commitOf(offset: bigint): CommitRequest {
 }
 
 function committed(groups: GroupCoordinator): unknown {
-  const found = groups.fetchOffsets('g', [PLACE], false)
+  const found = fetchOffsets(groups, 'g', [PLACE], false)
   return typeof found === 'string' ? found : found[0]?.offset
 }
 
@@ -92,7 +93,7 @@ it('groups are read again from a log that was opened again', async () => {
 it('groups are forgotten with the topic of their records', async () => {
   const services = await servedGroup()
   const { groups, topics, metadata } = services
-  topics.delete(metadata.image.topics.get(OFFSETS_TOPIC) ?? expect.fail('no topic'))
+  deleteTopic(topics, metadata.image.topics.get(OFFSETS_TOPIC) ?? expect.fail('no topic'))
   topics.create(OFFSETS_TOPIC, 2, new Map())
   expect.soft(committed(groups)).toBe(-1n)
   expect(afterTransaction(services, 9n)).toBe(9n)
@@ -107,7 +108,7 @@ it('damage is forgotten with a topic that had more partitions than the default',
     expect.fail('damaged'),
   )
   expect(committed(groups)).toBe('NOT_COORDINATOR')
-  topics.delete(topic)
+  deleteTopic(topics, topic)
   topics.create(OFFSETS_TOPIC, 2, new Map())
   expect(committed(groups)).toBe(-1n)
 })
@@ -122,10 +123,10 @@ it('groups and their offsets are forgotten in steps with their topic', async () 
     steps = [...groups.topicsDeleted([name])].length
     return []
   }
-  topics.delete(metadata.image.topics.get(OFFSETS_TOPIC) ?? expect.fail('no topic'))
+  deleteTopic(topics, metadata.image.topics.get(OFFSETS_TOPIC) ?? expect.fail('no topic'))
   expect(steps).toBeGreaterThan(10)
   topics.create(OFFSETS_TOPIC, 2, new Map())
-  expect(groups.fetchOffsets('g0', undefined, false)).toEqual([])
+  expect(fetchOffsets(groups, 'g0', undefined, false)).toEqual([])
 })
 
 it.each([

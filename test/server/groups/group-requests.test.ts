@@ -48,6 +48,7 @@ import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps
 import { FIXTURES } from '../../support/fixtures.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { deleteTopic } from '../../support/whole-steps.ts'
 
 const opened: (() => Promise<void> | void)[] = []
 afterEach(async () => {
@@ -392,7 +393,7 @@ it('a topic that is deleted takes its offsets with it', async () => {
   const { broker, client } = await prepared()
   await commit(client, 9, 'g', 5n)
   const topic = broker.services.metadata.image.topics.get('orders') ?? expect.fail('no topic')
-  broker.services.topics.delete(topic)
+  deleteTopic(broker.services.topics, topic)
   expect(await fetchOffsets(client, 9, 'g', { all: true })).toEqual([])
 })
 

@@ -71,10 +71,8 @@ it('a member is not searched by its id among those with the same hash', () => {
   const searched = search.mock.calls.map(([wanted]) => typeof wanted)
   search.mockRestore()
   expect(searched).not.toContain('string')
-  expect(members.entries()).toEqual([
-    ['BBAa', 2],
-    ['AaAa', 0],
-  ])
+  expect(members.keys()).toEqual(['BBAa', 'AaAa'])
+  expect(members.values()).toEqual([2, 0])
 })
 
 it('members whose sessions end together are all taken out if batches may only be small', () => {

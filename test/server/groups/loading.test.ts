@@ -7,6 +7,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { GroupTable } from '../../../src/server/groups/table.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
+import { fetchOffsets } from '../../support/whole-steps.ts'
 
 /** With a batch of so many offsets of the group `g` for each count. */
 function harness(counts: readonly number[]): GroupHarness {
@@ -27,7 +28,7 @@ function harness(counts: readonly number[]): GroupHarness {
 it('a large batch is read in slices', () => {
   const groups = harness([1200])
   groups.restart()
-  const fetch = (): unknown => groups.coordinator.fetchOffsets('g', undefined, false)
+  const fetch = (): unknown => fetchOffsets(groups.coordinator, 'g', undefined, false)
   // Retries read nothing.
   for (let i = 0; i < 1200; i++) expect(fetch()).toBe('COORDINATOR_LOAD_IN_PROGRESS')
   groups.clock.advance(100)
@@ -97,5 +98,5 @@ it('the deletion of a topic does not wait for that thread, so a stop can finish 
       .logEndOffset
   }
   await expect.poll(later).toBe(6000n)
-  expect(coordinator.fetchOffsets('g', undefined, false)).toEqual([])
+  expect(fetchOffsets(coordinator, 'g', undefined, false)).toEqual([])
 })

@@ -12,6 +12,7 @@ import { groupMetrics } from '../../../src/server/metrics/broker.ts'
 import { ALL_RIGHTS } from '../../../src/server/security/authorizer.ts'
 import { runToCompletion, type Steps } from '../../../src/base/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
+import { fetchOffsets } from '../../support/whole-steps.ts'
 
 function harness(maxOffsets = 10_000): GroupHarness {
   const config = { 'transaction.partition.verification.enable': 'false' }
@@ -40,10 +41,10 @@ function interrupted<Result>(steps: Steps<Result>, meanwhile: () => unknown): Re
 
 /** Now and after a restart. */
 function expectOffsets(groups: GroupHarness, count: number): void {
-  expect(groups.coordinator.fetchOffsets('g', undefined, false)).toHaveLength(count)
+  expect(fetchOffsets(groups.coordinator, 'g', undefined, false)).toHaveLength(count)
   groups.restart()
   expect(runToCompletion(groups.coordinator.listIds())).toBeInstanceOf(Array)
-  expect(groups.coordinator.fetchOffsets('g', undefined, false)).toHaveLength(count)
+  expect(fetchOffsets(groups.coordinator, 'g', undefined, false)).toHaveLength(count)
 }
 
 it('a commit is refused if the group has got a member meanwhile', () => {
@@ -288,7 +289,7 @@ it('all offsets of a group show which are pending', () => {
   for (const topic of ['orders', 'pay'])
     runToCompletion(coordinator.commitOffsets(request(1500, topic)))
   runToCompletion(coordinator.commitTransactionalOffsets({ ...request(1, 'pay'), ...producer }))
-  const all = coordinator.fetchOffsets('g', undefined, true)
+  const all = fetchOffsets(coordinator, 'g', undefined, true)
   expect(all.slice(1499, 1502)).toMatchObject([
     { topic: 'orders', partition: 1499, offset: 7n },
     { topic: 'pay', partition: 0, offset: -1n, error: 'UNSTABLE_OFFSET_COMMIT' },
@@ -312,7 +313,7 @@ it('an expiry that takes longer than its interval comes to the last group', () =
   clock.after = (delayMs, run) => after(Math.max(delayMs, 60_000), run)
   coordinator.start()
   clock.advance(3_600_000)
-  expect(coordinator.fetchOffsets('g', undefined, false)).toEqual([])
+  expect(fetchOffsets(coordinator, 'g', undefined, false)).toEqual([])
 })
 
 it('a transaction that ends while another is settled is settled in steps, too', () => {

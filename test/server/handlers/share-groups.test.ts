@@ -16,6 +16,7 @@ import {
 } from '../../support/server/other-groups.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
+import { expireOffsets } from '../../support/whole-steps.ts'
 
 it('ApiVersions offers the admin requests of share groups, but not those of their consumers', async () => {
   const { apiKeys } = await callJson(await connected(await served()), 'ApiVersions', 0, {})
@@ -79,7 +80,7 @@ it('a share group is deleted in the order that Kafka can load', () => {
 it('a share group does not expire, and takes neither members nor offsets', () => {
   const groups = harness(shareGroupRecords('g', 1))
   groups.setMetadataLevel(levelOfRelease('4.2'))
-  groups.coordinator.expireOffsets()
+  expireOffsets(groups.coordinator)
   expect(groups.join('g')?.error).toBe('INCONSISTENT_GROUP_PROTOCOL')
   expect(() => groups.heartbeat('g', 'm', 0, JOINING)).toThrow('g is not a consumer group')
   expect(runToCompletion(groups.coordinator.commitOffsets(ANY_COMMIT))).toBe('GROUP_ID_NOT_FOUND')

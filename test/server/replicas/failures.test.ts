@@ -42,6 +42,7 @@ import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { deleteTopic } from '../../support/whole-steps.ts'
 
 const CREATE = { request: CREATE_TOPICS_REQUEST, response: CREATE_TOPICS_RESPONSE }
 const ALTER = { request: ALTER_CONFIGS_REQUEST, response: ALTER_CONFIGS_RESPONSE }
@@ -421,7 +422,7 @@ describe('a file that is removed while it is sent', () => {
         expect(await produce(client, Buffer.from('last'))).toBe(0)
         expect(runToCompletion(logs.cleanDirtyInSteps())).toEqual(['orders-0'])
       } else {
-        topics.delete(metadata.image.topics.get('orders') ?? expect.fail('no topic'))
+        deleteTopic(topics, metadata.image.topics.get('orders') ?? expect.fail('no topic'))
         runToCompletion(logs.removeAllDeletedInSteps())
       }
       // Takes the numbers of the descriptors that were closed.

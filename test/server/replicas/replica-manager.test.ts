@@ -6,6 +6,7 @@ import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-m
 import type { Partition } from '../../../src/server/replicas/partition.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { served } from '../../support/server/served.ts'
+import { deleteTopic } from '../../support/whole-steps.ts'
 
 function batchOf(
   count: number,
@@ -143,7 +144,7 @@ describe('a batch that waits for the disk', () => {
     const partition = replicas.partition('orders', 0)
     if (typeof partition === 'string') expect.fail(partition)
     const result = replicas.appendFromClient(partition, batchOf(1), {})
-    topics.delete(topic)
+    deleteTopic(topics, topic)
     expect(await result).toMatchObject({ errorCode: ERROR_CODES.NOT_LEADER_OR_FOLLOWER })
   })
 })

@@ -3,11 +3,11 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { adopt } from '../../../src/server/adopt/adopt.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { served } from '../../support/server/served.ts'
+import { adopt } from '../../support/whole-steps.ts'
 
 const logOf = ({ logs }: Broker): Log => logs.logs.get('orders-0')?.log ?? expect.fail('no log')
 const first = (dir: string, suffix: string): string =>

@@ -12,6 +12,7 @@ import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import { LogManager } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { connected, served } from '../../support/server/served.ts'
+import { deleteTopic } from '../../support/whole-steps.ts'
 
 const PARTITIONS = 20
 
@@ -54,7 +55,7 @@ it('the deletion fails if the space of all partitions is not enough, and the top
 it('a topic that gets the name meanwhile keeps its partitions', async () => {
   const { topics, logs, folders, topic, steps } = await withFullDisk(5)
   while (logs.logs.has('orders-1')) await steps.next().value
-  topics.delete(topic)
+  deleteTopic(topics, topic)
   topics.create('orders', PARTITIONS, new Map())
   for (const step of steps) await step
   expect(folders().filter((name) => !name.endsWith('-delete'))).toHaveLength(PARTITIONS)

@@ -3,6 +3,7 @@ import { StorageIoError } from '../../../src/base/errors.ts'
 import { newTopic } from '../../../src/server/topics/topic-manager.ts'
 import type { LogManager } from '../../../src/storage/index.ts'
 import { served } from '../../support/server/served.ts'
+import { addPartitions } from '../../support/whole-steps.ts'
 
 it('partitions that were added on a full disk get their logs when it has space again', async () => {
   const { services, logs } = await served({ topics: { orders: {} } })
@@ -12,7 +13,7 @@ it('partitions that were added on a full disk get their logs when it has space a
     throw new StorageIoError('no space left on device')
   })
   const orders = metadata.image.topics.get('orders') ?? expect.fail('no topic')
-  expect(() => topics.addPartitions(orders, 3)).toThrow('no space')
+  await expect(addPartitions(topics, orders, 3)).rejects.toThrow('no space')
   expect([...topics.makeLackingLogs()]).toEqual([])
   expect(replicas.partition('orders', 2)).toBe('NOT_LEADER_OR_FOLLOWER')
   const [partition = expect.fail('no partition')] = orders.partitions

@@ -6,6 +6,7 @@ import { newTopic } from '../../../src/server/topics/topic-manager.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
+import { deleteTopic } from '../../support/whole-steps.ts'
 
 it('no topic gets the name of the metadata log, not even for a moment', async () => {
   const broker = await served()
@@ -24,6 +25,6 @@ it('a root that has such a topic starts, and its deletion leaves the metadata lo
   first.services.metadata.apply([newTopic(METADATA_TOPIC, 1)])
   await first.close()
   const { metadata, topics } = (await served({ dir })).services
-  topics.delete(metadata.image.topics.get(METADATA_TOPIC) ?? expect.fail('no topic'))
+  deleteTopic(topics, metadata.image.topics.get(METADATA_TOPIC) ?? expect.fail('no topic'))
   expect([metadata.image.topics.size, existsSync(join(dir, METADATA_FOLDER))]).toEqual([0, true])
 })

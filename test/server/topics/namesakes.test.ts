@@ -8,6 +8,7 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { LogManager } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { served } from '../../support/server/served.ts'
+import { deleteTopic } from '../../support/whole-steps.ts'
 
 function ordersOf({ services }: Broker): Partition {
   const found = services.replicas.partition('orders', 0)
@@ -34,7 +35,7 @@ it.each([['before'], ['after']])(
     append(first)
     vi.spyOn(diskFileSystem, 'rename').mockImplementationOnce(refuse)
     const { topics, metadata } = first.services
-    expect(() => topics.delete(metadata.image.topics.get('orders') ?? refuse())).toThrow()
+    expect(() => deleteTopic(topics, metadata.image.topics.get('orders') ?? refuse())).toThrow()
     await first.close()
 
     const open = diskFileSystem.open.bind(diskFileSystem)

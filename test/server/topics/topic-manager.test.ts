@@ -9,6 +9,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
+import { deleteTopic, fetchOffsets } from '../../support/whole-steps.ts'
 
 const FOUR = { 'offsets.topic.num.partitions': '4' }
 
@@ -33,7 +34,7 @@ it('makes a partition at a time, and no more once the topic is deleted', async (
   expect([...logs.logs.keys()]).toEqual(['orders-0', 'orders-1'])
   const orders = metadata.image.topics.get('orders')
   expect(orders?.partitions).toHaveLength(5)
-  if (orders !== undefined) topics.delete(orders)
+  if (orders !== undefined) deleteTopic(topics, orders)
   expect(steps.next().done).toBe(true)
   expect(logs.logs.size).toBe(0)
   expect(topics.create('orders', 2, new Map()).topicId).not.toBe(orders?.topicId)
@@ -103,7 +104,7 @@ it('a crash before a new topic has its directories does not make a loss of the r
   logs.logs.get('orders-0')?.log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
   logs.logs.get('orders-0')?.log.flush()
   await logs.checkpointAsync()
-  topics.delete(old)
+  deleteTopic(topics, old)
   const steps = topics.createInSteps(newTopic('orders', 1))
   const copy = (): void =>
     cpSync(dir, crashed, { recursive: true, filter: (path) => !path.endsWith('lock') })
@@ -136,7 +137,7 @@ it('makes a topic, also in the place of a deleted one, while other threads wait 
   await logs.checkpointAsync()
   const onLoop = vi.spyOn(diskFileSystem, 'syncDirectory')
   atEndOfTest(() => onLoop.mockRestore())
-  topics.delete(old)
+  deleteTopic(topics, old)
   for (const step of topics.createInSteps(newTopic('orders', 70))) await step
   expect(onLoop).not.toHaveBeenCalled()
   expect(readFileSync(`${logs.root}/recovery-point-offset-checkpoint`, 'utf8')).toBe('0\n0\n')
@@ -183,12 +184,12 @@ it('and takes the offsets of that topic away', async () => {
   const partitions = [{ partitionIndex: 0, committedOffset: 7, committedMetadata: '' }]
   const commit = { groupId: 'readers', topics: [{ name: 'orders', partitions }] }
   await callJson(await connected(broker), 'OffsetCommit', 8, commit)
-  expect(groups.fetchOffsets('readers', undefined, false)).toHaveLength(1)
+  expect(fetchOffsets(groups, 'readers', undefined, false)).toHaveLength(1)
   const steps = topics.deleteInSteps(metadata.image.topics.get('orders') ?? expect.fail('no topic'))
   steps.next()
   const closed = broker.close()
   expect(await run(steps)).toBe(true)
   await closed
   const next = await served(options)
-  expect(next.services.groups.fetchOffsets('readers', undefined, false)).toEqual([])
+  expect(fetchOffsets(next.services.groups, 'readers', undefined, false)).toEqual([])
 })

@@ -12,6 +12,7 @@ import {
   type Produced,
 } from '../../support/transaction-history.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
+import { fetchOffsets } from '../../support/whole-steps.ts'
 
 const opened: TransactionHarness[] = []
 afterEach(() => {
@@ -178,7 +179,7 @@ class Session {
       ({ id, ordinal }) => endingsOf(harness, id)[ordinal] === 'PrepareCommit',
     )
     expect(
-      harness.groups.fetchOffsets(GROUP, [{ topic: 'orders', partition: 0 }], true),
+      fetchOffsets(harness.groups, GROUP, [{ topic: 'orders', partition: 0 }], true),
       when,
     ).toMatchObject([{ error: 'NONE', offset: committed.at(-1)?.offset ?? -1n }])
   }

@@ -13,6 +13,7 @@ import { TransactionHarness } from '../../support/transaction-harness.ts'
 import { historyOf } from '../../support/transaction-history.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { runSteps } from '../../../src/base/concurrency/run-steps.ts'
+import { deleteTopic, fetchOffsets } from '../../support/whole-steps.ts'
 
 const opened: TransactionHarness[] = []
 afterEach(() => {
@@ -327,7 +328,7 @@ describe('markers that cannot be written', () => {
     made.produce('t', { ...producer, baseSequence: 0 }, { topic: 'gone', partition: 0 }, 'y')
     const topic = made.image.topics.get('gone')
     if (topic === undefined) throw new Error('there is no topic')
-    made.topics.delete(topic)
+    deleteTopic(made.topics, topic)
     expect(end(made, 't', producer)).toMatchObject({ producerEpoch: 1 })
     expect(stateOf(made, 't').state).toBe('CompleteCommit')
   })
@@ -366,7 +367,7 @@ describe('what cannot be written', () => {
 
 describe('offsets in a transaction', () => {
   const offset = (group: string, made: TransactionHarness): unknown =>
-    made.groups.fetchOffsets(group, [{ topic: 'orders', partition: 0 }], false)
+    fetchOffsets(made.groups, group, [{ topic: 'orders', partition: 0 }], false)
 
   function commit(made: TransactionHarness, producer: ProducerIdAndEpoch, groupId: string): void {
     const partition = made.partition(OFFSETS_TOPIC, made.groups.partitionFor(groupId))

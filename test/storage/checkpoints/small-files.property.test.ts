@@ -67,8 +67,8 @@ test('offset checkpoints and transaction indexes: read(write(x)) is x', async ()
           options,
         )
         for (const entry of rising) index.append(entry)
-        expect(index.allAbortedTxns()).toEqual(rising)
-        index.deleteIfExists()
+        expect([...index.abortedTxns()]).toEqual(rising)
+        index.close()
       },
     ),
     { numRuns: 50 },
@@ -78,11 +78,12 @@ test('offset checkpoints and transaction indexes: read(write(x)) is x', async ()
 test('any bytes end with a value or a KafkatsError', async () => {
   const path = join(temporaryFolder(), 'any')
   const readers = [
-    () =>
-      TransactionIndex.open(diskFileSystem, path, {
+    () => [
+      ...TransactionIndex.open(diskFileSystem, path, {
         baseOffset: 0n,
         writable: false,
-      }).allAbortedTxns(),
+      }).abortedTxns(),
+    ],
     () => LeaderEpochs.read(diskFileSystem, path).entries,
     () => readOffsetCheckpoint(diskFileSystem, path),
     () => readPartitionMetadata(diskFileSystem, path),

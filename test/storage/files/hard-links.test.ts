@@ -15,7 +15,6 @@ import Recover from '../../../src/commands/recover.ts'
 import Restore from '../../../src/commands/restore.ts'
 import Truncate from '../../../src/commands/truncate.ts'
 import { openLog } from '../../../src/index.ts'
-import { adopt } from '../../../src/server/adopt/adopt.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import { UNSHARED_DRAFT_END, unsharedDraftPath } from '../../../src/storage/files/names.ts'
@@ -25,6 +24,7 @@ import { numberedBatch, writeNumberedLog } from '../../support/folders/numbered-
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { processWarnings } from '../../support/process-warnings.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { adopt } from '../../support/whole-steps.ts'
 
 const FIRST = logFileName(0n)
 const newPartition = (): string => join(temporaryFolder(), 't-0')

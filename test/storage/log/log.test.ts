@@ -25,6 +25,7 @@ import {
 } from '../../../src/storage/index.ts'
 import type { LogOptions } from '../../../src/storage/opening/options.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
+import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 const DIR = '/data/orders-0'
 const NOW = 1_767_225_600_000n
@@ -541,7 +542,7 @@ test('the transaction index and the snapshots of the worked example', () => {
         '',
       ),
   )
-  expect(log.collectAbortedTransactions(0n, 6n)).toHaveLength(2)
+  expect(abortedTxnsOf(log, 0n, 6n)).toHaveLength(2)
   expect(offsetsOf(log, { isolation: 'read_committed' })).toEqual(['3-3', '5-5'])
 })
 
@@ -743,7 +744,7 @@ describe('the log start and retention', () => {
     log.appendAsLeader(batchOf([NOW], producer(7n, 0)))
     log.appendAsLeader(batchOf([NOW], producer(8n, 0, { isTransactional: true })))
     now += 100n
-    log.removeExpiredProducers()
+    Array.from(log.producerState.removeExpiredProducers())
     expect([...log.producerState.producers()].map(({ producerId }) => producerId)).toEqual([8n])
   })
 })

@@ -9,6 +9,7 @@ import {
 } from '../../../src/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 const PRODUCER = { producerId: 7n, producerEpoch: 0 }
 
@@ -36,10 +37,10 @@ it('a reader does not take the removed transaction index of a segment for an emp
   writer.roll()
   const reader = opened(writer.dir, { readOnly: true })
   const early = opened(writer.dir, { readOnly: true })
-  early.collectAbortedTransactions(0n, 2n)
+  abortedTxnsOf(early, 0n, 2n)
   expect(writer.deleteOldSegments()).toBe(1)
-  expect(() => reader.collectAbortedTransactions(0n, 2n)).toThrow('was removed or replaced')
-  expect(early.collectAbortedTransactions(0n, 2n)).toMatchObject([{ producerId: 7n }])
+  expect(() => abortedTxnsOf(reader, 0n, 2n)).toThrow('was removed or replaced')
+  expect(abortedTxnsOf(early, 0n, 2n)).toMatchObject([{ producerId: 7n }])
 })
 
 it('a read that fails during the replay hides no open transaction', () => {
@@ -88,7 +89,7 @@ it('a reader of a finished compaction keeps its records when a start renames the
   expect(readdirSync(dir).filter((name) => name.endsWith('.swap'))).toEqual([])
   const contentOf = (log: Log) => [
     Array.from(log.batches({ isolation: 'log_end' }), ({ baseOffset }) => baseOffset),
-    log.collectAbortedTransactions(0n, log.logEndOffset),
+    abortedTxnsOf(log, 0n, log.logEndOffset),
   ]
   expect(contentOf(reader)).toEqual(contentOf(opened(dir, { readOnly: true })))
 })

@@ -30,7 +30,7 @@ function fetchOnce(follower: Log, leader: Log, leaderEpoch: number): boolean {
       fetchOffset: follower.logEndOffset,
     })
     if (diverging !== undefined) {
-      const { offset } = followerTruncation(follower, diverging)
+      const offset = followerTruncation(follower, diverging)
       follower.truncateTo(offset)
       return true
     }
@@ -111,21 +111,12 @@ test('a follower that knows epochs the leader never had goes back step by step',
     epoch: 1,
     endOffset: 2n,
   })
-  expect(followerTruncation(follower, { epoch: 1, endOffset: 2n })).toEqual({
-    offset: 2n,
-    isFinal: true,
-  })
-  expect(followerTruncation(follower, { epoch: -1, endOffset: -1n })).toEqual({
-    offset: follower.highWatermark,
-    isFinal: true,
-  })
-  expect(followerTruncation(follower, { epoch: -1, endOffset: 3n }).offset).toBe(3n)
+  expect(followerTruncation(follower, { epoch: 1, endOffset: 2n })).toBe(2n)
+  expect(followerTruncation(follower, { epoch: -1, endOffset: -1n })).toBe(follower.highWatermark)
+  expect(followerTruncation(follower, { epoch: -1, endOffset: 3n })).toBe(3n)
   // an epoch that the follower has not: the end of its greatest one below, and it must ask again
   produce(follower, 9, 'z')
-  expect(followerTruncation(follower, { epoch: 8, endOffset: 5n })).toEqual({
-    offset: 4n,
-    isFinal: false,
-  })
+  expect(followerTruncation(follower, { epoch: 8, endOffset: 5n })).toBe(4n)
   follower.truncateTo(2n)
   catchUp(follower, leader, 5)
   expect(values(follower)).toEqual(['a', 'b', 'c', 'd'])

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker, Log } from '../../../src/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
+import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 const DIR = '/data/orders-0'
 const FIRST = `${DIR}/${'0'.repeat(20)}`
@@ -53,7 +54,7 @@ it.each([
   for (const crashed of crashes) {
     const again = open(crashed)
     expect(again.segments[0]?.largestTimestamp).toBe(NOW)
-    expect(again.collectAbortedTransactions(0n, 2n)).toMatchObject([{ producerId: 7n }])
+    expect(abortedTxnsOf(again, 0n, 2n)).toMatchObject([{ producerId: 7n }])
     again.abandon()
   }
 })

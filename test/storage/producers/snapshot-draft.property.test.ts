@@ -2,9 +2,10 @@ import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { JavaLongHashMap } from '../../../src/storage/producers/java-long-hash-map.ts'
 import { SnapshotDraft } from '../../../src/storage/producers/snapshot-draft.ts'
-import { joinSnapshot, readProducerSnapshot } from '../../../src/storage/producers/snapshot.ts'
+import { readProducerSnapshot } from '../../../src/storage/producers/snapshot.ts'
 import { ProducerStateEntry } from '../../../src/storage/producers/state-entry.ts'
 import { runs } from '../../support/part.ts'
+import { joinSnapshot } from '../../support/one-record.ts'
 
 /** Two more make the map grow. */
 const COUNT = 6143

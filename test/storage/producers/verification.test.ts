@@ -113,12 +113,12 @@ describe('a transactional batch', () => {
   it('is forgotten with the producers that expire', () => {
     start()
     now += 99n
-    log.removeExpiredProducers()
+    Array.from(log.producerState.removeExpiredProducers())
     append()
     mark(0)
     start({ sequence: 1 })
     now += 100n
-    log.removeExpiredProducers()
+    Array.from(log.producerState.removeExpiredProducers())
     expect(() => append({ sequence: 1 })).toThrow(InvalidTxnStateError)
   })
 

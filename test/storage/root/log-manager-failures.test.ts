@@ -31,6 +31,7 @@ import { Retries } from '../../../src/storage/root/retries.ts'
 import { LogManager } from '../../../src/storage/root/log-manager.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
 const ORDERS = { topic: 'orders', partition: 0 }
@@ -138,7 +139,7 @@ describe('a full disk', () => {
     disk.isFull = true
     expect(reopened(manager)).toEqual([])
     const log = orders(manager)
-    expect(log.collectAbortedTransactions(0n, 2n)).toMatchObject([{ producerId: 7n }])
+    expect(abortedTxnsOf(log, 0n, 2n)).toMatchObject([{ producerId: 7n }])
     // The 10 MB of zeros in its file would send every search to the start of the segment.
     expect(log.segments[0]?.offsetIndex.entries).toBe(0)
     expect(log.segments[0]?.file.fd).toBeGreaterThan(0)

@@ -466,7 +466,7 @@ it('a close with a flush leaves what a flush and a close leave, and syncs each f
   }
   const [bytes, recoveryPoint, synced] = left((log) => log.close({ flush: true }))
   const twice = left((log) => {
-    log.flush({ includeEmptyActive: true })
+    log.flush()
     log.close()
   })
   expect([bytes, recoveryPoint]).toEqual(twice.slice(0, 2))

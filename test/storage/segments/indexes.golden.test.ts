@@ -25,7 +25,6 @@ describe('indexes of a real broker hold what its own tool printed', () => {
         baseOffset: baseOffsetOf(path),
         writable: false,
       })
-      index.sanityCheck()
       const lines = []
       for (let n = 0; n < index.entries; n++) {
         const { offset, position } = index.entry(n)
@@ -48,7 +47,6 @@ describe('indexes of a real broker hold what its own tool printed', () => {
         baseOffset: baseOffsetOf(path),
         writable: false,
       })
-      index.sanityCheck()
       const lines = []
       for (let n = 0; n < index.entries; n++) {
         const { timestamp, offset } = index.entry(n)
@@ -67,14 +65,14 @@ describe('indexes of a real broker hold what its own tool printed', () => {
     const [path = ''] = fixtureFiles(/^crash\/.*\.index$/).slice(-1)
     const options = { baseOffset: baseOffsetOf(path), writable: false }
     const offsets = OffsetIndex.open(diskFileSystem, join(FIXTURES, path), options)
-    expect([offsets.length, offsets.entries, offsets.isFull]).toEqual([1024, 128, true])
+    expect([offsets.sizeInBytes, offsets.entries, offsets.isFull]).toEqual([1024, 128, true])
     expect(offsets.lastOffset).toBe(offsets.baseOffset)
     const times = TimeIndex.open(
       diskFileSystem,
       join(FIXTURES, path.replace('.index', '.timeindex')),
       options,
     )
-    expect([times.length, times.entries, times.isFull]).toEqual([1020, 85, true])
+    expect([times.sizeInBytes, times.entries, times.isFull]).toEqual([1020, 85, true])
     expect(times.lastEntry).toEqual({ timestamp: 0n, offset: times.baseOffset })
   })
 })

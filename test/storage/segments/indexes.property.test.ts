@@ -2,7 +2,6 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { beforeEach, expect, test } from 'vitest'
-import { KafkatsError } from '../../../src/base/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { OffsetIndex } from '../../../src/storage/segments/offset-index.ts'
 import { TimeIndex } from '../../../src/storage/segments/time-index.ts'
@@ -131,7 +130,7 @@ test('both indexes answer like a list, whatever was appended, cut, flushed and o
   )
 })
 
-test('any bytes open, answer, and at worst are called corrupt', async () => {
+test('any bytes open and answer, and stay as they are', async () => {
   const path = join(dir, 'any')
   await fc.assert(
     fc.property(
@@ -142,11 +141,6 @@ test('any bytes open, answer, and at worst are called corrupt', async () => {
         for (const kind of [OffsetIndex, TimeIndex]) {
           const index = kind.open(diskFileSystem, path, { baseOffset: BASE, writable: false })
           index.lookup(target)
-          try {
-            index.sanityCheck()
-          } catch (error) {
-            expect(error).toBeInstanceOf(KafkatsError)
-          }
           index.close()
         }
         expect(fs.readFileSync(path)).toEqual(Buffer.from(bytes))

@@ -32,7 +32,7 @@ describe('a new index', () => {
   test('is preallocated to whole entries and empty', () => {
     const index = open({ maxIndexBytes: 67 })
     expect(fs.statSync(path).size).toBe(64)
-    expect(index).toMatchObject({ entries: 0, maxEntries: 8, length: 64, isFull: false })
+    expect(index).toMatchObject({ entries: 0, maxEntries: 8, isFull: false })
     expect(index.lastOffset).toBe(45n)
     expect(index.lookup(1000n)).toEqual({ offset: 45n, position: 0 })
     expect(index.fetchUpperBoundOffset({ offset: 45n, position: 0 }, 10)).toBeUndefined()
@@ -72,7 +72,7 @@ describe('append', () => {
     ])
     expect(index.canAppendOffset(45n + 2n ** 31n - 1n)).toBe(true)
     expect(index.entries).toBe(1)
-    index.truncate()
+    index.reset()
     expect(() => index.append(44n, 1)).toThrow(OffsetOverflowError)
   })
 
@@ -140,10 +140,10 @@ describe('sizes and reopening', () => {
     expect(index).toMatchObject({ entries: 1, isFull: false, maxEntries: 30 })
     index.append(51n, 2)
     index.trimToValidSize()
-    expect(index).toMatchObject({ entries: 2, length: 16, isFull: true })
+    expect(index).toMatchObject({ entries: 2, maxEntries: 2, isFull: true })
     expect(index.lookup(52n)).toEqual({ offset: 51n, position: 2 })
     index.reset()
-    expect(index).toMatchObject({ entries: 0, length: 240, lastOffset: 45n })
+    expect(index).toMatchObject({ entries: 0, maxEntries: 30, lastOffset: 45n })
   })
 
   test('entries are in the file after a flush', () => {
@@ -157,36 +157,19 @@ describe('sizes and reopening', () => {
     expect(fs.statSync(path).size).toBe(240)
   })
 
-  test('renaming and removing', () => {
-    const index = open()
-    index.append(50n, 1)
-    index.renameTo(`${path}.deleted`)
-    expect(index.path).toBe(`${path}.deleted`)
-    expect(index.lookup(50n).position).toBe(1)
-    index.deleteIfExists()
-    index.deleteIfExists()
-    expect(fs.readdirSync(dir)).toEqual([])
-  })
-
-  test('bytes after whole entries are ignored, reported, and cut by trimming', () => {
+  test('bytes after whole entries are ignored, and cut by trimming', () => {
     fs.writeFileSync(path, Buffer.from('000000050000000100000', 'hex'))
     const index = open()
     expect(index.entries).toBe(1)
-    expect(() => index.sanityCheck()).toThrow(CorruptIndexError)
     index.close()
     expect(fs.statSync(path).size).toBe(8)
-  })
-
-  test('a last offset below the base is corrupt', () => {
-    fs.writeFileSync(path, Buffer.from('ffffffff00000001', 'hex'))
-    expect(() => open().sanityCheck()).toThrow('the last offset 44 is below the base offset 45')
   })
 })
 
 describe('read-only', () => {
   test('an absent file is an empty index and stays absent', () => {
     const index = open({ writable: false })
-    expect(index).toMatchObject({ missing: true, entries: 0, lastOffset: 45n })
+    expect(index).toMatchObject({ entries: 0, lastOffset: 45n })
     expect(index.lookup(50n)).toEqual({ offset: 45n, position: 0 })
     index.close()
     expect(fs.existsSync(path)).toBe(false)

@@ -76,15 +76,3 @@ test('lookup and truncation', () => {
   expect(index.entries).toBe(0)
   expect(index.lastEntry).toEqual({ timestamp: -1n, offset: 45n })
 })
-
-test('sanity check', () => {
-  fs.writeFileSync(
-    path,
-    Buffer.from('000000000000000500000001' + '000000000000000400000002', 'hex'),
-  )
-  expect(() => open().sanityCheck()).toThrow('the last timestamp 4 is below the first, 5')
-  fs.writeFileSync(path, Buffer.from('0000000000000005ffffffff', 'hex'))
-  expect(() => open().sanityCheck()).toThrow('the last offset 44 is below the base offset 45')
-  fs.writeFileSync(path, Buffer.from('00000000000000050000000100', 'hex'))
-  expect(() => open().sanityCheck()).toThrow('13 bytes are not a multiple of 12')
-})

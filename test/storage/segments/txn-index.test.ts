@@ -17,6 +17,7 @@ import {
   writeAbortedTxn,
 } from '../../../src/storage/segments/txn-index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { abortedTxnsOf } from '../../support/aborted-txns.ts'
 
 let path: string
 beforeEach(() => {
@@ -43,7 +44,7 @@ const EXAMPLE_HEX =
 describe('the file', () => {
   test('comes with the first abort and has 34 bytes an entry', () => {
     const index = open()
-    expect(index.isEmpty).toBe(true)
+    expect(index.entries).toBe(0)
     index.flush()
     index.reset()
     expect(index.collectAbortedTxns(0n, 100n, abortedTxnAt)).toEqual({
@@ -55,37 +56,25 @@ describe('the file', () => {
     expect(fs.readFileSync(path).toString('hex')).toBe(EXAMPLE_HEX)
     index.sanityCheck()
     index.close()
-    expect(open().allAbortedTxns()).toEqual(EXAMPLE)
+    expect([...open().abortedTxns()]).toEqual(EXAMPLE)
   })
 
   test('a torn entry is ignored, and gone before the next one comes', () => {
     fs.writeFileSync(path, Buffer.from(EXAMPLE_HEX, 'hex').subarray(0, 40))
     const index = open()
-    expect(index.allAbortedTxns()).toEqual(EXAMPLE.slice(0, 1))
+    expect([...index.abortedTxns()]).toEqual(EXAMPLE.slice(0, 1))
     index.append(txn(7n, 0n, 5n, 6n))
     expect(fs.readFileSync(path).toString('hex')).toBe(EXAMPLE_HEX)
   })
 
-  test('renaming and removing', () => {
-    const index = open()
-    index.renameTo(`${path}.cleaned`)
-    index.append(txn(7n, 0n, 5n, 6n))
-    index.renameTo(`${path}.swap`)
-    expect([index.path, fs.existsSync(`${path}.swap`)]).toEqual([`${path}.swap`, true])
-    index.deleteIfExists()
-    index.deleteIfExists()
-    expect(fs.existsSync(`${path}.swap`)).toBe(false)
-    expect(index.allAbortedTxns()).toEqual([])
-  })
-
   test('reading only neither creates nor changes', () => {
     const none = open({ writable: false })
-    expect(none.allAbortedTxns()).toEqual([])
+    expect([...none.abortedTxns()]).toEqual([])
     expect(() => none.append(txn(7n, 0n, 5n, 6n))).toThrow('open for reading only')
     expect(fs.existsSync(path)).toBe(false)
     fs.writeFileSync(path, Buffer.from(EXAMPLE_HEX, 'hex'))
     const index = open({ writable: false })
-    expect(index.allAbortedTxns()).toEqual(EXAMPLE)
+    expect([...index.abortedTxns()]).toEqual(EXAMPLE)
     expect(() => index.truncateTo(0n)).toThrow('open for reading only')
     index.close()
     expect(fs.readFileSync(path).toString('hex')).toBe(EXAMPLE_HEX)
@@ -110,14 +99,14 @@ describe('errors', () => {
     const bytes = Buffer.from(EXAMPLE_HEX, 'hex')
     bytes.writeInt8(1, 34)
     fs.writeFileSync(path, bytes)
-    expect(() => open().allAbortedTxns()).toThrow(UnsupportedVersionError)
-    expect(() => open().allAbortedTxns()).toThrow(
+    expect(() => [...open().abortedTxns()]).toThrow(UnsupportedVersionError)
+    expect(() => [...open().abortedTxns()]).toThrow(
       expect.objectContaining({ position: 34, file: path }),
     )
     bytes.writeInt8(0, 34)
     bytes.writeInt8(9, 35)
     fs.writeFileSync(path, bytes)
-    expect(open().allAbortedTxns()).toEqual(EXAMPLE)
+    expect([...open().abortedTxns()]).toEqual(EXAMPLE)
   })
 
   test('a marker below the segment', () => {
@@ -130,7 +119,7 @@ describe('errors', () => {
     fs.writeFileSync(path, Buffer.from(EXAMPLE_HEX, 'hex'))
     const index = open()
     fs.truncateSync(path, 50)
-    expect(() => index.allAbortedTxns()).toThrow(CorruptIndexError)
+    expect(() => [...index.abortedTxns()]).toThrow(CorruptIndexError)
   })
 })
 
@@ -170,7 +159,7 @@ describe('collecting and truncating', () => {
     const index = open({ baseOffset: 0n })
     for (const entry of entries) index.append(entry)
     index.truncateTo(offset)
-    expect(index.allAbortedTxns()).toEqual(entries.slice(0, left))
+    expect([...index.abortedTxns()]).toEqual(entries.slice(0, left))
     expect(fs.statSync(path).size).toBe(left * 34)
     index.append(txn(9n, 51n, 60n, 60n))
     expect(index.entries).toBe(left + 1)
@@ -188,7 +177,7 @@ describe('collecting and truncating', () => {
     }
     fs.writeFileSync(join(dir, '00000000000000000000.txnindex'), bytes)
     const log = Log.open(dir, { readOnly: true })
-    expect(log.collectAbortedTransactions(0n, BigInt(count))).toHaveLength(count)
+    expect(abortedTxnsOf(log, 0n, BigInt(count))).toHaveLength(count)
     log.close()
   })
 
@@ -196,13 +185,13 @@ describe('collecting and truncating', () => {
     const index = open({ baseOffset: 0n })
     const many = Array.from({ length: 1001 }, (_, i) => txn(1n, BigInt(i), BigInt(i), BigInt(i)))
     for (const entry of many) index.append(entry)
-    expect(index.allAbortedTxns()).toEqual(many)
+    expect([...index.abortedTxns()]).toEqual(many)
     for (const from of [0, 1, 239, 240, 241, 500, 760, 761, 1000, 1001]) {
       const { abortedTxns } = index.collectAbortedTxns(BigInt(from), 2000n, abortedTxnAt)
       expect(abortedTxns).toEqual(many.slice(from))
     }
     index.truncateTo(700n)
-    expect(index.allAbortedTxns()).toEqual(many.slice(0, 700))
+    expect([...index.abortedTxns()]).toEqual(many.slice(0, 700))
   })
 })
 

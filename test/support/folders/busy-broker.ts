@@ -12,12 +12,12 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { adopt } from '../../../src/server/adopt/adopt.ts'
 import { CLEAN_SHUTDOWN_NAME, logFileName, snapshotFileName } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../fixtures.ts'
 import { appendCopies } from './metadata-topic.ts'
 import { type NumberedBatch, numberedBatch, recordsOf, writeNumberedLog } from './numbered-log.ts'
 import { temporaryFolder } from './temporary.ts'
+import { adopt } from '../whole-steps.ts'
 
 /** A group in the offsets of the fixture reads this topic. */
 export const TOPIC = 'orders-none'

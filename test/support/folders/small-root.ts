@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import { adopt } from '../../../src/server/adopt/adopt.ts'
 import { type NumberedBatch, writeNumberedLog } from './numbered-log.ts'
 import { temporaryFolder } from './temporary.ts'
+import { adopt } from '../whole-steps.ts'
 
 /**
  * Writes a log directory that was shut down cleanly. Its partition `payments-0` has four segments

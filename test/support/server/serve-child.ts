@@ -4,6 +4,7 @@
  */
 import { createInterface } from 'node:readline'
 import { Broker } from '../../../src/server/broker.ts'
+import { deleteTopic } from '../whole-steps.ts'
 
 interface Command {
   readonly cmd: 'create' | 'configure' | 'delete' | 'topics' | 'stop'
@@ -50,7 +51,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   } else if (cmd === 'configure') {
     const values = new Map(Object.entries(config).map(([key, value]) => [key, value ?? undefined]))
     metadata.apply([{ kind: 'configure', resource: { type: 'topic', name }, values }])
-  } else if (cmd === 'delete' && topic !== undefined) manager.delete(topic)
+  } else if (cmd === 'delete' && topic !== undefined) deleteTopic(manager, topic)
   else if (cmd === 'stop') await broker.close()
   answer(cmd === 'topics' ? topics() : {})
   if (cmd === 'stop') process.exit(0)

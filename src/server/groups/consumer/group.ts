@@ -82,8 +82,6 @@ export class ConsumerGroup {
   readonly timers = new Map<string, MemberTimers>()
   /** `topicsRevision` of the topics that the metadata hash was last compared with. */
   comparedRevision: object | undefined
-  /** Regular expressions are being resolved. */
-  isResolving = false
   /** Raised by each commit of offsets. */
   commitCount = 0
   /** For `GroupUsage`: called with each record. */

@@ -4,6 +4,7 @@ import { KafkatsError } from '../../../../src/base/errors.ts'
 import { Log, type Isolation, parseKafkaVersion } from '../../../../src/storage/index.ts'
 import type { FetchData } from '../../../../src/storage/segments/fetch.ts'
 import { JUDGE, type OracleAnswer, type OracleCommand } from '../../../support/kafka/oracle.ts'
+import { abortedTxnsOf } from '../../../support/aborted-txns.ts'
 
 /** The release whose engine is followed: that of the oracle, see test/interop/oracle/setup.sh. */
 export const KAFKA_VERSION = parseKafkaVersion(JUDGE)
@@ -63,7 +64,7 @@ export class Engine {
         this.open.roll()
         return this.#state()
       case 'flush':
-        this.open.flush({ includeEmptyActive: true })
+        this.open.flush()
         return {}
       case 'truncateTo':
         return { truncated: this.open.truncateTo(offset()), ...this.#state() }
@@ -91,7 +92,8 @@ export class Engine {
         return { ...this.open.endOffsetForEpoch(command['epoch'] as number) }
       case 'collectAbortedTransactions':
         return {
-          abortedTransactions: this.open.collectAbortedTransactions(
+          abortedTransactions: abortedTxnsOf(
+            this.open,
             BigInt(command['start'] as bigint),
             BigInt(command['upperBound'] as bigint),
           ),
