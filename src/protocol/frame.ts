@@ -54,14 +54,10 @@ export interface RequestStart {
  * does that, and ApiVersions is answered in any version.
  *
  * @param frame the bytes after the size; what is read from it are views of it
- * @param options.maxElements see {@link ProtocolReader}
  * @throws MalformedMessageError if the header does not parse, or the api key is not one of Kafka's
  */
-export function readRequestStart(
-  frame: Buffer,
-  options: { readonly maxElements?: number } = {},
-): RequestStart {
-  const reader = new ProtocolReader(frame, options)
+export function readRequestStart(frame: Buffer): RequestStart {
+  const reader = new ProtocolReader(frame)
   if (frame.length < 4) {
     throw new MalformedMessageError(`a request of ${frame.length} bytes has no header`)
   }
@@ -84,7 +80,6 @@ export interface ResponseFrame {
 
 /**
  * A whole response: size, header of the right version, body.
- * @param options.bodyVersion version of the body, if it is not the request's: ApiVersions answers versions it does not know with 0
  * @param options.keptBytes no more than about so many are held at a time: the rest is the frame's tail
  * @returns a long response as steps, which write some 64 KiB each
  */
@@ -92,10 +87,10 @@ export function writeResponseInSteps<T>(
   message: Message<T>,
   request: { readonly apiVersion: number; readonly correlationId: number },
   value: T,
-  options: { readonly bodyVersion?: number; readonly keptBytes?: number } = {},
+  options: { readonly keptBytes?: number } = {},
 ): ResponseFrame | Generator<void, ResponseFrame, void> {
   const api = apiOf(message)
-  const version = options.bodyVersion ?? request.apiVersion
+  const version = request.apiVersion
   const writer = new ProtocolWriter(undefined, PIECE_BYTES)
   writer.int32(0)
   writeResponseHeader(

@@ -181,8 +181,8 @@ export class InputTable {
   }
 
   /** Adds a whole row, as {@link setBytes} does. */
-  add(record: InputRecord, partition = record.partition): void {
-    const { key, value, headers, timestamp, origin, place } = record
+  add(record: InputRecord): void {
+    const { key, value, headers, timestamp, origin, place, partition } = record
     if (place !== undefined) {
       this.input = place
       this.lines[this.count] = place.line

@@ -31,11 +31,6 @@ export function murmur2(key: Uint8Array, start = 0, end = key.length): number {
 }
 
 /** The partition of a key, which may be empty, among all partitions of its topic, whether they are available or not. */
-export function partitionForKey(
-  key: Uint8Array,
-  partitionCount: number,
-  start = 0,
-  end = key.length,
-): number {
-  return (murmur2(key, start, end) & 0x7fffffff) % partitionCount
+export function partitionForKey(key: Uint8Array, partitionCount: number): number {
+  return (murmur2(key) & 0x7fffffff) % partitionCount
 }

@@ -195,9 +195,8 @@ it('answers ApiVersions with header 0 in every version, and what it does not kno
   expect(responseHeaderVersion(APIS.ApiVersions, 4)).toBe(0)
   const { chunks } = writeResponse(
     API_VERSIONS_RESPONSE,
-    { apiVersion: 5, correlationId: 9 },
+    { apiVersion: 0, correlationId: 9 },
     { errorCode: 35, apiKeys: [{ apiKey: 18, minVersion: 0, maxVersion: 4 }] },
-    { bodyVersion: 0 },
   )
   expect(chunks).toEqual([
     Buffer.from('00000010' + '00000009' + '0023' + '00000001' + '0012' + '0000' + '0004', 'hex'),
@@ -235,9 +234,11 @@ it('refuses a count that the frame cannot hold, and more elements than allowed',
       includeTopicAuthorizedOperations: false,
     },
   ).subarray(FRAME_SIZE_BYTES)
-  const allowed = readRequestStart(many, { maxElements: 100 })
+  const allowed = readRequestStart(many)
+  allowed.reader.limitElements(100)
   expect(METADATA_REQUEST.read(allowed.reader, 12).topics).toHaveLength(100)
-  const bounded = readRequestStart(many, { maxElements: 99 })
+  const bounded = readRequestStart(many)
+  bounded.reader.limitElements(99)
   expect(() => METADATA_REQUEST.read(bounded.reader, 12)).toThrow('too many elements')
 })
 

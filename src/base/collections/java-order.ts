@@ -68,15 +68,10 @@ function bySlot<Key>(keys: readonly Key[], hashOf: (key: Key) => number, slots: 
 /**
  * The order of a `HashMap` or `HashSet` that was filled one by one.
  * @param keys without duplicates, as they were put
- * @param most the most keys that it ever held: a table never shrinks
  */
-export function hashMapOrder<Key>(
-  keys: readonly Key[],
-  hashOf: (key: Key) => number,
-  most = keys.length,
-): Key[] {
+export function hashMapOrder<Key>(keys: readonly Key[], hashOf: (key: Key) => number): Key[] {
   let slots = LEAST_SLOTS
-  while (most > slots * LOAD) slots *= 2
+  while (keys.length > slots * LOAD) slots *= 2
   return bySlot(keys, hashOf, slots)
 }
 

@@ -53,14 +53,14 @@ export class TableFiller {
     }
   }
 
-  /** The rows of records that are objects. @param partition where all of them come from */
-  rowsOf(records: Iterable<InputRecord>, partition?: string): RecordGroup {
+  /** The rows of records that are objects. */
+  rowsOf(records: Iterable<InputRecord>): RecordGroup {
     const iterator = records[Symbol.iterator]()
     return this.rows((table) => {
       while (!table.isFull) {
         const next = iterator.next()
         if (next.done === true) return
-        table.add(next.value, partition)
+        table.add(next.value)
       }
     })
   }

@@ -99,8 +99,8 @@ export class BenchWorkload implements Workload {
   }
 
   /** The next batch, encoded (and compressed) now from the next records. The caller may keep it. */
-  encodeBatch(timestamp: bigint, count = this.#options.recordsPerBatch): Buffer {
-    return Buffer.from(this.pooledBatch(timestamp, count))
+  encodeBatch(timestamp: bigint): Buffer {
+    return Buffer.from(this.pooledBatch(timestamp))
   }
 
   pooledBatch(timestamp: bigint, count = this.#options.recordsPerBatch): Buffer {

@@ -61,8 +61,8 @@ export interface FolderTopics {
  * The topics of the partition directories, for a root without a metadata log; changes nothing. Where directories contradict each
  * other, the first one counts: a mount serves what it can.
  */
-export function imageOfFolders(logs: BrokerLogs, fs: FileSystem, nodeId = 1): MetadataImage {
-  let image = emptyImage(randomUuid(), nodeId)
+export function imageOfFolders(logs: BrokerLogs, fs: FileSystem): MetadataImage {
+  let image = emptyImage(randomUuid(), 1)
   const copies = new Copies()
   for (const { name, topicId, leaderEpochs } of topicsIn(fs, logs, 'first').values()) {
     const partitions = leaderEpochs.map((epoch) => ({

@@ -165,8 +165,8 @@ export function txnIndexFileName(baseOffset: bigint, suffix: FileSuffix = ''): s
 }
 
 /** @param offset the first one that the snapshot does not cover */
-export function snapshotFileName(offset: bigint, suffix: FileSuffix = ''): string {
-  return offsetInFileName(offset) + SNAPSHOT_SUFFIX + suffix
+export function snapshotFileName(offset: bigint): string {
+  return offsetInFileName(offset) + SNAPSHOT_SUFFIX
 }
 
 /** @param offset the first one that the snapshot does not cover */

@@ -44,10 +44,11 @@ function limitOf(value: unknown): number {
 const RESERVE = 128
 
 /** How the descriptors of a process are shared between the files of logs and the connections of clients. */
-export function descriptorShares(limit = openFileLimit()): {
+export function descriptorShares(): {
   readonly logs: number
   readonly connections: number
 } {
+  const limit = openFileLimit()
   const logs = Math.floor(limit / 2)
   return { logs, connections: limit - logs - Math.min(RESERVE, Math.floor(limit / 4)) }
 }

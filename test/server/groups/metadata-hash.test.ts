@@ -19,7 +19,9 @@ const recorded = JSON.parse(
   readonly groupHash: string
 }[]
 
-it.each(recorded)('topics in rack $rack hash as in Kafka', ({ rack, topics, groupHash: hash }) => {
+it('topics of a broker without a rack hash as in Kafka', () => {
+  const { topics, groupHash: hash } =
+    recorded.find(({ rack }) => rack === null) ?? expect.fail('none is without a rack')
   const hashes = new Map(
     topics.map(({ name, id, partitions }) => {
       const image = {
@@ -30,7 +32,7 @@ it.each(recorded)('topics in rack $rack hash as in Kafka', ({ rack, topics, grou
           partitionEpoch: 0,
         })),
       }
-      return [name, topicHash(image, rack ?? undefined)]
+      return [name, topicHash(image)]
     }),
   )
   expect([...hashes.values()].map(String)).toEqual(topics.map((topic) => topic.hash))

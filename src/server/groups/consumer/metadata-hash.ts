@@ -23,27 +23,19 @@ const hashes = new WeakMap<TopicImage, bigint>()
  *
  * Kafka: coordinator/group/Utils.java, computeTopicHash
  */
-export function topicHash(topic: TopicImage, rack?: string): bigint {
-  const known = rack === undefined ? hashes.get(topic) : undefined
+export function topicHash(topic: TopicImage): bigint {
+  const known = hashes.get(topic)
   if (known !== undefined) return known
   const { name, topicId, partitions } = topic
   const id = parseUuid(topicId) ?? zeroedBuffer(UUID_BYTES)
-  const rackBytes = rack === undefined ? 0 : 4 + sizeOfText(rack)
-  const bytes = zeroedBuffer(
-    1 + UUID_BYTES + sizeOfText(name) + 4 + partitions.length * (4 + rackBytes),
-  )
+  const bytes = zeroedBuffer(1 + UUID_BYTES + sizeOfText(name) + 4 + partitions.length * 4)
   let at = 1
   for (const half of [0, 8]) at = bytes.writeBigInt64LE(id.readBigInt64BE(half), at)
   at = writeText(bytes, name, at)
   at = bytes.writeInt32LE(partitions.length, at)
-  for (const partition of partitions.keys()) {
-    at = bytes.writeInt32LE(partition, at)
-    if (rack === undefined) continue
-    at = bytes.writeInt32LE(rack.length, at)
-    at = writeText(bytes, rack, at)
-  }
+  for (const partition of partitions.keys()) at = bytes.writeInt32LE(partition, at)
   const hash = hashOf(bytes)
-  if (rack === undefined) hashes.set(topic, hash)
+  hashes.set(topic, hash)
   return hash
 }
 
