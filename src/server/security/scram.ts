@@ -1,5 +1,6 @@
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
+import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { MAX_NAME_LENGTH, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
 
@@ -195,7 +196,7 @@ export class ScramExchange implements SaslExchange {
     if (clientProof.length !== keyBytes) return failed(name)
     const clientKey = Buffer.from(clientProof.map((byte, i) => byte ^ (signature[i] ?? 0)))
     const storedKey = createHash(hash).update(clientKey).digest()
-    if (!timingSafeEqual(storedKey, verifier.storedKey)) return failed(name)
+    if (!hasStoredKey(verifier, storedKey)) return failed(name)
     const serverSignature = signatures[1].update(withoutProof).digest('base64')
     return { kind: 'done', token: Buffer.from(`v=${serverSignature}`), user: name }
   }
@@ -217,4 +218,9 @@ function hmac(hash: string, key: Buffer, text: string): Buffer {
 function decodeName(text: string): string | undefined {
   if (/=(?!2C|3D)/.test(text)) return undefined
   return text.replaceAll('=2C', ',').replaceAll('=3D', '=')
+}
+
+/** Compares in constant time. A program may have made the verifier, so its key goes to Node as a view: see base/platform/allocation.ts. */
+export function hasStoredKey(verifier: ScramVerifier, storedKey: Buffer): boolean {
+  return timingSafeEqual(storedKey, asBuffer(verifier.storedKey))
 }

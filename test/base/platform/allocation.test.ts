@@ -11,6 +11,7 @@ const PROGRAM = `
   import { unpooledBuffer, zeroedBuffer } from ${urlOf('base/platform/allocation.ts')}
   import { lastingCopy } from ${urlOf('base/bytes/lasting-copy.ts')}
   import { batchAt, BatchBuilder, Log, openLog } from ${urlOf('index.ts')}
+  import { hasStoredKey } from ${urlOf('server/security/scram.ts')}
 
   const large = Buffer.alloc(100)
   for (let size = 1; size <= 65; size++) {
@@ -37,6 +38,8 @@ const PROGRAM = `
   const log = Log.open('b-0')
   log.appendAsFollower(message())
   log.close()
+
+  hasStoredKey({ storedKey: small() }, Buffer.from(small()))
 
   large.copy(small())
 `
