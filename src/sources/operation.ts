@@ -1,5 +1,6 @@
 import { yieldEvery } from '../base/concurrency/yield-every.ts'
 import type { KafkatsError } from '../base/errors.ts'
+import type { WorkAhead } from '../base/platform/work-ahead.ts'
 
 /** How far an operation has come, in bytes of logs. */
 export interface Progress {
@@ -40,29 +41,49 @@ export interface WalkOptions extends OperationOptions {
   readonly ready?: (() => Promise<void> | undefined) | undefined
 }
 
-/** Runs a walk that yields the bytes it has passed, and returns its result. A walk that is ended early closes its files and threads. */
+/** Runs a walk that yields the bytes it has passed, and returns its result. A walk that is ended early closes its files. */
 export async function walkToEnd<T>(
-  walk: Generator<number, T, void> | AsyncGenerator<number, T, void>,
+  walk: Generator<number, T, void>,
   options: WalkOptions = {},
 ): Promise<T> {
   const { signal, onProgress, totalBytes, ready } = options
   try {
     for (;;) {
       signal?.throwIfAborted()
-      const step = await walk.next()
+      const step = walk.next()
       if (step.done === true) return step.value
       onProgress?.({ doneBytes: step.value, totalBytes })
       await ready?.()
       await yieldToEventLoop()
     }
   } finally {
-    await walk.return(undefined as T)
+    walk.return(undefined as T)
   }
 }
 
-/** Runs a walk without showing its progress. */
-export function resultOf<T>(walk: Generator<number, T, void>): T {
-  for (let step = walk.next(); ; step = walk.next()) if (step.done === true) return step.value
+/** Lets a walk wait for its workers, and adds what they have done ahead of it to its progress. */
+export function besideWorkers(options: WalkOptions, ahead: WorkAhead<unknown>): WalkOptions {
+  let doneBytes = 0
+  return {
+    ...options,
+    onProgress: (walked) => {
+      // The progress must not shrink when the walk repeats the work of a worker.
+      doneBytes = Math.max(doneBytes, walked.doneBytes + ahead.doneBytes)
+      options.onProgress?.({ ...walked, doneBytes })
+    },
+    ready: () => options.ready?.()?.then(() => ahead.ready()) ?? ahead.ready(),
+  }
+}
+
+/** Runs a walk without a pause. */
+export function resultOf<T>(
+  walk: Generator<number, T, void>,
+  onProgress?: (doneBytes: number) => void,
+): T {
+  for (let step = walk.next(); ; step = walk.next()) {
+    if (step.done === true) return step.value
+    onProgress?.(step.value)
+  }
 }
 
 /** A walk whose bytes count after those of earlier walks. */

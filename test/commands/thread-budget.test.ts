@@ -5,7 +5,6 @@ import type * as Threads from 'node:worker_threads'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { OptionalWorkers } from '../../src/base/platform/optional-workers.ts'
 import { THREAD_JOBS, type ThreadJob } from '../../src/base/platform/thread-budget.ts'
-import { workerFiles } from '../../src/base/platform/worker-entry.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { WORK_PER_WORKER } from '../../src/operations/repair/plans-ahead.ts'
 import { StatsSums } from '../../src/operations/summary/stats.ts'
@@ -21,6 +20,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { useHost } from '../support/host.ts'
 import { runLine } from '../support/readers.ts'
 import { replaceProperty } from '../support/run-command.ts'
+import { useWorkerCode } from '../support/worker-code.ts'
 
 const threads = createRequire(import.meta.url)('node:worker_threads') as typeof Threads
 const root = seededTopic(1, { valueAt: (n) => Buffer.from(`${n} `.repeat(400)) })
@@ -134,11 +134,7 @@ test.each(['process.exit(1)', 'throw new Error()'])(
   'stats reads the logs of workers that end by %s',
   async (end) => {
     const expected = await run('stats ROOT')
-    const code = `import { parentPort } from 'node:worker_threads'
-      parentPort.on('message', () => { ${end} })`
-    vi.spyOn(workerFiles, 'locate').mockReturnValue(
-      new URL(`data:text/javascript,${encodeURIComponent(code)}`),
-    )
+    useWorkerCode(`port.on('message', () => { ${end} })`)
     expect(await run('stats ROOT --threads 2')).toEqual(expected)
   },
 )

@@ -13,16 +13,13 @@ const GRACE_MS = 5000
  */
 export class OptionalWorkers {
   readonly #job: ThreadJob
-  readonly #entry: URL | undefined
   /** Each worker that has not ended, with what takes it out of the budget. */
   readonly #running = new Map<Worker, () => void>()
   /** Resolves some time after the first failure. */
   #grace: Promise<void> | undefined
 
-  /** @param entry what the workers run instead of their job's code; for tests */
-  constructor(job: ThreadJob, entry?: URL) {
+  constructor(job: ThreadJob) {
     this.#job = job
-    this.#entry = entry
   }
 
   /** Those that have not ended. */
@@ -45,7 +42,7 @@ export class OptionalWorkers {
     const { entry, youngHeapMb } = THREAD_JOBS[this.#job]
     // Most commands start no thread, and need not load the module.
     const threads = nodeRequire('node:worker_threads') as { readonly Worker: typeof Worker }
-    const worker = new threads.Worker(this.#entry ?? workerEntry(entry), {
+    const worker = new threads.Worker(workerEntry(entry), {
       name: this.#job,
       resourceLimits: { maxYoungGenerationSizeMb: youngHeapMb },
     })

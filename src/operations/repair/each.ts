@@ -105,7 +105,7 @@ export async function repairEach<O extends RepairOptions>(
     given: PartitionPath,
     index: number,
   ): Promise<RepairResult | undefined> => {
-    const plan = await plans?.take(index)
+    const plan = await plans?.planAt(index)
     if (plan === undefined) return undefined
     let result: RepairResult | undefined
     try {

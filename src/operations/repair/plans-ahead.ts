@@ -1,8 +1,8 @@
 import { dirname, join } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
-import { THREAD_JOBS } from '../../base/platform/thread-budget.ts'
-import { WorkAhead } from '../../base/platform/work-ahead.ts'
+import { allowedThreads, THREAD_JOBS } from '../../base/platform/thread-budget.ts'
+import { type Task, WorkAhead } from '../../base/platform/work-ahead.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -33,7 +33,9 @@ export interface WorkerJob extends SideJob {
 }
 
 /** Plans the partitions of a command in all threads, ahead of their turns. The owner awaits {@link close}. */
-export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan | undefined> {
+export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan> {
+  readonly #planner: Task<SidePlan>
+
   constructor(
     kind: SideRepairKind<O>,
     source: Source,
@@ -69,14 +71,19 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan | un
     )
     const isOnDisk = fs === diskFileSystem || fs instanceof DryRunDisk
     const hasWorkers = isOnDisk && records <= MAX_METADATA_RECORDS
-    super({
-      count: targets.length,
-      task: sidePlanner(kind, job, { fs, nodes }),
-      workers: hasWorkers
-        ? { kind: 'plan', job, most: worthWorkers(plannable.filter((each) => each !== undefined)) }
-        : undefined,
-      threads,
-    })
+    const count = targets.length
+    const wanted = hasWorkers
+      ? Math.min(count - 1, threads ?? worthWorkers(plannable.filter((each) => each !== undefined)))
+      : 0
+    const workerCount = wanted < 1 ? 0 : Math.min(wanted, allowedThreads('plan', threads) - 1)
+    const planner = sidePlanner(kind, job, { fs, nodes })
+    super({ kind: 'plan', job, count, workerCount })
+    this.#planner = planner
+  }
+
+  /** For each partition in turn. Undefined if it needs a whole repair. */
+  planAt(index: number): Promise<SidePlan | undefined> {
+    return this.take(index, this.#planner)
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import { basename, dirname, join } from 'node:path'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
-import type { Done } from '../../base/platform/work-ahead.ts'
+import type { Task } from '../../base/platform/work-ahead.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
 import {
@@ -87,7 +87,7 @@ export function sidePlanner<O extends RepairOptions>(
   kind: SideRepairKind<O>,
   { roots, targets, options, callbacks }: SideJob,
   { fs, nodes }: { readonly fs: FileSystem; readonly nodes: ReadonlyMap<string, NodeLayout> },
-): (index: number) => Done<SidePlan | undefined> {
+): Task<SidePlan> {
   const declining = Object.fromEntries(callbacks.map((name) => [name, decline]))
   const common = {
     ...options,

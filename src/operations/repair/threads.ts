@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { OptionalWorkers } from '../../base/platform/optional-workers.ts'
 import { allowedThreads } from '../../base/platform/thread-budget.ts'
+import { WorkAhead } from '../../base/platform/work-ahead.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
   CLEANED_SUFFIX,
@@ -14,7 +14,7 @@ import {
   VerifiedLogs,
   SWAP_SUFFIX,
 } from '../../storage/index.ts'
-import type { VerifyUnit } from '../verify/ahead.ts'
+import type { VerifyPlan } from '../verify/plan.ts'
 import { ChunkWorker, LogChunks } from '../../sources/parallel/chunk-walk.ts'
 import {
   CHUNK_BYTES,
@@ -55,17 +55,15 @@ interface PlannedLog {
 export class RepairThreads {
   readonly verifiedLogs: VerifiedLogs
   readonly #boards: readonly ChunkBoard[]
-  readonly #workers = new OptionalWorkers('repair')
+  readonly #workers: WorkAhead<never>
   readonly #helpers: ChunkWorker[] = []
   /** Paths of the logs whose chunks were asked for: there is only one walk over them. */
   readonly #walked = new Set<string>()
 
   private constructor(boards: readonly ChunkBoard[], workerCount: number) {
     this.#boards = boards
-    for (const worker of this.#workers.start(workerCount)) {
-      for (const { plan } of boards)
-        worker.postMessage({ kind: 'chunks', plan } satisfies VerifyUnit)
-    }
+    const job: VerifyPlan = { partitions: [], chunks: boards.map(({ plan }) => plan) }
+    this.#workers = new WorkAhead({ kind: 'repair', job, count: 0, workerCount })
     this.verifiedLogs = new VerifiedLogs((path, size) => this.#ahead(path, size))
   }
 
@@ -97,24 +95,10 @@ export class RepairThreads {
     return undefined
   }
 
-  /** Resolves when no thread finds a chunk that it could do; for tests. */
-  async idle(): Promise<void> {
-    let left = this.#workers.running.length * this.#boards.length
-    if (left === 0) return
-    await new Promise<void>((resolve) => {
-      for (const worker of this.#workers.running) {
-        worker.on('message', () => {
-          left--
-          if (left === 0) resolve()
-        })
-      }
-    })
-  }
-
   close(): void {
     for (const helper of this.#helpers) helper.close()
     for (const board of this.#boards) board.consume(board.plan.chunks)
-    void this.#workers.stop()
+    void this.#workers.close()
   }
 }
 

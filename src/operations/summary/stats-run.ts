@@ -1,8 +1,7 @@
 import type { KafkatsError } from '../../base/errors.ts'
 import { allowedThreads } from '../../base/platform/thread-budget.ts'
 import type { Source } from '../../sources/locate/source.ts'
-import { countedAfter, type OperationOptions, type Progress } from '../../sources/operation.ts'
-import { unlisted } from '../../sources/scan/partition-listing.ts'
+import { besideWorkers, countedAfter, type OperationOptions } from '../../sources/operation.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import {
   endOf,
@@ -12,14 +11,8 @@ import {
   type SizedSegment,
   sumEach,
 } from './named-segments.ts'
-import { StatsThreads } from './stats-threads.ts'
-import {
-  type PartitionStats,
-  segmentSums,
-  StatsSums,
-  type StatsState,
-  type SummedStats,
-} from './stats.ts'
+import { SumsAhead } from './stats-ahead.ts'
+import { type PartitionStats, segmentSums, StatsSums, type SummedStats } from './stats.ts'
 
 /** For fewer bytes of logs, starting threads costs more than it saves. */
 const THREADS_FROM_BYTES = 64 * 1024 * 1024
@@ -40,12 +33,10 @@ export async function statsOf(
   const isLarge = all.totalBytes >= THREADS_FROM_BYTES
   const wantsThreads = source.allowsThreads && (isLarge || options.threads !== undefined)
   const threads = wantsThreads ? allowedThreads('stats', options.threads) : 1
-  const logs = all.named.flatMap(({ segments }) => segments.map(({ log }) => log))
-  const ahead = threads > 1 ? new StatsThreads(logs, { threads, countsKeys }) : undefined
-  const onProgress = ({ doneBytes, totalBytes }: Progress): void =>
-    options.onProgress?.({ doneBytes: Math.max(doneBytes, ahead?.doneBytes ?? 0), totalBytes })
+  const logs = [...new Set(all.named.flatMap(({ segments }) => segments.map(({ log }) => log)))]
+  const ahead = threads > 1 ? new SumsAhead({ logs, countsKeys }, threads) : undefined
   try {
-    const walkOptions = { ...options, onProgress, ready: ahead?.ready }
+    const walkOptions = ahead === undefined ? options : besideWorkers(options, ahead)
     const { results, ...rest } = await sumEach(source, all, walkOptions, (fs, segments, planned) =>
       sumPartition(fs, segments, new StatsSums(countsKeys), planned && ahead),
     )
@@ -55,18 +46,18 @@ export async function statsOf(
   }
 }
 
-/** Adds the segments in their order, each from a worker or else by reading it. */
+/** Adds the segments in their order, on which the frequent keys depend. Each comes from a worker, or else is read. */
 function* sumPartition(
   fs: FileSystem,
   segments: readonly SizedSegment[],
   sums: StatsSums,
-  ahead: StatsThreads | undefined,
+  ahead: SumsAhead | undefined,
 ): Generator<number, SegmentsSum<SummedStats>, void> {
   const errors: KafkatsError[] = []
   const ends = new Map<bigint, bigint>()
   let bytes = 0
   for (const segment of new Map(segments.map((each) => [each.log, each])).values()) {
-    const state = ahead && (yield* countedAfter(bytes, taken(ahead, fs, segment.log)))
+    const state = ahead && (yield* countedAfter(bytes, ahead.sumsOf(fs, segment.log)))
     let error: KafkatsError | undefined
     if (state !== undefined) sums.merge(state)
     else error = yield* countedAfter(bytes, segmentSums(fs, segment.log, sums))
@@ -75,15 +66,4 @@ function* sumPartition(
     yield (bytes += segment.size)
   }
   return { result: sums.result(), errors, ends }
-}
-
-function* taken(
-  ahead: StatsThreads,
-  fs: FileSystem,
-  log: string,
-): Generator<number, StatsState | undefined, void> {
-  let state = ahead.take(log)
-  for (; state === 'pending'; state = ahead.take(log)) yield 0
-  // A worker opens the log by its name, which may be that of another file by now.
-  return fs.stat(log)?.inode === unlisted(fs).stat(log)?.inode ? state : undefined
 }

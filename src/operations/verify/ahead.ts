@@ -1,6 +1,18 @@
-import { isAtLeast, type UnprovenFinding } from '../../sources/finding.ts'
-import type { ChunkPlan } from '../../sources/parallel/chunks.ts'
-import type { PartitionReport, PartitionTask, SegmentsAhead } from './partition.ts'
+import assert from 'node:assert/strict'
+import type { Task } from '../../base/platform/work-ahead.ts'
+import { FindingReporter, isAtLeast, type UnprovenFinding } from '../../sources/finding.ts'
+import { resultOf } from '../../sources/operation.ts'
+import { PartitionListing } from '../../sources/scan/partition-listing.ts'
+import { diskFileSystem } from '../../storage/index.ts'
+import {
+  type PartitionReport,
+  type PartitionTask,
+  type SegmentsAhead,
+  verifyPartition,
+} from './partition.ts'
+
+/** About the memory that a finding takes, with its message and its cure. */
+const FINDING_BYTES = 1500
 
 /** The totals of a partition and everything that was found in it, in order: plain data that threads can hand over. */
 export interface PartitionOutcome {
@@ -20,25 +32,21 @@ export function faultOf({ findings }: PartitionOutcome): string | undefined {
 
 /** What other threads know before the walk gets there. */
 export interface VerifyAhead extends SegmentsAhead {
-  /** Undefined if the walk has to do the partition itself; `pending`: ask again. */
-  partition(dir: string): PartitionOutcome | 'pending' | undefined
+  /** Yields while a worker has the partition. Returns undefined if the walk has to do it itself. */
+  partition(dir: string): Generator<number, PartitionOutcome | undefined, void>
 }
 
-/** A partition for another thread. */
-export interface PartitionUnit {
-  readonly kind: 'partition'
-  readonly path: string
-  readonly task: PartitionTask
+/** The task of a worker. It leaves a partition to the walk if a broker has changed it meanwhile. */
+export function partitionChecker(partitions: readonly PartitionTask[]): Task<PartitionOutcome> {
+  return (index, onProgress) => {
+    const task = partitions[index]
+    assert(task !== undefined)
+    const listing = new PartitionListing(diskFileSystem, task.dir)
+    const findings: UnprovenFinding[] = []
+    const reporter = new FindingReporter((finding, cure) => findings.push({ finding, cure }))
+    const report = resultOf(verifyPartition(listing, task, reporter), onProgress)
+    const outcome = { report, findings }
+    const isOutdated = faultOf(outcome) === undefined ? listing.isOutdated : listing.hasChanged()
+    return { result: isOutdated ? undefined : outcome, bytes: findings.length * FINDING_BYTES }
+  }
 }
-
-/** The work of a thread: a whole partition, or its part of the chunks that all threads share. */
-export type VerifyUnit = PartitionUnit | { readonly kind: 'chunks'; readonly plan: ChunkPlan }
-
-/** A thread's answer about the unit it was given last. */
-export type VerifyAnswer =
-  | { readonly kind: 'progress'; readonly doneBytes: number }
-  | { readonly kind: 'partition'; readonly outcome: PartitionOutcome }
-  /** There is no chunk left. */
-  | { readonly kind: 'chunks' }
-  /** It threw, or a broker has changed the partition. The walk then does the same in place. */
-  | { readonly kind: 'failed' }

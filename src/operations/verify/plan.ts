@@ -2,9 +2,8 @@ import { basename, join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { type FileSystem, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
 import { FindingReporter } from '../../sources/finding.ts'
-import type { PartitionUnit } from './ahead.ts'
 import { CHUNK_BYTES, planChunks, type ChunkPlan } from '../../sources/parallel/chunks.ts'
-import type { PartitionInRoot } from './partition.ts'
+import type { PartitionInRoot, PartitionTask } from './partition.ts'
 import {
   type PartitionPath,
   type ResolvedPath,
@@ -38,7 +37,7 @@ export interface PlanOptions {
 
 /** The work that other threads can take off a walk, both in its order. */
 export interface VerifyPlan {
-  readonly partitions: readonly PartitionUnit[]
+  readonly partitions: readonly PartitionTask[]
   readonly chunks: readonly ChunkPlan[]
 }
 
@@ -74,14 +73,10 @@ export function planUnits(
     partitions: all
       .filter((each) => !isLarge(each))
       .map(({ dir, name, root, logs }) => ({
-        kind: 'partition',
-        path: dir,
-        task: {
-          dir,
-          deep,
-          isOfNewerKafka: root !== undefined && filesOf(root).newerKafka !== undefined,
-          root: inRoot(root, name, logs),
-        },
+        dir,
+        deep,
+        isOfNewerKafka: root !== undefined && filesOf(root).newerKafka !== undefined,
+        root: inRoot(root, name, logs),
       })),
     chunks: all.filter(isLarge).map(({ logs }) => planChunks(logs, { deep, chunkBytes })),
   }
@@ -104,7 +99,10 @@ function partitionsOf(fileSystem: FileSystem, target: ResolvedPath): PlannedPart
       ]
     }
     case 'data-root':
-      return target.partitions.map((each) => planned(fileSystem, each, target.dir))
+      // The walk follows the listing of the directory, and gives up the tasks that it skips.
+      return target.partitions
+        .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+        .map((each) => planned(fileSystem, each, target.dir))
     case 'partition':
       return [planned(fileSystem, target, target.root)]
   }

@@ -323,8 +323,8 @@ class VerifyRun {
   /** Another thread's result for the partition; undefined if it is to be done here. */
   *#takeFromAhead(partition: PartitionPath): Generator<number, Walked | undefined, void> {
     const { ahead } = this.#options
-    let outcome = ahead?.partition(partition.shown)
-    for (; outcome === 'pending'; outcome = ahead?.partition(partition.shown)) yield this.#doneBytes
+    const outcome =
+      ahead && (yield* countedAfter(this.#doneBytes, ahead.partition(partition.shown)))
     return outcome && { ...outcome, partition }
   }
 

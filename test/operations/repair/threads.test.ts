@@ -1,7 +1,9 @@
+import { once } from 'node:events'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
+import { OptionalWorkers } from '../../../src/base/platform/optional-workers.ts'
 import { RepairThreads } from '../../../src/operations/repair/threads.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { Log } from '../../../src/storage/log/log.ts'
@@ -33,6 +35,16 @@ function start(dir: string, recoveryPoint = 0n): RepairThreads {
   return threads
 }
 
+/** Resolves when the workers have done every chunk, and have ended. */
+async function startAndFinish(dir: string): Promise<RepairThreads> {
+  const starts = vi.spyOn(OptionalWorkers.prototype, 'start')
+  const threads = start(dir)
+  const workers = starts.mock.results.flatMap((it) => (it.type === 'return' ? it.value : []))
+  starts.mockRestore()
+  await Promise.all(workers.map((worker) => once(worker, 'exit')))
+  return threads
+}
+
 /** The result of recovering a copy of a fixture without its indexes, or the error. */
 async function recovered(
   source: string,
@@ -42,8 +54,7 @@ async function recovered(
   for (const name of readdirSync(dir)) {
     if (!options.keepIndexes && /index$/.test(name)) rmSync(join(dir, name))
   }
-  const threads = options.withThreads ? start(dir) : undefined
-  await threads?.idle()
+  const threads = options.withThreads ? await startAndFinish(dir) : undefined
   let findings: unknown
   try {
     const log = Log.load(dir, {
@@ -69,8 +80,7 @@ describe.each(SOURCES)('%s', (source) => {
 
 it('what the threads have checked is not read again', async () => {
   const dir = copyFixture('broker-4.1.0/orders-none-0')
-  const threads = start(dir)
-  await threads.idle()
+  const threads = await startAndFinish(dir)
   const path = join(dir, '00000000000000000000.log')
   const bytes = readFileSync(path)
   bytes[200] = (bytes[200] ?? 0) ^ 1
@@ -84,8 +94,7 @@ it('nothing is computed ahead if an interrupted compaction will replace logs', a
   const dir = copyFixture('broker-4.1.0/orders-none-0')
   writeFileSync(join(dir, '00000000000000000000.log.swap'), '')
   const { length: size } = readFileSync(join(dir, '00000000000000000000.log'))
-  const threads = start(dir)
-  await threads.idle()
+  const threads = await startAndFinish(dir)
   const { known } = threads.verifiedLogs.walk(join(dir, '00000000000000000000.log'), size)
   expect(known.headerAt(0)).toBeUndefined()
 })

@@ -2,7 +2,7 @@ import { dirname } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { type PartitionPath, resolvePath } from '../../../src/sources/locate/resolve-path.ts'
 import { OpenedSource } from '../../../src/sources/mount/open-source.ts'
-import { resultOf, walkToEnd } from '../../../src/sources/operation.ts'
+import { resultOf } from '../../../src/sources/operation.ts'
 import { collectReport } from '../../../src/operations/report/collect.ts'
 import { partitionPicture } from '../../../src/operations/report/partition.ts'
 import { WatchedLog } from '../../../src/operations/report/watched-log.ts'
@@ -43,7 +43,7 @@ it('the batches that other threads have checked are watched too', async () => {
   const partition = resolvePath(dir, fs) as PartitionPath
   const log = new WatchedLog(partition, { isDrawn: true })
   const options = { deep: false, threads: 2, chunkBytes: 65_536, onFinding: () => undefined }
-  await walkToEnd(verifyInThreads([dir], { ...options, watch: () => log }), {})
+  await verifyInThreads([dir], { ...options, watch: () => log })
   expect(log.countFrom(0n)?.records).toBe(1000)
   expect(resultOf(partitionPicture(fs, partition, { watched: log.picture }))).toEqual(
     resultOf(partitionPicture(fs, partition)),

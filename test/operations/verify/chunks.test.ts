@@ -19,10 +19,8 @@ async function inThreads(
   options: { readonly threads: number; readonly chunkBytes: number; readonly deep: boolean },
 ): Promise<{ findings: Finding[]; totals: VerifyTotals }> {
   const findings: Finding[] = []
-  const walk = verifyInThreads(paths, { ...options, onFinding: (f) => findings.push(f) })
-  for (let step = await walk.next(); ; step = await walk.next()) {
-    if (step.done === true) return { findings, totals: step.value }
-  }
+  const totals = await verifyInThreads(paths, { ...options, onFinding: (f) => findings.push(f) })
+  return { findings, totals }
 }
 
 /** A partition whose one log repeats the batches of another, to more than the scanner's window. */
@@ -94,20 +92,14 @@ describe('a log in chunks', () => {
 
   it('returns the same if a file is shorter than when the work was planned', async () => {
     const { dir, log } = longLog()
-    const walk = verifyInThreads([dir], {
+    const totals = verifyInThreads([dir], {
       threads: 2,
       chunkBytes: 65_536,
       deep: false,
       onFinding: () => undefined,
     })
-    const first = walk.next()
     writeFileSync(log, readFileSync(log).subarray(0, 100_000))
-    await first
-    for (let step = await walk.next(); ; step = await walk.next()) {
-      if (step.done !== true) continue
-      expect(step.value.bytes).toBeGreaterThan(0)
-      break
-    }
+    expect((await totals).bytes).toBeGreaterThan(0)
   })
 })
 

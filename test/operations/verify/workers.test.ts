@@ -1,23 +1,26 @@
 import { once } from 'node:events'
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { OptionalWorkers } from '../../../src/base/platform/optional-workers.ts'
+import { type AheadOrder, WorkAhead } from '../../../src/base/platform/work-ahead.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { ChunkBoard, type ChunkPlan } from '../../../src/sources/parallel/chunks.ts'
+import { ChunkBoard } from '../../../src/sources/parallel/chunks.ts'
 import { checkChunk } from '../../../src/sources/parallel/prefix.ts'
 import { verifyInThreads } from '../../../src/operations/verify/threads.ts'
+import type { VerifyPlan } from '../../../src/operations/verify/plan.ts'
 import type { VerifyTotals } from '../../../src/operations/verify/run.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { DAMAGES, FIXTURES } from '../../support/fixtures.ts'
 import { part } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { writeNumberedLog } from '../../support/folders/numbered-log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
+import { useWorkerCode } from '../../support/worker-code.ts'
 
 const BROKER = join(FIXTURES, 'broker-4.1.0')
 
@@ -29,20 +32,16 @@ interface Threaded {
 
 async function verifiedInThreads(
   paths: readonly string[],
-  options: { readonly deep?: boolean; readonly threads?: number; readonly workerEntry?: URL } = {},
+  options: { readonly deep?: boolean; readonly threads?: number } = {},
 ): Promise<Threaded> {
   const findings: Finding[] = []
   const progress: number[] = []
-  const walk = verifyInThreads(paths, {
-    deep: false,
-    threads: 2,
-    onFinding: (finding) => findings.push(finding),
-    ...options,
-  })
-  for (let step = await walk.next(); ; step = await walk.next()) {
-    if (step.done === true) return { findings, totals: step.value, progress }
-    progress.push(step.value)
-  }
+  const totals = await verifyInThreads(
+    paths,
+    { deep: false, threads: 2, onFinding: (finding) => findings.push(finding), ...options },
+    { onProgress: ({ doneBytes }) => progress.push(doneBytes) },
+  )
+  return { findings, totals, progress }
 }
 
 /** Threads and none find the same; shows how many findings that are. */
@@ -137,6 +136,16 @@ describe('with threads', () => {
     },
   )
 
+  it('the walk takes every partition from a worker, although t-10 is listed before t-2', async () => {
+    const root = temporaryFolder()
+    for (const name of ['t-2', 't-9', 't-10'])
+      writeNumberedLog(join(root, name), [[{ at: 0, times: [1, 2] }]])
+    const waitFor = vi.spyOn(WorkAhead.prototype, 'waitFor')
+    onTestFinished(() => waitFor.mockRestore())
+    await expectSame([root])
+    expect(waitFor.mock.calls).toEqual([[0], [1], [2]])
+  })
+
   it('all damaged directories have the same result, named one by one', async () => {
     const paths = DAMAGES.map(({ before }) => before)
     expect(await expectSame(paths)).toBeGreaterThan(paths.length)
@@ -210,21 +219,16 @@ describe('the part of a log that is checked ahead', () => {
 })
 
 describe('a thread that ends early', () => {
-  const entry = (code: string): URL => {
-    const path = join(temporaryFolder(), 'entry.mjs')
-    writeFileSync(path, code)
-    return pathToFileURL(path)
-  }
-  const ON_MESSAGE =
-    "import { parentPort } from 'node:worker_threads'\nparentPort.on('message', () => "
+  const ON_MESSAGE = "port.on('message', () => "
 
   it.each([
     ['throws', `${ON_MESSAGE}{ throw new Error('out of luck') })`],
     ['exits', `${ON_MESSAGE}process.exit(7))`],
-    ['does not start', 'import "./absent.mjs"'],
+    ['does not start', 'import "node:absent"'],
     ['has nothing to do', ''],
   ])('leaves its partition to the walk when it %s', async (_, code) => {
-    const { findings, totals } = await verifiedInThreads([BROKER], { workerEntry: entry(code) })
+    useWorkerCode(code)
+    const { findings, totals } = await verifiedInThreads([BROKER])
     expect({ findings, totals }).toEqual(verified([BROKER]))
   })
 
@@ -232,8 +236,11 @@ describe('a thread that ends early', () => {
     const dir = join(BROKER, 'orders-none-0')
     const post = vi.spyOn(Worker.prototype, 'postMessage')
     onTestFinished(() => post.mockRestore())
-    post.mockImplementation(({ plan }: { plan: ChunkPlan }) => void new ChunkBoard(plan).claim())
-    const { findings, totals } = await verifiedInThreads([dir], { workerEntry: entry('') })
+    post.mockImplementation(({ job }: AheadOrder<VerifyPlan>) => {
+      for (const plan of job.chunks) new ChunkBoard(plan).claim()
+    })
+    useWorkerCode('process.exit(1)')
+    const { findings, totals } = await verifiedInThreads([dir])
     expect(post).toHaveBeenCalled()
     expect({ findings, totals }).toEqual(verified([dir]))
   })
@@ -241,7 +248,8 @@ describe('a thread that ends early', () => {
   it('leaves the others time to fail: Node aborts if one is terminated while it does', async () => {
     const terminate = vi.spyOn(Worker.prototype, 'terminate')
     onTestFinished(() => terminate.mockRestore())
-    const workers = new OptionalWorkers('verify', entry('throw new Error("out of luck")'))
+    useWorkerCode('throw new Error("out of luck")')
+    const workers = new OptionalWorkers('verify')
     await Promise.race(workers.start(3).map((worker) => once(worker, 'error')))
     await workers.stop()
     expect(terminate).not.toHaveBeenCalled()
@@ -249,31 +257,26 @@ describe('a thread that ends early', () => {
   })
 
   it('does not matter if it reports that it failed: the walk does the work itself', async () => {
-    const workerEntry = entry(`${ON_MESSAGE}parentPort.postMessage({ kind: 'failed' }))`)
-    const { findings, totals } = await verifiedInThreads([BROKER], { workerEntry })
+    useWorkerCode(`port.on('message', ({ count }) => {
+      for (let index = 0; index < count; index++) port.postMessage([index, { bytes: 0 }])
+    })`)
+    const { findings, totals } = await verifiedInThreads([BROKER])
     expect({ findings, totals }).toEqual(verified([BROKER]))
   })
 })
 
 it('ends when no more is wanted, though a thread would run for ever', async () => {
-  const path = join(temporaryFolder(), 'entry.mjs')
-  writeFileSync(
-    path,
-    `import { parentPort } from 'node:worker_threads'
-     parentPort.on('message', () => {
-       parentPort.postMessage({ kind: 'progress', doneBytes: 1 })
-       for (;;);
-     })`,
+  useWorkerCode("port.on('message', () => { port.postMessage([1, 77]); for (;;); })")
+  const stop = new AbortController()
+  const totals = verifyInThreads(
+    [BROKER],
+    { deep: false, threads: 2, onFinding: () => undefined },
+    {
+      signal: stop.signal,
+      onProgress: ({ doneBytes }) => doneBytes === 77 && stop.abort('enough'),
+    },
   )
-  const walk = verifyInThreads([BROKER], {
-    deep: false,
-    threads: 2,
-    onFinding: () => undefined,
-    workerEntry: pathToFileURL(path),
-  })
-  expect((await walk.next()).done).toBe(false)
-  const nothing = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
-  expect(await walk.return(nothing)).toEqual({ done: true, value: nothing })
+  await expect(totals).rejects.toBe('enough')
 })
 
 it('`--threads` prints what one thread prints', async () => {

@@ -1,41 +1,15 @@
-import { EventEmitter } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { workAhead } from '../../../src/base/platform/work-ahead.ts'
 import Stats from '../../../src/commands/stats.ts'
-import { StatsThreads } from '../../../src/operations/summary/stats-threads.ts'
-import { segmentSums, StatsSums } from '../../../src/operations/summary/stats.ts'
+import { logSummer, type StatsJob, SumsAhead } from '../../../src/operations/summary/stats-ahead.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { resultOf } from '../../../src/sources/operation.ts'
-import { diskFileSystem, Log } from '../../../src/storage/index.ts'
+import { Log } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { type HeldWorker, heldWorkers } from '../../support/held-workers.ts'
 import { useHost } from '../../support/host.ts'
-import { replaceProperty, runCommand } from '../../support/run-command.ts'
-
-const threads = createRequire(import.meta.url)('node:worker_threads') as object
-
-/** Replaces the workers by some that answer only when the test lets them. */
-function heldWorkers(onTask: () => void = () => undefined): Map<string, EventEmitter> {
-  const busy = new Map<string, EventEmitter>()
-  class Worker extends EventEmitter {
-    postMessage({ path }: { path: string }): void {
-      busy.set(path, this)
-      onTask()
-    }
-    terminate(): void {
-      this.emit('exit')
-    }
-  }
-  onTestFinished(replaceProperty(threads, 'Worker', Worker))
-  return busy
-}
-
-function answerOf(path: string) {
-  const sums = new StatsSums(true)
-  const damage = resultOf(segmentSums(diskFileSystem, path, sums))
-  return damage === undefined ? { kind: 'done', state: sums.state() } : { kind: 'failed' }
-}
+import { runCommand } from '../../support/run-command.ts'
 
 /** Three segments with too many keys to count exactly, each with another skew. */
 function skewedPartition(): { dir: string; logs: string[] } {
@@ -80,19 +54,22 @@ test.each(['intact', 'damaged'])(
     expect(alone.stdout).toContain('"often"')
     expect(await stats(2)).toEqual(alone)
 
-    const answers = logs.map(answerOf)
+    const sum = logSummer({ logs, countsKeys: true })
+    const answers = logs.map((_, index) => [index, sum(index)])
     let end = (): void => undefined
-    const busy = heldWorkers(() => busy.size === logs.length && setImmediate(end))
+    const busy: HeldWorker<StatsJob>[] = heldWorkers(
+      () => busy.length === logs.length && setImmediate(end),
+    )
     for (const order of ORDERS) {
       for (const dying of ['none', ...order]) {
         let hasEnded = false
         end = () => {
           for (const n of order) {
-            const worker = busy.get(logs[Number(n)] ?? '')
-            if (n === dying) worker?.emit('exit')
+            const worker = busy[Number(n)]
+            if (n === dying) worker?.emit('exit', 1)
             else worker?.emit('message', answers[Number(n)])
           }
-          busy.clear()
+          busy.length = 0
           hasEnded = true
         }
         expect(await stats(3), `order ${order}, dying ${dying}`).toEqual(alone)
@@ -102,22 +79,25 @@ test.each(['intact', 'damaged'])(
   },
 )
 
-test('workers stop while many keys wait for a slow log, and go on when it is passed', async () => {
-  const busy = heldWorkers()
-  const sums = new StatsSums(true)
-  for (let n = 0; n < 40_000; n++) sums.keys.add(Buffer.from(`${n}`))
-  const state = sums.state()
-  const paths = Array.from({ length: 100 }, (_, n) => `${n}.log`)
-  const ahead = new StatsThreads(paths, { threads: 2, countsKeys: true })
-  for (const [path, worker] of busy) {
-    if (path !== '0.log') worker.emit('message', { kind: 'done', state })
-  }
-  expect(busy.size).toBeLessThan(30)
-  expect(ahead.take('0.log')).toBe('pending')
-  expect(ahead.take('10.log')).toBe(state)
-  expect(ahead.take('90.log')).toBe('pending')
-  busy.get('0.log')?.emit('message', { kind: 'done', state })
-  busy.get('90.log')?.emit('message', { kind: 'done', state })
-  expect([ahead.take('0.log'), ahead.take('90.log')]).toEqual([undefined, state])
+test('workers stop while the command is busy, or about a million keys wait for a slow log', async () => {
+  const held = heldWorkers<StatsJob>()
+  const [log = ''] = skewedPartition().logs
+  const job = { logs: Array<string>(1000).fill(log), countsKeys: true }
+  const ahead = new SumsAhead(job, 1)
+  const wait = vi.spyOn(Atomics, 'wait').mockImplementation(() => expect.unreachable('waits'))
+  onTestFinished(() => wait.mockRestore())
+  // The log has 2,101 keys, and its frequent keys count again.
+  const done = logSummer(job)(0)
+  const worker = held[0] ?? expect.fail()
+  const postMessage = vi.fn<(answer: unknown) => void>()
+  const work = (): void => workAhead(worker.order, () => done, { postMessage })
+  expect(work).toThrow('waits')
+  expect(postMessage).toHaveBeenCalledOnce()
+
+  worker.emit('message', postMessage.mock.lastCall?.[0])
+  postMessage.mockImplementation((answer) => void worker.emit('message', answer))
+  expect(work).toThrow('waits')
+  expect(postMessage.mock.calls.length).toBeGreaterThan(200)
+  expect(postMessage.mock.calls.length).toBeLessThan(480)
   await ahead.close()
 })
