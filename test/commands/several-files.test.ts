@@ -103,9 +103,7 @@ describe.each([
     const copy = join(temporaryFolder(), partition)
     // One segment spares the copy most of its syncs.
     await printed('copy --config=segment.ms=9000000000000', [...paths, copy])
-    const [transactions] = [
-      JSON.parse(await printed('transactions --json', paths)) as object,
-    ].flat()
+    const transactions = [JSON.parse(await printed('transactions --json', paths)) as object].flat()
     const { ok, records } = JSON.parse(await printed('verify --json', paths)) as Record<
       string,
       unknown
@@ -115,7 +113,7 @@ describe.each([
       latest: await printed(`read --latest-per-key ${template}`, paths),
       exported: (await printed('export --isolation=read_committed', paths)).match(/"offset":.*/g),
       copied: await printed(`read --isolation=read_committed ${template}`, [copy]),
-      transactions: { ...transactions, partition },
+      transactions: transactions.map((each) => ({ ...each, partition })),
       verdict: { ok, records },
     }
   }

@@ -77,7 +77,7 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
   ): Promise<readonly PartitionOutcome<R>[]> {
     const outcomes: PartitionOutcome<R>[] = []
     survey(source, 'offsets')
-    const all = source.partitions({ joinsFiles: this.joinsFiles, repeats: this.jsonEnabled() })
+    const all = source.partitions({ joinsFiles: this.joinsFiles })
     const nameOf = rowNamer(
       source,
       all.map(({ shown }) => shown),

@@ -340,9 +340,8 @@ export class Source implements TopicChoice {
   /**
    * The chosen partitions that have a log. A file stands for its whole partition, which is noted.
    * @param options.joinsFiles the files of one log give one partition, and not one each
-   * @param options.repeats it still comes once for each file with Kafka's name, as docs/sources.md promises for JSON
    */
-  partitions({ joinsFiles = false, repeats = false } = {}): readonly PartitionPath[] {
+  partitions({ joinsFiles = false } = {}): readonly PartitionPath[] {
     const taken = new Set<JoinedLog>()
     const partitions = this.best().flatMap((found) => {
       if (found.kind !== 'file') return withLogs(found)
@@ -356,7 +355,7 @@ export class Source implements TopicChoice {
       this.noteWhole(partition)
       const log = joinsFiles ? this.#joinedAt(found)?.joined?.log : undefined
       if (log === undefined) return withLogs(partition)
-      if (taken.has(log) && !(repeats && log.whole.dir === partition.dir)) return []
+      if (taken.has(log)) return []
       taken.add(log)
       return log.whole
     })
