@@ -45,7 +45,8 @@ async function run(argv: readonly string[]): Promise<boolean> {
   child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text))
   const [status] = (await once(child, 'close')) as [number | null]
   const seconds = (performance.now() - startedAt) / 1000
-  const rss = Number(/maxRSS (\d+)/.exec(stderr)?.[1] ?? Number.NaN) * 1024
+  // Workers that end by themselves report too, and the main thread reports last.
+  const rss = Number(/.*maxRSS (\d+)/s.exec(stderr)?.[1] ?? Number.NaN) * 1024
   const command = argv[0] ?? ''
   console.log(
     `kafkats ${argv.join(' ')}: exit status ${status}, ${seconds.toFixed(1)} s, ${(rss / 1e6).toFixed(0)} MB`,

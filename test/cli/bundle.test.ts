@@ -26,6 +26,7 @@ const WATCHER = `
 import Module from 'node:module'
 process.on('exit', () => {
   const own = process.moduleLoadList.flatMap((entry) => /^NativeModule ([a-z_]+)$/.exec(entry)?.[1] ?? [])
+  if (!process.getBuiltinModule('node:worker_threads').isMainThread) return
   console.error(JSON.stringify([...Object.keys(Module._cache), ...own]))
 })`
 
