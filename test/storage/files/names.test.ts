@@ -37,7 +37,7 @@ describe('file names', () => {
     expect(offsetIndexFileName(2n ** 63n - 1n)).toBe('09223372036854775807.index')
     expect(timeIndexFileName(0n, '.cleaned')).toBe('00000000000000000000.timeindex.cleaned')
     expect(txnIndexFileName(7n, '.swap')).toBe('00000000000000000007.txnindex.swap')
-    expect(snapshotFileName(7n, '.deleted')).toBe('00000000000000000007.snapshot.deleted')
+    expect(snapshotFileName(7n)).toBe('00000000000000000007.snapshot')
     expect(kraftSnapshotFileName(4n, 2, '.part')).toBe(
       '00000000000000000004-0000000002.checkpoint.part',
     )
@@ -49,7 +49,7 @@ describe('file names', () => {
     [offsetIndexFileName(1n, '.swap'), 'offset-index', 1n, '.swap'],
     [timeIndexFileName(1n, '.cleaned'), 'time-index', 1n, '.cleaned'],
     [txnIndexFileName(1n), 'txn-index', 1n, ''],
-    [snapshotFileName(9n, '.tmp'), 'snapshot', 9n, '.tmp'],
+    [`${snapshotFileName(9n)}.tmp`, 'snapshot', 9n, '.tmp'],
     [kraftSnapshotFileName(4n, 2), 'kraft-snapshot', 4n, ''],
     ['leader-epoch-checkpoint', 'leader-epochs', undefined, ''],
     ['leader-epoch-checkpoint.tmp', 'leader-epochs', undefined, '.tmp'],
