@@ -91,9 +91,9 @@ export class LeafColumn {
     this.#repetitions = new Runs(path.filter((each) => each.repetition_type === 'REPEATED').length)
   }
 
-  /** Adds a null, or an empty list. @param definition how many of the elements that may be absent are there */
-  addNull(definition = 0, repetition = 0): void {
-    this.#addLevels(definition, repetition, 1)
+  /** Adds nulls, or empty lists. @param definition how many of the elements that may be absent are there */
+  addNull(definition = 0, repetition = 0, count = 1): void {
+    this.#addLevels(definition, repetition, count)
   }
 
   addBoolean(value: boolean, repetition = 0): void {
