@@ -15,6 +15,8 @@ export function stringify(value: unknown, indent = 0): string {
 /** TypeScript 6, which writes the declarations, does not know this function. */
 const { rawJSON } = JSON as JSON & { readonly rawJSON: (text: string) => unknown }
 
-function withDigits(_: string, value: unknown): unknown {
-  return typeof value === 'bigint' ? rawJSON(value.toString()) : value
+/** A user's decoder module may give bigints a `toJSON`, whose result would be in `value`. */
+function withDigits(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  const given = this[key]
+  return typeof given === 'bigint' ? rawJSON(given.toString()) : value
 }

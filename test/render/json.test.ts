@@ -67,3 +67,12 @@ describe('parseJsonExact', () => {
     )
   })
 })
+
+test('writes a bigint as digits although a module has given bigints a toJSON', () => {
+  Object.assign(BigInt.prototype, { toJSON: () => 'text' })
+  try {
+    expect([stringify({ offset: [5n] }), stringify(5n)]).toEqual(['{"offset":[5]}', '5'])
+  } finally {
+    Reflect.deleteProperty(BigInt.prototype, 'toJSON')
+  }
+})
