@@ -25,3 +25,10 @@ export function diskTypeOf(path: string): DiskType {
 export function isInMemory(type: string): boolean {
   return type === 'tmpfs' || type === 'ramfs'
 }
+
+const LOCAL_TYPES: readonly DiskType[] = ['ext4', 'xfs', 'btrfs', 'zfs', 'tmpfs']
+
+/** Whether such a file system is mounted by one kernel at a time, which therefore knows all that happens to its files. */
+export function isLocal(type: DiskType): boolean {
+  return LOCAL_TYPES.includes(type)
+}

@@ -5,6 +5,7 @@ import { StorageIoError } from '../../base/errors.ts'
 import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { type ByteRange, dataRangesOf } from '../../base/platform/file-holes.ts'
 import { syncsDirectories } from '../../base/platform/system.ts'
+import { diskTypeOf, isLocal } from './disk-type.ts'
 import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
 import { FileSyncs, syncNames, syncNamesAside } from './file-syncs.ts'
@@ -32,6 +33,8 @@ class DiskFile implements OpenFile {
   #fd: number
   #holds = 0
   #isClosed = false
+  /** Whether the count of the file's links would show that its path was removed. */
+  #showsRemoval: boolean | undefined
   readonly #syncs = new FileSyncs(this)
 
   constructor(path: string, fd: number, { ino, size }: fs.Stats) {
@@ -157,9 +160,12 @@ class DiskFile implements OpenFile {
 
   isUntouched(bytes: number): boolean {
     try {
-      const { nlink, size, ctimeMs, mtimeMs } = fs.fstatSync(this.#fd)
-      // NFS and FUSE rename an open file instead of removing it, which shows only in its times.
-      return nlink === 1 && size >= bytes && ctimeMs === mtimeMs
+      // NFS and FUSE rename an open file instead of removing it.
+      if (!(this.#showsRemoval ??= isLocal(diskTypeOf(this.path)))) return false
+      const { nlink, size } = fs.fstatSync(this.#fd)
+      // After a second link, the name that is left may not be ours.
+      this.#showsRemoval = nlink === 1
+      return this.#showsRemoval && size >= bytes
     } catch {
       return false
     }

@@ -2,16 +2,13 @@ import { closeSync, constants as flags, openSync, readFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { linuxCalls } from '../../base/platform/linux.ts'
 import { isSystemError } from '../../base/platform/system-errors.ts'
-import { type DiskType, diskTypeOf } from '../files/disk-type.ts'
+import { diskTypeOf, isLocal } from '../files/disk-type.ts'
 
 const { EACCES, EAGAIN, EINVAL } = constants.errno
 const F_SETLK = 6
 const F_OFD_GETLK = 36
 const F_OFD_SETLK = 37
 const F_UNLCK = 2
-
-/** Types of statfs(2) that one kernel mounts at a time. The locks on a network's disk may be unknown to other machines. */
-const LOCAL_TYPES: readonly DiskType[] = ['ext4', 'xfs', 'btrfs', 'zfs', 'tmpfs']
 
 /**
  * Tries to lock the whole file that `fd` is open on (for writing). That conflicts with the lock that a broker holds on
@@ -60,9 +57,9 @@ export function openLockFile(path: string): number | undefined {
   return unlessRefused(() => openSync(path, flags.O_RDWR | flags.O_NOFOLLOW))
 }
 
-/** See {@link LOCAL_TYPES}; false if that is unknown. */
+/** False if that is unknown. The locks on a network's disk may be unknown to other machines. */
 export function isOnLocalDisk(path: string): boolean {
-  return unlessRefused(() => LOCAL_TYPES.includes(diskTypeOf(path))) === true
+  return unlessRefused(() => isLocal(diskTypeOf(path))) === true
 }
 
 /** The result of a call; undefined if the system refuses it. */

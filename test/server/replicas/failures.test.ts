@@ -1,16 +1,17 @@
 import { once } from 'node:events'
-import {
+import fs, {
   copyFileSync,
   existsSync,
+  linkSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   statSync,
   truncateSync,
-  utimesSync,
   writeFileSync,
 } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -257,8 +258,16 @@ describe('a partition directory that is removed under the broker', () => {
     await expect(broker.close()).rejects.toThrow()
   })
 
+  const [EXT4_TYPE, NFS_TYPE] = [0xef53, 0x6969]
+
   /** A broker that has checked so many paths in this second that it asks the open file. The second lasts until `pass`. */
-  async function busy() {
+  async function busy(diskType = EXT4_TYPE) {
+    const { statfsSync } = fs
+    const statfs = vi
+      .spyOn(fs, 'statfsSync')
+      .mockImplementation((path) => Object.assign(statfsSync(path), { type: diskType }))
+    syncBuiltinESMExports()
+    onTestFinished(() => (statfs.mockRestore(), syncBuiltinESMExports()))
     const broker = await startBroker({ dir: temporaryFolder(), port: 0, topics: { orders: {} } })
     onTestFinished(() => broker.close().catch(() => undefined))
     const { replicas } = broker.services
@@ -275,7 +284,7 @@ describe('a partition directory that is removed under the broker', () => {
     for (let i = 0; i < 200; i++) expect(await append()).toBe(0)
     const { log } = partition
     const looks = vi.spyOn(log, 'ensureInPlace')
-    expect([await append(), looks.mock.calls.length]).toEqual([0, 0])
+    expect([await append(), looks.mock.calls.length]).toEqual([0, diskType === EXT4_TYPE ? 0 : 1])
     const path = log.segments[0]?.logPath ?? expect.fail()
     return { dir: log.dir, path, append, pass: (ms: number) => void (now += ms) }
   }
@@ -284,13 +293,26 @@ describe('a partition directory that is removed under the broker', () => {
     ['removed with its directory', (path) => rmSync(dirname(path), { recursive: true })],
     ['cut', (path) => truncateSync(path, 100)],
     ['replaced', (path) => (copyFileSync(path, `${path}.new`), renameSync(`${path}.new`, path))],
-    [
-      'renamed, as NFS removes it',
-      (path) => (utimesSync(path, 1, 1), renameSync(path, `${path}.nfs`)),
-    ],
   ])('a busy broker refuses the next batch for a segment that is %s', async (_name, change) => {
     const { path, append } = await busy()
     change(path)
+    expect(await append()).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
+  })
+
+  it('a busy broker refuses the next batch for a segment that NFS has removed by renaming it', async () => {
+    const { path, append } = await busy(NFS_TYPE)
+    renameSync(path, `${path}.nfs`)
+    expect(await append()).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
+  })
+
+  it('a busy broker refuses the next batch for a removed segment that has a hard link', async () => {
+    const { path, append } = await busy()
+    const link = join(temporaryFolder(), 'snapshot')
+    linkSync(path, link)
+    expect(await append()).toBe(0)
+    rmSync(path)
+    // After another write, the file's times do not show the removal.
+    writeFileSync(link, readFileSync(link), { flag: 'r+' })
     expect(await append()).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
   })
 
