@@ -6,6 +6,8 @@ import { atEndOfTest } from '../support/cleanup.ts'
 import { needLinux } from '../support/linux.ts'
 
 const MODULE = fileURLToPath(new URL('../../src/cli/serve/heap.ts', import.meta.url))
+/** While V8 marks the old objects in steps, it lets the new ones exceed their space for a moment. */
+const WITHOUT_MARKING = '--no-incremental-marking'
 
 it('the space for new objects stays small, also after a thread has started', () => {
   const program = `
@@ -25,7 +27,7 @@ it('the space for new objects stays small, also after a thread has started', () 
     await once(worker, 'online')
     sizes.push(largest())
     console.log(JSON.stringify(sizes))`
-  const argv = ['--input-type=module', '--eval', program]
+  const argv = [WITHOUT_MARKING, '--input-type=module', '--eval', program]
   const sizes = JSON.parse(execFileSync(process.execPath, argv, { encoding: 'utf8' })) as number[]
   for (const size of sizes) expect(size).toBeLessThan(16 * 1024 * 1024)
 })
@@ -47,7 +49,7 @@ it('the space for new objects grows to 8 MiB and no further when the broker is b
       return Math.round((young.space_used_size + young.space_available_size) / 2 ** 20)
     })
     console.log(JSON.stringify(sizes))`
-  const argv = ['--input-type=module', '--eval', program]
+  const argv = [WITHOUT_MARKING, '--input-type=module', '--eval', program]
   const [first = 0, ...sizes] = JSON.parse(
     execFileSync(process.execPath, argv, { encoding: 'utf8' }),
   ) as number[]
