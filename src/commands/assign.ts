@@ -49,7 +49,7 @@ assigns them with uniform or range. A round is one rebalance, or one heartbeat o
       helpValue: 'ID,ID',
     }),
     topic: Flags.string({
-      summary: 'A topic and its number of partitions; can be repeated.',
+      summary: 'A topic and its number of partitions; repeatable.',
       required: true,
       multiple: true,
       multipleNonGreedy: true,
@@ -65,8 +65,7 @@ assigns them with uniform or range. A round is one rebalance, or one heartbeat o
       helpValue: 'NAME',
     }),
     then: Flags.string({
-      summary:
-        'Apply a change: +ID joins, -ID leaves, and NAME:COUNT resizes a topic; can be repeated.',
+      summary: 'Apply a change: +ID joins, -ID leaves, and NAME:COUNT resizes a topic; repeatable.',
       multiple: true,
       multipleNonGreedy: true,
       helpValue: 'CHANGE',

@@ -22,28 +22,27 @@ export default class Copy extends TopicCopyCommand<CopyResult> {
   static override enableJsonFlag = true
   static override summary = 'Copy partitions, or replay chosen records into a topic.'
   static override description = `Copies partitions to a new directory. Offsets, leader epochs, timestamps, producers \
-and transaction markers are kept. --compression changes the codec, and --config segment.bytes=SIZE changes the size \
-of the segments. SOURCE is a partition directory, a .log file or a log directory. DESTINATION is a partition \
-directory, or a directory that receives all the partitions. Records below the log start offset are left out, and a copy that \
-fails or is interrupted is removed.
+and transaction markers are kept. --config segment.bytes=SIZE changes the size of the segments. SOURCE is a partition \
+directory, a .log file or a log directory. DESTINATION is a partition directory, or a directory that receives all the \
+partitions. Records below the log start offset are left out.
 
 With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
-cluster of --bootstrap-server. The partitions are merged by time, and the records get new offsets. Their keys \
-choose the partitions, as in "kafkats append". In a used topic with their topic's name and number of partitions they \
-keep theirs, unless its keys show that it was spread anew. Use this to change a topic's number of partitions; DESTINATION must then be another directory. \
-In a cluster, a new topic gets its source's compaction, and old records and --config are treated as by "kafkats import". "kafkats restore" keeps partitions, configs \
-and group offsets.
+cluster of --bootstrap-server. The partitions are merged by time, and the records get new offsets. Their keys choose \
+the partitions, as in "kafkats append". In a used topic with their topic's name and number of partitions they keep \
+theirs, unless its keys show that it was spread anew. To change a topic's number of partitions, copy it into another \
+directory. In a cluster, a new topic gets its source's compaction, and old records and --config are treated as by \
+"kafkats import". "kafkats restore" keeps partitions, configs and group offsets.
 
---from-topic chooses the topic to read, in SOURCE or else in the cluster. Without it, of several topics only the one with the \
-name of --topic is copied. The filters and ranges of "kafkats read" choose records. Decoders serve the filter only, and the bytes are \
-copied as they are. --new-timestamps and --drop-header make the records fresh for their consumers. The copy ends where the source ended when it began, so a topic can be replayed into itself; its records then \
-keep their partitions.
+Of several topics, only the one with the name of --topic is copied, unless you give --from-topic. The filters and \
+ranges of "kafkats read" choose records. Decoders serve the filter only, and the bytes are copied as they are. The \
+copy ends where the source ended when it began, so a topic can be replayed into itself; its records then keep their \
+partitions.
 
---from-bootstrap-server reads --from-topic in another cluster. A missing topic then gets the source's number of partitions, and \
-each record keeps its partition. Only --from-command-config has the source's login, and neither cluster gets the other's.
+With --from-bootstrap-server, a missing topic gets the source's number of partitions, and each record keeps its \
+partition. Only --from-command-config has the source's login, and neither cluster gets the other's.
 
-A copy into a directory is all or nothing. If a copy into a cluster ends early, it says up to which offset each source partition was sent, and prints \
-the command that sends the rest. The same command would send everything again.`
+A copy into a directory is all or nothing. If a copy into a cluster ends early, it prints the command that sends the \
+rest. The same command would send everything again.`
   static override examples = [
     {
       description: 'Compress a partition.',

@@ -32,10 +32,9 @@ export default class Diff extends ReadingCommand<PairResult | ClusterResult> {
 leader epochs. Segment boundaries do not matter, and offsets below the log start offset are ignored.
 
 The last common offset is the last one up to which both replicas agree. Damage is listed and skipped, and what the \
-other replica holds at those offsets counts as its own. The exit status is 4 if the replicas differ, and 3 if one \
-of them has damaged bytes. Lost offsets, such as those of a missing segment, are reported as an error. The status is \
-then still 4 if the replicas differ, and 3 if they are the same. For a replica that has diverged, the \
-"truncate --to-match" command is printed.
+other replica holds at those offsets counts as its own. The exit status is 4 if the replicas differ, and 3 if one of \
+them has damaged bytes. Lost offsets, such as those of a missing segment, are reported as an error. The status is then \
+still 4 if the replicas differ, and 3 if they are the same.
 
 Given two log directories, the command compares the partitions that have the same name and prints a line for each \
 that differs. With --json each item has "partition", and has "onlyIn" instead of a result if one directory lacks \

@@ -34,10 +34,9 @@ import { survey } from '../sources/locate/survey.ts'
 export default class Erase extends RepairCommand<OneOrList<EraseResult>> {
   static override summary = 'Remove particular records, and keep all other offsets.'
   static override description = `Removes the records that match --offset and all filters, such as a message that \
-crashes its consumers, or the data of one person. Run "kafkats read" with the same filters to see the records \
-first. Aborted records and those below the log start offset are erased too, but transaction markers never are. \
-DIR is a partition directory, or with --topic the log directories of a node. As in "kafkats read", --topic is \
-repeatable and takes expressions, which leave out the internal topics. All partitions are searched before the first is changed.
+crashes its consumers, or the data of one person. Run "kafkats read" with the same filters to see the records first. \
+Aborted records and those below the log start offset are erased too, but transaction markers never are. An expression \
+in --topic leaves out the internal topics. All partitions are searched before the first is changed.
 
 The affected segments are rewritten as in compaction, including the active one. All other records keep their \
 offsets, and the log end, producers, leader epochs and the outcomes of transactions are unchanged. For a compacted \

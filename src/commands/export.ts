@@ -45,10 +45,10 @@ export default class Export extends RecordsCommand<ExportResult | undefined> {
 topics of a running cluster. "kafkats import" appends them again with the same keys, values, headers and timestamps. Without --output, \
 or with --output -, the records go to stdout, which does not work for Parquet.
 
-The command writes FILE.partial, and renames it to FILE when it is complete. It refuses an existing file unless you \
-give --force, and never replaces its source or a file of a log. It writes straight into a pipe or a device. \
---resume continues an interrupted CSV, TSV or NDJSON export, or adds the new records of every \
-partition to a complete one. It exits with 3 if records were deleted meanwhile, and refuses a replaced topic and other encodings or decoders.
+The command writes FILE.partial, and renames it to FILE when it is complete. Even with --force, it never replaces its \
+source or a file of a log. It writes straight into a pipe or a device. --resume continues an interrupted CSV, TSV or \
+NDJSON export, or adds the new records of every partition to a complete one. It exits with 3 if records were deleted \
+meanwhile, and refuses a replaced topic and other encodings or decoders.
 
 In CSV and TSV, a cell such as =1+1 gets an apostrophe, so that a spreadsheet does not take it for a formula. Its \
 encoding is then "escaped", and an import removes the apostrophe.

@@ -31,8 +31,8 @@ only with --execute; otherwise the command is read-only. An offset outside a log
 end. In a running cluster, the group must have no members. In a log directory, the broker must be stopped, and the \
 group's partition of __consumer_offsets must have no other replica, which would overwrite the new offsets.
 
---export prints the plan as CSV, and --from-file reads it back. The rows are topic,partition,offset for one --group, \
-and otherwise group,topic,partition,offset. Groups and rows that are left out get a note.`
+The rows of --export and --from-file are topic,partition,offset for one --group, and otherwise \
+group,topic,partition,offset. Groups and rows that are left out get a note.`
   static override examples = [
     {
       description: 'List the groups and their lag.',

@@ -40,19 +40,19 @@ created if it is missing. A file from "kafkats export" keeps its timestamps, key
 gets new offsets. The output of "kcat -J", "rpk topic consume", "kcl consume -f json" and kafka-console-consumer is read too.
 
 For other tables, --key-column and --value-column name the keys and values. Without a column of values, each row \
-becomes a JSON value. Text is UTF-8 unless it has a byte order mark or --charset names another charset. The delimiter, \
-title rows and gzip are detected, and a note names every column that is left out. --dry-run shows what was decided, and the first records.
+becomes a JSON value. The delimiter, title rows and gzip are detected, and a note names every column that is left out. \
+--dry-run shows what was decided.
 
 --value-subject or --value-schema encodes values as Avro, Protobuf or JSON Schema, and converts each cell by the type \
-of its field. --dry-run checks that all records comply.
+of its field.
 
 Several files are read in turn. A directory stands for the files below it, and a name such as region=eu, as Spark \
 and Hive write it, adds a column.
 
-If DIR is a log directory, each record returns to the partition that it was exported from. With --topic it does so \
-if the topic has the same name and all partitions of the rows, unless its keys show that it was spread anew. Otherwise \
-its key decides, as in "kafkats append", and the import is refused if an old value of a key would come last. To import an export of several partitions into one, choose one with --from-partition or take \
-all with --merge. Of an export of several topics, --topic takes only the one with that name.
+If DIR is a log directory, each record returns to the partition that it was exported from. With --topic it does so if \
+the topic has the same name and all partitions of the rows, unless its keys show that it was spread anew. Otherwise \
+its key decides, as in "kafkats append", and the import is refused if an old value of a key would come last. Of an \
+export of several topics, --topic takes only the one with that name.
 
 A new or empty DIR that is not named topic-partition becomes a log directory with --topic, or if the first record \
 names its topic and partition. Otherwise it becomes one log.
@@ -62,9 +62,8 @@ then sets configs of the topic, and is refused if it could remove records that t
 delete the records, a topic that the command creates has it turned off. In any other topic, an old record must follow \
 a recent one, unless you give --new-timestamps, or --config with the topic's retention.ms.
 
-If a record of a file is invalid or is rejected, nothing is appended, and the exit status is 1. If the import of a file \
-into a directory is killed, the directory is refused until the same command has run again, or until \
-"kafkats recover DIR --take-back" has removed its records. Of a pipe, the earlier batches are kept and reported.`
+If a record of a file is invalid or is rejected, nothing is appended, and the exit status is 1. Of a pipe, the earlier \
+batches are kept and reported. If the import of a file into a directory is killed, run the same command again.`
   static override examples = [
     {
       description: 'Show the records that would be appended.',

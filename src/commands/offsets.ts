@@ -34,8 +34,6 @@ transaction. The command is read-only.
 storage, the local log start offset is shown too, and a lookup by time exits with 1 because the record may be \
 remote.
 
---bootstrap-server asks the leaders of a running cluster instead.
-
 --json prints one object if you name a single partition, by its directory or with --partition. Otherwise it \
 prints a list of objects, each with "partition".`
   static override examples = [

@@ -25,9 +25,9 @@ import type { Omission } from '../sources/omission.ts'
 
 export default class Read extends RecordsCommand {
   static override summary = 'Print the records of a partition.'
-  static override description = `Prints the committed records in offset order, from the log start offset to the log end. PATH is a \
-partition directory, a .log file, or a log directory. The command is read-only, and a broker may be running. With \
---bootstrap-server and --topic, it reads from a running cluster.
+  static override description = `Prints the committed records in offset order, from the log start offset to the log \
+end. The command is read-only, and a broker may be running. With --bootstrap-server and --topic, it reads from a \
+running cluster.
 
 The text output has one line per record, with its offset, time, key, value and [header=value]. A null is shown as \
 ∅, and control characters are escaped. Records of Kafka's internal topics are decoded, unless you give --decoder \
@@ -37,8 +37,8 @@ Checksums are checked before records are printed. At a damaged batch the command
 3; --skip-damaged continues and reports what it left out. An incomplete last batch counts as damage unless it is \
 being written.
 
---topic takes a name, or an RE2 expression for whole names, which leaves out the internal topics. With an \
-expression or several names, --follow also reads the topics and partitions that appear later.
+An expression in --topic matches whole names, and leaves out the internal topics. With an expression or several names, \
+--follow also reads the topics and partitions that appear later.
 
 --timestamp and --until-timestamp select records by time, even if timestamps are out of order. Several partitions \
 are printed one after the other, with internal topics last. --merge puts their records in one order, and --follow \

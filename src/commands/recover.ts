@@ -61,10 +61,7 @@ errors or warnings.
 
 --only-voter revives a dynamic KRaft quorum that has lost its majority. Stop all nodes, name the log directory of a \
 controller, and give --from the log directory or __cluster_metadata-0 of every other node. The controller gets the \
-newest copy, and becomes the only voter. If partitions are newer than that copy, the repair needs --accept-loss.
-
---take-back first removes the records of an import, a copy or an adoption that was killed. If another writer has \
-added records to one of its partitions since, nothing is changed.
+newest copy, and becomes the only voter.
 
 --json prints one object for a single partition, and a list for a log directory or several paths. A dry run \
 exits with 3 if it finds damage; routine cleanup that a broker does at every startup does not count.`

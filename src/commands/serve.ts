@@ -50,18 +50,13 @@ A single node changes nothing and exits with status 3 if it would lose more than
 records are lost, or if retention would empty a partition of a directory that Kafka ran last. --accept-loss starts \
 it anyway.
 
-With --read-only, nothing is written or locked, so DIR may be a backup or a read-only mount. The only in-sync \
-replica is served to its end, and others up to the checkpointed high watermark, unless you give --to-end. A fetch \
-of lost offsets fails, unless you give --accept-loss.
+With --read-only, nothing is written or locked, so DIR may be a backup or a read-only mount.
 
 A command after "--" runs with the broker's address in KAFKA_BOOTSTRAP_SERVERS and KAFKA_BROKERS, by default on a \
 free port. When the command ends, the broker stops and exits with the command's status.
 
---brokers runs a cluster for tests, with real replication and a controller. It logs elections and ISR changes. \
---control lets a test make requests fail, and with --brokers whole brokers.
-
---config-file reads a Kafka server.properties. With process.roles=broker the node joins a cluster, and with \
-broker,controller it runs alone. Configs that have no effect are named on stderr.
+If --config-file has process.roles=broker, the node joins a cluster, and with broker,controller it runs alone. Configs \
+that have no effect are named on stderr.
 
 Only this machine can connect unless --listen or the config file names another address, which needs users or \
 --allow-anonymous. The file of --sasl-users has one name:password or name:verifier on each line. The broker does \

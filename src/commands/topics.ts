@@ -16,10 +16,9 @@ export default class Topics extends RootCommand<readonly ListedTopic[] | readonl
 the times of its first and last batch. It also shows the configs that differ from Kafka's defaults, which come from \
 the metadata log. The command is read-only.
 
-Records are counted from the batch headers, without control records and those below the log start offset. --fast \
-skips that count.
+Records are counted from the batch headers, without control records and those below the log start offset.
 
---topic takes a name, or an RE2 expression for whole names, which leaves out the internal topics.
+An expression in --topic matches whole names, and leaves out the internal topics.
 
 If the node has several log directories, name them all. Absent and stray partitions are named on stderr. For a \
 topic with tiered storage, the records and bytes are the local ones, and the remote offsets are counted separately.

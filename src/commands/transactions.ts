@@ -49,8 +49,8 @@ export default class Transactions extends PartitionsCommand<
   ClusterTransactions
 > {
   static override summary = 'List transactions, and abort those that hang.'
-  static override description = `A read_committed consumer stops at the last stable offset, which is the first \
-offset of the oldest open transaction. The first line names that transaction and when it began.
+  static override description = `A read_committed consumer stops at the last stable offset, which is the first offset \
+of the oldest open transaction.
 
 For a log directory, the command prints a line for each blocked partition, and the transactional ids in \
 __transaction_state. --all lists the transactions of every partition.
@@ -58,10 +58,9 @@ __transaction_state. --all lists the transactions of every partition.
 Open transactions come from the producer state, and completed ones from a scan of the whole log. Markers that end \
 no transaction are ignored. A directory is only read.
 
---bootstrap-server lists the open transactions of a running cluster, with their first offset, their age and the \
-number of offsets that they block. A transaction is live if its coordinator has it open for that partition, and \
-hanging if no coordinator has. It is unknown, and the exit status is 1, if a coordinator does not answer or the user \
-may not ask. The age of one that is not live counts from its last record.
+--bootstrap-server lists the open transactions of a running cluster. A transaction is live if its coordinator has it \
+open for that partition, and hanging if no coordinator has. It is unknown, and the exit status is 1, if a coordinator \
+does not answer or the user may not ask. The age of one that is not live counts from its last record.
 
 --abort-hanging prints the hanging ones. With --execute it asks the coordinators again, and aborts those that still \
 hang. That hides their records from read_committed consumers, and cannot be undone.

@@ -29,7 +29,7 @@ export const offsetFlag = Flags.custom<bigint>({
 
 /** `--config name=value`, repeatable: `config: configFlag()`, then `parseConfig(flags.config ?? [])`. */
 export const configFlag = Flags.custom<string[]>({
-  summary: 'Set a topic config by its Kafka name; can be repeated.',
+  summary: 'Set a topic config by its Kafka name; repeatable.',
   helpValue: 'NAME=VALUE',
   helpGroup: 'SETTINGS',
   multiple: true,

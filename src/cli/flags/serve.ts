@@ -37,7 +37,7 @@ export const serveFlags = {
   }),
   topic: Flags.custom<string[]>({
     summary:
-      'Create this topic if it is missing, by default with num.partitions partitions; can be repeated.',
+      'Create this topic if it is missing, by default with num.partitions partitions; repeatable.',
     helpValue: 'NAME[:PARTITIONS]',
     multiple: true,
     multipleNonGreedy: true,
@@ -135,12 +135,12 @@ export const serveFlags = {
     default: 'plain' as const,
   })(),
   'broker-config': configFlag({
-    summary: 'Set a broker config by its Kafka name; can be repeated.',
+    summary: 'Set a broker config by its Kafka name; repeatable.',
     description:
       'Limits that Kafka does not have begin with "kafkats.max.", as in kafkats.max.groups=500000. docs/limits.md lists them.',
   }),
   config: configFlag({
-    summary: 'Set the default of a topic config by its Kafka name; can be repeated.',
+    summary: 'Set the default of a topic config by its Kafka name; repeatable.',
   }),
   'tls-cert': Flags.string({
     summary: 'Serve TLS with this certificate chain (PEM).',
