@@ -5,7 +5,7 @@
  *   npm run store-release -- NAME [BUILD_DIR]
  */
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
-import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -20,8 +20,10 @@ import {
   CODECS,
   COMMITTED,
   COMPACTED,
+  FIRST_LOG,
   FIRST_TIMESTAMP,
   FORMULAS,
+  JSON_VALUES,
   KILLED_COPY,
   NOW,
   OWN_CONFIGS,
@@ -89,33 +91,68 @@ function storeExports(): void {
   }
 }
 
+function storeDecodedExports(): void {
+  const values = JSON_VALUES.map((value) => ({ timestamp: FIRST_TIMESTAMP, key: 'k', value }))
+  kafkats(`append json-0 --input ndjson ${SMALL}`, values)
+  kafkats('export json-0 --output exports/json.ndjson --value-decoder json')
+  kafkats('export json-0 --output exports/json.parquet --value-decoder json --value-as decoded')
+  const schema = '--value-schema registry/_schemas-0'
+  kafkats(`append avro-0 --value {"id":7} ${schema} --value-subject avro ${SMALL}`)
+  for (const output of ['csv', 'ndjson', 'parquet --value-as decoded'])
+    kafkats(`export avro-0 --output exports/avro.${output} --value-decoder avro ${schema}`)
+}
+
 function storeBackups(): void {
   fs.cpSync('plain/none-0', 'repaired/recover-0', { recursive: true })
-  const log = `repaired/recover-0/${'0'.repeat(20)}.log`
+  const log = `repaired/recover-0/${FIRST_LOG}`
   fs.truncateSync(log, fs.statSync(log).size - 30)
   kafkats(`recover repaired/recover-0 --accept-loss ${SMALL}`)
   fs.cpSync('plain/none-0', 'repaired/truncate-0', { recursive: true })
   kafkats(`truncate repaired/truncate-0 --to-offset 20 ${SMALL}`)
   fs.cpSync('plain/none-0', 'repaired/erase-0', { recursive: true })
   kafkats(`erase repaired/erase-0 --offset 7 --yes ${SMALL}`)
+  fs.cpSync('plain/none-0', 'repaired/pointer-0', { recursive: true })
+  kafkats(`truncate repaired/pointer-0 --to-offset 20 --backup-dir elsewhere ${SMALL}`)
 }
 
-/** No signal from outside can be timed to fall between two renames, so the command kills itself. */
-function storeKilledCopy(): void {
+/**
+ * No signal from outside can be timed to fall between two file operations, so the command kills itself after the first rename
+ * or write that makes the condition true.
+ */
+async function killWhen(condition: string, line: string): Promise<void> {
   const hook = `
     import fs from 'node:fs'
     import { syncBuiltinESMExports } from 'node:module'
-    const rename = fs.renameSync
-    fs.renameSync = (from, to) => {
-      rename(from, to)
-      if (fs.existsSync('half-copied/t-1')) process.kill(process.pid, 'SIGKILL')
+    for (const name of ['renameSync', 'writeSync', 'writevSync']) {
+      const call = fs[name]
+      fs[name] = (...args) => {
+        const result = call(...args)
+        if (${condition}) process.kill(process.pid, 'SIGKILL')
+        return result
+      }
     }
     syncBuiltinESMExports()`
-  const { signal } = spawnSync(process.execPath, [
-    ...['--import', `data:text/javascript,${encodeURIComponent(hook)}`],
-    ...[bin, 'copy', ...KILLED_COPY.split(' ')],
-  ])
-  if (signal !== 'SIGKILL') throw new Error('the copy was not killed')
+  const argv = ['--import', `data:text/javascript,${encodeURIComponent(hook)}`, bin]
+  const child = spawn(process.execPath, [...argv, ...line.split(' ')], { stdio: 'inherit' })
+  await once(child, 'close')
+  if (child.signalCode !== 'SIGKILL') throw new Error(`"${line}" was not killed`)
+}
+
+async function storeUnfinishedWork(): Promise<void> {
+  await killWhen("fs.existsSync('half-copied/t-1')", `copy ${KILLED_COPY}`)
+  fs.cpSync('plain/none-0', 'half-imported/t-0', { recursive: true })
+  const log = `half-imported/t-0/${FIRST_LOG}`
+  await killWhen(
+    `fs.statSync('${log}').size > ${fs.statSync(log).size}`,
+    `import half-imported exports/bytes.ndjson --topic t --batch-size 512 ${SMALL}`,
+  )
+  // The list of an adoption has two sizes for a segment that it is going to recover.
+  fs.cpSync('plain/none-0', 'torn/t-0', { recursive: true })
+  fs.appendFileSync(`torn/t-0/${FIRST_LOG}`, Buffer.alloc(5))
+  await killWhen(
+    "fs.existsSync('half-adopted/t-0')",
+    `adopt torn/t-0 --into half-adopted --config segment.index.bytes=1024`,
+  )
 }
 
 /** Fills a topic in a transaction, and commits offsets of a group. */
@@ -186,6 +223,54 @@ async function storeHeldMirror(): Promise<void> {
   await promisify(execFile)(process.execPath, [bin, ...line.split(' ')])
   await broker.reset()
   await killRestore('held', broker)
+}
+
+/**
+ * Mirrors of the broker in `ahead` that came too late. `unreported` was killed before it could report a gap, and `unchecked` before
+ * it could compare the keys of a compacted partition. `checked` has compared them.
+ */
+async function storeLateMirrors(): Promise<void> {
+  const config = { 'cleanup.policy': 'compact', 'delete.retention.ms': '0', 'segment.ms': '1' }
+  const topics = { gap: { config: { 'retention.ms': '-1' } }, keys: { partitions: 2, config } }
+  let broker = await server.startBroker({ dir: 'ahead', topics })
+  let timestamp = FIRST_TIMESTAMP
+  const seed = async (...values: string[]): Promise<void> => {
+    for (const value of values)
+      for (const topic of Object.keys(topics))
+        await broker.seed(topic, [{ key: 'k', value, partition: 0, timestamp: (timestamp += 10) }])
+  }
+  const mirror = (dir: string, topic: string): string =>
+    `mirror ${dir} --topic ${topic} --once --keep forever -b ${broker.bootstrapServers.join()}`
+  const run = (line: string): Promise<unknown> =>
+    promisify(execFile)(process.execPath, [bin, ...line.split(' ')])
+  await seed('a')
+  await run(mirror('unreported', 'gap'))
+  await run(mirror('unchecked', 'keys'))
+  await seed('b', 'c', 'last')
+  const admin = new Kafka({
+    brokers: [...broker.bootstrapServers],
+    logLevel: logLevel.NOTHING,
+  }).admin()
+  await admin.connect()
+  // kafkajs looks for the leader only among the topics that it knows.
+  await admin.fetchTopicOffsets('gap')
+  await admin.deleteTopicRecords({ topic: 'gap', partitions: [{ partition: 0, offset: '2' }] })
+  await admin.disconnect()
+  await broker.close()
+  kafkats('compact ahead/keys-0 --no-backup --yes')
+  broker = await server.startBroker({ dir: 'ahead' })
+  fs.cpSync('unchecked', 'checked', { recursive: true })
+  await run(mirror('checked', 'keys'))
+  // Once the mirror has the last record, only its state tells of the gap.
+  await killWhen(
+    "fs.globSync('unreported/gap-0/*.log').some((file) => fs.readFileSync(file).includes('last'))",
+    mirror('unreported', 'gap'),
+  )
+  await killWhen(
+    "fs.readFileSync('unchecked/kafkats-mirror-state.json').includes('uncheckedPartitions')",
+    mirror('unchecked', 'keys'),
+  )
+  await broker.close()
 }
 
 /** Kills a restore at its first records, and closes the broker. */
@@ -279,7 +364,7 @@ try {
   storePartitions()
   storeExports()
   storeBackups()
-  storeKilledCopy()
+  await storeUnfinishedWork()
   fs.writeFileSync(
     'bench.json',
     kafkats('bench write --size 256KiB --rounds 1 --fsync never --json'),
@@ -288,10 +373,12 @@ try {
     fs.writeFileSync('bench-levels.json', kafkats(`bench write ${BENCH_LEVELS}`))
   await storeUsers()
   await storeSchemas()
+  storeDecodedExports()
   await storeLibraryLog()
   await storeCheckpoints()
   await storeInterruptedRestore()
   await storeHeldMirror()
+  await storeLateMirrors()
   await storeLogDirectory('stopped')
   await storeLogDirectory('killed')
   fs.cpSync('stopped', 'reset', { recursive: true })

@@ -2,6 +2,8 @@
 
 export const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
+export const FIRST_LOG = `${'0'.repeat(20)}.log`
+
 export const FIRST_TIMESTAMP = 1_767_225_600_000
 
 export const NOW = ['--now', '2026-01-01T01:00:00Z']
@@ -23,6 +25,9 @@ export const RECORDS = Array.from({ length: 40 }, (_, i) => ({
 
 /** The values of `formulas-0`, of which a spreadsheet would compute the first. */
 export const FORMULAS = ['=1+1', "'=1+1", '-1']
+
+/** The values of `json-0`. An export must keep its decoded null apart from its tombstone. */
+export const JSON_VALUES = ['{"id":1}', 'null', null]
 
 /** The arguments of a `copy` that was killed when two of its partitions had their names. */
 export const KILLED_COPY = 'plain/none-0 half-copied --topic t --partitions 4'

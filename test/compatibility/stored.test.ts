@@ -2,14 +2,16 @@ import { Kafka, logLevel } from 'kafkajs'
 import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import {
   BENCH_LEVELS,
   CODECS,
   COMMITTED,
   COMPACTED,
+  FIRST_LOG,
   FORMULAS,
+  JSON_VALUES,
   KILLED_COPY,
   NOW,
   OWN_CONFIGS,
@@ -17,13 +19,17 @@ import {
   SCHEMAS,
   USER,
 } from '../../scripts/stored-data.ts'
+import Adopt from '../../src/commands/adopt.ts'
 import Append from '../../src/commands/append.ts'
 import Bench from '../../src/commands/bench/index.ts'
 import BenchWrite from '../../src/commands/bench/write.ts'
 import Copy from '../../src/commands/copy.ts'
+import Erase from '../../src/commands/erase.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
+import Mirror from '../../src/commands/mirror.ts'
 import Read from '../../src/commands/read.ts'
+import Recover from '../../src/commands/recover.ts'
 import Restore from '../../src/commands/restore.ts'
 import Verify from '../../src/commands/verify.ts'
 import { openLog } from '../../src/index.ts'
@@ -36,13 +42,12 @@ import { diskFileSystem } from '../../src/storage/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { once } from '../support/mirrored.ts'
+import { addressOf, once } from '../support/mirrored.ts'
 import { newStateDirectory, newTarget } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avro, servedRegistry } from '../support/server/registry.ts'
 
 const STORED = join(FIXTURES, 'stored')
-const FIRST_LOG = `${'0'.repeat(20)}.log`
 /** These releases could neither erase records nor reset offsets. */
 const BEFORE_ERASE = ['77d0761.tar.gz', '605c7d6.tar.gz']
 const BEFORE_JOURNAL = [...BEFORE_ERASE, 'b8503c2.tar.gz', '56cfe75.tar.gz']
@@ -52,6 +57,8 @@ const BEFORE_CHECKPOINT = [...BEFORE_OPEN_LOG, '0.3.0.tar.gz']
 const BEFORE_LEVELS = BEFORE_CHECKPOINT
 /** These releases escaped no formulas by default, listed no unfinished copy, and recorded no replicas in a mirror. */
 const BEFORE_FORMAT_9 = [...BEFORE_CHECKPOINT, '0.4.0.tar.gz', '0.5.0.tar.gz', '0.6.0.tar.gz']
+/** These releases listed no unfinished import or adoption, left no pointer to a backup, and marked no decoded export. */
+const BEFORE_FORMAT_10 = [...BEFORE_FORMAT_9, '0.7.0.tar.gz']
 /** Above the highest process id that Linux gives. */
 const DEAD_PID = 2 ** 22 + 1
 
@@ -228,6 +235,77 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
       expect(readMirrorState(diskFileSystem, at('mirror'))?.topics).toContainEqual(
         expect.objectContaining({ topic: 'orders', replicationFactor: 1 }),
       )
+    })
+  })
+
+  describe.skipIf(BEFORE_FORMAT_10.includes(archive))('format 10', () => {
+    async function expectUnfinished(dir: string): Promise<void> {
+      moveLocksHere(dir)
+      const refused = await runCommand(Read, [dir])
+      expect([refused.exitStatus, refused.stdout]).toEqual([1, ''])
+      expect(refused.stderr).toContain('unfinished')
+    }
+
+    test('a killed import is refused until it is taken back', async () => {
+      const dir = at('half-imported')
+      await expectUnfinished(dir)
+      await stdoutOf(Recover, [dir, '--take-back'])
+      expect(await read(dir)).toMatchObject(RECORDS)
+    })
+
+    test('a killed adoption is refused until it has run again', async () => {
+      const dir = at('half-adopted')
+      await expectUnfinished(dir)
+      await stdoutOf(Adopt, [at('torn/t-0'), '--into', dir])
+      expect(await read(dir)).toMatchObject(RECORDS)
+    })
+
+    test.each(['json.ndjson', 'json.parquet'])('%s keeps a null and a tombstone', async (name) => {
+      const dir = at('imported', `${name}-0`)
+      const columns = name.endsWith('.ndjson') ? ['--value-column=value'] : []
+      await stdoutOf(Import, [dir, at('exports', name), ...columns, ...NOW])
+      expect((await read(dir)).map(({ value }) => value)).toEqual(JSON_VALUES)
+    })
+
+    test.each(['avro.csv', 'avro.ndjson', 'avro.parquet'])('%s needs its schema', async (name) => {
+      const dir = at('imported', `${name}-0`)
+      const args = [dir, at('exports', name), ...NOW]
+      expect((await runCommand(Import, args)).exitStatus).toBe(1)
+      const schema = ['--value-schema', at('registry/_schemas-0'), '--value-subject', 'avro']
+      await stdoutOf(Import, [...args, ...schema])
+      expect(await read(dir, '--encoding=hex')).toMatchObject([{ value: '00000000010e' }])
+    })
+
+    test('a pointer leads erase to a backup elsewhere', async () => {
+      const dir = at('repaired/pointer-0')
+      const pointer = join(dir, readdirSync(dir).find((name) => name.includes('-backup-')) ?? '')
+      const moved = readFileSync(pointer, 'utf8').replace(/^.*\/elsewhere/, () => at('elsewhere'))
+      writeFileSync(pointer, moved)
+      const { exitStatus, output } = await runCommand(Erase, [
+        dir,
+        '--key=key-1',
+        '--no-backup',
+        '--yes',
+      ])
+      expect(exitStatus).toBe(1)
+      expect(output).toContain(basename(moved.trim()))
+    })
+
+    test('a mirror keeps a gap that it has not reported, and the keys that it has to compare', async () => {
+      const { broker } = await newTarget({ dir: at('ahead') })
+      const stateOf = (name: string) =>
+        readMirrorState(diskFileSystem, at(name))?.topics.find(({ topic }) => topic === 'keys')
+      const run = async (name: string, topic: string) => {
+        moveLocksHere(at(name))
+        const flags = ['--topic', topic, '--once', '--keep=forever', '-b', addressOf(broker)]
+        return (await runCommand(Mirror, [at(name), ...flags])).exitStatus
+      }
+      expect([await run('unreported', 'gap'), await run('unreported', 'gap')]).toEqual([3, 0])
+      expect(stateOf('unchecked')).toMatchObject({ uncheckedPartitions: [0] })
+      const checked = { mayLackTombstones: false, wasCompacted: true }
+      expect(stateOf('checked')).toMatchObject(checked)
+      expect(await run('unchecked', 'keys')).toBe(0)
+      expect(stateOf('unchecked')).toMatchObject(checked)
     })
   })
 
