@@ -1,7 +1,7 @@
 /** Whatever looks like a log is read, or is named. */
 import { execFileSync } from 'node:child_process'
 import { createCipheriv } from 'node:crypto'
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { createSync } from 'tar'
@@ -325,6 +325,35 @@ test.each<[string, () => string]>([
   const [note, ...others] = notesIn(stderr)
   expect(others).toEqual([])
   expect((await followed(note)).stdout).toContain(HIDDEN)
+})
+
+describe.each(['.snapshot/daily.0', '.zfs/snapshot/monday', '.Trash-1000/files'])('%s', (aside) => {
+  const deleted = { [`${aside}/deleted-0/${LATER}`]: SEGMENT }
+
+  test('with a topic that was deleted since is no part of a directory', async () => {
+    const dir = put(temporaryFolder(), { ...ORDERS, ...deleted })
+    const { stdout, stderr, exitStatus } = await kafkats(['read', dir, '--count'])
+    expect([stdout, exitStatus, notesIn(stderr).length]).toEqual(['1\n', 0, 1])
+    expect((await kafkats(['verify', dir])).exitStatus).toBe(0)
+  })
+
+  test('is a directory like any other if it is named', async () => {
+    const dir = join(temporaryFolder(), aside)
+    put(dir, { ...ORDERS, [`old/deleted-0/${LATER}`]: SEGMENT })
+    expect((await kafkats(['read', dir, '--count'])).exitStatus).toBe(2)
+  })
+
+  test('has no replicas of the cluster beside it', async () => {
+    const dir = threeNodes()
+    const line = ['read', dir, '--topic=quiet', '--count']
+    cpSync(threeNodes(), join(dir, aside), { recursive: true })
+    const { stderr } = await kafkats(line)
+    expect(stderr).toContain(`quiet-0 from ${join(dir, 'node-1')}`)
+    expect(notesIn(stderr)).toHaveLength(1)
+    expect((await kafkats(['verify', dir])).exitStatus).toBe(0)
+    for (const node of [1, 2, 3]) rmSync(join(dir, `node-${node}`), { recursive: true })
+    expect((await kafkats(line)).stdout).toBe('300\n')
+  })
 })
 
 test('what is named too is not left out', async () => {

@@ -1,4 +1,4 @@
-import { basename, join, relative } from 'node:path'
+import { basename, join, relative, sep } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -21,6 +21,17 @@ const SAMPLED_NAMES = 3
 
 /** Redpanda names the files of a segment `BASE-TERM-v1.log`, `.base_index` and `.compaction_index`. */
 const REDPANDA_FILE = /^\d+-\d+-v\d+\.(log|base_index|compaction_index)/
+
+/** Where NetApp, ZFS, CephFS, Snapper and Synology show snapshots, and where desktops keep their trash. */
+const SNAPSHOTS_OR_TRASH =
+  /^(?:[.~#]snapshots?|\.snap|\.zfs|\.Trash(?:es|-\d+)?|#recycle|\$RECYCLE\.BIN)$/i
+
+/** Whether a path below a directory leads into the snapshots or the trash of its file system, which hold what it had earlier. */
+export function isInSnapshotOrTrash(dir: string, path: string): boolean {
+  return relative(dir, path)
+    .split(sep)
+    .some((name) => SNAPSHOTS_OR_TRASH.test(name))
+}
 
 export function isRedpandaName(name: string): boolean {
   return REDPANDA_FILE.test(name)
@@ -65,8 +76,10 @@ export function refuseVolume(fs: FileSystem, dir: string, shown: string): void {
       hint: `wait for the command that writes it, or run that command again; "kafkats recover ${shellQuoted(shown)} --take-back" removes what it has written`,
     })
   }
-  const below = logDirectoriesBelow(fs, dir, shown)
-  if (below.length === 0) return
+  const all = logDirectoriesBelow(fs, dir, shown)
+  if (all.length === 0) return
+  const current = all.filter((path) => !isInSnapshotOrTrash(shown, path))
+  const below = current.length > 0 ? current : all
   const isLog = (path: string): boolean => isLogFolder(fs, join(dir, relative(shown, path)))
   throw new VolumeError(shown, below, { areLogs: ifReadable(() => below.every(isLog)) === true })
 }

@@ -9,6 +9,7 @@ import {
   parsePartitionFolder,
 } from '../../storage/index.ts'
 import { knownEpochs } from '../scan/header-check.ts'
+import { isInSnapshotOrTrash } from './below.ts'
 import { findBatch, withoutSpares } from './free-logs.ts'
 import { findLastBase, isNamedLikeSegment } from './log-likeness.ts'
 import { storedStartOf } from './log-start.ts'
@@ -66,7 +67,7 @@ export function holdsUnreadLog(
 ): boolean {
   const dir = resolve(path)
   const root = roots.find((each) => dir.startsWith(join(each.dir, sep)))
-  if (root === undefined) return false
+  if (root === undefined || isInSnapshotOrTrash(root.dir, dir)) return false
   // Snapshots and the trash of a file system have such names.
   if (kind === 'unreadable')
     return !basename(dir).startsWith('.') && !isNamedLikeSegment(basename(dir))
