@@ -10,7 +10,7 @@ import {
   divergedInPair,
   type DivergedPair,
 } from '../operations/diff/diverged-pairs.ts'
-import { diffOf } from '../operations/diff/replica-pairs.ts'
+import { diffOf, withReplicas } from '../operations/diff/replica-pairs.ts'
 import { clusterDiffOf, type PartitionStates } from '../operations/diff/replica-states.ts'
 import { clusterDiffText } from '../render/summary/cluster-diff.ts'
 import { diffText, matchHintText, rootDiffText } from '../render/summary/diff.ts'
@@ -104,14 +104,15 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
   }
 
   async #comparePair(source: Source): Promise<PairResult> {
-    const found = await withOperationProgress('Comparing', (progress) => diffOf(source, progress))
+    const pair = withReplicas(source)
+    const found = await withOperationProgress('Comparing', (progress) => diffOf(pair, progress))
     const all = 'partitions' in found ? found.partitions : [found]
     if (all.some((each) => 'damage' in each && each.damage.length > 0))
       this.omissions.add(damageInResult(DAMAGED))
     else if (all.some((each) => !('same' in each) || !each.same)) this.setExitStatus(EXIT.different)
     if (!('partitions' in found)) {
       this.print(diffText(found))
-      this.#printMatchHint(source, () => divergedInPair(source, found))
+      this.#printMatchHint(source, () => divergedInPair(source, pair.chosen, found))
       return found
     }
     const failed = found.failures.map(({ partition, error }) =>
@@ -119,7 +120,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     )
     const { tableWidth: width, color } = this
     this.print(rootDiffText(found.partitions, { width, color }))
-    this.#printMatchHint(source, () => divergedInPair(source, found))
+    this.#printMatchHint(source, () => divergedInPair(source, pair.chosen, found))
     return [...found.partitions, ...failed]
   }
 

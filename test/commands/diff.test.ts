@@ -1,5 +1,15 @@
-import { cpSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { createSync } from 'tar'
 import { describe, expect, it } from 'vitest'
 import { parseJsonExact } from '../../src/render/json.ts'
 import Diff from '../../src/commands/diff.ts'
@@ -9,6 +19,7 @@ import { Log } from '../../src/storage/log/log.ts'
 import { copyFixture, FIXTURES, PARTITIONS } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { threeNodes } from '../support/folders/three-nodes.ts'
 import { expectedBatches } from '../support/expected.ts'
 
 const CRASHED = 'crash/ledger-0'
@@ -189,6 +200,46 @@ describe('log directories', () => {
       { partition: 'orders-none-0', error: { file: join(b, lastLog) } },
     ])
     expect(run.exitStatus).toBe(4)
+  })
+})
+
+describe('a partition', () => {
+  const disks = threeNodes()
+  const [leader, forked] = [join(disks, 'node-1'), join(disks, 'node-3/forked-0')]
+  function archiveOf(cwd: string, name: string): string {
+    const file = join(temporaryFolder(), 'leader.tar')
+    createSync({ cwd, file }, [name])
+    return file
+  }
+
+  it.each<[string, () => string, string]>([
+    ['a log directory', () => leader, 'forked-0'],
+    ['an archived log directory', () => archiveOf(disks, 'node-1'), 'node-1/forked-0'],
+    ['an archive of that replica', () => archiveOf(leader, 'forked-0'), 'forked-0'],
+  ])('is compared with its replica in %s', async (_, make, below) => {
+    const other = make()
+    for (const order of [(paths: string[]) => paths, (paths: string[]) => paths.toReversed()]) {
+      const expected = await runCommand(Diff, order([forked, join(other, below)]))
+      const { stdout, stderr, exitStatus } = await runCommand(Diff, order([forked, other]))
+      expect([stdout, stderr, exitStatus]).toEqual([expected.stdout, expected.stderr, 4])
+      expect(stdout).toContain(join(other, below))
+    }
+  })
+
+  it('gets a hint that names gzipped segments as the user knows them', async () => {
+    const dir = temporaryFolder()
+    mkdirSync(join(dir, 'forked-0'))
+    for (const name of readdirSync(join(leader, 'forked-0')).filter((it) => it.endsWith('.log'))) {
+      const bytes = readFileSync(join(leader, 'forked-0', name))
+      writeFileSync(join(dir, 'forked-0', `${name}.gz`), gzipSync(bytes))
+    }
+    const { stdout } = await runCommand(Diff, [forked, dir])
+    expect(stdout).toContain(join(dir, 'forked-0'))
+  })
+
+  it('is refused beside a log directory without it', async () => {
+    const { stderr, exitStatus } = await runCommand(Diff, [join(disks, 'node-3/gone-0'), leader])
+    expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('has no partition gone-0')])
   })
 })
 

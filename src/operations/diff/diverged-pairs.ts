@@ -1,5 +1,6 @@
 import { KafkatsError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
+import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { diskFileSystem, isFolder } from '../../storage/index.ts'
 import { type FollowerAndLeader, matchLeader } from './leader-match.ts'
@@ -14,11 +15,15 @@ export interface DivergedPair {
 }
 
 /**
- * The diverged replicas among the two paths of a source. The one with the later leader epoch is the
+ * The diverged replicas among two paths of a source. The one with the later leader epoch is the
  * leader. If both have the same, either may be, and the pair comes twice.
  */
-export function divergedInPair(source: Source, diff: ReplicaDiff | RootDiff): DivergedPair[] {
-  const [a = [], b = []] = source.chosen.map(partitionsAt)
+export function divergedInPair(
+  source: Source,
+  paths: readonly ResolvedPath[],
+  diff: ReplicaDiff | RootDiff,
+): DivergedPair[] {
+  const [a = [], b = []] = paths.map(partitionsAt)
   const [inA, inB] = [a, b].map((all) => new Map(all.map((each) => [each.name, each])))
   const compared =
     'partitions' in diff

@@ -7,7 +7,7 @@ import {
   type PartitionPath,
   type ResolvedPath,
 } from '../../sources/locate/resolve-path.ts'
-import type { Source } from '../../sources/locate/source.ts'
+import { Source } from '../../sources/locate/source.ts'
 import { countedAfter, type OperationOptions, walkToEnd } from '../../sources/operation.ts'
 import { diffReplicas, type PartitionDiff, type ReplicaDiff } from './replica-diff.ts'
 import { HeldTopics } from '../../sources/locate/held-topics.ts'
@@ -18,6 +18,8 @@ import {
 } from '../../sources/locate/live-partition.ts'
 import { reportMissing } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
+
+const PAIR_HINT = 'name two partition directories, such as …/orders-0, or two log directories'
 
 /** The replicas of a partition in two log directories. */
 interface ReplicaPair {
@@ -31,6 +33,26 @@ interface ReplicaPair {
 export interface RootDiff {
   readonly partitions: readonly PartitionDiff[]
   readonly failures: readonly { readonly partition: string; readonly error: unknown }[]
+}
+
+/**
+ * A log directory that is named beside a partition stands for its replica of that partition. An archive of one partition is such a
+ * directory too. Throws InvalidArgumentError if it has none.
+ */
+export function withReplicas(source: Source): Source {
+  const { fs, chosen, omissions } = source
+  const partition = chosen.find((found) => found.kind === 'partition')
+  const root = chosen.find((found) => found.kind === 'data-root')
+  if (partition === undefined || root === undefined) return source
+  const replica = currentPartitions(root).find(({ name }) => name === partition.name)
+  if (replica === undefined) {
+    throw new InvalidArgumentError(`${root.shown} has no partition ${partition.name}`, {
+      file: root.shown,
+      hint: PAIR_HINT,
+    })
+  }
+  const paths = chosen.map((found) => (found === root ? replica : found).shown)
+  return new Source(fs, paths, { allReplicas: true, omissions, onNote: (it) => source.note(it) })
 }
 
 /** Compares the two paths of a source. Throws InvalidArgumentError unless both are partitions, or both are log directories. */
@@ -93,7 +115,7 @@ function replicaAt(found: ResolvedPath): PartitionPath {
   if (found.kind === 'partition') return needLog(found)
   throw new InvalidArgumentError(`${found.shown} is not a partition directory`, {
     file: found.shown,
-    hint: 'name two partition directories, such as …/orders-0, or two log directories',
+    hint: PAIR_HINT,
   })
 }
 
