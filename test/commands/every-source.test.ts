@@ -169,7 +169,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
     },
     dirs: partitionsIn(data, /^keyed/),
     refusals: {
-      'adopt copy diff dump dump-index epochs info producers redact report segments stats stream transactions verify':
+      'adopt copy diff dump dump-index epochs info producers redact report segments stats stream verify':
         'kafkats mirror',
       'info() verify() recover() readRecords() exportRecords() topics() groups()':
         'has no option bootstrapServer',
@@ -193,7 +193,10 @@ describe.each(Object.entries(READERS))('%s', (name, reader: Reader) => {
   const { shareOf = (dir) => reader.answer({ paths: [dir] }) } = reader
   const shares = new Map<string, number>()
   const row = Object.keys(READERS).indexOf(name)
-  const kinds = Object.entries(KINDS).filter((_, column) => isTaken(row + column, 5))
+  const kinds = Object.entries(KINDS)
+    .filter((_, column) => isTaken(row + column, 5))
+    // Of a running cluster, it lists only the open transactions, and has no result for each partition.
+    .filter(([, { named }]) => name !== 'transactions' || named.bootstrapServer === undefined)
 
   it.each(kinds)('of %s', async (kind, { named, refusals, ...held }) => {
     const dirs = (REPLICA_READERS.split(' ').includes(name) && held.replicas) || held.dirs
