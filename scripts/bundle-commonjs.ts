@@ -58,6 +58,9 @@ async function convert(path: string, chunk: Chunk, late: ReadonlySet<string>): P
       head.add(IMPORT_META)
       code.overwrite(each.start, each.end, '$meta')
     } else if (each.type === 'dynamic') {
+      // That is an entry point of the library. It would be loaded as an ES module, with a second copy of every class.
+      if (each.specifier?.startsWith('../') === true)
+        throw new Error(`${path} imports ${each.specifier}; import the module behind it`)
       head.add(IMPORT_FUNCTION)
       code.overwrite(each.importStart, each.importStart + IMPORT.length, IMPORT)
     } else {

@@ -12,7 +12,7 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { Log } from '../../src/storage/index.ts'
 import { RawClient } from '../support/server/raw-client.ts'
-import { BIN } from '../support/run-bin.ts'
+import { BIN, runBin } from '../support/run-bin.ts'
 import { runCommand, type CommandRun } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
@@ -242,6 +242,13 @@ describe('kafkats serve DIR -- COMMAND', () => {
 })
 
 describe('kafkats serve refuses', () => {
+  it('with the same status in the bundle, where the broker is loaded later than the command', async () => {
+    const flags = ['--listen', '127.0.0.1:0', '--broker-config', 'num.partitions=many']
+    const { stderr, exitStatus } = await runBin(['serve', temporaryFolder(), ...flags])
+    expect(stderr).not.toContain('unexpected')
+    expect(exitStatus).toBe(2)
+  })
+
   const root = temporaryFolder()
   const users = join(root, 'users')
   writeFileSync(users, 'alice\n')
