@@ -138,6 +138,10 @@ describe('a file beside day-1.csv', () => {
     const { values, stderr } = await beside(name, ...flags)
     expect([values, stderr]).toEqual([['1'], expect.stringContaining('are left out')])
   })
+
+  test('is no data if Excel keeps it for an open workbook', async () => {
+    expect((await beside('~$day-1.xlsx')).values).toEqual(['1'])
+  })
 })
 
 test('several files are read in the order given, without the columns of their paths', async () => {

@@ -15,8 +15,8 @@ export interface ImportFile {
   readonly pathColumns: readonly PathColumn[]
 }
 
-/** Spark and Hadoop write `_SUCCESS`, `_temporary` and `.part-0.crc` beside the data. */
-const NOT_DATA = /^(?:\.|_[^=]*$)/
+/** Spark and Hadoop write `_SUCCESS`, `_temporary` and `.part-0.crc` beside the data, and Excel `~$a.xlsx` while `a.xlsx` is open. */
+const NOT_DATA = /^(?:\.|~\$|_[^=]*$)/
 /** Delta Lake, Hudi and Iceberg keep the files of deleted and replaced rows, and only these logs tell which ones count. */
 const TABLE_LOG = /^_delta_log$|^\.hoodie$|^v?\d.*\.metadata\.json$/
 
