@@ -162,35 +162,85 @@ describe.each(Object.entries(FORMS).filter((_, at) => isTaken(at, 2)))(
   },
 )
 
-describe.each(['named', 'gzipped', 'renamed in a directory'])('a compacted log, %s,', (form) => {
-  const producer = { producerId: 1n, producerEpoch: 0 }
-  const record = (baseOffset: bigint, isTransactional = false): Buffer => {
-    const sender = isTransactional && { ...producer, baseSequence: Number(baseOffset) }
-    const builder = new BatchBuilder({ baseOffset, isTransactional, ...sender })
-    builder.append(1n, { key: Buffer.from(`${baseOffset}`), value: Buffer.from('v') })
-    return builder.build() ?? Buffer.alloc(0)
-  }
-  const commit = buildEndTransactionMarker(
+const producer = { producerId: 1n, producerEpoch: 0 }
+const record = (baseOffset: bigint, isTransactional = false): Buffer => {
+  const sender = isTransactional && { ...producer, baseSequence: Number(baseOffset) }
+  const builder = new BatchBuilder({ baseOffset, isTransactional, ...sender })
+  builder.append(1n, { key: Buffer.from(`${baseOffset}`), value: Buffer.from('v') })
+  return builder.build() ?? Buffer.alloc(0)
+}
+const commitAt = (baseOffset: bigint, producerEpoch = 0): Buffer =>
+  buildEndTransactionMarker(
     { type: 'COMMIT', coordinatorEpoch: 0 },
-    { ...producer, timestamp: 1n, baseOffset: 11n },
+    { ...producer, producerEpoch, timestamp: 1n, baseOffset },
   )
+/** Such a directory is read as it is, and its files are not joined. */
+const copied = (files: Files): string[] => dirOf(saved(files, 'payments-0'))
+
+describe('a directory of copied segments with a gap', () => {
+  const withGap = (...later: Buffer[]): Files => [
+    { name: FIRST, bytes: Buffer.concat([record(0n), record(1n, true)]) },
+    { name: logFileName(10n), bytes: Buffer.concat(later) },
+  ]
 
   it.each([
-    ['commits no transaction across a gap that the cleaner has not reached', 4n, '0 2 3 10 ', 2],
-    ['keeps a transaction at a gap if the cleaner has kept it', 5n, '0 2 3 5 10 ', 0],
-  ])('%s', async (_, offset, expected, status) => {
-    const paths =
-      FORMS[form]?.([
+    ['the next marker of its producer is a commit', [record(10n, true), commitAt(11n)], '0 10 '],
+    ['it has ended there, and no abort is in sight', [record(10n), commitAt(11n, 2)], '0 10 '],
+  ])('does not commit a transaction because %s', async (_, later, expected) => {
+    const paths = copied(withGap(...later))
+    const { stdout, stderr } = await run(COMMITTED, paths)
+    expect(stdout.replaceAll('\n', ' ')).toBe(expected)
+    expect(stderr).toMatch(/offset 1 is in doubt.* counts as aborted/)
+    expect((await run('transactions', paths)).stderr).toContain('counts as aborted')
+    const copy = join(temporaryFolder(), 'payments-0')
+    const refused = await run('copy', [...paths, copy])
+    expect([refused.exitStatus, existsSync(copy)]).toEqual([2, false])
+    expect(refused.stderr).toMatch(/offset 1 .* is undecided.* --skip-damaged/)
+    await printed('copy --skip-damaged', [...paths, copy])
+    expect(await printed('read --template=%o\\n', [copy])).toBe(stdout)
+  })
+
+  it('commits a transaction if the epoch of a marker proves that it is its own', async () => {
+    const paths = copied(withGap(record(10n, true), commitAt(11n, 1)))
+    expect(await printed(COMMITTED, paths)).toBe('0\n1\n10\n')
+    await printed('copy', [...paths, temporaryFolder()])
+  })
+
+  it('lets a transaction continue if the files of a writer show that the log is whole', async () => {
+    const epochs = { name: 'leader-epoch-checkpoint', bytes: Buffer.from('0\n1\n0 0\n') }
+    const paths = copied([...withGap(record(10n, true), commitAt(11n)), epochs])
+    expect(await printed(COMMITTED, paths)).toBe('0\n1\n10\n')
+    await printed('copy', [...paths, temporaryFolder()])
+  })
+})
+
+describe.each(['named', 'gzipped', 'renamed in a directory', 'copied'])(
+  'a compacted log, %s,',
+  (form) => {
+    it.each([
+      ['commits no transaction across a gap that the cleaner has not reached', 4n, '0 2 3 10 ', 2],
+      ['keeps a transaction at a gap if the cleaner has kept it', 5n, '0 2 3 5 10 ', 0],
+    ])('%s', async (_, offset, expected, status) => {
+      const paths = (FORMS[form] ?? copied)([
         { name: FIRST, bytes: Buffer.concat([record(0n), record(2n)]) },
         { name: logFileName(3n), bytes: Buffer.concat([record(3n), record(offset, true)]) },
-        { name: logFileName(10n), bytes: Buffer.concat([record(10n, true), commit]) },
-      ]) ?? []
-    const copy = join(temporaryFolder(), 'payments-0')
-    expect((await run('copy', [...paths, copy])).exitStatus).toBe(status)
-    if (status !== 0) await printed('copy --skip-damaged', [...paths, copy])
-    for (const input of [paths, [copy]])
-      expect((await printed(COMMITTED, input)).replaceAll('\n', ' ')).toBe(expected)
-  })
+        { name: logFileName(10n), bytes: Buffer.concat([record(10n, true), commitAt(11n)]) },
+      ])
+      const copy = join(temporaryFolder(), 'payments-0')
+      expect((await run('copy', [...paths, copy])).exitStatus).toBe(status)
+      if (status !== 0) await printed('copy --skip-damaged', [...paths, copy])
+      for (const input of [paths, [copy]])
+        expect((await printed(COMMITTED, input)).replaceAll('\n', ' ')).toBe(expected)
+    })
+  },
+)
+
+it('counts the copied segments of a compacted log whose cleaner has kept a transaction', async () => {
+  const paths = copied([
+    { name: FIRST, bytes: Buffer.concat([record(0n), record(2n, true)]) },
+    { name: logFileName(10n), bytes: Buffer.concat([record(10n, true), commitAt(11n)]) },
+  ])
+  expect(await printed('read --count', paths)).toBe('3\n')
 })
 
 describe('named segments', () => {

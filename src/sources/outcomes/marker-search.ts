@@ -34,7 +34,7 @@ interface Ended extends Pick<LostMarker, 'outcome' | 'isInDoubt'> {
   /** Where the marker may have been. */
   readonly spans: readonly OffsetSpan[]
   /** Where it ends if other markers have taken all offsets of the spans. */
-  readonly sharedOffset?: bigint
+  readonly sharedOffset?: bigint | undefined
 }
 
 export interface SearchResult {
@@ -54,6 +54,7 @@ export interface SearchResult {
  */
 export class MarkerSearch {
   readonly #evidence: TransactionEvidence
+  readonly #mayBePart: () => boolean
   readonly #open: OpenTransactions
   readonly #holes: Hole[] = []
   /** By producer id. */
@@ -62,8 +63,10 @@ export class MarkerSearch {
   readonly #doubts: TransactionInDoubt[] = []
   #lossEnd = 0n
 
-  constructor(evidence: TransactionEvidence, open: OpenTransactions) {
+  /** @param mayBePart see `OutcomesOptions` */
+  constructor(evidence: TransactionEvidence, open: OpenTransactions, mayBePart: () => boolean) {
     this.#evidence = evidence
+    this.#mayBePart = mayBePart
     this.#open = new OpenTransactions(open.byProducer.values())
   }
 
@@ -106,12 +109,15 @@ export class MarkerSearch {
     const span = isDamaged ? gap : this.#evidence.betweenSegments(gap)
     if (span === undefined) return
     const { missing, isCollected } = this.#evidence
-    const fate = isDamaged ? 'lost' : missing.between(span)?.fate
+    const absence = isDamaged ? undefined : missing.between(span)
+    const fate = isDamaged ? 'lost' : absence?.fate
     // The cleaner removes aborted records, so only a transaction that it has passed may continue.
-    const isLeftOut =
-      isCollected &&
-      (fate === 'unknown' || (fate === 'removed' && !missing.isCleanedAt(span.from - 1n)))
-    this.#passHole({ ...span, mayBeLoss: fate !== 'removed', isLoss: fate === 'lost', isLeftOut })
+    const isUncleaned = (): boolean => !missing.isCleanedAt(span.from - 1n)
+    const isLeftOut = isCollected && (fate === 'unknown' || (fate === 'removed' && isUncleaned()))
+    const mayBeLoss =
+      fate !== 'removed' ||
+      (absence?.evidence === 'compaction' && this.#mayBePart() && isUncleaned())
+    this.#passHole({ ...span, mayBeLoss, isLoss: fate === 'lost', isLeftOut })
   }
 
   #passHole(hole: Hole): void {
@@ -126,13 +132,7 @@ export class MarkerSearch {
         known.mayBeLoss ||= mayBeLoss
       }
       if (hole.isLeftOut === true && this.#undecided.delete(transaction.producerId)) {
-        this.#ended.push({
-          transaction,
-          outcome: 'abort',
-          isInDoubt: true,
-          spans: [hole],
-          sharedOffset: hole.to - 1n,
-        })
+        this.#abortInDoubt(transaction, [hole])
         this.#open.end(transaction.producerId)
       }
     }
@@ -190,18 +190,35 @@ export class MarkerSearch {
     const isOwn =
       lastBeforeHole < transaction.lastOffset && marker.producerEpoch > transaction.producerEpoch
     if (isCommit && (isOwn || this.#isCovered({ from: openAt, to: marker.baseOffset }))) return
-    this.#doubt({ ...transaction, lastOffset: lastBeforeHole }, isCommit ? 'committed' : 'aborted')
+    const before = { ...transaction, lastOffset: lastBeforeHole }
+    if (isCommit && this.#needsProof(undecided)) {
+      const spans = this.#missingIn({ from: lastBeforeHole, to: marker.baseOffset }).slice(0, 1)
+      this.#abortInDoubt(before, spans)
+    } else this.#doubt(before, isCommit ? 'committed' : 'aborted')
+  }
+
+  /** Whether the marker may be in a file that was not given. No error reports such a gap, so a commit must not be guessed. */
+  #needsProof({ transaction, mayBeLoss }: Undecided): boolean {
+    return mayBeLoss && this.#lossEnd <= transaction.firstOffset && this.#mayBePart()
+  }
+
+  #abortInDoubt(transaction: Readonly<OngoingTransaction>, spans: readonly OffsetSpan[]): void {
+    const last = spans.at(-1)
+    const sharedOffset = last && last.to - 1n
+    this.#ended.push({ transaction, outcome: 'abort', isInDoubt: true, spans, sharedOffset })
   }
 
   /** Ends a transaction that no index lists. @param before its marker is below this offset too */
-  #end({ transaction, openAt, endedBy }: Undecided, before?: bigint): void {
+  #end(undecided: Undecided, before?: bigint): void {
+    const { transaction, openAt, endedBy } = undecided
     const to = lowest(endedBy, before)
     const isInDoubt = !this.#isCovered({ from: openAt, to })
     const isCommit = this.#missingIn({ from: openAt, to }).every((part) =>
       this.#evidence.aborts.probablyCovers(part),
     )
     const spans = this.#missingIn({ from: highest(openAt, transaction.lastOffset), to })
-    this.#ended.push({ transaction, outcome: isCommit ? 'commit' : 'abort', isInDoubt, spans })
+    if (isInDoubt && this.#needsProof(undecided)) this.#abortInDoubt(transaction, spans)
+    else this.#ended.push({ transaction, outcome: isCommit ? 'commit' : 'abort', isInDoubt, spans })
     this.#undecided.delete(transaction.producerId)
     this.#open.end(transaction.producerId)
   }

@@ -28,6 +28,11 @@ export interface OutcomesOptions {
   readonly start?: ProducersAt | undefined
   /** The batches come from a repaired view of the log, which has gaps where damage was. */
   readonly repaired?: { readonly fs: FileSystem; isLacking(gap: OffsetSpan): boolean }
+  /**
+   * Whether files of the log may not have been given. Then a transaction at a gap counts as committed only if that is proven. A repair
+   * takes its log for whole, and leaves this out.
+   */
+  readonly mayBePart?: (() => boolean) | undefined
 }
 
 /**
@@ -41,6 +46,7 @@ export class TransactionOutcomes {
   readonly doubts: TransactionInDoubt[] = []
   readonly #log: LogPlace
   readonly #repaired: OutcomesOptions['repaired']
+  readonly #mayBePart: () => boolean
   #knownEvidence: TransactionEvidence | undefined
   #walks: RepeatedWalks | undefined
   /** The offset after the last batch. It is kept only while a transaction is open. */
@@ -52,9 +58,11 @@ export class TransactionOutcomes {
   /** The markers that the walk has not reached, with the next one last. */
   #ahead: LostMarker[] = []
 
-  constructor(log: LogPlace, { start, repaired }: OutcomesOptions = {}) {
+  constructor(log: LogPlace, { start, repaired, mayBePart }: OutcomesOptions = {}) {
     this.#log = log
     this.#repaired = repaired
+    let isPart: boolean | undefined
+    this.#mayBePart = () => (isPart ??= mayBePart?.() === true)
     this.open = new OpenTransactions(ongoingIn(start?.producers ?? []))
     this.#nextOffset = start?.from ?? 0n
   }
@@ -136,7 +144,8 @@ export class TransactionOutcomes {
     this.#walks ??= new RepeatedWalks(
       readOnlyContext(this.#repaired?.fs ?? this.#log.fs, this.#log.dir),
     )
-    const { markers, doubts, endOffset, lossEnd } = new MarkerSearch(this.#evidence, this.open).run(
+    const search = new MarkerSearch(this.#evidence, this.open, this.#mayBePart)
+    const { markers, doubts, endOffset, lossEnd } = search.run(
       this.#walks.begin({ read: 'whole', startOffset: from - 1n, corrects: true }),
       from,
       (gap) => this.#repaired?.isLacking(gap) === true,

@@ -18,7 +18,7 @@ import {
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
-import type { ProducersAt } from '../outcomes/transaction-outcomes.ts'
+import type { OutcomesOptions, ProducersAt } from '../outcomes/transaction-outcomes.ts'
 import type { OngoingTransaction } from '../scan/open-transactions.ts'
 import { type FalseNames, falseNames, withRightNames } from '../scan/false-names.ts'
 import {
@@ -51,6 +51,7 @@ export interface RecordReaderOptions {
   readonly fs: FileSystem
   readonly node?: LogPlace['node']
   readonly isChosen?: LogPlace['isChosen']
+  readonly mayBePart?: OutcomesOptions['mayBePart']
   /** Those of the log that the one segment belongs to, if several readers share them. */
   readonly transactions?: (() => TransactionView) | undefined
   readonly lookahead?: (() => TransactionLookahead) | undefined
@@ -348,8 +349,15 @@ export class RecordReader {
   }
 
   #lookAhead(follow: boolean, startFor: LookaheadOptions['startFor']): TransactionLookahead {
-    const { node, isChosen } = this.#options
-    return new TransactionLookahead({ context: this.#context, node, isChosen, follow, startFor })
+    const { node, isChosen, mayBePart } = this.#options
+    return new TransactionLookahead({
+      context: this.#context,
+      node,
+      isChosen,
+      mayBePart,
+      follow,
+      startFor,
+    })
   }
 
   /** Decides the transactions from an offset on. Close it. */
@@ -364,6 +372,7 @@ export class RecordReader {
       context: this.#context,
       node: this.#options.node,
       isChosen: this.#options.isChosen,
+      mayBePart: this.#options.mayBePart,
       start,
       follow,
       earlierStart: isFromEnd ? (offset) => this.#newestSnapshot(offset) : undefined,

@@ -4,7 +4,11 @@ import type { Batch } from '../../records/batch.ts'
 import type { SegmentContext } from '../../storage/index.ts'
 import type { LogPlace } from '../locate/former-log.ts'
 import type { LostMarker } from '../outcomes/lost-marker.ts'
-import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
+import {
+  type OutcomesOptions,
+  type ProducersAt,
+  TransactionOutcomes,
+} from '../outcomes/transaction-outcomes.ts'
 import type { BatchOffsets } from '../scan/open-transactions.ts'
 import { PartitionWalk, type WalkEvent } from '../scan/partition-walk.ts'
 import { TransactionRun } from '../scan/transaction-run.ts'
@@ -18,6 +22,7 @@ export interface TransactionScanOptions {
   readonly context: SegmentContext
   readonly node: LogPlace['node']
   readonly isChosen: LogPlace['isChosen']
+  readonly mayBePart?: OutcomesOptions['mayBePart']
   readonly start: ProducersAt
   readonly follow: boolean
   readonly highWatermark: bigint
@@ -66,10 +71,10 @@ export class TransactionScan {
   }
 
   #begin(read: 'headers' | 'whole'): Scan {
-    const { context, node, isChosen, start, follow, highWatermark } = this.#options
+    const { context, node, isChosen, mayBePart, start, follow, highWatermark } = this.#options
     const isChecked = read === 'whole'
     const corrects = isChecked && !follow
-    const outcomes = new TransactionOutcomes({ ...context, node, isChosen }, { start })
+    const outcomes = new TransactionOutcomes({ ...context, node, isChosen }, { start, mayBePart })
     const tracker = new TransactionTracker(highWatermark, outcomes.open)
     return {
       isChecked,
