@@ -91,7 +91,7 @@ An incomplete last batch counts as damage unless it is being written.`
       onNote: (text) => this.note(text),
     })
     source.keep(() => plan)
-    const endOffset = mirrorAround(partition) && cutOffsetOf(plan)
+    const endOffset = mirrorAround(partition) ? cutOffsetOf(plan) : plan.lastSegment
     survey(source, 'streamed', { range: { startAt: offset, endOffset }, otherwise: '' })
     if (segment === undefined && offset !== 'latest') {
       const range = { from: typeof offset === 'bigint' ? offset : undefined, to: plan.lastSegment }

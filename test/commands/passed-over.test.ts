@@ -248,7 +248,7 @@ describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
           output.includes('the source is incomplete') ||
           (line[0] === 'report' && exitStatus === 1)
         ) {
-          expect(line[0], title).toMatch(/^(read|export|copy|adopt|verify|report)$/)
+          expect(line[0], title).toMatch(/^(read|export|copy|stream|adopt|verify|report)$/)
           expect(exitStatus, title).not.toBe(0)
           continue
         }

@@ -199,7 +199,11 @@ const USES = {
   /** Segments as they lie on the disk. */
   files: { finders: [absentPartitions, remoteOffsets, mirrorFacts, goneLogs] },
   /** The batches of a log that are sent as they are. */
-  streamed: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorParts, mirrorGaps] },
+  streamed: {
+    finders: [sideFiles, absentPartitions, neededOffsets, mirrorParts, mirrorGaps],
+    isWhole: true,
+    needsAllFiles: true,
+  },
   /** The batches of logs that the command has chosen by itself. */
   batches: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorFacts] },
   /** Replicas that are compared. The comparison tells which of them are absent. */

@@ -1,7 +1,10 @@
-import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
+import { openLog, type ReadOptions } from '../../../src/index.ts'
 import { exportRecords, readRecords } from '../../../src/operations/index.ts'
+import { logFileName } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { copyAsBroker } from '../../support/folders/replicas.ts'
 import { folderState } from '../../support/folders/state.ts'
@@ -107,6 +110,34 @@ describe('a tiered partition without its bucket', () => {
       expect(await count(flags), flags).toMatchObject({ exitStatus: 2, stdout: '' })
   })
 
+  it('is streamed as far as it is here, and fails for the rest', async () => {
+    const stream = (...more: string[]) => run('stream PATH --to -', ORDERS, ...more)
+    const [part, local] = [await stream(), await stream('--offset', '440')]
+    expect([part.exitStatus, local.exitStatus]).toEqual([2, 0])
+    expect(part.stdoutBytes).toEqual(local.stdoutBytes)
+    expect(part.stderr).toContain('Error: the source is incomplete: offsets 0 to 439')
+    expect(local.stderr).not.toContain('remote')
+    expect((await stream('--remote', tiered.bucket)).exitStatus).toBe(0)
+  })
+
+  it('is read by openLog as far as it is here, which rejects for the rest', async () => {
+    const notes: string[] = []
+    await using log = await openLog(ORDERS, { readOnly: true, onNote: (it) => notes.push(it) })
+    const read = async (options: ReadOptions) => (await Array.fromAsync(log.read(options))).length
+    const timestamp = await timeOf(440)
+    for (const options of [{}, { last: 161 }, { timestamp: timestamp - 1 }]) {
+      await expect(read(options)).rejects.toMatchObject({
+        message: expect.stringContaining('0 to 439 of orders-0 are only in remote') as string,
+        hint: expect.stringContaining('offset: 440n') as string,
+      })
+    }
+    expect(await read({ offset: log.logStartOffset })).toBe(160)
+    expect(await read({ last: 5 })).toBe(5)
+    expect(await read({ timestamp })).toBe(159)
+    expect((await log.get(440n))?.offset).toBe(440n)
+    expect(notes).toEqual([])
+  })
+
   it('continues an export that has the remote records, and no other', async () => {
     const file = join(temporaryFolder(), 'orders.ndjson')
     const resume = (...more: string[]) =>
@@ -119,6 +150,18 @@ describe('a tiered partition without its bucket', () => {
     await resume(...remote, '--key', 'none')
     expect((await resume()).stderr).toContain('Error: the source is incomplete')
   })
+})
+
+it('stream fails for a gzipped segment that it leaves out of its range', async () => {
+  const dir = join(temporaryFolder(), 'payments-0')
+  const bytesOf = (base: bigint) =>
+    readFileSync(join(FIXTURES, 'broker-4.1.0/payments-0', logFileName(base)))
+  mkdirSync(dir)
+  for (const base of [0n, 20n]) writeFileSync(join(dir, logFileName(base)), bytesOf(base))
+  writeFileSync(join(dir, `${logFileName(172n)}.gz`), gzipSync(bytesOf(172n)))
+  const { exitStatus, stderr } = await run('stream PATH --to -', dir)
+  expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('gunzip')])
+  expect((await run('stream PATH --to - --max-bytes 100', dir)).exitStatus).toBe(0)
 })
 
 it('readRecords and exportRecords reject a part', async () => {
