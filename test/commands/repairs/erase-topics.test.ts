@@ -108,10 +108,10 @@ it('names the topics whose keys need a decoder, although others have matches', a
       Append,
       join(root, name),
       '--key-encoding=hex',
-      '--key=00000000010265',
+      '--key=00000000010278',
       '--value=1',
     )
-  await succeeds(Append, join(root, 'json-0'), '--key={"id":"e"}', '--value=1')
+  await succeeds(Append, join(root, 'json-0'), '--key={"id":"x"}', '--value=1')
   const { stderr } = await runCommand(Erase, [root, '--topic=.*', '--key=e', '--dry-run'])
   expect(
     stderr
@@ -121,8 +121,36 @@ it('names the topics whose keys need a decoder, although others have matches', a
   ).toEqual([
     '',
     'no record of avro and zebra matches, but each has keys that are not text; try --key-decoder avro',
-    `no record of json matches, but it has keys that look like {"id":"e"}; try --key '{"id":"e"}'`,
+    `no record of json matches, but it has keys that look like {"id":"x"}; try --key '{"id":"e"}'`,
   ])
+})
+
+it.each([
+  ['JSON', ['--key={"id":"x"}'], ['--key={"id":"e"}'], `try --key '{"id":"e"}'`],
+  ['a struct', ['--key=Struct{id=x}'], ['--key=Struct{id=e}'], `try --key 'Struct{id=e}'`],
+  [
+    'Avro',
+    ['--key-encoding=hex', '--key=0000000001047879'],
+    ['--key-encoding=hex', '--key=00000000010265'],
+    'try --key-decoder avro',
+  ],
+])('refuses to leave a topic that has the key as %s', async (_, other, wanted, hint) => {
+  const root = newRoot()
+  const erase = async (...flags: string[]): Promise<[number | undefined, string]> => {
+    const { exitStatus, stderr } = await runCommand(Erase, [root, '--key=e', '--yes', ...flags])
+    return [exitStatus, stderr.replaceAll(/\s+/g, ' ')]
+  }
+  await succeeds(Append, join(root, 'users-0'), ...other, '--value=1')
+  expect((await erase('--topic=users'))[0]).toBe(0)
+  await succeeds(Append, join(root, 'users-0'), ...wanted, '--value=1')
+  const before = folderState(root)
+  for (const topic of ['--topic=users', '--topic=.*']) {
+    const [status, stderr] = await erase(topic)
+    expect([status, stderr]).toEqual([2, expect.stringContaining('offset 1 of users-0')])
+    expect(stderr).toContain(hint)
+  }
+  expect(folderState(root)).toEqual(before)
+  expect((await erase('--topic=users', '--header=absent'))[0]).toBe(0)
 })
 
 it('erases from the earlier copies of each chosen topic, also of one that is gone', async () => {
