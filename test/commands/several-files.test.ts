@@ -19,6 +19,7 @@ import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { commandNamed } from '../support/readers.ts'
 import { zipOf } from '../support/remote/made-zip.ts'
+import { newTarget } from '../support/restore.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { isTaken } from '../support/part.ts'
 import { needLinux } from '../support/linux.ts'
@@ -198,6 +199,15 @@ describe('a directory of copied segments with a gap', () => {
     expect(refused.stderr).toMatch(/offset 1 .* is undecided.* --skip-damaged/)
     await printed('copy --skip-damaged', [...paths, copy])
     expect(await printed('read --template=%o\\n', [copy])).toBe(stdout)
+  })
+
+  it('is restored only with --skip-damaged, and without the undecided records', async () => {
+    const [paths, target] = [copied(withGap(record(10n, true), commitAt(11n))), await newTarget()]
+    const refused = await target.restore(...paths)
+    expect([refused.exitStatus, refused.stderr]).toEqual([2, expect.stringContaining('undecided')])
+    expect(target.broker.services.metadata.image.topics.size).toBe(0)
+    expect((await target.restore(...paths, '--skip-damaged')).exitStatus).toBe(0)
+    expect(target.broker.logs.logs.get('payments-0')?.log.logEndOffset).toBe(2n)
   })
 
   it('commits a transaction if the epoch of a marker proves that it is its own', async () => {

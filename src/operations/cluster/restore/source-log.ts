@@ -1,5 +1,5 @@
 import { closeAfter } from '../../../base/close-after.ts'
-import { InvalidInputError } from '../../../base/errors.ts'
+import { InvalidArgumentError, InvalidInputError } from '../../../base/errors.ts'
 import { highest } from '../../../base/collections/highest.ts'
 import { NO_TIMESTAMP } from '../../../records/batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../records/layout.ts'
@@ -7,6 +7,7 @@ import { segmentBases } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { doubtText, type LostMarker } from '../../../sources/outcomes/lost-marker.ts'
 import { TransactionOutcomes } from '../../../sources/outcomes/transaction-outcomes.ts'
+import { mayBePart, undecidedText } from '../../../sources/read/committed-records.ts'
 import { isDamage } from '../../../sources/read/damage.ts'
 import type { SelectedBatch } from '../../../sources/read/record-pass.ts'
 import { folderSource, type RecordSource } from '../../../sources/read/record-source.ts'
@@ -22,6 +23,7 @@ import type { OnPlanNote } from './plan-notes.ts'
 export type OnRead = (bytes: number) => Promise<void> | undefined
 
 export interface SourceLogOptions {
+  readonly skipDamaged: boolean
   readonly untilTimestamp: bigint | undefined
   /** The offsets below which the records are to be counted. */
   readonly positions: readonly bigint[]
@@ -64,7 +66,10 @@ export class SourceLog {
     this.#counts = new RecordCounts(options.positions)
     this.damage = damageIn(path, options.onNote)
     const { fs, dir, node } = path
-    this.#transactions = new TransactionOutcomes({ fs: withRightNames(fs, dir), dir, node })
+    this.#transactions = new TransactionOutcomes(
+      { fs: withRightNames(fs, dir), dir, node },
+      { mayBePart: () => mayBePart(path) },
+    )
     this.endOffset = segmentBases(fs, dir)[0] ?? 0n
   }
 
@@ -190,7 +195,14 @@ export class SourceLog {
   /** @param nextTimestamp of the batch after the marker, whose own time is lost */
   #endByLost(marker: LostMarker, nextTimestamp?: bigint): void {
     const { producerId, firstOffset, lastOffset, outcome } = marker
-    const { untilTimestamp: until, onNote } = this.#options
+    const { untilTimestamp: until, skipDamaged, onNote } = this.#options
+    const isGuessed =
+      marker.isInDoubt && !this.#transactions.isAtLoss(marker) && mayBePart(this.path)
+    if (isGuessed && !skipDamaged) {
+      throw new InvalidArgumentError(undecidedText(this.path.shown, firstOffset), {
+        hint: 'add the missing segments, or name the partition in its log directory; --skip-damaged restores the other records',
+      })
+    }
     const isInTime = until === undefined || (nextTimestamp ?? until) < until
     this.#counts.endTransaction(producerId, lastOffset, outcome === 'commit' && isInTime)
     if (outcome === 'abort') return

@@ -33,6 +33,7 @@ export interface TopicPlan {
 }
 
 export interface TopicPlanOptions {
+  readonly skipDamaged: boolean
   readonly untilTimestamp: bigint | undefined
   readonly config: ConfigProperties
   /** The offsets at which groups stand in a partition. */
