@@ -79,7 +79,9 @@ export async function faultsOver(root: string, random: () => number): Promise<st
   const written = await ask(writer)
   if (written.exitStatus !== 0) {
     const changed = changedNames(before, folderState(root))
-    if (changed.length > 0) {
+    // `reindex` rebuilds what it can, says so, and then exits with 3 for a log that needs another repair.
+    const isReported = writer[0] === 'reindex' && /\d+ files? changed/.test(written.stdout)
+    if (changed.length > 0 && !isReported) {
       faults.push(`a refused ${writer.join(' ')} changed ${changed.join(', ')}`)
     }
   } else if (writer[0] === 'recover') {
