@@ -15,10 +15,7 @@ export default class Epochs extends PartitionsCommand<Result, NamedEpochs> {
   static override description = `Lists the entries of leader-epoch-checkpoint. An epoch ends at the first offset of \
 the next one, as in a response to OffsetsForLeaderEpoch, and the latest epoch ends with the log. Like a broker, the \
 command ignores entries for offsets outside the log. Without that file, it lists the epochs of the batches. It is \
-read-only.
-
-With --json, the result is a list of {epoch, startOffset, endOffset}. For a log directory or several paths, it is a \
-list with one {partition, epochs} for each partition.`
+read-only.`
   static override examples = [
     {
       description: 'List the epochs of a partition.',

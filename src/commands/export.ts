@@ -57,8 +57,7 @@ With --value-as decoded, CSV and TSV have a column for each field, such as value
 is for reading: it cannot be resumed, and an import makes a JSON value of each row.
 
 Records of aborted and open transactions are left out; see --isolation. At a damaged batch the command stops, leaves \
-FILE.partial, and exits with 3. --skip-damaged continues after the damage. Without it, the command also refuses a source \
-whose records are partly in another log directory of the node, or in tiered storage that --remote does not name.`
+FILE.partial, and exits with 3. --skip-damaged continues after the damage.`
   static override examples = [
     {
       description: 'Write a table of all records.',

@@ -32,10 +32,7 @@ transaction. The command is read-only.
 
 --timestamp finds the first record at or after a time, as Kafka's ListOffsets does. For a topic with tiered \
 storage, the local log start offset is shown too, and a lookup by time exits with 1 because the record may be \
-remote.
-
---json prints one object if you name a single partition, by its directory or with --partition. Otherwise it \
-prints a list of objects, each with "partition".`
+remote.`
   static override examples = [
     {
       description: 'Show the offsets of all partitions of a log directory.',

@@ -17,10 +17,8 @@ export default class Producers extends PartitionsCommand<Result, NamedProducers>
 broker does at startup. Without a snapshot it reads the whole log. A broker forgets a producer after \
 producer.id.expiration.ms, but this command lists all of them. It is read-only.
 
-For a log directory or several paths, it prints a line for each partition that has producers.
-
-With --json, the result is a list of producers. For a log directory or several paths, it is a list with one \
-{partition, producers} for each partition. The value -1 means that there is no sequence or no open transaction.`
+For a log directory or several paths, it prints a line for each partition that has producers. With --json, -1 \
+means that there is no sequence or no open transaction.`
   static override examples = [
     {
       description: 'List the producers of a partition.',

@@ -63,7 +63,7 @@ errors or warnings.
 controller, and give --from the log directory or __cluster_metadata-0 of every other node. The controller gets the \
 newest copy, and becomes the only voter.
 
---json prints one object for a single partition, and a list for a log directory or several paths. A dry run \
+A dry run \
 exits with 3 if it finds damage; routine cleanup that a broker does at every startup does not count.`
   static override examples = [
     {

@@ -35,7 +35,7 @@ docs/reference/repairs.md describes what can be lost.
 The offset index gets an entry about every index.interval.bytes. A broker leaves larger gaps after a restart or \
 compaction, so a healthy index may be replaced by a denser one.
 
---json prints one object for a single partition, and a list for a log directory or several paths. A dry run \
+A dry run \
 exits with 3 if a file is missing or wrong; a valid index that would get other entries does not count.`
   static override examples = [
     {

@@ -12,10 +12,7 @@ transaction indexes. The ratio after a codec is the uncompressed size divided by
 the segment's first 32 MiB. A damaged log is read up to the damage, and the exit status is 3. The command is \
 read-only.
 
-For a log directory or several paths, it prints a line for each partition that is not empty.
-
-With --json, the result is a list of segments. For a log directory or several paths, it is a list with one \
-{partition, segments} for each partition.`
+For a log directory or several paths, it prints a line for each partition that is not empty.`
   static override examples = [
     {
       description: 'List the segments of a partition.',

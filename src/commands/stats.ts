@@ -24,9 +24,7 @@ summarized up to the damage, and the exit status is 3. The command is read-only.
 
 --by topic prints one row for each topic, and counts one replica of each partition. Its bytes are those of the .log \
 files. The last two columns are the mean size of a batch, and the share of record headers in the uncompressed \
-records. Notes name the stray, future and deleted partitions with their bytes.
-
---json prints one object for a single partition, and a list for a log directory, several paths or --by topic.`
+records. Notes name the stray, future and deleted partitions with their bytes.`
   static override examples = [
     {
       description: 'Summarize one partition.',

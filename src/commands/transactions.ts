@@ -63,10 +63,7 @@ open for that partition, and hanging if no coordinator has. It is unknown, and t
 does not answer or the user may not ask. The age of one that is not live counts from its last record.
 
 --abort-hanging prints the hanging ones. With --execute it asks the coordinators again, and aborts those that still \
-hang. That hides their records from read_committed consumers, and cannot be undone.
-
-With --json, a partition directory prints one result with all completed transactions. A log directory or several \
-paths print a list of results, each with "partition".`
+hang. That hides their records from read_committed consumers, and cannot be undone.`
   static override examples = [
     {
       description: 'Show the open transactions, and which one blocks consumers.',

@@ -20,7 +20,7 @@ export const remoteFlags = {
     multipleNonGreedy: true,
   }),
   's3-endpoint': Flags.string({
-    summary: 'Send requests for s3:// to this server instead of AWS.',
+    summary: 'Use this S3 server instead of AWS.',
     helpValue: 'URL',
     helpGroup,
   }),

@@ -12,8 +12,7 @@ checked and the indexes and producer state are rebuilt. With no-indexes the inde
 
 Only the opening is timed, and the log is in the page cache. After a warm-up, each round opens the log repeatedly \
 for at least 200 ms. MiB/s is the size of the log divided by the time, although a clean opening reads almost none \
-of it. If you give several states, separated by commas, or all, they run alternately. --json prints one result for \
-one combination, and a list for several.`
+of it. If you give several states, separated by commas, or all, they run alternately.`
   static override examples = [
     {
       description: 'Compare a clean opening with both kinds of recovery.',

@@ -8,8 +8,7 @@ cache. Every batch is decompressed and every record is decoded. Checksums are no
 that.
 
 After a warm-up, each round reads the whole log at least once. Several codecs run alternately, and the table shows \
-the median, slowest and fastest round of each. Percentiles cover all rounds. --json prints one result for one \
-codec, and a list for several.`
+the median, slowest and fastest round of each. Percentiles cover all rounds.`
   static override examples = [
     {
       description: 'Read uncompressed batches.',

@@ -28,8 +28,7 @@ loopback to a reader process, which drops or copies the bytes. The methods sendf
 For comparison, pipe is Node's createReadStream().pipe().
 
 The methods run alternately. The table shows the median round of each and the sender's CPU time per GiB. It also \
-shows the longest event-loop delay while 8 more readers are connected but read nothing. --json prints one result \
-for one combination, and a list for several.`
+shows the longest event-loop delay while 8 more readers are connected but read nothing.`
   static override examples = [
     { description: 'Compare all methods.', command: '<%= config.bin %> bench stream --size 64MiB' },
     {

@@ -7,8 +7,7 @@ export default class BenchVerify extends ReadingBenchCommand {
 batch, reading from the page cache. Nothing is decompressed.
 
 After a warm-up, each round reads the whole log at least once. Several codecs run alternately, and the table shows \
-the median, slowest and fastest round of each. Percentiles cover all rounds. --json prints one result for one \
-codec, and a list for several.`
+the median, slowest and fastest round of each. Percentiles cover all rounds.`
   static override examples = [
     {
       description: 'Verify batches of 16 KiB.',
