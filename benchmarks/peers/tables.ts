@@ -1,6 +1,6 @@
 import { format } from 'prettier'
 import { renderTable } from '../../src/render/table.ts'
-import { compareAll, LIMIT_MB, memoryRows, type Comparison } from './rows.ts'
+import { compareAll, LIMIT_MB, memoryRows, ROWS, type Comparison } from './rows.ts'
 import { EMBEDDED_WORKS, PEER_PACKAGES, STORES } from './embedded.ts'
 import {
   caseOf,
@@ -169,12 +169,20 @@ function groupMachine(page: string, results: Results, group: string): string[] {
   return otherMachine(page, machineText(results.groups[group]?.machine ?? results.machine))
 }
 
+/** `--only` records a group by itself, so the rows of the table can come from another machine than the rest of the results. */
+function tableMachines(page: string, results: Results): string[] {
+  const machines = ROWS.filter(({ id }) => PAGE_ROWS.includes(id)).map(({ group }) =>
+    origin({ machine: results.groups[group]?.machine ?? results.machine }),
+  )
+  return [...new Set(machines)].flatMap((machine) => otherMachine(page, machine))
+}
+
 function embeddedSection(page: string, results: Results): string {
   return [
     markdown(embedded(results)),
-    ...embeddedMemory(results),
     `The peers are ${PEER_PACKAGES.join(' and ').replaceAll('@', ' ')}.`,
     ...groupMachine(page, results, 'embedded'),
+    ...embeddedMemory(results),
   ].join('\n\n')
 }
 
@@ -224,9 +232,7 @@ export function sectionsOf(page: string, results: Results): Readonly<Record<stri
   return {
     embedded: embeddedSection(page, results),
     service: [markdown(service(results)), ...groupMachine(page, results, 'service')].join('\n\n'),
-    table: [markdown(pageComparisons(results)), ...otherMachine(page, origin(results))].join(
-      '\n\n',
-    ),
+    table: [markdown(pageComparisons(results)), ...tableMachines(page, results)].join('\n\n'),
   }
 }
 

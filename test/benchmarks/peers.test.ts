@@ -183,6 +183,13 @@ describe('pages', () => {
     expect(naming.map(([name]) => name)).toEqual(names)
   })
 
+  test('the table names the machine on which its rows were recorded again', () => {
+    const machine = { ...of.machine, node: 'v26' }
+    const groups = Object.entries(recorded.groups).map(([id, group]) => [id, { ...group, machine }])
+    const { table } = sectionsOf('', { ...of, groups: Object.fromEntries(groups) })
+    expect(table.match(/with Node \S+/g)).toEqual(['with Node v26'])
+  })
+
   test('the human-readable table has no more columns than it is given', () => {
     const lines = renderText(of, 120).split('\n')
     expect(lines.some((line) => line.includes('5.0 ×'))).toBe(true)
