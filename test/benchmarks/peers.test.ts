@@ -185,7 +185,9 @@ describe('pages', () => {
 
   test('the table names the machine on which its rows were recorded again', () => {
     const machine = { ...of.machine, node: 'v26' }
-    const groups = Object.entries(recorded.groups).map(([id, group]) => [id, { ...group, machine }])
+    const groups = Object.entries(recorded.groups).map(
+      ([id, group]) => [id, { ...group, machine }] as const,
+    )
     const { table } = sectionsOf('', { ...of, groups: Object.fromEntries(groups) })
     expect(table.match(/with Node \S+/g)).toEqual(['with Node v26'])
   })

@@ -51,7 +51,11 @@ export function keysInFormOf(
     // Two keys of eight bytes may just as well be numbers.
     const mayBeLong = sample.length === 8 && bytes.length === 2
     if (isAvroString && !mayBeLong && bytes.length > 0 && bytes.length < 64)
-      return Buffer.concat([sample.subarray(0, FRAME_BYTES), Buffer.of(2 * bytes.length), bytes])
+      return Buffer.concat([
+        sample.subarray(0, FRAME_BYTES),
+        Buffer.from([2 * bytes.length]),
+        bytes,
+      ])
     const meant = STRUCTURED.test(form) ? withOnlyValue(form, bytes.toString()) : undefined
     if (meant === undefined) return []
     return typeof each === 'string' ? meant.toLowerCase() : Buffer.from(meant)

@@ -123,7 +123,11 @@ describe('a tiered partition without its bucket', () => {
   it('is read by openLog as far as it is here, which rejects for the rest', async () => {
     const notes: string[] = []
     await using log = await openLog(ORDERS, { readOnly: true, onNote: (it) => notes.push(it) })
-    const read = async (options: ReadOptions) => (await Array.fromAsync(log.read(options))).length
+    const read = async (options: ReadOptions) => {
+      const records = []
+      for await (const record of log.read(options)) records.push(record)
+      return records.length
+    }
     const timestamp = await timeOf(440)
     for (const options of [{}, { last: 161 }, { timestamp: timestamp - 1 }]) {
       await expect(read(options)).rejects.toMatchObject({
