@@ -383,7 +383,7 @@ it('tiering is no loss to any reader, but some refuse the local part', async () 
         ? { paths: [join(root, 'orders-0')] }
         : { paths: [root], topic: 'orders', partition: 0 }
     const outcome = await outcomeOf(reader, named)
-    if (/^(adopt|copy|export|read|.*Records\(\))$/.test(name))
+    if (/^(adopt|copy|export|read|stream|.*Records\(\))$/.test(name))
       expect(outcome, name).toMatchObject({ exitStatus: 2 })
     else expect(outcome, `${name}: ${String(outcome)}`).toBeTypeOf('number')
   }
