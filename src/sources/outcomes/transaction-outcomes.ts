@@ -124,6 +124,11 @@ export class TransactionOutcomes {
     return this.#lossEnd > firstOffset
   }
 
+  /** Whether the outcome is only a guess, because the real marker may be in a file that was not given. */
+  isGuessed(marker: LostMarker): boolean {
+    return marker.isInDoubt && !this.isAtLoss(marker) && this.#mayBePart()
+  }
+
   /** The log has grown since the walk reached its end. */
   refresh(): void {
     this.#knownEvidence = this.#walks = undefined

@@ -196,9 +196,7 @@ export class SourceLog {
   #endByLost(marker: LostMarker, nextTimestamp?: bigint): void {
     const { producerId, firstOffset, lastOffset, outcome } = marker
     const { untilTimestamp: until, skipDamaged, onNote } = this.#options
-    const isGuessed =
-      marker.isInDoubt && !this.#transactions.isAtLoss(marker) && mayBePart(this.path)
-    if (isGuessed && !skipDamaged) {
+    if (this.#transactions.isGuessed(marker) && !skipDamaged) {
       throw new InvalidArgumentError(undecidedText(this.path.shown, firstOffset), {
         hint: 'add the missing segments, or name the partition in its log directory; --skip-damaged restores the other records',
       })
