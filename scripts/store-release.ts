@@ -53,6 +53,11 @@ function kafkats(line: string, records: readonly object[] = []): string {
   return execFileSync(process.execPath, [bin, ...line.split(' ')], { input, encoding: 'utf8' })
 }
 
+/** A broker of this process can answer only while the event loop runs. */
+async function kafkatsBesideBroker(line: string): Promise<void> {
+  await promisify(execFile)(process.execPath, [bin, ...line.split(' ')])
+}
+
 function storePartitions(): void {
   for (const codec of CODECS) {
     const flags = `--compression ${codec} --batch-size 512 --leader-epoch 3 ${SMALL}`
@@ -220,7 +225,7 @@ async function storeHeldMirror(): Promise<void> {
   const broker = await server.startBroker({ dir: 'purged', topics: { t: {} } })
   await broker.seed('t', [{ value: 'a' }, { value: 'b' }])
   const line = `mirror held --once --keep forever --bootstrap-server ${broker.bootstrapServers.join()}`
-  await promisify(execFile)(process.execPath, [bin, ...line.split(' ')])
+  await kafkatsBesideBroker(line)
   await broker.reset()
   await killRestore('held', broker)
 }
@@ -241,11 +246,9 @@ async function storeLateMirrors(): Promise<void> {
   }
   const mirror = (dir: string, topic: string): string =>
     `mirror ${dir} --topic ${topic} --once --keep forever -b ${broker.bootstrapServers.join()}`
-  const run = (line: string): Promise<unknown> =>
-    promisify(execFile)(process.execPath, [bin, ...line.split(' ')])
   await seed('a')
-  await run(mirror('unreported', 'gap'))
-  await run(mirror('unchecked', 'keys'))
+  await kafkatsBesideBroker(mirror('unreported', 'gap'))
+  await kafkatsBesideBroker(mirror('unchecked', 'keys'))
   await seed('b', 'c', 'last')
   const admin = new Kafka({
     brokers: [...broker.bootstrapServers],
@@ -260,7 +263,7 @@ async function storeLateMirrors(): Promise<void> {
   kafkats('compact ahead/keys-0 --no-backup --yes')
   broker = await server.startBroker({ dir: 'ahead' })
   fs.cpSync('unchecked', 'checked', { recursive: true })
-  await run(mirror('checked', 'keys'))
+  await kafkatsBesideBroker(mirror('checked', 'keys'))
   // Once the mirror has the last record, only its state tells of the gap.
   await killWhen(
     "fs.globSync('unreported/gap-0/*.log').some((file) => fs.readFileSync(file).includes('last'))",
