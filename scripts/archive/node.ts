@@ -97,18 +97,22 @@ export function portableNode(path: string, wanted?: string): PortableNode {
   if (version.localeCompare(oldest, 'en', { numeric: true }) < 0)
     throw refusal(`is Node ${version}, and kafkats needs ${oldest} or newer`)
 
-  const dir = dirname(realpathSync(path))
-  const licencePath = LICENCES.map((name) => join(dir, name)).find(
-    (file) => existsSync(file) && readFileSync(file, 'utf8').includes('Node.js is licensed'),
-  )
-  if (licencePath === undefined)
-    throw refusal(
-      'comes without its licence, which the archive must hold',
-      `put the LICENSE of Node ${version} into ${dir}`,
-    )
+  const licencePath = licenceOf(path)
   const node = { path, version, target, licencePath, glibcMinor: program.glibcMinor }
   const libatomicPath = program.libraries.includes(LIBATOMIC) ? libatomicFor(node) : undefined
   return { ...node, libatomicPath }
+}
+
+/**
+ * The path of the licence that an archive with this Node must hold. The Node's own file comes first, because it lists the
+ * libraries of that very release. An image that copies only the binary has none, so this directory keeps that of Node 26.15.1.
+ */
+function licenceOf(nodePath: string): string {
+  const dir = dirname(realpathSync(nodePath))
+  const own = LICENCES.map((name) => join(dir, name)).find(
+    (file) => existsSync(file) && readFileSync(file, 'utf8').includes('Node.js is licensed'),
+  )
+  return own ?? join(import.meta.dirname, 'LICENSE-node.txt')
 }
 
 function findVersion(program: Buffer): string | undefined {

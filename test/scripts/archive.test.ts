@@ -6,6 +6,7 @@ import {
   readFileSync,
   realpathSync,
   renameSync,
+  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -60,6 +61,18 @@ describe('the Node of an archive', () => {
     expect(portableNode(madeNode(target))).toMatchObject({ target, version: '26.14.0' })
   })
 
+  test('is packed with the licence that lies beside it', () => {
+    const node = realpathSync(madeNode())
+    expect(portableNode(node).licencePath).toBe(join(dirname(node), 'LICENSE'))
+  })
+
+  test("is packed with Node's licence if it has none beside it, or only that of another program", () => {
+    const [alone, besideOther] = [madeNode(), madeNode({ licence: 'of another program' })]
+    rmSync(join(dirname(alone), 'LICENSE'))
+    for (const node of [alone, besideOther])
+      expect(readFileSync(portableNode(node).licencePath, 'utf8')).toMatch(/^Node.js is licensed/)
+  })
+
   test.each([
     [{ length: 0 }, /not a complete program/],
     [{ length: 100 }, /not a complete program/],
@@ -74,7 +87,6 @@ describe('the Node of an archive', () => {
     ],
     [{ version: '' }, /does not name a version/],
     [{ version: '26.9.0' }, /is Node 26.9.0, and kafkats needs 26.14 or newer/],
-    [{ licence: 'of another program' }, /without its licence/],
   ])('is refused with %j', (made, cause) => {
     expect(() => portableNode(madeNode(made), 'linux-x64')).toThrow(cause)
   })
