@@ -106,7 +106,7 @@ const FORBIDDEN: readonly (readonly [what: string, pattern: RegExp])[] = [
     'a hint whose command lacks a directory',
     /hint: ['`].*"kafkats (recover|reindex|verify)( --[^"]*)?"(?! on the directory)/,
   ],
-  ['a switched-off check', /@ts-(ignore|expect-error|nocheck)|eslint-disable/],
+  ['a switched-off check', /@ts-(ignore|expect-error|nocheck)|(es|ox)lint-disable/],
 ]
 
 interface Import {

@@ -104,7 +104,8 @@ export class BatchFetcher {
     const { offset, lastEpoch } = this.#position
     const agreedEpoch = this.#agreedEpoch
     const response = this.#fetcher.fetch(this.#from, { offset, lastEpoch, agreedEpoch })
-    const ahead = (this.#ahead = { response, isSettled: false as boolean })
+    const ahead = { response, isSettled: false }
+    this.#ahead = ahead
     const settle = (): void => {
       ahead.isSettled = true
       this.#fetcher.onArrival()

@@ -44,7 +44,7 @@ async function byBroker(argv = flags) {
 
 /** Replaces a broker's response to DescribeLogDirs by one that the test broker cannot give. */
 function respond(id: number, response: () => Partial<DescribeLogDirsResponse>): void {
-  // eslint-disable-next-line @typescript-eslint/unbound-method
+  // oxlint-disable-next-line typescript/unbound-method
   const { send } = Cluster.prototype
   const spy = vi.spyOn(Cluster.prototype, 'send')
   spy.mockImplementation(async function (this: Cluster, to, exchange, value) {

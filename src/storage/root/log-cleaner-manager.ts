@@ -167,7 +167,8 @@ export class LogCleanerManager {
     }
     for (const candidate of candidates) {
       const { name, log } = candidate
-      const pass = (this.#pass = { log, owesRetention: false as boolean })
+      const pass = { log, owesRetention: false }
+      this.#pass = pass
       try {
         if (yield* this.#clean(candidate, now, codecs)) cleaned.push(name)
         this.#unfitting.delete(log)

@@ -71,11 +71,13 @@ export class Sequence {
   async #play(): Promise<void> {
     for (let i = 6 + this.#below(8); i > 0; i--) await this.#append()
     await this.#check()
+    // oxlint-disable typescript/unbound-method -- each step is called with this object
     const steps = [
       ...[this.#append, this.#append, this.#truncate, this.#truncate, this.#deleteRecords],
       ...[this.#recover, this.#reindex, this.#retain, this.#compact, this.#compact],
       ...[this.#erase, this.#erase, this.#copy, this.#adopt, this.#restore],
     ]
+    // oxlint-enable typescript/unbound-method
     for (let i = 0; i < 8; i++) {
       this.#now += this.#pick([MINUTE, 3 * MONTH])
       await this.#pick(steps).call(this)
