@@ -1,4 +1,4 @@
-import { readdirSync, renameSync, rmSync, truncateSync } from 'node:fs'
+import { mkdirSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
@@ -106,6 +106,55 @@ describe('a topic that is deleted during its first partition', () => {
     watchedDisk({ limit: 8, onRead: deleting(root) })
     const { exitStatus, stderr } = await run(words, root)
     expect([exitStatus, stderr]).toEqual([1, expect.stringMatching(/t-\d was deleted/)])
+  })
+})
+
+describe('an import that begins during a read', () => {
+  /** Leaves the list of a killed import into one partition, when a segment is first read. */
+  function importInto(root: string, name: string, during: string): void {
+    const folder = join(root, 'kafkats-unfinished', 'append.1')
+    const end = { segment: '0', bytes: 0, endOffset: '0' }
+    const lines = [{ command: 'import rows.csv' }, { [name]: end }].map((it) => JSON.stringify(it))
+    const begin = (): void => {
+      mkdirSync(folder, { recursive: true })
+      writeFileSync(join(folder, 'partitions.ndjson'), `${lines.join('\n')}\n`)
+    }
+    watchedDisk({ onRead: atSegment(join(root, during), 1, begin) })
+  }
+
+  it.each([
+    'read ROOT',
+    'read ROOT --count',
+    'export ROOT',
+    'dump ROOT',
+    'copy ROOT ROOT.copy',
+    'redact ROOT --output ROOT.copy',
+  ])('fails "%s" if its partition is still to be read', async (words) => {
+    for (const name of ['a-1', 't-0']) {
+      const root = rootOf(['a-0', 'a-1', 't-0'], 4)
+      importInto(root, name, 'a-0')
+      const { exitStatus, stderr } = await run(words, root)
+      expect([exitStatus, stderr]).toEqual([1, expect.stringContaining(`${name} is unfinished`)])
+      vi.restoreAllMocks()
+    }
+  })
+
+  it('makes readRecords() reject', async () => {
+    const root = rootOf(['a-0', 't-0'], 4)
+    importInto(root, 't-0', 'a-0')
+    await expect(Array.fromAsync(readRecords(root))).rejects.toThrow('is unfinished')
+  })
+
+  it.each([
+    ['read ROOT --topic a --count', 't-0', 'a-0'],
+    ['read ROOT --count', 'a-0', 't-0'],
+    ['read ROOT --latest-per-key --count', 't-0', 't-0'],
+  ])('leaves "%s" whole if it writes to %s while %s is read', async (words, name, during) => {
+    const root = rootOf(['a-0', 't-0'], 4)
+    const { stdout } = await run(words, root)
+    importInto(root, name, during)
+    expect(await run(words, root)).toMatchObject({ exitStatus: 0, stdout })
+    expect(readdirSync(root)).toContain('kafkats-unfinished')
   })
 })
 

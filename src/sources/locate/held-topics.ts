@@ -3,7 +3,12 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
 import type { Omission, Reporting } from '../omission.ts'
 import { roomForFiles } from '../scan/held-files.ts'
-import { type ListedPartition, LivePartition, PartitionDeletedError } from './live-partition.ts'
+import {
+  type ListedPartition,
+  LivePartition,
+  PartitionDeletedError,
+  requireFinished,
+} from './live-partition.ts'
 import type { PartitionPath } from './resolve-path.ts'
 
 /** Names the files that a read needs of a partition, the most important ones first. */
@@ -69,13 +74,14 @@ export class HeldTopics {
 
   /**
    * Lists a partition whose files stand still, and holds them and the rest of its topic until {@link release}.
-   * Throws PartitionDeletedError.
+   * Throws PartitionDeletedError, and as {@link requireFinished} does.
    */
   begin(partition: PartitionPath, needed: NeededFiles = WHOLE_LOG): ListedPartition {
     const live = this.liveOf(partition) ?? new LivePartition(partition)
     const listed = live.untilStill((it) =>
       this.hold(partition, it, it.fs.canHold ? needed(it) : []),
     )
+    requireFinished(listed)
     this.holdRest(partition, needed)
     return listed
   }

@@ -14,6 +14,7 @@ import {
   offsetOfFileName,
   osErrorCode,
   PARTITION_METADATA_NAME,
+  refuseUnfinished,
   SegmentsChanged,
   topicIdIn,
 } from '../../storage/index.ts'
@@ -190,6 +191,14 @@ export function requireSegment({ fs, shown }: ListedPartition, segment: bigint |
   if (segment === undefined || fs.logNames.includes(logFileName(segment))) return
   if (!fs.logNames.map(offsetOfFileName).includes(segment))
     throw new PartitionDeletedError({ shown: join(shown, logFileName(segment)) })
+}
+
+/**
+ * Throws NotAPartitionError if an import or a copy into the partition is unfinished. Such a command may have begun since the paths
+ * were resolved, so a reader asks again when it comes to the partition.
+ */
+export function requireFinished({ fs, dir, shown }: ListedPartition): void {
+  refuseUnfinished(fs.current, shown, dir)
 }
 
 /** Says what a result has found wrong; undefined if nothing. */
