@@ -16,8 +16,8 @@ contains N. --to-epoch E keeps everything up to the end of leader epoch E in thi
 log start offset to N, as kafka-delete-records.sh does.
 
 --to-match LEADER does what a follower does after a failover: it compares the leader epochs of both logs, and removes \
-what the leader does not have. LEADER is only read, so its broker may be running. If DIR has a later leader epoch \
-than LEADER, the truncation needs --accept-loss.
+what the leader does not have. LEADER is only read, so its broker may be running. If LEADER has an older leader \
+epoch than DIR, or is only behind it in the same epoch, the truncation needs --accept-loss.
 
 In a log directory, --before-offset only updates log-start-offset-checkpoint, and retention removes the segments \
 later. A partition outside a log directory has no such checkpoint, so whole segments below N are removed, and the \
@@ -25,7 +25,8 @@ log starts with the segment that contains N.
 
 Everything that is removed is backed up in kafkats-cut-TIME inside the partition directory, and "kafkats restore" \
 puts it back. A partition that was not shut down cleanly is recovered first. Groups that are left beyond the log \
-end and transactions that are left open are named, with the commands that mend them.`
+end and transactions that are left open are named, with the commands that mend them. After --to-match, the leader's \
+markers end the transactions.`
   static override examples = [
     {
       description: 'Show what would be removed from offset 300 on.',

@@ -73,14 +73,16 @@ test("the command that diff prints makes Kafka's old leader match, and a second 
   expect(folderBytes(leader)).toEqual(before)
 })
 
-test('keeps a backup, and names the transaction that it leaves open', async () => {
+test('keeps a backup, and leaves the marker of an open transaction to the leader', async () => {
   const dir = writeReplica(join(temporaryFolder(), 'orders-0'), { segmentBytes: 2000 })
   const options = { segmentBytes: 3000, divergesAt: 45 }
   const leader = writeReplica(join(temporaryFolder(), 'orders-0'), options)
   const before = folderBytes(dir)
+  const byOffset = [dir, `--to-offset=${nth([...batchesOf(dir)], 45).baseOffset}`, '--dry-run']
+  expect((await runCommand(Truncate, byOffset)).output).toContain('--producer-id 7')
   const output = await match(dir, leader)
   expect(storedBatches(dir)).toHaveLength(45)
-  expect(output).toContain('--producer-id 7')
+  expect(output).not.toContain('--producer-id')
   const backup = readdirSync(dir).find((name) => name.startsWith('kafkats-cut-')) ?? ''
   expect(restored(dir, join(dir, backup))).toEqual(before)
 })
@@ -167,10 +169,12 @@ describe('the leader', () => {
 })
 
 describe('within one epoch', () => {
-  test("a longer log ends where the leader's does, although diff does not suggest that", async () => {
+  test('a longer log has not diverged, so it is truncated only with --accept-loss', async () => {
     const [dir, leader] = [replica(OLD), replica({ batches: COMMON })]
     expect(await printedByDiff(dir, leader)).toEqual([])
-    expect(await match(dir, leader)).toContain('has nothing from offset 10 on')
+    expect(await match(dir, leader, 2, '--yes')).toContain('is only behind it')
+    expect(await match(leader, dir)).toContain('nothing has diverged')
+    expect(await match(dir, leader, 0, '--accept-loss')).toContain('has nothing from offset 10 on')
     expect(endAt(dir)).toBe(10n)
   })
 

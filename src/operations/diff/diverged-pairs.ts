@@ -3,7 +3,7 @@ import { ifReadable } from '../../base/machine-failure.ts'
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { diskFileSystem, isFolder } from '../../storage/index.ts'
-import { type FollowerAndLeader, matchLeader } from './leader-match.ts'
+import { type FollowerAndLeader, hasDiverged, matchLeader } from './leader-match.ts'
 import type { ReplicaDiff } from './replica-diff.ts'
 import type { RootDiff } from './replica-pairs.ts'
 import type { PartitionStates } from './replica-states.ts'
@@ -38,7 +38,7 @@ export function divergedInPair(
     ])
     .flatMap(({ follower, leader, alone }) => {
       if (follower === undefined || leader === undefined || alone.batches === 0) return []
-      if (!isOnDisk(source, follower.dir) || !hasDiverged({ follower, leader })) return []
+      if (!isOnDisk(source, follower.dir) || !needsTruncation({ follower, leader })) return []
       return { follower: source.shown(follower.shown), leader: source.shown(leader.shown) }
     })
 }
@@ -58,12 +58,9 @@ export function divergedInCluster(
   })
 }
 
-/** A longer log in the same epoch has not diverged. The other one is only behind, as a backup is. */
-function hasDiverged(replicas: FollowerAndLeader): boolean {
+function needsTruncation(replicas: FollowerAndLeader): boolean {
   try {
-    const { offset, reason, latestEpochs } = matchLeader(replicas)
-    const lead = latestEpochs.leader - latestEpochs.follower
-    return offset !== undefined && (lead > 0 || (lead === 0 && reason === 'other-records'))
+    return hasDiverged(matchLeader(replicas))
   } catch (error) {
     // The truncation would be refused with this error.
     if (error instanceof KafkatsError) return false

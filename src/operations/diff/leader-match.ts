@@ -51,6 +51,15 @@ export function matchLeader(replicas: FollowerAndLeader): LeaderMatch {
   return resultOf(walkOnListings([replicas.follower, replicas.leader], walk))
 }
 
+/**
+ * Whether the follower has records that the leader has replaced. A longer log in the same epoch has not diverged, because the other
+ * one may only be behind, as a backup is.
+ */
+export function hasDiverged({ offset, reason, latestEpochs }: LeaderMatch): boolean {
+  const lead = latestEpochs.leader - latestEpochs.follower
+  return offset !== undefined && (lead > 0 || (lead === 0 && reason === 'other-records'))
+}
+
 function sideOf(path: PartitionPath): Side {
   const { fs, dir, shown } = path
   return { ...extentOf(path), path, shown: shownOn(fs, shown), epochs: knownEpochs(fs, dir) }

@@ -91,7 +91,7 @@ export interface RepairResult {
   readonly refilled?: readonly RefilledRange[]
   /** The lost offsets that no source of `recover --from` could supply; absent for other repairs. */
   readonly lacking?: readonly OffsetRange[]
-  /** Present if the log may end earlier than its clients think: it was truncated, or recovered. */
+  /** Present if the log may end earlier than its clients think: it was truncated, or recovered. Absent after `--to-match`. */
   readonly transactionsLeftOpen?: readonly TransactionLeftOpen[]
   readonly filesChanged: readonly ChangedFile[]
   /** The directory that keeps what was removed; null if nothing was removed, or nothing was to be kept. */

@@ -163,6 +163,8 @@ export interface RepairWork {
   readonly isShownInFull?: (plan: RepairResult) => boolean
   /** The fingerprint of the partition, if the work has read it before its plan. */
   readonly planned?: string
+  /** The log fetches from its leader afterwards, markers included, so no transaction is left open. */
+  readonly isOfFollower?: true
   /** The partition directory was created for this work, so undoing it removes the directory. */
   readonly createsDirectory?: boolean
   /** What the plan learns of the logs. */
@@ -305,7 +307,7 @@ function describe(
     (work.command === 'recover' &&
       (hasWork({ filesChanged }) || changes.some((change) => followsAnyCrash(change, context))))
   const leftOpen =
-    isRecovered || after.logEndOffset < logEndOffsetBefore
+    work.isOfFollower !== true && (isRecovered || after.logEndOffset < logEndOffsetBefore)
       ? transactionsLeftOpen(context, target, { ...after, isIntact: !isRecovered })
       : undefined
   const plan: RepairResult = {

@@ -5,7 +5,12 @@ import { needLog, type PartitionPath, shownOn } from '../../sources/locate/resol
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import { topicIdIn } from '../../storage/index.ts'
-import { type FollowerAndLeader, type LeaderMatch, matchLeader } from '../diff/leader-match.ts'
+import {
+  type FollowerAndLeader,
+  hasDiverged,
+  type LeaderMatch,
+  matchLeader,
+} from '../diff/leader-match.ts'
 import type { RepairResult } from './result.ts'
 import type { RepairOptions } from './run.ts'
 import { truncatePartition } from './truncate.ts'
@@ -48,8 +53,8 @@ function copiesIn(source: Source, { fs, dir }: PartitionPath): readonly Partitio
 /**
  * Removes what a follower would remove before it fetches from its leader.
  *
- * Throws as {@link matchLeader} does, and InvalidArgumentError if the follower has had a later
- * leader, unless the loss is accepted.
+ * Throws as {@link matchLeader} does, and InvalidArgumentError if the leader may only be behind
+ * the follower, unless the loss is accepted.
  */
 export function truncateToMatch(replicas: FollowerAndLeader, options: RepairOptions): RepairResult {
   const { follower, leader } = replicas
@@ -57,19 +62,20 @@ export function truncateToMatch(replicas: FollowerAndLeader, options: RepairOpti
   const match = matchLeader(replicas)
   const { offset, latestEpochs } = match
   const shown = shownOn(leader.fs, leader.shown)
-  if (offset !== undefined && latestEpochs.follower > latestEpochs.leader && !options.acceptLoss) {
+  if (offset !== undefined && !hasDiverged(match) && !options.acceptLoss) {
     const known = latestEpochs.leader < 0 ? 'none' : `only epoch ${latestEpochs.leader}`
+    const why =
+      latestEpochs.follower > latestEpochs.leader
+        ? `it has reached leader epoch ${latestEpochs.follower}, and ${shown} knows ${known}, so that is not its leader`
+        : `${shown} has no later leader epoch, and is only behind it`
     const swapped =
       leader.fs.mounts === undefined
         ? `if the two are swapped, try "${repairCommand('truncate', shown, '--to-match', follower.shown, '--dry-run')}"; `
         : ''
-    throw new InvalidArgumentError(
-      `${follower.shown} was not truncated, because it has reached leader epoch ${latestEpochs.follower}, and ${shown} knows ${known}, so that is not its leader`,
-      {
-        file: follower.shown,
-        hint: `${swapped}--accept-loss removes the newer records from offset ${offset} on`,
-      },
-    )
+    throw new InvalidArgumentError(`${follower.shown} was not truncated, because ${why}`, {
+      file: follower.shown,
+      hint: `${swapped}--accept-loss removes the newer records from offset ${offset} on`,
+    })
   }
   const goal = { kind: 'to-match', offset, notes: notesOn(match, shown), planned } as const
   return truncatePartition(follower, goal, options)

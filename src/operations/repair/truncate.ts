@@ -117,7 +117,7 @@ export function truncatePartition(
   return runRepair(
     target,
     options,
-    goal.kind === 'to-match' ? { ...work, planned: goal.planned } : work,
+    goal.kind === 'to-match' ? { ...work, planned: goal.planned, isOfFollower: true } : work,
   )
 }
 
