@@ -37,7 +37,8 @@ them has damaged bytes. Lost offsets, such as those of a missing segment, are re
 still 4 if the replicas differ, and 3 if they are the same.
 
 Given two log directories, the command compares the partitions that have the same name and prints a line for each \
-that differs. Beside a partition, a log directory stands for its replica.
+that differs. Beside a partition, a log directory stands for its replica. If one of them is a mirror, the internal \
+topics that it does not copy are left out, unless --topic names one.
 
 Given more than two log directories of a cluster, or their parent, it shows which replica of each partition is best, \
 and which are behind, diverged, damaged or missing. For each it counts the records of other replicas that electing it \

@@ -17,7 +17,7 @@ import {
   REPLACED_TOPICS_FOLDER,
 } from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { once, source } from '../support/mirrored.ts'
+import { commit, once, produce, source } from '../support/mirrored.ts'
 import { withPieces } from '../support/pieces.ts'
 import { commandNamed } from '../support/readers.ts'
 import { newTarget } from '../support/restore.ts'
@@ -325,5 +325,42 @@ describe('a topic that was never complete', () => {
     const parent = join(root, REPLACED_TOPICS_FOLDER, 'orders')
     await expectRefused(join(parent, ...readdirSync(parent)))
     expect((await kafkats('read', root)).exitStatus).toBe(0)
+  })
+})
+
+describe('diff of a broker and its mirror', () => {
+  async function mirrored(options: MirrorOptions) {
+    const [dir, root] = [temporaryFolder(), temporaryFolder()]
+    const broker = await source({ dir, topics: { orders: { partitions: 2 } } })
+    produce(broker, 'orders', 2)
+    await commit(broker, 'billing', 3n)
+    await once(broker, root, options)
+    await broker.close()
+    return { dir, root }
+  }
+
+  it('leaves out what the mirror does not copy, and finds a partition that it lacks', async () => {
+    const { dir, root } = await mirrored({})
+    for (const paths of [
+      [dir, root],
+      [root, dir],
+    ])
+      expect(await kafkats('diff', ...paths)).toMatchObject({
+        exitStatus: 0,
+        stdout: '2 partitions are the same.\n',
+      })
+    expect((await kafkats('diff', dir, root, '--topic=__consumer_offsets')).exitStatus).toBe(4)
+    rmSync(join(root, 'orders-0'), { recursive: true })
+    expect((await kafkats('diff', dir, root)).exitStatus).toBe(4)
+  })
+
+  it('compares the internal topics of a mirror that copies them', async () => {
+    const { dir, root } = await mirrored({ internal: true })
+    expect(await kafkats('diff', dir, root)).toMatchObject({
+      exitStatus: 0,
+      stdout: '3 partitions are the same.\n',
+    })
+    rmSync(join(root, '__consumer_offsets-0'), { recursive: true })
+    expect((await kafkats('diff', dir, root)).exitStatus).toBe(4)
   })
 })

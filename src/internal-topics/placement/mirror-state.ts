@@ -120,6 +120,12 @@ export function keepsDeleted(fs: FileSystem, root: string, topic?: string): bool
   )
 }
 
+/** Whether a log directory is a mirror that was made without `--internal`, with it, or is no mirror. */
+export function mirrorKindOf(fs: FileSystem, root: string): 'plain' | 'internal' | undefined {
+  const origin = readMirrorFile(fs, join(root, MIRROR_NAME))
+  return origin && (origin['internal'] === true ? 'internal' : 'plain')
+}
+
 /** Whether the mirror began to copy a topic, and has never reached its end. Early releases have recorded neither. */
 export function isUnfinished({
   startTimestamp,

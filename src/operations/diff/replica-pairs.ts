@@ -1,4 +1,7 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { isKafkasOwn, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
+import { mirrorKindOf } from '../../internal-topics/placement/mirror-state.ts'
 import {
   currentPartitions,
   type DataRootPath,
@@ -64,7 +67,9 @@ export async function diffOf(
   if (a === undefined || b === undefined)
     throw new InvalidArgumentError('only one of the two paths has the chosen partition')
   const areRoots = a.kind === 'data-root' && b.kind === 'data-root'
-  const pairs = areRoots ? replicaPairs(a, b) : [{ name: '', a: replicaAt(a), b: replicaAt(b) }]
+  const pairs = areRoots
+    ? replicaPairs(a, b, source)
+    : [{ name: '', a: replicaAt(a), b: replicaAt(b) }]
   survey(source, 'replicas')
   const totalBytes = pairs.reduce((sum, pair) => sum + bytesOf(pair), 0)
   const partitions: PartitionDiff[] = []
@@ -119,13 +124,32 @@ function replicaAt(found: ResolvedPath): PartitionPath {
   })
 }
 
-/** Every partition that one of the log directories has, those that only B has at the end. */
-function replicaPairs(a: DataRootPath, b: DataRootPath): readonly ReplicaPair[] {
+/**
+ * Tells the topics that a log directory does not copy because it is a mirror. A mirror writes its own metadata log, and without
+ * `--internal` its own offsets of groups.
+ */
+function uncopiedTopics(
+  { fs }: Source,
+  { dir, partitions }: DataRootPath,
+): (topic: string) => boolean {
+  const kind = mirrorKindOf(fs, dir)
+  const present = new Set(partitions.map(({ topic }) => topic))
+  return (topic) =>
+    (kind !== undefined && topic === METADATA_TOPIC) ||
+    (kind === 'plain' && isKafkasOwn(topic) && (topic === OFFSETS_TOPIC || !present.has(topic)))
+}
+
+/** Every partition that one of the log directories has or should have, those that only B has at the end. */
+function replicaPairs(a: DataRootPath, b: DataRootPath, source: Source): readonly ReplicaPair[] {
+  const uncopied =
+    source.topic === undefined ? [a, b].map((root) => uncopiedTopics(source, root)) : []
   const [inA, inB] = [a, b].map(
     (root) =>
       new Map(
         currentPartitions(root)
-          .filter(({ hasLog }) => hasLog)
+          .filter(
+            ({ hasLog, topic }) => hasLog && !uncopied.some((isUncopied) => isUncopied(topic)),
+          )
           .map((partition) => [partition.name, partition]),
       ),
   )
