@@ -12,6 +12,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import Verify from '../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
+import { flip, nth, storedBatches } from '../support/folders/written-replicas.ts'
 import { runCommand } from '../support/run-command.ts'
 import { verified } from '../support/verified.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
@@ -324,5 +325,37 @@ describe('verify', () => {
     await runCommand(Verify, [dir, '--deep'])
     expect(state()).toEqual(before)
     chmodSync(dir, 0o755)
+  })
+})
+
+describe('the directory of a deleted partition', () => {
+  /** Kafka leaves it like this if it starts before it has removed the directory. */
+  function rootWithDeleted(): { root: string; dir: string } {
+    const root = copyFixture('broker-4.1.0')
+    const dir = join(root, `old-0.${'0'.repeat(32)}-delete`)
+    cpSync(SOUND, dir, { recursive: true })
+    for (const name of readdirSync(dir))
+      if (/\.(snapshot|metadata)$/.test(name)) rmSync(join(dir, name))
+    writeFileSync(join(dir, 'leader-epoch-checkpoint'), '0\n0\n')
+    return { root, dir }
+  }
+
+  it('needs no repair of the files beside its log', async () => {
+    const { root, dir } = rootWithDeleted()
+    for (const argv of [[root], [dir]]) {
+      const { exitStatus, stdout } = await runCommand(Verify, [...argv, '--fail-on=warning'])
+      expect([exitStatus, stdout]).toEqual([0, expect.stringMatching(/^Intact$/m)])
+    }
+  })
+
+  it('is to be moved away if it stops a broker, or if a batch is damaged', async () => {
+    const { root, dir } = rootWithDeleted()
+    flip(nth(storedBatches(dir), 1))
+    writeFileSync(join(dir, 'partition.metadata'), 'damaged')
+    const { exitStatus, stdout } = await runCommand(Verify, [root])
+    expect(exitStatus).toBe(3)
+    for (const text of ['L4-crc-mismatch', 'P1-not-loaded', 'move its directory out'])
+      expect(stdout).toContain(text)
+    expect(stdout).not.toMatch(/kafkats (recover|reindex)/)
   })
 })

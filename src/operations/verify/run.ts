@@ -154,6 +154,18 @@ export function startProblems(
   return findings.filter(({ severity, code }) => severity === 'fatal' && code !== 'K6-format')
 }
 
+/**
+ * A broker removes a deleted partition, whatever its indexes and checkpoints say. Only what stops the broker before that counts, and
+ * damaged batches, which may show a failing disk.
+ */
+function ofDeletedPartition(found: UnprovenFinding): UnprovenFinding[] {
+  const { code, severity } = found.finding
+  if (code === 'N5-unreadable') return [found]
+  if (severity !== 'fatal' && !(severity === 'error' && code.startsWith('L'))) return []
+  const cure = { hint: 'the partition was deleted, so move its directory out of the log directory' }
+  return [{ finding: withCure(found.finding, cure), cure }]
+}
+
 /** A partition that was checked, where it was then. */
 interface Walked extends PartitionOutcome {
   readonly partition: PartitionPath
@@ -300,9 +312,11 @@ class VerifyRun {
     const isOfNewerKafka = this.#noteNewerKafka(named, rootOf(named))
     const walked =
       (yield* this.#takeFromAhead(named)) ?? (yield* this.#verify(named, rootOf, isOfNewerKafka))
-    const { partition, findings } = walked
-    const { fs, shown: dir } = partition
+    const { partition } = walked
+    const { fs, shown: dir, name } = partition
     const root = rootOf(partition)
+    const isDeleted = root !== undefined && parsePartitionFolder(name)?.suffix === '-delete'
+    const findings = isDeleted ? walked.findings.flatMap(ofDeletedPartition) : walked.findings
     const cluster = root && this.#options.layouts?.get(resolve(root.dir))
     const node = root?.layoutFor(walked.report.partition, cluster)
     const needsRepair = findings.some(({ finding }) => isAtLeast(finding.severity, 'warning'))
