@@ -8,7 +8,6 @@ import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { escapeLine } from '../base/text/escape.ts'
-import { shellQuoted } from '../base/text/shell-quoted.ts'
 import type { VerifiedRoot } from '../operations/verify/source.ts'
 
 export interface PrintedVerification {
@@ -28,6 +27,9 @@ const STYLES: Readonly<Record<Severity, Style>> = {
   warning: 'yellow',
   info: 'cyan',
 }
+
+/** This finding comes first, whichever severities are listed, because it decides what can be done about the others. */
+const FULL_DISK = 'K45-disk-full'
 
 /** Without `verbose`, so many findings of one kind are shown of a file; the others are counted. */
 const MAX_OF_KIND = 5
@@ -56,13 +58,18 @@ export function findingsText(
   } = {},
 ): string {
   const { color = false, width = 80, least = 'info', verbose = false, base } = options
-  const listed = result.findings.filter(({ severity }) => isAtLeast(severity, least))
+  const listed = result.findings.filter(
+    ({ severity, code }) => isAtLeast(severity, least) && code !== FULL_DISK,
+  )
   const isShort = ({ severity }: Finding): boolean => severity === 'info' && !verbose
   const hidden = consequencesAmong(verbose ? [] : listed, options.damagedEnds ?? [])
   const inFull = listed.filter((finding) => !isShort(finding) && !hidden.has(finding))
   const shown = verbose ? inFull : withFoldedWarnings(inFull, folderOf)
   const most = verbose ? Infinity : MAX_OF_KIND
   let text = ''
+  for (const { code, message, hint = '' } of result.findings)
+    if (code === FULL_DISK)
+      text += `${wrap(sentence(message), width)}\n${wrapHint(hint, width)}\n\n`
   for (const [file, findings] of worstFirst(Map.groupBy(shown, ({ file }) => file)))
     text += `${fileText(file, findings, { color, width, most })}\n`
   const leftOut = [
@@ -77,12 +84,9 @@ export function findingsText(
       : caveatsText(result.findings, width)
   const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
   const start = options.root === undefined ? '' : startVerdict(result.findings, options.root)
-  const after = [
-    start,
-    fullVerdict(options.root),
-    kraftVerdict(options.root),
-    lostPartitions(result.findings),
-  ].filter((each) => each !== '')
+  const after = [start, kraftVerdict(options.root), lostPartitions(result.findings)].filter(
+    (each) => each !== '',
+  )
   const counted = result.findings.filter((finding) => !isShort(finding))
   return `${text}${partitions}${summaryLine(result, width)}\n${verdict(counted, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
 }
@@ -198,7 +202,7 @@ function summaryLine(result: PrintedVerification, width: number): string {
 /** Empty if the verdict says it already, if something could not be read, if a disk is full, or if it depends on the node's role or release. */
 function startVerdict(
   findings: readonly Finding[],
-  { hasMetadata, nodeCount = 1, zooKeeper, full }: VerifiedRoot,
+  { hasMetadata, nodeCount = 1, zooKeeper }: VerifiedRoot,
 ): string {
   if (findings.some(({ severity, code }) => severity === 'fatal' || code === UNREADABLE)) {
     return ''
@@ -214,10 +218,10 @@ function startVerdict(
       'K37-no-broker-id',
       'K38-maybe-duplicate',
       'K42-newer-kafka',
+      FULL_DISK,
     )
   )
     return ''
-  if (full !== undefined) return ''
   const isLossy = findings.some(({ severity }) => severity === 'error')
   if (nodeCount > 1) {
     return `Each of these ${nodeCount} nodes can start on its own log directories${zooKeeper === undefined ? '' : ', the brokers of ZooKeeper only with ZooKeeper'}${isLossy ? ', but records may be lost' : ''}.`
@@ -227,13 +231,6 @@ function startVerdict(
   return hasMetadata || zooKeeper !== undefined
     ? `${starts}.`
     : `${starts} if its metadata log is in another one.`
-}
-
-/** Empty unless a disk is full. */
-function fullVerdict(root: VerifiedRoot | undefined): string {
-  if (root?.full === undefined) return ''
-  const { roots, nodeRoots } = root.full
-  return `The disk of ${namesText(roots)} is full, so a broker fails there, and a repair has no room for its backup. "kafkats retain ${nodeRoots.map(shellQuoted).join(' ')} --no-backup --config retention.bytes=1073741824 --dry-run" shows what it frees to keep 1 GiB of each partition.`
 }
 
 /** Empty if the verdict is that of KRaft already. */

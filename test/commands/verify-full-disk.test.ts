@@ -1,12 +1,17 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
+import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import Info from '../../src/commands/info.ts'
 import Retain from '../../src/commands/retain.ts'
 import Verify from '../../src/commands/verify.ts'
+import { info, verify } from '../../src/operations/index.ts'
+import { tearLastBatch } from '../support/folders/torn.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
 const STARTS = 'A broker can start'
+const FULL = /^The disk of .* is full/
 
 /** Mounting a small file system would need privileges. */
 function rootOnDisk(stats: Partial<fs.StatsFs>, accessCode?: string): string {
@@ -26,15 +31,39 @@ function rootOnDisk(stats: Partial<fs.StatsFs>, accessCode?: string): string {
 }
 
 test.each([undefined, 'EACCES'])(
-  'the verdict names a full disk, and a command that works (access: %s)',
+  'verify begins with a full disk, and a command that works (access: %s)',
   async (accessCode) => {
-    const { exitStatus, stdout } = await runCommand(Verify, [rootOnDisk({ bavail: 0 }, accessCode)])
-    expect([exitStatus, stdout]).toEqual([0, expect.stringContaining(' is full')])
+    const root = rootOnDisk({ bavail: 0 }, accessCode)
+    const { exitStatus, stdout } = await runCommand(Verify, [root])
+    expect([exitStatus, stdout]).toEqual([0, expect.stringMatching(FULL)])
     expect(stdout).not.toContain(STARTS)
     const words = shellWords(/"kafkats retain ([^"]+)"/.exec(stdout)?.[1] ?? '')
-    expect(words).toContain('--no-backup')
-    const planned = await runCommand(Retain, words)
+    expect(words).toEqual([root, '--dry-run'])
+    // No topic of the fixture has a limit of its own.
+    expect((await runCommand(Retain, words)).stderr).toContain('--config')
+    const planned = await runCommand(Retain, [...words, '--config=retention.bytes=100000'])
     expect(planned.exitStatus, planned.output).toBe(0)
+  },
+)
+
+test.each(['.', 'orders-none-0'])(
+  '%s on a full disk gets no repair that needs room',
+  async (name) => {
+    const root = rootOnDisk({ bavail: 0 })
+    const path = join(root, name)
+    tearLastBatch(join(root, 'orders-none-0'))
+    for (const command of [Verify, Info]) {
+      const { stdout } = await runCommand(command, [path])
+      expect(stdout).toMatch(FULL)
+      expect(stdout).toMatch(/kafkats retain .* --dry-run/)
+      expect(stdout).not.toMatch(/kafkats (recover|reindex) /)
+    }
+    const { findings } = await verify(path)
+    expect(findings[0]).toMatchObject({ code: 'K45-disk-full', file: root })
+    expect(findings.length).toBeGreaterThan(1)
+    const { isDiskFull, problems, next } = await info(path)
+    expect([isDiskFull, problems[0]]).toEqual([true, expect.stringContaining(' is full')])
+    expect(shellWords(next[0]?.command ?? '')).toEqual(['retain', root, '--dry-run'])
   },
 )
 
@@ -43,7 +72,9 @@ test.each([
   ['a mount without sizes', { blocks: 0, bavail: 0 }, undefined],
   ['a disk with a free MiB', { bsize: 4096, bavail: 256 }, undefined],
 ])('%s is not full', async (_, stats, accessCode) => {
-  const { stdout } = await runCommand(Verify, [rootOnDisk(stats, accessCode)])
+  const root = rootOnDisk(stats, accessCode)
+  expect((await runCommand(Info, [root])).stdout).not.toContain(' is full')
+  const { stdout } = await runCommand(Verify, [root])
   expect(stdout).toContain(STARTS)
   expect(stdout).not.toContain(' is full')
 })

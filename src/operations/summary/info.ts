@@ -24,6 +24,7 @@ import { segmentFiles } from '../../sources/locate/segment-files.ts'
 import { type OperationOptions, resultOf, walkToEnd } from '../../sources/operation.ts'
 import { FindingList, type SeverityCounts } from '../../sources/finding-list.ts'
 import type { Finding } from '../../sources/finding.ts'
+import { findFullDisks, RETAIN_PURPOSE } from '../verify/full-disk.ts'
 import { bytesToVerify } from '../verify/plan.ts'
 import { verify } from '../verify/run.ts'
 import { zooKeeperReleases } from '../verify/writer-era.ts'
@@ -73,6 +74,8 @@ export interface PathInfo {
 export interface CheckedInfo extends PathInfo {
   /** How much verify finds, by severity; null if the logs are too large to be read for a glance. */
   readonly found: SeverityCounts | null
+  /** The disk of a log directory is full, and the first of `problems` says so. */
+  readonly isDiskFull?: true
 }
 
 /** Up to this many bytes of logs are verified, in at most so many partitions. */
@@ -83,13 +86,33 @@ const SHOWN_FINDINGS = 5
 type Quote = (word: string) => string
 
 /**
- * {@link infoOf}, with what verify finds if that takes but a moment.
+ * {@link infoOf}, with a full disk, and with what verify finds if that takes but a moment.
  * @param quote quotes the words of `next`. Programs run those commands, so the default does not depend on the user's shell.
  */
 export async function checkedInfoOf(
   source: Source,
   options: OperationOptions = {},
   quote: Quote = bashQuoted,
+): Promise<CheckedInfo> {
+  const info = await verifiedInfoOf(source, options, quote)
+  const full = findFullDisks(source)
+  if (full.length === 0) return info
+  const retain = full.map(({ retainWords }) => ({
+    command: retainWords.map(quote).join(' '),
+    why: RETAIN_PURPOSE,
+  }))
+  return {
+    ...info,
+    isDiskFull: true,
+    problems: [full.map(({ message }) => message).join('; '), ...info.problems],
+    next: [...retain, ...info.next],
+  }
+}
+
+async function verifiedInfoOf(
+  source: Source,
+  options: OperationOptions,
+  quote: Quote,
 ): Promise<CheckedInfo> {
   const { fs, chosenTargets: paths } = source
   options.signal?.throwIfAborted()

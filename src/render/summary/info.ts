@@ -13,7 +13,7 @@ const KINDS: Readonly<Record<PathInfo['kind'], string>> = {
 
 /** One screen: what the path is, what is wrong with it, and what to ask next. */
 export function infoText(
-  { path, kind, facts, problems, notes, next, found, mirror }: CheckedInfo,
+  { path, kind, facts, problems, notes, next, found, mirror, isDiskFull }: CheckedInfo,
   options: { readonly width?: number; readonly color?: boolean } = {},
 ): string {
   const { width = 80, color = false } = options
@@ -28,7 +28,10 @@ export function infoText(
     ([label, text]) =>
       `  ${label.padEnd(column)}${wrap(text, width - column - 2).replaceAll('\n', indent)}`,
   )
+  const urgent = problems.slice(0, isDiskFull ? 1 : 0)
+  const others = problems.slice(urgent.length)
   const parts = [
+    ...urgent.map((text) => wrap(sentence(text), width)),
     `${escapeLine(path)}: ${'nodeIds' in facts ? 'the log directories of a cluster' : KINDS[kind]}\n${shown.join('\n')}`,
   ]
   const addList = (head: string, items: readonly string[]): void => {
@@ -37,7 +40,7 @@ export function infoText(
   }
   // If verify has found nothing, then all problems are valid states, such as an unclosed log.
   const isIntact = found !== null && verdictOf(found).severity === 'info'
-  const [valid, wrong] = isIntact ? [problems, []] : [[], problems]
+  const [valid, wrong] = isIntact ? [others, []] : [[], others]
   addList(found === null ? 'Problems found by a quick check' : 'Problems', wrong)
   addList('Take care', [...valid, ...notes].map(sentence))
   const commands = next

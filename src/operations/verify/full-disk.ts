@@ -1,0 +1,61 @@
+/** Tells whether the disk of a log directory is full. Nothing else can be repaired until there is room. */
+import { basename, dirname, join, resolve, sep } from 'node:path'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import type { Cure, Finding } from '../../sources/finding.ts'
+import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { isDataRoot, looksFull } from '../../storage/index.ts'
+import { verifiedNodes } from './nodes.ts'
+
+/** The log directories of one node whose disks are full. */
+export interface FullDisk {
+  /** As the user would write them. */
+  readonly roots: readonly string[]
+  readonly message: string
+  /** The arguments of the dry run that shows what can be freed. `retain` needs all log directories of the node. */
+  readonly retainWords: readonly string[]
+}
+
+/** One for each node of the named log directories, or of those around the named partitions, that has a full disk. */
+export function findFullDisks(source: Source): readonly FullDisk[] {
+  if (source.fs.mounts !== undefined) return []
+  const all = [...new Set(source.named.flatMap((found) => logDirectoryOf(source, found) ?? []))]
+  const full = new Set(all.filter((dir) => looksFull(dir)))
+  if (full.size === 0) return []
+  return (verifiedNodes(source) ?? [all]).flatMap((disks) => {
+    const roots = disks.filter((dir) => full.has(dir))
+    if (roots.length === 0) return []
+    const message = `the disk of ${namesText(roots)} is full, so a broker fails there, and a repair has no room for its backup`
+    return { roots, message, retainWords: ['retain', ...disks, '--dry-run'] }
+  })
+}
+
+/** What the dry run of {@link FullDisk.retainWords} does. */
+export const RETAIN_PURPOSE =
+  "shows what the topics' limits free, or a limit that you give with --config"
+
+export function fullDiskHint({ retainWords }: FullDisk): string {
+  return `"kafkats ${retainWords.map(shellQuoted).join(' ')}" ${RETAIN_PURPOSE}`
+}
+
+/** Replaces a cure that runs a command on a full disk, because that would fail. */
+export function cureWithRoom(
+  full: readonly FullDisk[],
+  { file }: Finding,
+  cure: Cure | undefined,
+): Cure | undefined {
+  const hasCommand =
+    cure?.by !== undefined || cure?.hintParts?.some((part) => typeof part !== 'string') === true
+  const isOnDisk = (root: string): boolean =>
+    join(resolve(file), sep).startsWith(join(resolve(root), sep))
+  return hasCommand && full.some(({ roots }) => roots.some(isOnDisk))
+    ? { hint: 'free space on the disk, and then verify again' }
+    : cure
+}
+
+function logDirectoryOf({ fs }: Source, found: ResolvedPath): string | undefined {
+  if (found.kind === 'data-root') return isDataRoot(fs, found.dir) ? found.shown : undefined
+  const { root, shown, name } = found.kind === 'file' ? found.partition : found
+  return root !== undefined && basename(shown) === name ? dirname(shown) : root
+}
