@@ -7,6 +7,7 @@ import {
   type ConfigProperties,
   type EndFacts,
   isLivePartitionFolder,
+  isLogInUse,
   logFileName,
   offsetIndexFileName,
   readSnapshotFile,
@@ -31,9 +32,9 @@ export function findEarlierStart(
   if (to <= logStartOffset || fs.mounts?.remotePartOf(dir) !== undefined) return undefined
   const indexed = highest(logStartOffset, lostBases[0] ?? to)
   const listed = highest(logStartOffset, former.epochs[0]?.startOffset ?? to)
-  // A running broker writes the leader epochs in the background, and a dry run cannot look again.
-  const isBehind = fs.dryRun?.hasWriter(dir) === true
-  const isListed = listed < indexed && listed < to && !isBehind && !hasRemoteOffsets(log, config)
+  // A running broker writes the leader epochs in the background, some time after it has deleted the segments.
+  const isBehind = (): boolean => isLogInUse(former.fs, dir, root?.root)
+  const isListed = listed < indexed && listed < to && !isBehind() && !hasRemoteOffsets(log, config)
   if (indexed >= to && !isListed) return undefined
   return {
     from: isListed ? listed : indexed,
