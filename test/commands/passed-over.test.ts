@@ -1,7 +1,15 @@
 /** Whatever looks like a log is read, or is named. */
 import { execFileSync } from 'node:child_process'
 import { createCipheriv } from 'node:crypto'
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { createSync } from 'tar'
@@ -353,6 +361,69 @@ describe.each(['.snapshot/daily.0', '.zfs/snapshot/monday', '.Trash-1000/files']
     expect((await kafkats(['verify', dir])).exitStatus).toBe(0)
     for (const node of [1, 2, 3]) rmSync(join(dir, `node-${node}`), { recursive: true })
     expect((await kafkats(line)).stdout).toBe('300\n')
+  })
+})
+
+describe('a file with offsets beyond the log end', () => {
+  const LAST = logFileName(1800n)
+  const orders = (): string => copyFixture('broker-4.1.0/orders-none-0')
+
+  test.each([
+    [`${LAST}.orig`, 1500],
+    [`${LAST}.gz`, 1500],
+    ['saved', 1900],
+  ])('%s is a spare copy after a truncation to %d', async (name, end) => {
+    const dir = orders()
+    const bytes = readFileSync(join(dir, LAST))
+    put(dir, { [name]: name.endsWith('.gz') ? gzipSync(bytes) : bytes })
+    await kafkats(['truncate', dir, `--to-offset=${end}`])
+    const { exitStatus, stdout, stderr } = await kafkats(['read', dir, '--count'])
+    expect([exitStatus, stdout, notesIn(stderr).length]).toEqual([0, `${end}\n`, 1])
+    expect((await kafkats(['verify', dir])).exitStatus).toBe(0)
+  })
+
+  test('is missed if it was only renamed, even without any other file of its segment', async () => {
+    const dir = orders()
+    renameSync(join(dir, LAST), join(dir, `${LAST}.orig`))
+    expect((await kafkats(['read', dir, '--count'])).exitStatus).toBe(3)
+    for (const name of readdirSync(dir))
+      if (/^0+(1800\.(time)?index|\d+\.snapshot)$/.test(name)) rmSync(join(dir, name))
+    expect((await kafkats(['read', dir, '--count'])).exitStatus).toBe(2)
+  })
+})
+
+describe('a renamed segment with a damaged beginning', () => {
+  const bytesAt = (base: bigint): Buffer =>
+    readFileSync(join(FIXTURES, 'broker-4.1.0/orders-none-0', logFileName(base)))
+
+  test.each<[string, (bytes: Buffer) => Buffer]>([
+    ['a wrong checksum', (bytes) => bytes.fill('damage', 300, 306)],
+    ['a wrong header', (bytes) => bytes.fill('damage', 0, 30)],
+    ['a sector of zeros', (bytes) => bytes.fill(0, 0, 512)],
+  ])('fails the read of its directory: %s', async (_, harm) => {
+    for (const [first, status] of [
+      ['seg1', 3],
+      [FIRST, 2],
+    ] as const) {
+      const dir = put(temporaryFolder(), { [first]: bytesAt(0n), seg2: harm(bytesAt(450n)) })
+      const { exitStatus, stderr } = await kafkats(['read', dir, '--count'])
+      expect([exitStatus, stderr]).toEqual([status, expect.stringContaining('seg2')])
+    }
+  })
+
+  test('is not taken for other files, even if they hold a batch', async () => {
+    const capture = Buffer.concat([Buffer.alloc(40, 1), SEGMENT, Buffer.alloc(99, 1)])
+    const index = readFileSync(
+      join(FIXTURES, 'broker-4.1.0/orders-none-0', FIRST.replace('log', 'index')),
+    )
+    for (const first of ['seg1', FIRST]) {
+      const dir = put(temporaryFolder(), { [first]: bytesAt(0n), capture, index, README: TEXT })
+      expect(await kafkats(['read', dir, '--count'])).toMatchObject({
+        exitStatus: 0,
+        stdout: '450\n',
+        stderr: '',
+      })
+    }
   })
 })
 

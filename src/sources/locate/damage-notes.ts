@@ -1,7 +1,6 @@
 import { basename } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { damagedRootFiles, PARTITION_METADATA_NAME } from '../../storage/index.ts'
-import { cutSegmentNotes } from './repair-backup.ts'
 import { type PartitionPath, sideFilesOf } from './resolve-path.ts'
 import { mayFindTopicId, noTopicIdHint, siblingsOn } from './topic-ids.ts'
 import { lostStartNote } from './log-start.ts'
@@ -9,7 +8,7 @@ import { repairCommand } from '../hints.ts'
 
 /**
  * Files beside the logs of partitions that cannot be read, one sentence each. A command that only looks does
- * without them: checkpoints of the log directory, leader epochs, topic ids, and the end of a segment in a repair's backup.
+ * without them: checkpoints of the log directory, leader epochs and topic ids.
  */
 export function damageNotes(partitions: readonly PartitionPath[]): readonly string[] {
   const roots = new Set<string>()
@@ -33,9 +32,6 @@ export function damageNotes(partitions: readonly PartitionPath[]): readonly stri
         : `"${repairCommand('reindex', shown)}" rebuilds it`
       return `${file} cannot be read and is left out (${reason})${isCorrupt ? `; ${cure}` : ''}`
     })
-    return notes.concat(
-      root === undefined ? cutSegmentNotes(partition) : [],
-      lostStartNote(partition) ?? [],
-    )
+    return notes.concat(lostStartNote(partition) ?? [])
   })
 }

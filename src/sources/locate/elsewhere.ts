@@ -1,7 +1,8 @@
 /** Makes the omissions for records that a read needs of a bucket, or of files that it passes over. */
-import { basename, resolve } from 'node:path'
+import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { REMOTE_HINT, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { offsetOfFileName, parsePartitionFolder } from '../../storage/index.ts'
@@ -11,9 +12,10 @@ import { searchTime } from '../scan/time-search.ts'
 import { findGzipped, gunzipHint } from '../losses/gzipped-segments.ts'
 import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
 import { findPassedOver, type PassedOver } from './passed-over.ts'
+import { isRepairBackup } from './repair-backup.ts'
 import { type PartitionPath, type ResolvedPath, shownOn } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
-import { findUnreadOffsets, holdsUnreadLog } from './unread-records.ts'
+import { findUnreadOffsets, holdsUnreadLog, unreadLogsIn } from './unread-records.ts'
 
 /** The records that are read of each partition; all by default. */
 export interface ReadRange {
@@ -32,6 +34,8 @@ export interface Reading {
   readonly range?: ReadRange | undefined
   /** How the user tells the command that the part will do. It ends the hint. */
   readonly otherwise?: string
+  /** The command takes the topic and the partition of each log from its name. */
+  readonly needsPartitionNames?: boolean
 }
 
 /** The omissions of a range of one partition, for a reader that learns its range only after the survey. */
@@ -84,24 +88,47 @@ function isInRange(
 }
 
 export function unreadOmissions(
-  { fs }: Source,
+  source: Source,
   unread: readonly PassedOver[],
   options: Reading,
   command?: TakingCommand,
 ): Omission[] {
+  const { fs } = source
   const [first] = unread
   if (first === undefined) return []
   const { around, path } = first
-  const from = findUnreadOffsets(first)?.from ?? 0n
-  const gzipped = around && findGzipped(around, { from, to: from + 1n })
   const hint = fs.mounts?.links?.includes(path)
     ? 'create the archive with "tar -h"'
     : around === undefined
-      ? `${first.kind === 'unreadable' ? 'make it readable' : 'name it too'}, or choose with --topic`
-      : gzipped === undefined
-        ? `give the segment Kafka's name and form again, or move it out of ${around.shown}`
-        : gunzipHint(around.shown, gzipped)
+      ? directoryHint(source, first, options)
+      : segmentHint(around, findUnreadOffsets(first)?.from ?? 0n)
   return elsewhere(passedOverNotes(fs, unread, command), hint, options, shownOn(fs, path))
+}
+
+/** How a command gets the records from an offset on, which are in a file that it has passed over in a partition. */
+function segmentHint(around: PartitionPath, from: bigint): string {
+  if (isRepairBackup(around))
+    return `"kafkats copy ${shellQuoted(around.shown)} TOPIC-0" makes a partition of all records in this backup`
+  const gzipped = findGzipped(around, { from, to: from + 1n })
+  return gzipped === undefined
+    ? `give the segment Kafka's name and form again, or move it out of ${around.shown}`
+    : gunzipHint(around.shown, gzipped)
+}
+
+/** How a command gets the logs of a directory that it has passed over. */
+function directoryHint(
+  { fs, named }: Source,
+  { path, kind }: PassedOver,
+  { needsPartitionNames = false }: Reading,
+): string {
+  if (kind === 'unreadable') return 'make it readable, or choose with --topic'
+  const roots = named.filter((found) => found.kind === 'data-root')
+  const taken = new Set(named.flatMap(partitionsAt).map(({ name }) => name))
+  const logs = needsPartitionNames ? unreadLogsIn(fs, path, roots) : []
+  const misnamed = logs.find(({ name, partition }) => partition < 0 || taken.has(name))
+  if (misnamed === undefined) return 'name it too, or choose with --topic'
+  const isInRoot = roots.some(({ dir }) => dir === dirname(misnamed.dir))
+  return `choose with --topic, or rename ${misnamed.shown} to TOPIC-0 with the name of a new topic${isInRoot ? '' : ', and name it too'}`
 }
 
 /** The omission of the offsets in a range that are only in a bucket which was not given; none if there are no such offsets. */

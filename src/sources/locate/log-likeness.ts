@@ -8,8 +8,10 @@ import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import type { FileSystem, OpenFile } from '../../storage/index.ts'
 import { isArchive } from '../objects/archive-magic.ts'
+import { bytesOf } from '../objects/bytes.ts'
+import { ReadOnlyFile } from '../objects/read-only-mount.ts'
 import { countIntactBatches, findFirstBatchSize } from '../scan/first-batches.ts'
-import { isText, OTHER_ARCHIVE, packerOf, splitName } from './file-kind.ts'
+import { isText, OTHER_ARCHIVE, packerOf, splitName, walkFromAnyOffset } from './file-kind.ts'
 
 export type Likeness =
   /** `head` has its first bytes, and `size` counts all, both decompressed. */
@@ -18,6 +20,8 @@ export type Likeness =
       readonly head: Buffer
       readonly size: number
       readonly isGzipped: boolean
+      /** The offset of the first batch that was found. */
+      readonly firstOffset: bigint | undefined
     }
   | { readonly kind: 'archive' }
   /** Only another program shows what it holds. */
@@ -27,6 +31,8 @@ export type Likeness =
 
 const HEAD_BYTES = 16 * 1024
 const ARCHIVE_HEAD_BYTES = 4 * 1024 * 1024
+/** Room for a damaged batch and two more, at Kafka's default limit of 1 MiB each. */
+const SEARCHED_BYTES = 4 * 1024 * 1024
 const MAX_INFLATED_BYTES = 32 * 1024 * 1024
 const TAR_BLOCK_BYTES = 512
 const TAR_NAME_BYTES = 100
@@ -56,14 +62,43 @@ export function findLikeness(
     )
       return { kind: 'packed', packer }
     if (isArchive(head)) return likenessOfArchive(file, head)
+    const mayBeDamaged = isInPartition && (splitName(name).suffix ?? '.log') === '.log'
+    const found = mayBeDamaged
+      ? findFirstOffset((length) => decompressed(bytesAt(file, 0, length)))
+      : undefined
     // Nothing can be decompressed of a file whose beginning is damaged.
-    if (!isSegment(name, head.length === 0 && isDamagedGzip(stored) ? stored : head))
+    if (
+      found === undefined &&
+      !isSegment(name, head.length === 0 && isDamagedGzip(stored) ? stored : head)
+    )
       return undefined
+    const firstOffset = findFirstBatchSize(head) === undefined ? found : head.readBigInt64BE()
     const isGzipped = isGzip(stored)
     // gzip ends with the size of its data.
     const size = isGzipped ? bytesAt(file, file.size() - 4, 4).readUInt32LE() : file.size()
-    return { kind: 'segment', head, size, isGzipped }
+    return { kind: 'segment', head, size, isGzipped, firstOffset }
   })
+}
+
+/**
+ * The offset of the first batch that can be found in a file, whose beginning may be damaged. Undefined for a file that is no segment.
+ * @param peek gives the first bytes of the file, decompressed
+ */
+export function findFirstOffset(peek: (length: number) => Buffer): bigint | undefined {
+  const head = peek(HEAD_BYTES)
+  if (isText(head) || isArchive(head)) return undefined
+  if (findFirstBatchSize(head) !== undefined && head[MAGIC_POSITION] === MAGIC_VALUE_V2)
+    return head.readBigInt64BE()
+  const bytes = peek(SEARCHED_BYTES)
+  using walk = walkFromAnyOffset(new ReadOnlyFile('', bytesOf(bytes)), 'checked')
+  // A heap dump or a capture of the network also has batches, but other bytes lie between those.
+  let offset: bigint | undefined
+  for (let event; (event = walk.next()) !== undefined;) {
+    if (event.kind === 'batch' && offset !== undefined) break
+    offset = event.kind === 'batch' ? bytes.readBigInt64BE(event.position) : undefined
+    if (event.position === 0 && offset !== undefined) break
+  }
+  return offset
 }
 
 /** Whether a name shows a segment, which may be renamed or packed. */

@@ -17,10 +17,8 @@ import { parseObjectName } from '../tiered/object-names.ts'
 import { MAX_DEPTH } from './below.ts'
 import { FIXED_NAMES } from './file-target.ts'
 import { findLikeness, isNamedLikeSegment, type Likeness } from './log-likeness.ts'
-import { isRepairBackup } from './repair-backup.ts'
 import { type DataRootPath, follow, type PartitionPath, type ResolvedPath } from './resolve-path.ts'
 import { isCopyOfSegment } from './segment-copies.ts'
-import { findFirstBatchSize } from '../scan/first-batches.ts'
 
 /** A file or a directory that is not read. */
 export interface PassedOver {
@@ -31,7 +29,7 @@ export interface PassedOver {
   readonly packer?: string | undefined
   /** The partition whose directory has the file. */
   readonly around?: PartitionPath | undefined
-  /** The offset of the first batch of a `segment`, unless that is damaged. */
+  /** The offset of the first batch that was found in a `segment`. */
   readonly firstOffset?: bigint | undefined
 }
 
@@ -103,7 +101,7 @@ export class PassedOverSearch {
         this.#add(link, 'unreadable', found.kind === 'data-root' ? {} : { around: found })
     }
     const names = found.otherNames.filter((name) => !isSideFile(name))
-    if (names.length === 0 || isRepairBackup({ fs: this.#fs, dir })) return
+    if (names.length === 0) return
     if (found.kind === 'data-root') this.addEntries(shown, names)
     // A volume such as broker-1 is named like a partition.
     else if (!found.hasLog && !this.#taken.has(dir) && isDataRoot(this.#fs, dir))
@@ -166,11 +164,10 @@ export class PassedOverSearch {
     const likeness = looked?.likeness
     if (likeness === undefined) return
     if (around !== undefined && ifReadable(() => isCopyOfSegment(around, name, likeness))) return
-    const hasBatch = likeness.kind === 'segment' && findFirstBatchSize(likeness.head) !== undefined
     this.#add(path, likeness.kind, {
       around,
       packer: likeness.kind === 'packed' ? likeness.packer : undefined,
-      firstOffset: hasBatch ? likeness.head.readBigInt64BE() : undefined,
+      firstOffset: likeness.kind === 'segment' ? likeness.firstOffset : undefined,
     })
   }
 

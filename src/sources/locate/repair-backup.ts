@@ -19,15 +19,18 @@ export function isRepairBackup({ fs, dir }: Place): boolean {
   return ifReadable(() => fs.exists(join(dir, BACKUP_MANIFEST_NAME))) === true
 }
 
-/** A sentence on the part of a repair's backup that is no whole segment; none for any other directory. */
-export function cutSegmentNotes(place: Place & { readonly shown: string }): string[] {
-  if (!isRepairBackup(place)) return []
-  const { fs, dir, shown } = place
-  const cut = ifReadable(() => fs.list(dir))?.find((name) => name.includes(`${LOG_SUFFIX}.from-`))
-  if (cut === undefined) return []
-  return [
-    `${shown} is the backup of a repair, and the end of the cut segment in ${cut} is not read; "kafkats restore ${shellQuoted(shown)}" puts it back`,
-  ]
+/** The name that a file of a repair's backup had in its partition. The end of a truncated file is kept as `NAME.from-POSITION`. */
+export function originalNameOf(name: string): string {
+  return name.replace(/\.from-\d+$/, '')
+}
+
+/** The name of the file with the end of a truncated segment; undefined unless the directory is a repair's backup that has one. */
+export function findCutSegment({ fs, dir }: Place): string | undefined {
+  if (!isRepairBackup({ fs, dir })) return undefined
+  const names = ifReadable(() => fs.list(dir)) ?? []
+  return names.find(
+    (name) => !name.endsWith(LOG_SUFFIX) && originalNameOf(name).endsWith(LOG_SUFFIX),
+  )
 }
 
 /** What to do first about damage in a partition whose last repair, or its undoing, has not ended. */

@@ -166,6 +166,8 @@ interface Use {
   readonly isWhole?: boolean
   /** The answer lacks the records in files and directories that are passed over. */
   readonly needsAllFiles?: boolean
+  /** See {@link Reading}. */
+  readonly needsPartitionNames?: boolean
   readonly copiesInFull?: number
   /** What the note on logs that are passed over proposes; `read` by default. */
   readonly command?: TakingCommand
@@ -184,6 +186,7 @@ const USES = {
     finders: [sideFiles, absentPartitions, remoteOffsets, mirrorParts, mirrorGaps],
     isWhole: true,
     needsAllFiles: true,
+    needsPartitionNames: true,
   },
   /** Partitions that are sent to a cluster. */
   restored: {
@@ -191,6 +194,7 @@ const USES = {
     copiesInFull: 1,
     isWhole: true,
     needsAllFiles: true,
+    needsPartitionNames: true,
   },
   /** The partitions of a topic from which records are erased. */
   erased: { finders: [absentPartitions, mirrorFacts], isWhole: true },
@@ -232,6 +236,7 @@ export function survey(source: Source, name: keyof typeof USES, options: SurveyO
     finders,
     isWhole = false,
     needsAllFiles = false,
+    needsPartitionNames = false,
     copiesInFull = 0,
     command,
   }: Use = USES[name]
@@ -240,7 +245,9 @@ export function survey(source: Source, name: keyof typeof USES, options: SurveyO
   const unread = needsAllFiles && !isExcused ? unreadIn(source, options) : []
   const except = [...unread.map(({ path }) => path), ...(options.taken ?? []).map(({ dir }) => dir)]
   source.notePassedOver({ command, except })
-  unreadOmissions(source, unread, options, command).forEach(source.omissions.add)
+  unreadOmissions(source, unread, { ...options, needsPartitionNames }, command).forEach(
+    source.omissions.add,
+  )
   for (const find of finders)
     for (const found of find(source, asked))
       if (typeof found === 'string') source.note(found)

@@ -3,12 +3,15 @@ import { basename, join, resolve, sep } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import {
+  type FileSystem,
+  hasWriterFiles,
   isLogFolder,
   logFileName,
   offsetOfFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
 import { knownEpochs } from '../scan/header-check.ts'
+import { segmentEndOf } from '../scan/segment-probes.ts'
 import { isInSnapshotOrTrash } from './below.ts'
 import { findBatch, withoutSpares } from './free-logs.ts'
 import { findLastBase, isNamedLikeSegment } from './log-likeness.ts'
@@ -57,7 +60,25 @@ export function findUnreadOffsets({
   })
   const isLost = hasLog && absence?.fate === 'lost' && absence.from <= from && from < absence.to
   const isCompacted = !isPacked && absence?.evidence === 'compaction'
-  return isLost || isCompacted ? undefined : { from, to }
+  const isSaved =
+    to === undefined && absence === undefined && isOfLongerLog(around, first, isPacked)
+  return isLost || isCompacted || isSaved ? undefined : { from, to }
+}
+
+/**
+ * Whether a file with offsets beyond the end of an intact log was saved before a truncation. A segment that was renamed or packed
+ * would begin exactly where the log ends. Copied segments have no writer that could have truncated them.
+ */
+function isOfLongerLog(
+  { fs, dir, logNames }: PartitionPath,
+  first: bigint,
+  isPacked: boolean,
+): boolean {
+  const last = offsetOfFileName(logNames.at(-1) ?? '')
+  const end = last === undefined ? undefined : segmentEndOf(fs, dir, last)?.nextOffset
+  if (end === undefined || !hasWriterFiles(fs, dir)) return false
+  // A broker that starts without a packed segment writes other records at its offsets.
+  return isPacked ? first > end : first !== end
 }
 
 /** Whether a directory below a named one has a log that is no spare copy, or may have one because it cannot be listed. */
@@ -71,19 +92,25 @@ export function holdsUnreadLog(
   // Snapshots and the trash of a file system have such names.
   if (kind === 'unreadable')
     return !basename(dir).startsWith('.') && !isNamedLikeSegment(basename(dir))
-  if (kind !== 'logs') return false
-  const { fs } = root.node
+  return kind === 'logs' && unreadLogsIn(root.node.fs, path, roots).length > 0
+}
+
+/** The logs that a directory is or has, without the spare copies of the partitions in the named directories. */
+export function unreadLogsIn(
+  fs: FileSystem,
+  path: string,
+  roots: readonly DataRootPath[],
+): readonly PartitionPath[] {
+  const dir = resolve(path)
   const below = (ifReadable(() => fs.list(dir)) ?? []).filter(
     (name) => parsePartitionFolder(name)?.suffix === undefined,
   )
-  const logs = [dir, ...below.map((name) => join(dir, name))]
-    .filter((each) => ifReadable(() => isLogFolder(fs, each)))
-    .map((each): PartitionPath => partitionPath(fs, each, each))
+  const logs = ['', ...below]
+    .filter((name) => ifReadable(() => isLogFolder(fs, join(dir, name))))
+    .map((name): PartitionPath => partitionPath(fs, join(dir, name), join(path, name)))
     .filter((log) => logBytesOf(log) > 0)
-  return (
-    withoutSpares(
-      logs,
-      roots.flatMap(({ partitions }) => partitions),
-    ).length > 0
+  return withoutSpares(
+    logs,
+    roots.flatMap(({ partitions }) => partitions),
   )
 }

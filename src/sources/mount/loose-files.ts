@@ -35,9 +35,8 @@ import type { LoosePath } from './loose-paths.ts'
 import type { StoreMounts } from './store-mounts.ts'
 import { isArchive } from '../objects/archive-magic.ts'
 import { JoinedDirectories } from './joined-mount.ts'
-import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { follow } from '../locate/resolve-path.ts'
-import { countIntactBatches, findFirstBatchSize } from '../scan/first-batches.ts'
+import { findFirstOffset } from '../locate/log-likeness.ts'
 
 /** Room for the windows of one reader, because a stream has taken memory already. */
 const ARCHIVE_CACHE_BYTES = 32 * 1024 * 1024
@@ -97,18 +96,15 @@ export class LooseFiles {
     return this.#taken.has(resolve(path))
   }
 
-  /** Whether a file in a directory is a log, or is only named like one. Little of it is read. */
+  /** Whether a file in a directory is a log, or is only named like one. Only its beginning is read. */
   likenessOf(path: string): 'log' | 'named' | 'other' {
     const { suffix } = splitName(basename(path))
     const file = (suffix ?? '.log') === '.log' ? this.#fileAt(path) : undefined
     if (file === undefined) return 'other'
     if (isNamedAsSegment(path)) return 'log'
     const peek = (length: number): Buffer => this.#contents.peek(this.#stores.fs, file, length)
-    const hasBatch = ifReadable(() => {
-      const size = findFirstBatchSize(peek(RECORD_BATCH_OVERHEAD))
-      return size !== undefined && countIntactBatches(peek(size)) > 0
-    })
-    return hasBatch === true ? 'log' : suffix === undefined ? 'other' : 'named'
+    const hasBatch = ifReadable(() => findFirstOffset(peek)) !== undefined
+    return hasBatch ? 'log' : suffix === undefined ? 'other' : 'named'
   }
 
   /**
@@ -131,15 +127,19 @@ export class LooseFiles {
 
   /** The files of a segment, by the path of its log. That is mounted already, or has Kafka's name. */
   filesOf(log: string): readonly LooseFile[] {
-    const { fs } = this.#stores
     const ordinary = (suffix: SegmentSuffix): LooseFile[] => {
       const name = splitName(basename(log)).stem + suffix
-      const path = join(dirname(log), name)
-      const { mtimeMs } = fs.stat(path) ?? {}
-      if (mtimeMs === undefined) return []
-      return [{ kafkaName: name, name, mtimeMs, bytes: this.#contents.bytesAt(fs, path) }]
+      return this.storedFile(join(dirname(log), name), name)
     }
     return this.directories.entryAt(log)?.files ?? SEGMENT_SUFFIXES.flatMap(ordinary)
+  }
+
+  /** A file with the bytes that are stored, under one of Kafka's names; none if it is absent. Throws StorageIoError. */
+  storedFile(path: string, kafkaName: string): LooseFile[] {
+    const { fs } = this.#stores
+    const { mtimeMs } = fs.stat(path) ?? {}
+    if (mtimeMs === undefined) return []
+    return [{ kafkaName, name: basename(path), mtimeMs, bytes: this.#contents.bytesAt(fs, path) }]
   }
 
   /** A file beside the segments, such as a snapshot, which may be gzipped. */

@@ -1,4 +1,4 @@
-/** Reads a directory or an archive whose segments are all gzipped or renamed. */
+/** Reads a directory or an archive whose segments are all gzipped or renamed, and a repair's backup with a cut segment. */
 import { basename, dirname, join, resolve } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
@@ -22,7 +22,7 @@ import {
   overlapText,
   type SegmentFile,
 } from '../locate/joined-log.ts'
-import { isRepairBackup } from '../locate/repair-backup.ts'
+import { findCutSegment, isRepairBackup, originalNameOf } from '../locate/repair-backup.ts'
 import { partitionPath } from '../locate/resolve-path.ts'
 import { splitName } from '../locate/file-kind.ts'
 import type { LooseFiles } from './loose-files.ts'
@@ -49,6 +49,7 @@ export async function mountFolder(
 ): Promise<string | undefined> {
   const fs = context.fileSystem()
   const { joined } = context.loose
+  if (findCutSegment({ fs, dir }) !== undefined) return joined.add(dir, filesOfBackup(dir, context))
   const names = looseNamesIn(fs, dir)
   if (names === undefined) return undefined
   const folders = names.filter((name) => ifReadable(() => isFolder(fs, join(dir, name))))
@@ -64,6 +65,19 @@ export async function mountFolder(
   const files = hasLogsBelow ? [] : await filesOfLog(dir, context)
   if (files.length > 0) return joined.add(dir, files)
   return isWrapper ? mountFolder(`${dir}/${folders[0]}`, context) : undefined
+}
+
+/** The files of a repair's backup under their original names, so that the end of a cut segment is read like the whole ones. */
+function filesOfBackup(dir: string, { loose, fileSystem }: FolderContext): readonly LooseFile[] {
+  const fs = fileSystem()
+  const names = new Set(fs.list(dir).filter((name) => !isFolder(fs, join(dir, name))))
+  return [...names].flatMap((name) => {
+    const kafkaName = originalNameOf(name)
+    const { stem, suffix } = splitName(kafkaName)
+    // The indexes of a cut segment describe its whole file, and not its end alone.
+    const isStale = (suffix === '.index' || suffix === '.timeindex') && !names.has(`${stem}.log`)
+    return isStale ? [] : loose.storedFile(join(dir, name), kafkaName)
+  })
 }
 
 /** Undefined where files count only by their names: beside an ordinary segment, and wherever a broker or a repair goes by them. */

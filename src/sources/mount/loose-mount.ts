@@ -49,7 +49,7 @@ export class LooseDirectories {
   }
 
   get isEmpty(): boolean {
-    return this.#entries.size === 0
+    return this.#mounted.size === 0
   }
 
   /** @returns the path to use in the place of the file's */

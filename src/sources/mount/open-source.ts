@@ -9,6 +9,7 @@ import {
   parsePartitionFolder,
 } from '../../storage/index.ts'
 import { finishHint } from '../hints.ts'
+import { findCutSegment } from '../locate/repair-backup.ts'
 import { chosenTopicsOf, Source, type SourceOptions } from '../locate/source.ts'
 import type { TopicSelection } from '../locate/topic-selection.ts'
 import type { MountedPaths, MountOptions } from './mounted-paths.ts'
@@ -131,7 +132,9 @@ export async function openSource(
     !isInStore(path) &&
     isOrdinary(path, diskFileSystem) &&
     (byNameOnly(path) ||
-      (findLoosePath(path) === undefined && !lacksSegments(path, diskFileSystem)))
+      (findLoosePath(path) === undefined &&
+        !lacksSegments(path, diskFileSystem) &&
+        findCutSegment({ fs: diskFileSystem, dir: path }) === undefined))
   if (remote === undefined && paths.every(isOnDisk)) return new OpenedSource(paths, options)
 
   const { MountedPaths } = await import('./mounted-paths.ts')

@@ -1,4 +1,12 @@
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
@@ -182,6 +190,33 @@ it('readRecords and exportRecords reject a part', async () => {
   expect(readdirSync(dir)).toEqual([])
   expect(await countOf(BROKER, { ...options, skipDamaged: true })).toBe(267)
   expect(await countOf(BROKER, { ...options, partition: 0, offset: 500n })).toBe(100)
+})
+
+describe.each(['adopt', 'restore'])('%s of a directory with another log', (command) => {
+  async function take(...paths: string[]) {
+    return command === 'adopt'
+      ? run('adopt PATH --into NEW', ...paths)
+      : (await newTarget()).restore(...paths)
+  }
+
+  it.each([
+    ['outbox', 'to TOPIC-0 with the name of a new topic;', []],
+    ['old/outbox', 'to TOPIC-0 with the name of a new topic, and name it too', ['old/outbox-0']],
+    ['old/orders-0', 'to TOPIC-0 with the name of a new topic, and name it too', ['old/outbox-0']],
+    ['old/outbox-0', 'Hint: name it too', ['old']],
+  ])('gives a hint that works for %s', async (name, hint, others) => {
+    const dir = temporaryFolder()
+    cpSync(join(FIXTURES, 'broker-4.1.0/orders-none-0'), join(dir, 'orders-0'), { recursive: true })
+    cpSync(join(FIXTURES, 'broker-4.1.0/keyed-0'), join(dir, name), { recursive: true })
+    expect(await take(dir)).toMatchObject({
+      exitStatus: 2,
+      stderr: expect.stringContaining(hint) as string,
+    })
+    expect((await take(dir, '--topic=orders')).exitStatus).toBe(0)
+    renameSync(join(dir, name), join(dir, name, '..', 'outbox-0'))
+    const { exitStatus, output } = await take(dir, ...others.map((each) => join(dir, each)))
+    expect([exitStatus, output]).toEqual([0, expect.stringContaining('outbox')])
+  })
 })
 
 describe('restore', () => {

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
 import Compact from '../../../src/commands/compact.ts'
+import Copy from '../../../src/commands/copy.ts'
 import Erase from '../../../src/commands/erase.ts'
 import Export from '../../../src/commands/export.ts'
 import Read from '../../../src/commands/read.ts'
@@ -16,6 +17,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   diskFileSystem,
+  lockDataRoot,
   Log,
   logFileName,
 } from '../../../src/storage/index.ts'
@@ -79,6 +81,14 @@ describe('the verdict', () => {
     expect(verdictsOn(dir)).toEqual(['lost 0-450'])
     Log.open(dir).close()
     expect(verdictsOn(dir)).toEqual(['unknown 0-450'])
+  })
+
+  it('excuses leader epochs that lag behind a deletion only while a broker runs', () => {
+    const dir = without(inBroker(), 0n)
+    const lock = lockDataRoot(diskFileSystem, dirname(dir), {}, 'broker')
+    const running = verdictsOn(dir)
+    lock.release()
+    expect([running, verdictsOn(dir)]).toEqual([[], ['lost 0-450']])
   })
 
   it('takes no end of an in-sync replica for a truncation inside a batch', () => {
@@ -267,6 +277,14 @@ describe('a reader', () => {
 })
 
 describe('a repair', () => {
+  const backupIn = (dir: string): string =>
+    join(dir, readdirSync(dir).find((name) => name.startsWith('kafkats-cut')) ?? '')
+  const offsetsIn = (lines: string): number[] =>
+    lines
+      .split('\n')
+      .filter((line) => line.startsWith('{'))
+      .map((line) => (JSON.parse(line) as { offset: number }).offset)
+
   it('refuses to remove the evidence of a loss', async () => {
     const harmed = (): string => without(alone(), 900n, '.log')
     for (const run of [
@@ -279,14 +297,40 @@ describe('a repair', () => {
     }
   })
 
-  it('leaves a backup whose whole segments can be read, with a note on the cut one', async () => {
+  it.each([700, 900, 1900])(
+    'leaves a backup that has all records from offset %d on',
+    async (offset) => {
+      const dir = alone()
+      const removed = await succeeds(Export, dir, `--offset=${offset}`)
+      await succeeds(Truncate, dir, `--to-offset=${offset}`)
+      const backup = backupIn(dir)
+      const run = await runCommand(Read, [backup, '--count'])
+      expect(run).toMatchObject({ exitStatus: 0, stdout: `${2000 - offset}\n`, stderr: '' })
+      expect(offsetsIn(await succeeds(Export, backup))).toEqual(offsetsIn(removed))
+      expect(await Array.fromAsync(readRecords(backup, { offset: 1950n }))).toHaveLength(50)
+    },
+  )
+
+  it('leaves a backup that adopt takes only as a copy, which has the cut segment', async () => {
     const dir = alone()
     await succeeds(Truncate, dir, '--to-offset=700')
-    const backup = join(dir, readdirSync(dir).find((name) => name.startsWith('kafkats-cut')) ?? '')
-    const run = await runCommand(Read, [backup, '--count'])
-    expect(run).toMatchObject({ exitStatus: 0, stdout: '1100\n' })
-    expect(run.stderr).toContain('the end of the cut segment')
-    expect(run.stderr).not.toContain('lost')
+    const [copy, root] = [join(temporaryFolder(), 'removed-0'), temporaryFolder()]
+    const { exitStatus, stderr } = await runCommand(Adopt, [backupIn(dir), '--into', root])
+    expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('"kafkats copy ')])
+    await succeeds(Copy, backupIn(dir), copy)
+    await succeeds(Adopt, copy, '--into', root)
+    expect(await succeeds(Read, root, '--count')).toBe('1300\n')
+  })
+
+  it('leaves a backup in which the aborted records of the cut segment stay hidden', async () => {
+    const dir = copyFixture('broker-4.1.0/payments-0')
+    const all = offsetsIn(await succeeds(Export, dir))
+    const { logEndOffset } = JSON.parse(
+      await succeeds(Truncate, dir, '--to-offset=60', '--json'),
+    ) as { logEndOffset: number }
+    expect(offsetsIn(await succeeds(Export, backupIn(dir)))).toEqual(
+      all.filter((offset) => offset >= logEndOffset),
+    )
   })
 
   it('of a log directory fails for a lost partition directory', async () => {
