@@ -19,6 +19,7 @@ import {
   type InterceptedRequest,
   type Interceptor,
 } from './intervention.ts'
+import { addTopicNames } from './topic-names.ts'
 
 /** A registered interceptor. */
 export interface Interception {
@@ -103,6 +104,7 @@ export class Interceptors {
           user: session.principal,
           body: handler.read(readBody(), apiVersion),
         }
+        addTopicNames(request.body, services.metadata.image)
         const decided = this.#decide(request, connection.signal).catch((error: unknown) => {
           if (onFailure === undefined) warnOf(request, error)
           else onFailure(error, connection)

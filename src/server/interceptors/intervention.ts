@@ -6,6 +6,7 @@ import { checkedOptions, type OptionType } from '../../base/text/options.ts'
 import { type InjectedError, injectedErrorOf } from './error-names.ts'
 import { type FailableApi, isFailable, type RequestOf } from './error-responses/index.ts'
 import { metadataErrorLevel } from './error-responses/topics.ts'
+import type { WithTopicNames } from './topic-names.ts'
 
 /** A request as an interceptor sees it, before it is handled. */
 export interface InterceptedRequest<A extends ApiName = ApiName> {
@@ -16,8 +17,11 @@ export interface InterceptedRequest<A extends ApiName = ApiName> {
   readonly connectionId: number
   /** `ANONYMOUS` on a listener without authentication. */
   readonly user: string
-  /** The request's fields by Kafka's names. Records in it are valid until the interceptor has answered. */
-  readonly body: A extends FailableApi ? RequestOf<A> : unknown
+  /**
+   * The request's fields by Kafka's names. A topic has its name even if the client has sent only its id.
+   * Records in it are valid until the interceptor has answered.
+   */
+  readonly body: A extends FailableApi ? WithTopicNames<RequestOf<A>> : unknown
 }
 
 /** What happens to a request. */
