@@ -1,20 +1,70 @@
+import { inspect } from 'node:util'
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import type { Log } from '../../storage/index.ts'
 import type { TopicRecord } from './test-records.ts'
 import { findLeader, partitionsOf, type TestTarget, waitFor } from './test-target.ts'
 
+/** How many committed records a log has from one offset up to another. */
+interface Tally {
+  readonly startOffset: bigint
+  endOffset: bigint
+  count: number
+}
+
+/** Returns a function that says why a topic does not have `count` records yet. Each call reads only the new ones. */
+export function countCheck(
+  target: TestTarget,
+  topic: string,
+  count: number,
+): () => string | undefined {
+  const tallies = new WeakMap<Log, Tally>()
+  const countIn = (log: Log): number => {
+    const { logStartOffset: startOffset, lastStableOffset } = log
+    let tally = tallies.get(log)
+    if (tally?.startOffset !== startOffset || tally.endOffset > lastStableOffset)
+      tallies.set(log, (tally = { startOffset, endOffset: startOffset, count: 0 }))
+    if (tally.endOffset < lastStableOffset)
+      tally.count += committedRecords(log, tally.endOffset).reduce((sum) => sum + 1, 0)
+    tally.endOffset = lastStableOffset
+    return tally.count
+  }
+  return () => {
+    const partitions = target.image().topics.get(topic)?.partitions
+    if (partitions === undefined) return `there is no topic ${inspect(topic)}`
+    const logs: Log[] = []
+    for (const partition of partitions.keys()) {
+      const leader = findLeader(target, topic, partition)
+      if (typeof leader === 'string') return leader
+      logs.push(leader.partition.log)
+    }
+    const found = logs.reduce((sum, log) => sum + countIn(log), 0)
+    if (found >= count) return undefined
+    const text = `the topic ${inspect(topic)} has ${found} record${found === 1 ? '' : 's'}, not ${count}`
+    const isOpen = logs.some((log) => log.lastStableOffset < log.highWatermark)
+    return isOpen ? `${text} (a transaction is open)` : text
+  }
+}
+
 /** See `TestFunctions.records`. */
-export async function readTopic(target: TestTarget, topic: string): Promise<TopicRecord[]> {
+export async function readTopic(
+  target: TestTarget,
+  topic: string,
+  timeoutMs: number | undefined,
+): Promise<TopicRecord[]> {
   // A commit is acknowledged before its markers are written, and a record with acks=1 before it is replicated.
-  await waitFor(target, (brokers) =>
-    brokers.some(({ transactions }) => transactions.isWritingMarkersTo(topic))
-      ? `a transaction that has ended still lacks markers in ${topic}`
-      : undefined,
+  await waitFor(
+    target,
+    (brokers) =>
+      brokers.some(({ transactions }) => transactions.isWritingMarkersTo(topic))
+        ? `a transaction that has ended still lacks markers in ${topic}`
+        : undefined,
+    timeoutMs,
   )
-  await target.settled()
+  await target.settled(timeoutMs)
   const found: TopicRecord[] = []
   for (const partition of partitionsOf(target, topic)) {
-    const { log } = (await waitFor(target, () => findLeader(target, topic, partition))).partition
+    const leader = await waitFor(target, () => findLeader(target, topic, partition), timeoutMs)
+    const { log } = leader.partition
     for (const { offset, timestamp, key, value, headers } of committedRecords(log)) {
       found.push({
         partition,

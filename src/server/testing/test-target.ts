@@ -25,7 +25,7 @@ export interface TestTarget {
   /** Says what these brokers have yet to apply of the metadata. */
   pendingMetadata(): string | undefined
   /** Resolves when their replicas are in sync. */
-  settled(): Promise<void>
+  settled(timeoutMs?: number): Promise<void>
   /** Removes all hooks, starts or reconnects every broker, and elects the preferred leaders. */
   removeFaults(): Promise<void>
 }

@@ -118,6 +118,60 @@ describe.each([
     expect(await served.records('orders')).toEqual([])
   })
 
+  test('waits for a number of records, also in a topic that does not exist yet', async () => {
+    const served = await start({ topics })
+    const waiting = served.records('late', { count: 2 })
+    const admin = await connectedTo(kafkaOf(served).admin())
+    await admin.createTopics({ topics: [{ topic: 'late', numPartitions: 2 }] })
+    await served.seed('late', [{ partition: 1, value: 'one' }])
+    await served.records('late', { count: 1 })
+    await expect(served.records('late', { count: 2, ...AT_ONCE })).rejects.toThrow(
+      "after 0 ms, the topic 'late' has 1 record, not 2",
+    )
+    await served.seed('late', [{ value: 'two' }, { value: 'three' }])
+    expect((await waiting).map(({ value }) => String(value))).toEqual(['two', 'three', 'one'])
+    await expect(served.records('none', { count: 1, ...AT_ONCE })).rejects.toThrow(
+      "after 0 ms, there is no topic 'none'",
+    )
+    const ended = expect(served.records('late', { count: 4 })).rejects.toThrow('is closed')
+    await served.close()
+    await ended
+  })
+
+  test('counts no record that is aborted, deleted or in an open transaction', async () => {
+    const served = await start({ topics })
+    await served.seed('orders', [{ value: 'old' }])
+    const waiting = served.records('orders', { count: 2 })
+    await served.reset({ keepTopics: true })
+    const producer = await connectedTo(kafkaOf(served).producer({ transactionalId: 'till' }))
+    for (const end of ['abort', 'commit'] as const) {
+      const transaction = await producer.transaction()
+      const messages = [end, end].map((value) => ({ partition: 0, value }))
+      await transaction.send({ topic: 'orders', messages })
+      await expect(served.records('orders', { count: 1, ...AT_ONCE })).rejects.toThrow(
+        'has 0 records, not 1 (a transaction is open)',
+      )
+      await transaction[end]()
+    }
+    expect((await waiting).map(({ value }) => String(value))).toEqual(['commit', 'commit'])
+  })
+
+  test('refuses wrong options of records, and times out under fake timers', async () => {
+    const served = await start({ topics })
+    for (const [options, message] of [
+      [3, 'an object such as { count }'],
+      [{ timeout: 5 }, 'records has no option timeout'],
+      [{ count: -1 }, 'a whole number'],
+    ] as const)
+      await expect(served.records('orders', options as never)).rejects.toThrow(message)
+    vi.useFakeTimers()
+    atEndOfTest(() => void vi.useRealTimers())
+    await expect(served.records('orders', { count: 1, timeoutMs: 10 })).rejects.toThrow(
+      'after 10 ms',
+    )
+    vi.useRealTimers()
+  })
+
   test('waits for a group, and says what its state was', async () => {
     const served = await start({ topics })
     await expect(served.groupCaughtUp('shop', AT_ONCE)).rejects.toThrow("group 'shop'")
