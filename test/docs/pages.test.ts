@@ -158,6 +158,7 @@ test.each([
   ['append.ts', '0n paid\n'],
   ['broker.ts', ''],
   ['retention.ts', ''],
+  ['compact.ts', ''],
   ['engine.ts', '0n\n0n first\n'],
   ['registry.ts', "[ '127.0.0.1:PORT' ] http://127.0.0.1:PORT\n"],
 ])('docs/examples/%s runs as it stands', async (name, printed) => {

@@ -1,3 +1,4 @@
+import { lowest } from '../../base/collections/highest.ts'
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import {
   BatchWorkers,
@@ -31,9 +32,17 @@ export function asksForCompaction(config: ConfigProperties): boolean {
 const SHORTEST_SLICE_MS = 2
 const LONGEST_SLICE_MS = 50
 
+/** A pass of the cleaner that `compact()` has begun. */
+interface RequestedPass {
+  /** The offset below which the pass may compact. */
+  readonly endOffset: bigint
+  /** Resolves to how far the pass got before its map of keys was full, or to undefined if it was ended. */
+  readonly cleanerOffset: Promise<bigint | undefined>
+}
+
 /**
  * Runs the retention and the compaction that a program has asked for. Their failure is a note,
- * because it belongs to no append.
+ * because it belongs to no append. Only a pass of `compact()` rejects instead.
  */
 export class Cleanup {
   readonly #writer: PartitionWriter
@@ -41,7 +50,7 @@ export class Cleanup {
   readonly #settings: LogSettings
   readonly holds: ReadHolds
   /** The last pass of the cleaner. It never rejects. */
-  pass: Promise<void> = Promise.resolve()
+  pass: Promise<unknown> = Promise.resolve()
   /** The last failure. It is not noted again if the timer meets it again. */
   failure: unknown
   #isStopped = false
@@ -72,12 +81,47 @@ export class Cleanup {
     this.#isStopped = false
     try {
       const range = await this.#run(this.#prepare(now))
+      if (range === undefined) return
+      const end = range.firstUncleanableOffset
       // A read may have begun since the range was chosen.
-      if (range !== undefined && this.holds.beginPass(range.firstUncleanableOffset, now))
-        this.pass = this.#compact(range).catch(this.#note)
+      if (this.holds.limit(end, now) === end)
+        this.pass = this.#compact(range, now, this.#hasTimer).catch(this.#note)
     } catch (error) {
       this.#note(error)
     }
+  }
+
+  /**
+   * Like {@link begin}, but it rolls a segment that has records below `goal`, and begins a pass
+   * however little of the log is dirty.
+   * @returns undefined if a read forbids the pass for now
+   */
+  async beginRequested(goal: bigint, now: bigint): Promise<RequestedPass | undefined> {
+    const { log, offsets } = this.#writer
+    this.#isStopped = false
+    if ((log.segments.at(-1)?.baseOffset ?? 0n) < goal) await this.#run(log.rollInSteps())
+    await this.#run(this.#retain())
+    const range = cleanableRange(log, { checkpoint: offsets.cleanerOffset, now })
+    const endOffset = range.firstUncleanableOffset
+    if (endOffset === log.segments[0]?.baseOffset)
+      return { endOffset, cleanerOffset: Promise.resolve(endOffset) }
+    if (!this.holds.anyEndsBefore(endOffset)) await this.#run(this.#prepareRewrite(endOffset))
+    // A read may also have begun during that preparation.
+    if (this.holds.anyEndsBefore(endOffset)) {
+      const holds = this.holds.longHolds(endOffset, now)
+      if (holds.length > 0) this.#noteHolds(holds)
+      return undefined
+    }
+    const request = {
+      // A pass ends with its dirty part, so a clean log needs one to lose its expired tombstones.
+      firstDirtyOffset: lowest(range.firstDirtyOffset, endOffset - 1n),
+      firstUncleanableOffset: endOffset,
+      removesBelow: log.logStartOffset,
+      keepsTombstonesFrom: this.holds.neededTombstonesFrom(now),
+    }
+    const cleanerOffset = this.#compact(request, now, true)
+    this.pass = cleanerOffset.catch((error: unknown) => void (this.failure = error))
+    return { endOffset, cleanerOffset }
   }
 
   /** Ends the pass before a truncation or the close. The segments that it has replaced stay compacted. */
@@ -87,10 +131,15 @@ export class Cleanup {
     this.#damagedAt = undefined
   }
 
-  *#prepare(now: bigint): Steps<CleanableRange | undefined> {
-    const { log, offsets, root } = this.#writer
+  *#retain(): Steps<void> {
+    const { log } = this.#writer
     yield* log.deleteOldSegmentsInSteps(Infinity)
     yield log.pending
+  }
+
+  *#prepare(now: bigint): Steps<CleanableRange | undefined> {
+    const { log, offsets, root } = this.#writer
+    yield* this.#retain()
     const { logStartOffset, segments } = log
     if (!asksForCompaction(this.#settings.config) || this.#damagedAt === logStartOffset)
       return undefined
@@ -110,12 +159,14 @@ export class Cleanup {
         this.#noteHolds(holds)
       return undefined
     }
-    if (!this.#settings.acceptLoss) refuseLoss(log)
-    // A recovery of compacted segments would miss the markers that have expired.
-    yield* awaitInSteps(
-      this.#checkpointer.raiseRecoveryPoint({ compactedBelow: range.firstUncleanableOffset }),
-    )
+    yield* this.#prepareRewrite(range.firstUncleanableOffset)
     return range
+  }
+
+  *#prepareRewrite(endOffset: bigint): Steps<void> {
+    if (!this.#settings.acceptLoss) refuseLoss(this.#writer.log)
+    // A recovery of compacted segments would miss the markers that have expired.
+    yield* awaitInSteps(this.#checkpointer.raiseRecoveryPoint({ compactedBelow: endOffset }))
   }
 
   #noteHolds(holds: readonly ReadHold[]): void {
@@ -125,13 +176,19 @@ export class Cleanup {
     )
   }
 
-  async #compact(range: CleanableRange): Promise<void> {
+  /** @returns the new cleaner offset, or undefined if the pass was ended */
+  async #compact(
+    request: Parameters<Log['cleanInSteps']>[0],
+    now: bigint,
+    isBesideAppends: boolean,
+  ): Promise<bigint | undefined> {
+    this.holds.beginPass(request.firstUncleanableOffset, now)
     // With these the cleaner also leaves its syncs to other threads.
-    const codecs = this.#hasTimer ? new BatchWorkers() : undefined
+    const codecs = isBesideAppends ? new BatchWorkers() : undefined
     let cleanerOffset: bigint | undefined
     try {
-      const result = await this.#run(this.#writer.log.cleanInSteps({ ...range, codecs }))
-      cleanerOffset = result?.endOffset
+      const result = await this.#run(this.#writer.log.cleanInSteps({ ...request, codecs }))
+      return (cleanerOffset = result?.endOffset)
     } finally {
       this.holds.endPass()
       codecs?.close()

@@ -118,6 +118,10 @@ class OpenRecordLog implements RecordLog {
     await this.#writer().deleteRecords(newStartOf(options))
   }
 
+  async compact(): Promise<void> {
+    await this.#writer().compactions.request()
+  }
+
   async flush(): Promise<void> {
     this.#ensureOpen()
     await this.#log.stored.writer?.flush()

@@ -91,12 +91,22 @@ export class ReadHolds {
     )
   }
 
-  /** @returns false if a read forbids the pass */
-  beginPass(endOffset: bigint, now: bigint): boolean {
-    if (this.limit(endOffset, now) < endOffset) return false
+  /** Whether a read forbids a pass up to an offset even if that pass keeps the tombstones. */
+  anyEndsBefore(endOffset: bigint): boolean {
+    return this.#holds.values().some(({ end = endOffset }) => end < endOffset)
+  }
+
+  /** The offset from which reads need tombstones that a pass might remove now; undefined if they need none. */
+  neededTombstonesFrom(now: bigint): bigint | undefined {
+    let least: bigint | undefined
+    for (const hold of this.#holds)
+      if (this.#hasExpiredTombstones(hold, now)) least = lowest(hold.unread().nextOffset, least)
+    return least
+  }
+
+  beginPass(endOffset: bigint, now: bigint): void {
     const pass = (this.#pass = { endOffset, now })
     for (const hold of this.#holds) mark(hold, pass)
-    return true
   }
 
   endPass(): void {
@@ -104,13 +114,16 @@ export class ReadHolds {
   }
 
   #limitOf(hold: ReadHold, now: bigint): bigint | undefined {
-    const { marked, end } = hold
-    const { nextOffset } = hold.unread()
-    const hasExpiredTombstones =
+    const { end } = hold
+    return this.#hasExpiredTombstones(hold, now) ? lowest(hold.unread().nextOffset, end) : end
+  }
+
+  #hasExpiredTombstones({ marked, unread }: ReadHold, now: bigint): boolean {
+    return (
       marked !== undefined &&
-      nextOffset < marked.below &&
+      unread().nextOffset < marked.below &&
       now >= marked.at + this.#deleteRetentionMs
-    return hasExpiredTombstones ? lowest(nextOffset, end) : end
+    )
   }
 }
 

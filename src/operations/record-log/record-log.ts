@@ -127,6 +127,12 @@ export interface RecordLog extends AsyncDisposable {
   deleteRecords(options: DeleteRecordsOptions): Promise<void>
   /** Removes the end of the log. It refuses an offset inside a batch or below the log start. */
   truncate(options: TruncateLogOptions): Promise<void>
+  /**
+   * Rolls the active segment and compacts all earlier appends, while appends and reads go on. When it
+   * resolves, no segment has a value that they replaced or deleted, unless `min.compaction.lag.ms`
+   * keeps it. It needs `compact` in the `cleanup.policy` of the option `config`.
+   */
+  compact(): Promise<void>
   /** Resolves when all earlier appends are on the disk. Only `sync: false` needs it. */
   flush(): Promise<void>
   /** Waits for the earlier calls, syncs the log and releases its lock. */

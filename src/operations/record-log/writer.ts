@@ -21,6 +21,7 @@ import {
 import type { Leader } from '../append/leader.ts'
 import type { EndGoal, LogSettings } from './arguments.ts'
 import { asksForCleanup, Cleanup } from './cleanup.ts'
+import { RequestedCompactions } from './compaction.ts'
 import { CallEncoder, type EncodedCall } from './encoder.ts'
 import { forProgram } from './hints.ts'
 import { openDurably, poolOn } from './opening.ts'
@@ -53,6 +54,7 @@ export type LogChange = 'appended' | 'truncated' | 'deleted' | 'failed'
  *   rebuilds the indexes from the recovery point on.
  * - Storing the recovery point, and the timer's compaction, run beside the jobs. A truncation and
  *   the close end them first.
+ * - The passes of `compact()` run beside the jobs too, and the close waits for them.
  * - A failure releases the lock at once, so that the program can open the log again.
  */
 export class LogWriter {
@@ -61,6 +63,7 @@ export class LogWriter {
   endOffset: bigint
   /** Undefined if the program has asked for neither retention nor compaction. */
   readonly cleanup: Cleanup | undefined
+  readonly compactions: RequestedCompactions
   readonly #leader: Leader
   readonly #pool: DescriptorPool
   readonly #settings: LogSettings
@@ -101,6 +104,20 @@ export class LogWriter {
           this.#enqueue(() => this.#cleanUp()),
         )
       : undefined
+    this.compactions = new RequestedCompactions(
+      {
+        log: this.log,
+        cleanup: this.cleanup,
+        inTurn: (work) =>
+          this.#inTurn(async () => {
+            await this.#endBackgroundWork()
+            this.ensureSound()
+            return work(this.#now)
+          }),
+        onFailure: (error) => this.#inTurn(() => this.#releaseIfFailed(error)),
+      },
+      settings,
+    )
   }
 
   /** Finishes the opening. */
@@ -188,7 +205,8 @@ export class LogWriter {
   }
 
   /** After a failure it rejects only if a resolved append may not be on the disk. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
+    await this.compactions.close()
     return this.#inTurn(async () => {
       await this.#endBackgroundWork()
       clearTimeout(this.#timer)
@@ -204,6 +222,9 @@ export class LogWriter {
     const { cleanup } = this
     const { cleanupIntervalMs } = this.#settings
     if (cleanup === undefined || !this.log.isOpen) return
+    // The cleaner makes one pass at a time, and the appends must not wait for that of `compact()`.
+    const { drained } = this.compactions
+    if (drained !== undefined) return void drained.then(() => this.#enqueue(() => this.#cleanUp()))
     await cleanup.begin(this.#now)
     if (cleanupIntervalMs === undefined) {
       await cleanup.pass
@@ -226,12 +247,12 @@ export class LogWriter {
   }
 
   /** Work that belongs to no call may have left the log unusable. */
-  async #releaseIfFailed(): Promise<void> {
+  async #releaseIfFailed(cause = this.cleanup?.failure): Promise<void> {
     while (this.log.pending !== undefined) await this.log.pending
-    if (!this.log.isOpen) await this.#fail(this.cleanup?.failure)
+    if (!this.log.isOpen) await this.#fail(cause)
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => this.#enqueue(() => work().then(resolve, reject)))
   }
 

@@ -7,10 +7,11 @@ import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { logFileName, OWN_CHECKPOINT_NAME } from '../files/names.ts'
+import { LEADER_EPOCH_CHECKPOINT_NAME, logFileName, OWN_CHECKPOINT_NAME } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { segmentBases } from '../files/segment-bases.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
+import { LeaderEpochs } from './leader-epochs.ts'
 import {
   type BatchIdentity,
   MAX_OWN_CHECKPOINT_BYTES,
@@ -45,8 +46,7 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
   const { logStartOffset: start = 0n, cleanerOffset, compactedBelow, batches } = stored
   const inPlace = batches.filter((batch) => endPositionOf(fs, dir, batch) !== undefined)
   const end = highest(0n, ...inPlace.map(({ lastOffset }) => lastOffset + 1n))
-  // A log start that no segment lies below hides nothing.
-  const isStart = start <= end || segmentBases(fs, dir).every((base) => base >= start)
+  const isStart = start <= end || isStartWithoutBatch(fs, dir, start)
   const upToEnd = (offset: bigint | undefined): bigint | undefined =>
     offset === undefined || end === 0n ? undefined : lowest(offset, end)
   // A truncation can leave a compacted log without a batch that reaches this offset, and then the file names none.
@@ -60,6 +60,18 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
       ? lowest(compactedBelow, ifReadable(() => segmentBases(fs, dir).at(-1)) ?? 0n)
       : upToEnd(compactedBelow),
   }
+}
+
+/**
+ * A log start that no segment lies below hides nothing. And if the last segment is empty, a compaction
+ * moves every batch that could confirm the start. The first leader epoch confirms it then, because
+ * a truncation below the start would have removed that entry.
+ */
+function isStartWithoutBatch(fs: FileSystem, dir: string, start: bigint): boolean {
+  const bases = segmentBases(fs, dir)
+  if (bases.every((base) => base >= start)) return true
+  const epochs = ifReadable(() => LeaderEpochs.read(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
+  return epochs?.entries[0]?.startOffset === start && bases.some((base) => base >= start)
 }
 
 /**

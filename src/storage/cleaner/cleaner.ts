@@ -43,6 +43,16 @@ export interface CleanParams {
    * @internal
    */
   readonly refusesLoss?: boolean | undefined
+  /**
+   * The records below this offset go too. Kafka keeps those below the log start until their whole segment goes.
+   * @internal
+   */
+  readonly removesBelow?: bigint | undefined
+  /**
+   * The tombstones from this offset on stay even if they have expired, because a reader has yet to get them.
+   * @internal
+   */
+  readonly keepsTombstonesFrom?: bigint | undefined
 }
 
 export interface CleanResult {
@@ -376,6 +386,8 @@ export class Cleaner {
       transactions,
       producerState: this.#producerState,
       retainsLegacyTombstones,
+      removesBelow: this.#params.removesBelow,
+      keepsTombstonesFrom: this.#params.keepsTombstonesFrom,
       keptEnd:
         this.#local.context.rules?.cleanerKeepsBatchAtHighWatermark === true
           ? this.#params.highWatermark
@@ -413,7 +425,7 @@ function sizeOf(segments: readonly LogSegment[]): number {
   return segments.reduce((sum, { size }) => sum + size, 0)
 }
 
-interface CleanerFilterParams {
+interface CleanerFilterParams extends Pick<CleanParams, 'removesBelow' | 'keepsTombstonesFrom'> {
   readonly map: OffsetMap
   readonly transactions: CleanedTransactions
   readonly producerState: ProducerState
@@ -469,11 +481,13 @@ class CleanerFilter implements BatchFilter {
   retainsRecord(batch: Batch, record: LogRecord): boolean {
     if (this.#discardsRecords) return false
     if (batch.isControl) return true
-    const { map } = this.#params
+    const { map, removesBelow, keepsTombstonesFrom } = this.#params
     const { key, offset } = record
+    if (removesBelow !== undefined && offset < removesBelow) return false
     if (offset > map.latestOffset) return true
     if (key === null || offset < map.get(key)) return false
     if (record.value !== null) return true
+    if (keepsTombstonesFrom !== undefined && offset >= keepsTombstonesFrom) return true
     const { deleteHorizonMs } = batch
     return batch.magic < 2
       ? this.#params.retainsLegacyTombstones

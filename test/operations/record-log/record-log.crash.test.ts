@@ -193,6 +193,51 @@ it.each([
   },
 )
 
+it.each([
+  ['none', 'none'],
+  ['all', 'all'],
+  ['prefix', 'prefix'],
+] as const)(
+  'a power cut in compact() keeps the log start and the latest records: data %s, names %s',
+  async (data, names) => {
+    const fs = new FaultFileSystem()
+    const compacts = { ...config, 'cleanup.policy': 'compact,delete' }
+    const lazy = { config: { ...compacts, 'min.cleanable.dirty.ratio': 1 } }
+    const { log } = await opened(DIR, lazy, fs)
+    for (let n = 0; n < 16; n += 2)
+      await log.append([
+        { key: `${n}`, value: 'y' },
+        { key: 'same', value: 'x' },
+      ])
+    await log.deleteRecords({ beforeOffset: 3 })
+    const cuts: [FaultFileSystem, string][] = []
+    const cut = (n: number) => afterPowerCut(fs, { data, names, seed: SEED + n })
+    fs.onOperation = (operation, n, path) => {
+      if (isTaken(n, STEP)) cuts.push([cut(n), `${n}: ${operation} ${path}`])
+    }
+    await log.compact()
+    fs.onOperation = undefined
+    const latest = [4, 6, 8, 10, 12, 14, 15]
+    expect(await offsetsOf((await opened(DIR, { config }, cut(0))).log.read())).toEqual(latest)
+    for (const [after, what] of cuts) {
+      const plain = await opened(DIR, { config }, after)
+      expect([plain.log.logStartOffset, plain.log.logEndOffset], what).toEqual([3n, 16n])
+      expect(await offsetsOf(plain.log.read()), what).toEqual(expect.arrayContaining(latest))
+      await plain.log.close()
+      const again = await opened(DIR, lazy, after)
+      await again.log.compact()
+      expect(await offsetsOf(again.log.read()), what).toEqual(latest)
+      expect([...plain.notes, ...again.notes], what).toEqual([])
+    }
+  },
+)
+
+it('compact() keeps its process alive while a thread unpacks a batch', async () => {
+  const program = await bundledScript('test/operations/record-log/compacting-program.ts')
+  const options = { timeout: 120_000, encoding: 'utf8' } as const
+  expect(execFileSync(process.execPath, [program, newDir()], options)).toBe('compacted\n')
+})
+
 it('a failure of any operation loses no resolved append, also in a later power cut', async () => {
   const sound = new FaultFileSystem()
   await new History().run(sound)
