@@ -2,6 +2,7 @@ import { Retries } from '../base/concurrency/retries.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import { BrokerRefusedError } from '../base/errors.ts'
 import { RESOURCE_TYPES } from '../internal-topics/metadata/state.ts'
+import { isSameConfig } from '../internal-topics/placement/destination-configs.ts'
 import type { CreatableTopicConfigs } from '../protocol/messages/create-topics-response.ts'
 import type { ConfigProperties } from '../storage/index.ts'
 import { TOPIC_CONFIG, TOPIC_RESOURCE, topicConfigsRequest } from './catalog.ts'
@@ -194,16 +195,6 @@ export async function awaitTopicConfigs(
     if (arrived !== undefined) return arrived
   } while (await retries.pause())
   return before
-}
-
-/** A broker describes numbers, lists and booleans in its own spelling. */
-export function isSameConfig(given: string, described: string | undefined): boolean {
-  const plain = (text: string): string =>
-    text.replace(/\s/g, '').toLowerCase().split(',').sort().join()
-  return (
-    described !== undefined &&
-    (plain(given) === plain(described) || parseFloat(described) === Number(given))
-  )
 }
 
 async function describeOnce(

@@ -233,7 +233,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         return copyToCluster(target.cluster, { ...topicOptions, ...destination }, feed)
       }
       const isRepeatable = isOfFiles || flags.value !== undefined
-      const writing = { ...folderOptions, isRepeatable, isLive: mayWait }
+      const writing = { ...folderOptions, isRepeatable, isLive: mayWait, rehearsal: preview }
       if (target.kind === 'root' || flags.input !== 'batches' || files === undefined) {
         return this.appendTo(target, flags, chooser, writing, lines)
       }

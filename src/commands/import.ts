@@ -58,9 +58,11 @@ A new or empty DIR that is not named topic-partition becomes a log directory wit
 names its topic and partition. Otherwise it becomes one log.
 
 With --bootstrap-server and --topic, the records are sent to a running cluster, and DIR is left out. --config \
-then sets configs of the topic, and is refused if it could remove records that the topic has. If retention would soon \
-delete the records, a topic that the command creates has it turned off. In any other topic, an old record must follow \
-a recent one, unless you give --new-timestamps, or --config with the topic's retention.ms.
+then sets configs of the topic, and is refused if it could remove records that the topic has.
+
+If retention would soon delete the records, a topic that the command creates in a cluster has it turned off. In any \
+other topic, an old record must follow a recent one, unless you give --accept-loss or --new-timestamps. In a log \
+directory, that holds for the limits in its metadata log.
 
 If a record of a file is invalid or is rejected, nothing is appended, and the exit status is 1. Of a pipe, the earlier \
 batches are kept and reported. If the import of a file into a directory is killed, run the same command again.`
@@ -166,7 +168,13 @@ batches are kept and reported. If the import of a file into a directory is kille
             ? target
             : ({ kind: 'folder', dir: destinationOf(log, { followLinks }) } as const)
         const file = preview && { preview, sizeInBytes: input.sizeInBytes ?? 0 }
-        const writing = { ...disk, file, whole: isFile ? whole : undefined, isLive: !isFile }
+        const writing = {
+          ...disk,
+          file,
+          whole: isFile ? whole : undefined,
+          isLive: !isFile,
+          judgesSize: isFile,
+        }
         return this.appendTo(to, flags, chooser, { ...folderOptions, ...writing }, feed)
       }
       if (flags['dry-run']) {

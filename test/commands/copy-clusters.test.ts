@@ -8,6 +8,7 @@ import type { BrokerOptions } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { interruptAfter, runHint } from '../support/interrupted-copy.ts'
 import { listenForTest } from '../support/server/listening.ts'
+import { forbid } from '../support/server/managed.ts'
 import { newTarget, withoutOffsets } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -119,13 +120,13 @@ describe('the source is read', () => {
     },
   )
 
-  test('once, and a new topic keeps an old record that comes late', async () => {
+  test('once, and a new topic takes an old record that comes late', async () => {
     const { source, target, copy } = await twoClusters()
     const value = 'x'.repeat(500_000)
     for (const timestamp of [START, START, START, START, START, 5])
       await source.broker.seed('orders', [{ partition: 0, value, timestamp }])
     expect((await copy('--topic', 'orders')).exitStatus).toBe(0)
-    expect(await target.configs('orders')).toEqual({ 'retention.ms': '-1' })
+    expect(await target.configs('orders')).toEqual({})
     expect(await target.values('orders')).toHaveLength(66)
   })
 
@@ -150,6 +151,94 @@ describe('the source is read', () => {
     await source.broker.seed('orders', late)
     const { exitStatus } = await copy('--topic', 'orders', flag, '--throughput', '1e9')
     expect([exitStatus !== 0, await target.values('orders')]).toEqual([true, []])
+  })
+})
+
+describe('retention', () => {
+  const DAY_MS = 86_400_000
+  const days = (count: number) => ({ 'retention.ms': String(count * DAY_MS) })
+
+  /** The source's topic `aged` has these configs, and a record for each of these ages in days. */
+  async function aged(config: Record<string, string>, ages: readonly number[], topics = {}) {
+    const source = await newTarget({ topics: { aged: { config }, ...topics } })
+    const target = await newTarget({ topics })
+    const records = ages.map((age) => ({
+      value: `aged ${age}`,
+      timestamp: Date.now() - Math.round(age * DAY_MS),
+    }))
+    for (const record of records) await source.broker.seed('aged', [record])
+    const names = ['--from-topic=aged', '--topic=t']
+    const from = `--from-bootstrap-server=${source.bootstrap}`
+    return {
+      ...{ source, target },
+      copy: (...flags: string[]) => runCommand(Copy, [from, ...target.flags, ...names, ...flags]),
+      replay: (...flags: string[]) => runCommand(Copy, [...source.flags, ...names, ...flags]),
+    }
+  }
+
+  test.each([
+    [{ 'retention.ms': '-1' }, [3, 0]],
+    [days(90), [3, 0]],
+    [days(1), [1.5, 0]],
+    [{}, [9, 6.8, 0]],
+    [{ 'retention.bytes': '5' }, [1, 0]],
+    [{ 'cleanup.policy': 'delete', ...days(90) }, [95, 0]],
+  ])('of %j goes to a new topic, with records of the ages %j', async (config, ages) => {
+    const { source, target, copy, replay } = await aged(config, ages)
+    for (const run of [copy, replay])
+      expect(await run()).toMatchObject({ exitStatus: 0, stderr: '' })
+    const limits = Object.entries(config).filter(([name]) => name.startsWith('retention'))
+    for (const cluster of [source, target]) {
+      expect(await cluster.configs()).toEqual(Object.fromEntries(limits))
+      expect(await cluster.values()).toHaveLength(ages.length)
+    }
+  })
+
+  test("of --config goes before the source's", async () => {
+    const { target, copy } = await aged(days(90), [0])
+    await copy(`--config=retention.ms=${DAY_MS}`)
+    expect(await target.configs()).toEqual(days(1))
+  })
+
+  test('is off in a new topic if the source hides its configs', async () => {
+    const { source, target, copy } = await aged(days(90), [0])
+    source.broker.intercept('DescribeConfigs', () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
+    expect((await copy()).stdout).toContain('Retention is off')
+    expect(await target.configs()).toEqual({ 'retention.ms': '-1' })
+  })
+
+  test('that the cluster forbids is named, and old records are then refused', async () => {
+    const [recent, old] = [await aged(days(90), [0]), await aged(days(90), [30])]
+    for (const { target } of [recent, old]) forbid(target.broker, /^retention/)
+    const { exitStatus, stderr } = await recent.copy()
+    expect([exitStatus, stderr]).toEqual([0, expect.stringContaining('the source has retention')])
+    expect([(await old.copy()).exitStatus, await old.target.values()]).toEqual([2, []])
+  })
+
+  test.each([
+    [7, 0],
+    [8, 0],
+    [6, 2],
+  ])('of a week is copied into a topic of %i days with status %i', async (count, status) => {
+    const { target, copy, replay } = await aged({}, [9, 6.8, 0], { t: { config: days(count) } })
+    expect([(await copy()).exitStatus, (await replay()).exitStatus]).toEqual([status, status])
+    expect(await target.values()).toHaveLength(status === 0 ? 3 : 0)
+    expect(await target.configs()).toEqual(days(count))
+  })
+
+  test('is no excuse for a chosen record that the source keeps behind a recent one', async () => {
+    const { copy, replay } = await aged({}, [0, 30], { t: {} })
+    for (const run of [copy, replay]) expect((await run('--value-regex=30')).exitStatus).toBe(2)
+  })
+
+  test.each([
+    [[3, 0], days(90)],
+    [[95, 0], { 'retention.ms': '-1' }],
+  ])('of a backup with the ages %j becomes %j', async (ages, configs) => {
+    const [{ source }, target] = [await aged(days(90), ages), await newTarget()]
+    await source.broker.close()
+    await runCommand(Copy, [source.broker.logs.root, ...target.flags, '--topic=aged'])
+    expect(await target.configs('aged')).toEqual(configs)
   })
 })
 

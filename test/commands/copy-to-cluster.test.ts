@@ -130,19 +130,19 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     const { exitStatus, stderr } = await send(broker, one, [], WEEK_LATER)
     expect([exitStatus, await valuesIn(broker)]).toEqual([2, ''])
     const hinted = stderr.match(/--[a-z-]+(\s\S+=\S+)?/g)?.map((flag) => flag.split(/\s/)) ?? []
-    expect(hinted).toEqual([['--new-timestamps'], ['--config', 'retention.ms=604800000']])
+    expect(hinted).toEqual([['--accept-loss'], ['--new-timestamps']])
     for (const flags of hinted)
       expect((await send(broker, one, flags, WEEK_LATER)).exitStatus).toBe(0)
     const times = (await broker.records('orders')).map(({ timestamp }) => Number(timestamp))
-    expect([times, configsIn(broker)]).toEqual([[WEEK_LATER, WRITTEN].map(Date.parse), {}])
+    expect([times, configsIn(broker)]).toEqual([[WRITTEN, WEEK_LATER].map(Date.parse), {}])
   })
 
   test('refuses a raised retention that is still too short', async () => {
     const broker = await served({ topics: { orders: { config: { 'retention.ms': '1000' } } } })
     const run = await send(broker, one, ['--config', 'retention.ms=2000'], WEEK_LATER)
     expect([run.exitStatus, await valuesIn(broker)]).toEqual([2, ''])
-    const flags = run.stderr.match(/--config\s\S+/g)?.[0]?.split(/\s/)
-    expect((await send(broker, one, flags, WEEK_LATER)).exitStatus).toBe(0)
+    const present = Object.entries(configsIn(broker)).map((it) => `--config=${it.join('=')}`)
+    expect((await send(broker, one, present, WEEK_LATER)).exitStatus).toBe(0)
   })
 
   test('refuses old records if the cluster keeps retention on', async () => {

@@ -220,10 +220,25 @@ describe.each(['append', 'import', 'copy', 'append of a pipe', 'import of a pipe
   test('refuses old records and --config of a producer for an empty topic', async () => {
     const broker = await forProducer({ topics: { orders: {} } })
     const { exitStatus, stderr } = await send(broker, [['a', 90]])
-    expect([exitStatus, stderr.match(/--[a-z-]+/g)]).toEqual([2, ['--new-timestamps']])
+    const hinted = ['--accept-loss', '--new-timestamps']
+    expect([exitStatus, stderr.match(/--[a-z-]+/g)]).toEqual([2, hinted])
     expect((await send(broker, [['a', 0]], '--config=retention.ms=-1')).exitStatus).toBe(1)
     expect(await countIn(broker)).toBe(0)
     expect((await send(broker, [['a', 90]], '--new-timestamps')).exitStatus).toBe(0)
+  })
+
+  test('sends the rows of a producer with their times after --accept-loss', async () => {
+    const broker = await forProducer({ topics: { orders: {} } })
+    expect((await send(broker, [['a', 0.125]])).exitStatus).toBe(2)
+    expect((await send(broker, [['a', 0.125]], '--accept-loss')).exitStatus).toBe(0)
+    const times = (await broker.records('orders')).map(({ timestamp }) => Number(timestamp))
+    expect(times).toEqual([NOW - DAY_MS / 8])
+  })
+
+  test('still turns retention off in a new topic after --accept-loss', async () => {
+    const broker = await served()
+    const { exitStatus } = await send(broker, [['a', 90]], '--accept-loss')
+    expect([exitStatus, configsIn(broker)]).toEqual([0, { 'retention.ms': '-1' }])
   })
 
   test('creates no topic for old records that it would not create for recent ones', async () => {

@@ -4,7 +4,14 @@ import { appendToFolder } from '../../operations/append/folder.ts'
 import { isDryRun, withoutBatches } from '../../operations/append/dry-run.ts'
 import type { PartitionChooser } from '../../operations/append/partition-chooser.ts'
 import { appendToRoot, type RootAppendOptions } from '../../operations/append/root.ts'
-import type { AppendedTotals, AppendOutcome, RecordFeed } from '../../operations/append/sink.ts'
+import { RetentionError } from '../../operations/append/retention-limits.ts'
+import type {
+  AppendedTotals,
+  AppendOutcome,
+  FeedPreview,
+  RecordFeed,
+} from '../../operations/append/sink.ts'
+import { hasStoredLimit } from '../../operations/append/stored-retention.ts'
 import { allOrNothing, beginAgain, wordsOf } from '../../operations/append/take-back.ts'
 import { isStdin } from '../../formats/input/input.ts'
 import { appendText } from '../../render/append-text.ts'
@@ -24,6 +31,8 @@ export type AppendResult =
 type Writing = Omit<RootAppendOptions, 'onNote'> & {
   /** The words of a command that is all or nothing, from {@link AppendCommand.beginAgain}. */
   readonly whole?: string | undefined
+  /** Reads the input once more, for a command that takes nothing back. A dry run then finds the refusals of retention first. */
+  readonly rehearsal?: FeedPreview | undefined
 }
 
 /** A command that appends records. If records stay after a refusal, it reports both. */
@@ -65,19 +74,27 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     target: Exclude<Destination, { readonly kind: 'cluster' }>,
     flags: { readonly partitions?: number | undefined },
     chooser: PartitionChooser,
-    { whole, ...options }: Writing,
+    { whole, rehearsal, ...options }: Writing,
     feed: RecordFeed,
   ): Promise<AppendOutcome<AppendedTotals>> {
     this.noteRedpanda(target.kind === 'root' ? target.root : dirname(target.dir))
     this.interruption.hold()
     const prefix = isDryRun(options) ? 'without --dry-run: ' : ''
     const all = { ...options, onNote: (text: string) => this.note(prefix + text) }
-    const append = (writing: RootAppendOptions): Promise<AppendOutcome<AppendedTotals>> => {
-      if (target.kind === 'folder') return appendToFolder(target.dir, writing, feed)
+    const append = (
+      writing: RootAppendOptions,
+      records = feed,
+    ): Promise<AppendOutcome<AppendedTotals>> => {
+      if (target.kind === 'folder') return appendToFolder(target.dir, writing, records)
       const { root, topic } = target
       const { partitions } = flags
       const destination = topic === undefined ? 'as-exported' : { topic, partitions, chooser }
-      return appendToRoot(root, destination, writing, feed)
+      return appendToRoot(root, destination, writing, records)
+    }
+    if (rehearsal !== undefined && options.acceptLoss !== true && hasStoredLimit(target)) {
+      const quiet = { ...options, ...this.inMemory(), judgesSize: true, onNote: () => undefined }
+      const { failure } = await append(quiet, await rehearsal())
+      if (failure instanceof RetentionError) throw failure
     }
     if (whole === undefined || isDryRun(options)) return append(all)
     return allOrNothing(target, whole, all, (listed) => append({ ...all, fs: listed, listed }))

@@ -15,7 +15,6 @@ import { PARTITIONERS } from '../../operations/append/partitioner.ts'
 import { parseCharset } from '../../base/text/charset.ts'
 import { clusterTargetOf, needOneTarget, type ClusterTarget } from './cluster.ts'
 import {
-  acceptLossFlag,
   configFlag,
   encodingFlags,
   followLinksFlag,
@@ -70,7 +69,11 @@ export const writeFlags = {
   })(),
   config: configFlag(),
   now: nowFlag,
-  'accept-loss': acceptLossFlag,
+  'accept-loss': Flags.boolean({
+    summary:
+      'Write records that retention would soon delete; in a directory, also give up lost offsets and records behind damage.',
+    helpGroup: 'SAFETY',
+  }),
   'follow-links': followLinksFlag,
   'broker-is-stopped': Flags.boolean({
     summary: 'Work in a log directory even if its broker was not shut down cleanly.',
@@ -399,9 +402,10 @@ export function topicOptionsOf(
   readonly chooser: PartitionChooser
   readonly batchBytes: number | undefined
   readonly compressionType: WriteFlags['compression']
+  readonly acceptLoss: boolean
 } {
   const { 'batch-size': batchBytes, compression: compressionType } = flags
-  return { partition, chooser, batchBytes, compressionType }
+  return { partition, chooser, batchBytes, compressionType, acceptLoss: flags['accept-loss'] }
 }
 
 /** Flags that control how a directory is written. */
@@ -412,7 +416,6 @@ const OF_FOLDERS = [
   'topic-id',
   'max-decompressed-bytes',
   'broker-is-stopped',
-  'accept-loss',
   'follow-links',
 ] as const
 

@@ -14,6 +14,16 @@ export function hasPolicy(values: ConfigProperties, policy: 'compact' | 'delete'
   return (values[POLICY] ?? 'delete').toLowerCase().includes(policy)
 }
 
+/** A broker describes numbers, lists and booleans in its own spelling. */
+export function isSameConfig(given: string, described: string | undefined): boolean {
+  const plain = (text: string): string =>
+    text.replace(/\s/g, '').toLowerCase().split(',').sort().join()
+  return (
+    described !== undefined &&
+    (plain(given) === plain(described) || parseFloat(described) === Number(given))
+  )
+}
+
 /**
  * The changes after which a topic deletes no records for their age or size.
  * @param values all configs of the topic, as far as they are known

@@ -4,7 +4,7 @@ import { InvalidArgumentError, InvalidTxnStateError, KafkatsError } from '../../
 import type { CompressionType } from '../../records/compression.ts'
 import {
   type AppendTotals,
-  BatchAppender,
+  type BatchAppender,
   DescriptorPool,
   descriptorShares,
   diskFileSystem,
@@ -24,9 +24,10 @@ import { defaultNotes } from './default-notes.ts'
 import { isDryRun } from './dry-run.ts'
 import { type LeaderOptions, openAsLeader } from './leader.ts'
 import type { AppendOutcome } from './sink.ts'
+import { appenderOf, type StoredRetentionOptions } from './stored-retention.ts'
 import { takeBack } from './take-back.ts'
 import { unenforcedNotes } from './unenforced-configs.ts'
-import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
+import type { NodeLayout, NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 
 /** What is left for the sync at the end, at most, if the disk keeps up. */
 const EARLY_SYNC_BYTES = 8 * 1024 * 1024
@@ -42,7 +43,7 @@ export interface AppendProducer {
   readonly end?: 'COMMIT' | 'ABORT' | undefined
 }
 
-export interface FolderAppendOptions extends FolderGrowthOptions {
+export interface FolderAppendOptions extends FolderGrowthOptions, StoredRetentionOptions {
   /** Name of the command, which the backup of a damaged log records. */
   readonly command: string
   /** What to write with instead of the plain disk, as a dry run does. */
@@ -53,7 +54,7 @@ export interface FolderAppendOptions extends FolderGrowthOptions {
   readonly topicId?: string | undefined
   readonly maxDecompressedBytes?: number | undefined
   readonly brokerIsStopped: boolean
-  /** Open the log even if that removes valid records, or the proof of a loss. */
+  /** Open the log even if that removes valid records or the proof of a loss, and write what retention would delete. */
   readonly acceptLoss?: boolean | undefined
   /** What an earlier look at the log has checked. */
   readonly verifiedLogs?: VerifiedLogs | undefined
@@ -123,6 +124,7 @@ export class FolderAppender {
 
   private constructor(
     writer: PartitionWriter,
+    node: NodeLayout | undefined,
     latestEpoch: number,
     options: FolderAppendOptions,
     isOnlyReplica: boolean,
@@ -130,7 +132,12 @@ export class FolderAppender {
     this.#isOnlyReplica = isOnlyReplica
     this.log = writer.log
     this.#keptEnd = this.log.logEndOffset
-    this.appender = new BatchAppender(this.log, appenderOptions(this.log, latestEpoch, options))
+    this.appender = appenderOf(
+      this.log,
+      node,
+      appenderOptions(this.log, latestEpoch, options),
+      options,
+    )
     this.#writer = writer
     this.#options = options
   }
@@ -167,7 +174,7 @@ export class FolderAppender {
       if (!isDryRun(options)) options.onNote(`a backup of what was truncated is in ${backup}`)
     }
     try {
-      const folder = new FolderAppender(writer, latestEpoch, options, isOnlyReplica)
+      const folder = new FolderAppender(writer, place.node, latestEpoch, options, isOnlyReplica)
       const above = findEpochAboveMetadata(place, options.leaderEpoch ?? 0)
       if (above !== undefined) options.onNote(`${above.message}; ${above.hint}`)
       return folder

@@ -7,7 +7,6 @@ import {
   createsForProducers,
   createTopic,
   describeTopicConfigs,
-  isSameConfig,
   type TopicConfigs,
 } from '../../client/topic-admin.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
@@ -16,14 +15,19 @@ import {
   findRemovingChange,
   type FormerRetention,
   formerRetention,
+  isSameConfig,
   POLICY,
-  RETENTION,
   retentionOff,
 } from '../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
-import { acceptedConfigs, objectionTo } from './accepted-configs.ts'
+import {
+  acceptedLimits,
+  retentionIn,
+  RetentionLimits,
+  type SourceRetention,
+} from '../append/retention-limits.ts'
+import { acceptedConfigs, objectionTo, without } from './accepted-configs.ts'
 import type { InputSurvey } from './input-survey.ts'
-import { RetentionLimits } from './retention-limits.ts'
 import type { SourceCompaction } from './source-compaction.ts'
 
 export interface TopicOptions {
@@ -34,6 +38,7 @@ export interface TopicOptions {
   /** Those of `--config`. */
   readonly configs: ConfigProperties
   readonly sourceCompaction?: SourceCompaction | undefined
+  readonly sourceRetention?: SourceRetention | undefined
   /** It has seen the whole input, or what has arrived of a pipe. */
   readonly survey: InputSurvey
   readonly now: () => bigint
@@ -50,10 +55,8 @@ export interface TopicState {
   readonly described: TopicConfigs | undefined
   /** The configs that the command sets. */
   readonly changes: ConfigProperties
-  /** The configs that an existing topic still has, while the changes are only planned. */
-  readonly before?: ConfigProperties | undefined
-  /** The limits of retention with which the user has accepted that records are deleted. */
-  readonly accepted: ConfigProperties
+  /** The names of the limits with which the user has accepted that records are deleted. */
+  readonly accepted: readonly string[]
   /** Present if the command turns retention off. */
   readonly formerRetention?: FormerRetention | undefined
   /** Why the retention of a new topic stays on. */
@@ -90,7 +93,8 @@ async function planCreation(
   name: string,
   options: TopicOptions,
 ): Promise<TopicPlan> {
-  const { partition, partitions, configs: given, sourceCompaction, survey, now, onNote } = options
+  const { partition, partitions, configs: given, survey, now, onNote } = options
+  const { sourceCompaction, sourceRetention } = options
   const validate = (configs: ConfigProperties): ReturnType<typeof createTopic> =>
     createTopic(cluster, { name, partitions, configs }, { validateOnly: true })
   const isAskedFor = partitions !== undefined || Object.keys(given).length > 0
@@ -102,7 +106,7 @@ async function planCreation(
   let changes = given
   /** @returns why the cluster does not take the configs */
   const add = async (more: ConfigProperties): Promise<string | undefined> => {
-    const all = { ...more, ...changes }
+    const all = { ...changes, ...more, ...given }
     const objection = await objectionTo(validate(all).then((result) => (planned = result)))
     if (objection === undefined) changes = all
     return objection?.message
@@ -115,18 +119,33 @@ async function planCreation(
   const mayCompact = compaction?.isGuess === false && !survey.hasKeyless
   const isCompacted = mayCompact && (await add(compaction.configs)) === undefined
 
+  // A limit of the source that equals the brokers' default needs no config of the topic.
+  const inherited: Record<string, string> = {}
+  const ofSource = planned && sourceRetention
+  for (const [key, value] of Object.entries(retentionIn(ofSource?.configs))) {
+    if (key in given || isSameConfig(value, describedNow()?.effective[key])) continue
+    if ((await add({ [key]: value })) === undefined) inherited[key] = value
+  }
+
+  const count = planned?.partitions ?? partitions
   const expected = describedNow()?.effective ?? changes
   const accepted = acceptedLimits(given, expected)
   const off = retentionOff(expected, given)
-  const expires = new RetentionLimits(expected, accepted, 1, now).findExcess(survey) !== undefined
+  const limits = new RetentionLimits(expected, {
+    ignored: accepted,
+    partitions: sharingPartitions(partition === undefined ? count : 1, options),
+    sourceRetention,
+    now,
+  })
+  const isSourceHidden = ofSource !== undefined && ofSource.configs === undefined
+  const mayKeepLess = isSourceHidden || (compaction !== undefined && !isCompacted)
   const turnsOff =
-    Object.keys(off).length > 0 && (expires || (compaction !== undefined && !isCompacted))
+    Object.keys(off).length > 0 && (mayKeepLess || limits.findExcess(survey) !== undefined)
   const objection = turnsOff ? await add(off) : undefined
 
   const isByProducer = !isAskedFor && changes === given
   if (!isAskedFor && !isByProducer && (await createsForProducers(cluster)) === false)
     throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${name}`)
-  const count = planned?.partitions ?? partitions
   if (partition !== undefined && partition >= (count ?? Infinity))
     throw new InvalidArgumentError(
       `${name} does not exist, and would have no partition ${partition}`,
@@ -140,7 +159,7 @@ async function planCreation(
     objection,
   }
   const withRetention = (state: TopicState): TopicState =>
-    turnsOff && objection === undefined ? afterTurningOff(state, off, {}) : state
+    turnsOff && objection === undefined ? afterTurningOff(state, off, inherited) : state
   return {
     ...withRetention(plan),
     apply: async () => {
@@ -189,7 +208,6 @@ async function planChanges(
   }
   return {
     ...plan,
-    before,
     apply: async () => {
       const described = await setConfigs(cluster, name, changes, current)
       for (const [key, value] of Object.entries(changes)) {
@@ -210,7 +228,7 @@ export async function turnRetentionOff(
   name: string,
   topic: TopicState,
 ): Promise<TopicState> {
-  const off = retentionOff(knownConfigs(topic), topic.accepted)
+  const off = without(retentionOff(knownConfigs(topic), {}), topic.accepted)
   try {
     const described = await setConfigs(cluster, name, off, topic.described)
     const changed = { ...topic, described, changes: { ...topic.changes, ...off } }
@@ -233,13 +251,15 @@ function afterTurningOff(
     : { ...topic, objection: 'the cluster has kept a limit' }
 }
 
-/** Those limits of `--config` that are not known to differ from the topic's. */
-function acceptedLimits(given: ConfigProperties, configs: ConfigProperties): ConfigProperties {
-  return Object.fromEntries(
-    Object.entries(given).filter(
-      ([name, value]) => RETENTION.includes(name) && isSameConfig(value, configs[name] ?? value),
-    ),
-  )
+/**
+ * How many partitions of a new topic are expected to share the bytes of the input. All records may get the same one, unless they
+ * come from a topic that has a size limit too.
+ */
+export function sharingPartitions(
+  count: number | undefined,
+  { sourceRetention }: Pick<TopicOptions, 'sourceRetention'>,
+): number {
+  return Number(retentionIn(sourceRetention?.configs)['retention.bytes']) >= 0 ? (count ?? 1) : 1
 }
 
 /** Changes configs, and waits until the leaders know that. @returns what they then describe; undefined if `before` is */

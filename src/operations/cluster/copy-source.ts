@@ -1,11 +1,16 @@
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
+import { lowest } from '../../base/collections/highest.ts'
 import { InvalidConfigError, KafkatsError } from '../../base/errors.ts'
 import { Cluster, type ClusterOptions } from '../../client/cluster.ts'
+import { listOffsets } from '../../client/list-offsets.ts'
+import type { Place } from '../../client/place.ts'
 import { unlessRefused } from '../../client/refusal.ts'
 import { describeTopicConfigs, type TopicConfigs } from '../../client/topic-admin.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { hasPolicy, POLICY } from '../../internal-topics/placement/destination-configs.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { SourceRetention } from '../append/retention-limits.ts'
 import type { CopySource } from '../copy/chosen-records.ts'
 import { compareTopics, type TopicComparison } from './other-cluster.ts'
 import { lagsOf, type SourceCompaction } from './source-compaction.ts'
@@ -15,6 +20,7 @@ import { sourcesOfTopic } from './topic-sources.ts'
 export interface ClusterCopySource extends CopySource, TopicComparison {
   readonly close: () => Promise<void>
   readonly compaction: SourceCompaction | undefined
+  readonly retention: SourceRetention
 }
 
 const SOURCE_HINT =
@@ -24,10 +30,15 @@ const SOURCE_HINT =
  * Opens a topic as the source of a copy. It has connections of its own, because a broker answers the requests of one
  * connection in turn. Throws BrokerUnreachableError, BrokerRefusedError.
  *
- * @param from has the connection to the topic's cluster, unless that is the cluster of `to`
+ * @param from has the connection to the topic's cluster, unless that is the cluster of `to`, and says whether the copy leaves out
+ *   records by their contents
  */
 export async function openCopySource(
-  from: { readonly topic: string; readonly connection: ClusterOptions | undefined },
+  from: {
+    readonly topic: string
+    readonly connection: ClusterOptions | undefined
+    readonly isFiltered: boolean
+  },
   to: ClusterOptions & { readonly topic: string },
 ): Promise<ClusterCopySource> {
   const { topic, connection } = from
@@ -50,8 +61,16 @@ export async function openCopySource(
       partitions: partitions.length,
       configs: described?.effective,
     }
+    // In a whole copy between clusters, each record follows the same records as in its source.
+    const keepsOrder = connection !== undefined && !from.isFiltered
+    const retentionMs = BigInt(facts.configs?.['retention.ms'] ?? -1)
+    const expiresFrom =
+      keepsOrder || retentionMs < 0n
+        ? 0n
+        : (await firstTimestampOf(cluster, partitions)) - retentionMs / 10n
     return {
       sources,
+      retention: { configs: facts.configs, expiresFrom },
       ends,
       compaction: described && compactionOf(described),
       ...(connection === undefined
@@ -63,6 +82,19 @@ export async function openCopySource(
     await cluster.close()
     throw error
   }
+}
+
+/**
+ * The earliest timestamp with which a partition begins. A record that is much older has arrived late, as a dead letter does, and
+ * the source keeps it for as long as the records before it.
+ */
+async function firstTimestampOf(cluster: Cluster, places: readonly Place[]): Promise<bigint> {
+  const first = { timestamp: 0n }
+  const listed = await listOffsets(cluster, places, [first])
+  return listed
+    .values()
+    .map((at) => (typeof at === 'function' ? at(first).timestamp : -1n))
+    .reduce((least, time) => (time < 0n ? least : lowest(least, time)), MAX_INT64)
 }
 
 /** The client's hints name the flags of the destination, which would get the source's password from a user who followed them. */

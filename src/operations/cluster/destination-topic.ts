@@ -1,31 +1,42 @@
-import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Cluster } from '../../client/cluster.ts'
-import { isSameConfig } from '../../client/topic-admin.ts'
 import {
   type FormerRetention,
   hasPolicy,
+  isSameConfig,
+  RETENTION,
 } from '../../internal-topics/placement/destination-configs.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { HoldingSink } from '../append/holding-sink.ts'
+import { PrecedingRecords } from '../append/preceding-records.ts'
+import {
+  type Excess,
+  excessText,
+  extentOf,
+  isStoredUncompressed,
+  RetentionError,
+  retentionIn,
+  RetentionLimits,
+} from '../append/retention-limits.ts'
 import type { RecordSink } from '../append/sink.ts'
 import {
   knownConfigs,
   planTopic,
+  sharingPartitions,
   type TopicOptions,
   type TopicState,
   turnRetentionOff,
 } from './configure-topic.ts'
-import { extentOf } from './input-survey.ts'
-import { PrecedingRecords } from './preceding-records.ts'
-import { type Excess, RetentionLimits } from './retention-limits.ts'
+import { listPrecedingRecords } from './preceding-records.ts'
 
 /** Is shown a row and the index of its partition among those that are written to, which is undefined if chance decides that. */
 export type OnPlaced = (table: InputTable, row: number, partition: number | undefined) => void
 
 export interface DestinationOptions extends TopicOptions {
   readonly compressionType: CompressionType
+  /** Records that retention would delete are sent. A topic that the command creates still keeps them if it can. */
+  readonly acceptLoss: boolean
   /**
    * Throws if the topic would reject a record with these configs, which are undefined if the user may not see them.
    * @param plannedPartitions those of a topic that is still missing
@@ -60,8 +71,6 @@ export class DestinationTopic {
   /** Undefined until an old record is found. */
   #preceding: PrecedingRecords | undefined
   #listedAtMs = 0n
-  /** Each partition that has a record that is not old, also from this command. */
-  #keeps: boolean[] = []
 
   private constructor(
     cluster: Cluster,
@@ -97,7 +106,7 @@ export class DestinationTopic {
           throw error
         })
       }
-      topic.#noteLostCompaction()
+      topic.#noteLostConfigs()
       return topic
     }
     return { isMissing: plan.isNew, open }
@@ -128,7 +137,7 @@ export class DestinationTopic {
 
   /** Must see each row behind {@link guard} before it is sent. It throws InvalidArgumentError for an old one that would not stay. */
   readonly admit: OnPlaced = (table, row, partition) => {
-    if (this.#isLost(table, row, partition, this.#keeps))
+    if (this.#preceding?.isLost(table, row, partition) === true)
       throw this.#refusalOfRow('the remaining records were not sent', table, row, partition)
   }
 
@@ -136,14 +145,18 @@ export class DestinationTopic {
     return knownConfigs(this.#state)
   }
 
-  /** Whether old records may follow recent ones. A compaction could remove those. */
+  /** Whether old records may follow recent ones. A new topic has its retention turned off for them instead. */
   get #mayFollow(): boolean {
-    return !this.#state.isNew && !hasPolicy(this.#configs, 'compact')
+    return !this.#state.isNew && this.#limits(Infinity).letsOldFollow
   }
 
-  /** The limits other than those that the user has accepted. */
-  #limits(partitions: number): RetentionLimits {
-    return new RetentionLimits(this.#configs, this.#state.accepted, partitions, this.#options.now)
+  /** @param ignored by default the limits that the user has accepted */
+  #limits(
+    partitions: number,
+    ignored = this.#options.acceptLoss ? RETENTION : this.#state.accepted,
+  ): RetentionLimits {
+    const { sourceRetention, now } = this.#options
+    return new RetentionLimits(this.#configs, { ignored, partitions, sourceRetention, now })
   }
 
   async #check(isMissing: boolean): Promise<void> {
@@ -151,20 +164,17 @@ export class DestinationTopic {
     const { described, partitions } = this.#state
     if (partitions !== undefined)
       await check(described?.effective, isMissing ? partitions : undefined)
-    // The size of compressed batches is not known beforehand, and a pipe may be endless.
-    const hasSize =
-      place !== undefined &&
-      compressionType === 'none' &&
-      ['producer', 'uncompressed'].includes(this.#configs['compression.type'] ?? 'producer')
+    // A pipe may be endless.
+    const hasSize = place !== undefined && isStoredUncompressed(compressionType, this.#configs)
     const limits = this.#limits(hasSize ? (partitions ?? Infinity) : Infinity)
     const excess = this.#mayFollow ? limits.findTooMany(survey.bytes) : limits.findExcess(survey)
     if (excess !== undefined) throw this.#refusal('no record was sent', excess)
     if (!this.#mayFollow || survey.oldestTime >= limits.oldBefore) return
-    const { keeps } = await this.#listPreceding()
+    const { oldBefore, keeps } = await this.#listPreceding()
     if (keeps.every(Boolean)) return
-    const trial = [...keeps]
+    const trial = new PrecedingRecords(oldBefore, keeps)
     await place?.(keeps.length, (table, row, partition) => {
-      if (this.#isLost(table, row, partition, trial))
+      if (trial.isLost(table, row, partition))
         throw this.#refusalOfRow('no record was sent', table, row, partition)
     })
   }
@@ -178,35 +188,25 @@ export class DestinationTopic {
     }))
     const limits = this.#limits(Infinity)
     const defaults = { 'retention.ms': String(parseLogConfig({}).retentionMs) }
-    const usual = described ? undefined : new RetentionLimits(defaults, {}, Infinity, now)
-    const listed = await PrecedingRecords.list(this.#cluster, places, limits, usual)
+    const usual = described ? undefined : new RetentionLimits(defaults, { now })
+    const listed = await listPrecedingRecords(this.#cluster, places, limits, usual)
     this.#listedAtMs = now()
-    this.#keeps = [...listed.keeps]
     return (this.#preceding = listed)
-  }
-
-  /** Takes the rows in their order, and marks the partition of a recent one in `keeps`. */
-  #isLost(table: InputTable, row: number, to: number | undefined, keeps: boolean[]): boolean {
-    const preceding = this.#preceding
-    if (preceding === undefined || (to !== undefined && keeps[to] === true)) return false
-    if (preceding.isOld(table, row)) return to !== undefined || !keeps.every(Boolean)
-    if (to !== undefined) keeps[to] = preceding.isRecent(table, row)
-    return false
   }
 
   /** Returns a check of the rows that arrive, which says whether the cluster must be asked first. */
   #arrivalCheck(): (rows: InputRows) => boolean {
     const { isNew, partitions = 1, formerRetention, objection, accepted } = this.#state
-    const { now, onNote } = this.#options
+    const { acceptLoss, now, onNote } = this.#options
     const mayTurnOff = isNew && formerRetention === undefined && objection === undefined
     // A topic with a size limit is often fed by an endless pipe, so only a created one counts the bytes.
-    const limits = this.#limits(mayTurnOff ? 1 : Infinity)
-    const judged = 'retention.ms' in accepted ? {} : { 'retention.ms': '' }
-    let noted: RetentionLimits | undefined = new RetentionLimits(
-      this.#configs,
-      judged,
+    const limits = mayTurnOff
+      ? this.#limits(sharingPartitions(partitions, this.#options), accepted)
+      : this.#limits(Infinity)
+    const isAgeAccepted = accepted.includes('retention.ms') || (acceptLoss && !mayTurnOff)
+    let noted: RetentionLimits | undefined = this.#limits(
       partitions,
-      now,
+      isAgeAccepted ? [] : ['retention.ms'],
     )
     const listingMs = limits.marginMs / 2n + MIN_LISTING_MS
     return (rows) => {
@@ -220,24 +220,29 @@ export class DestinationTopic {
       const unjudged = noted?.findExcess(extent)
       if (unjudged === undefined) return false
       noted = undefined
-      onNote(`retention may soon delete records, because ${this.#excessText(unjudged)}`)
+      onNote(
+        `retention may soon delete records, because ${excessText(this.#name, this.#configs, unjudged)}`,
+      )
       return false
     }
   }
 
-  #noteLostCompaction(): void {
-    const { sourceCompaction, onNote } = this.#options
-    const configs = this.#state.described?.effective
-    if (sourceCompaction === undefined || configs === undefined) return
-    if (this.#state.isNew && 'cleanup.policy' in this.#options.configs) return
-    if (!hasPolicy(configs, 'compact') && configs['retention.ms'] !== '-1')
+  /** Says so if the topic deletes records sooner than its source, and the user has not chosen that. */
+  #noteLostConfigs(): void {
+    const { sourceCompaction, sourceRetention, configs: given, onNote } = this.#options
+    const { isNew, described } = this.#state
+    if (described === undefined || (isNew && 'cleanup.policy' in given)) return
+    const configs = described.effective
+    if (sourceCompaction && !hasPolicy(configs, 'compact') && configs['retention.ms'] !== '-1')
       onNote(`the source is compacted, but ${this.#name} deletes records by their age`)
-  }
-
-  #excessText({ name, value, reason }: Excess): string {
-    return name in this.#configs
-      ? `${this.#name} has ${name}=${value} and ${reason}`
-      : `${this.#name} hides its ${name}, which may be as low as ${value}, and ${reason}`
+    const own = retentionIn(configs)
+    const limitOf = (value = '-1'): number => (Number(value) < 0 ? Infinity : Number(value))
+    for (const [name, value] of Object.entries(retentionIn(sourceRetention?.configs))) {
+      if (isNew && !(name in given) && limitOf(own[name]) < limitOf(value))
+        onNote(
+          `the source has ${name}=${value}, but the cluster has given ${this.#name} ${own[name]}`,
+        )
+    }
   }
 
   #refusalOfRow(
@@ -245,31 +250,25 @@ export class DestinationTopic {
     table: InputTable,
     row: number,
     to: number | undefined,
-  ): InvalidArgumentError {
-    const excess = this.#limits(Infinity).excessOfOld(table.timestampOf(row) ?? 0n)
-    const partition = this.#options.partition ?? to ?? this.#keeps.indexOf(false)
-    const reason = `${excess.reason}, with no recent record before it in ${this.#name}-${partition}`
-    return this.#refusal(outcome, { ...excess, reason })
+  ): RetentionError {
+    const partition = this.#options.partition ?? to ?? this.#preceding?.keeps.indexOf(false)
+    const timestamp = table.timestampOf(row) ?? 0n
+    const excess = this.#limits(Infinity).excessOfOld(timestamp, `${this.#name}-${partition}`)
+    return this.#refusal(outcome, excess)
   }
 
   /** No remedy changes an existing topic, because others may rely on its retention. */
-  #refusal(outcome: string, excess: Excess): InvalidArgumentError {
-    const { name, value } = excess
-    const { isNew, described, before, objection } = this.#state
+  #refusal(outcome: string, excess: Excess): RetentionError {
+    const { isNew, described, objection } = this.#state
     const remedies = [
-      name === 'retention.ms' && '--new-timestamps gives the records the present time',
       objection === undefined
-        ? 'a topic that the command creates keeps them as they are'
+        ? 'a topic that the command creates keeps them'
         : `retention cannot be turned off, because ${objection}`,
-      described === undefined
-        ? !isNew && 'with the ACL DESCRIBE_CONFIGS, the command sees the real limit'
-        : `--config ${name}=${before?.[name] ?? value} sends them anyway`,
     ]
-    const would = name in this.#configs ? 'would' : 'could'
-    return new InvalidArgumentError(
-      `${outcome}, because retention ${would} soon delete records: ${this.#excessText(excess)}`,
-      { hint: remedies.filter((each) => each !== false).join('; ') },
-    )
+    if (described === undefined && !isNew)
+      remedies.push('with the ACL DESCRIBE_CONFIGS, the command sees the real limit')
+    const [topic, configs] = [this.#name, this.#configs]
+    return new RetentionError(excess, { outcome, topic, configs, remedies })
   }
 }
 

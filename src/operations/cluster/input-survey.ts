@@ -2,24 +2,7 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { NO_TIMESTAMP } from '../../records/batch.ts'
 import type { InputPlace } from '../../records/input-place.ts'
 import type { InputRecord, InputRows, InputTable } from '../../records/input-table.ts'
-
-/** What retention asks about some records. */
-export interface Extent {
-  /** Only a record's own timestamp counts, and not the present or the time that the user has named. */
-  readonly oldestTime: bigint
-  /** Of the keys, values and headers. */
-  readonly bytes: number
-}
-
-export function extentOf({ table, start, end }: InputRows): Extent {
-  let [oldestTime, bytes] = [MAX_INT64, 0]
-  for (let row = start; row < end; row++) {
-    const time = table.timestampOf(row)
-    if (time !== undefined && time < oldestTime && time >= 0n) oldestTime = time
-    bytes += table.fieldsSize(row)
-  }
-  return { oldestTime, bytes }
-}
+import { type Extent, extentOf } from '../append/retention-limits.ts'
 
 export interface KeptRecord extends InputRecord {
   readonly timestamp: bigint

@@ -5,6 +5,7 @@ import { unlessRefused } from '../../client/refusal.ts'
 import { createTopic, describeTopicConfigs } from '../../client/topic-admin.ts'
 import { hasPolicy } from '../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
+import { retentionIn } from '../append/retention-limits.ts'
 import { maxBatchBytes } from './batch-size.ts'
 import { hasRecords, isMissing } from './configure-topic.ts'
 
@@ -33,7 +34,7 @@ export function compareTopics(
   const { partitions } = source
   return withCluster(to, async (cluster) => {
     if (await isMissing(cluster, to.topic)) {
-      const topic = { name: to.topic, partitions, configs: {} }
+      const topic = { name: to.topic, partitions, configs: retentionIn(source.configs) }
       const planned = await unlessRefused(createTopic(cluster, topic, { validateOnly: true }))
       const isLikeSource = takesAllOf(source.configs, planned?.effective)
       return { isDestination: false, newPartitions: partitions, isLikeSource }

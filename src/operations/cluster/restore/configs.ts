@@ -1,6 +1,6 @@
-import { isSameConfig } from '../../../client/topic-admin.ts'
 import {
   hasPolicy,
+  isSameConfig,
   POLICY,
   RETENTION,
 } from '../../../internal-topics/placement/destination-configs.ts'

@@ -1,5 +1,8 @@
-import { isSameConfig } from '../../../client/topic-admin.ts'
-import { hasPolicy, RETENTION } from '../../../internal-topics/placement/destination-configs.ts'
+import {
+  hasPolicy,
+  isSameConfig,
+  RETENTION,
+} from '../../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { ReplacedConfig } from './journal.ts'
 import type { TargetTopic } from './target-topic.ts'

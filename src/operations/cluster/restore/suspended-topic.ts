@@ -1,9 +1,9 @@
 import {
   hasPolicy,
+  isSameConfig,
   POLICY,
   RETENTION,
 } from '../../../internal-topics/placement/destination-configs.ts'
-import { isSameConfig } from '../../../client/topic-admin.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import { configChanges, withValuesOf } from '../accepted-configs.ts'
 import { type ConfigPlan, riskNotes } from './configs.ts'

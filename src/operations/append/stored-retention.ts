@@ -1,0 +1,144 @@
+/** Applies the rule of `retention-limits.ts` to the topics of a log directory, as far as its metadata log has their limits. */
+import { basename, join } from 'node:path'
+import { POLICY } from '../../internal-topics/placement/destination-configs.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { batchAt } from '../../records/batches.ts'
+import type { InputRows } from '../../records/input-table.ts'
+import { nodeAround } from '../../sources/locate/resolve-path.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
+import {
+  BatchAppender,
+  type ConfigProperties,
+  diskFileSystem,
+  type Log,
+  parsePartitionFolder,
+  partitionFolderName,
+} from '../../storage/index.ts'
+import { PrecedingRecords, type RowTimes } from './preceding-records.ts'
+import {
+  acceptedLimits,
+  type Excess,
+  extentOf,
+  isStoredUncompressed,
+  RetentionError,
+  retentionIn,
+  RetentionLimits,
+  type SourceRetention,
+} from './retention-limits.ts'
+
+export interface StoredRetentionOptions {
+  /** The configs of `--config`. They hold for the append, but the broker never learns them. */
+  readonly config: ConfigProperties
+  readonly compressionType: string
+  readonly acceptLoss?: boolean | undefined
+  /** The input has an end, and a refusal leaves none of its records, so its size is judged too. */
+  readonly judgesSize?: boolean | undefined
+  readonly sourceRetention?: SourceRetention | undefined
+  readonly now: () => bigint
+}
+
+type AppenderOptions = ConstructorParameters<typeof BatchAppender>[1]
+
+/** The configs that a broker would apply to a topic, without those of its `server.properties`, which no log directory has. */
+function storedConfigs(node: NodeLayout | undefined, topic: string): ConfigProperties {
+  const known = node?.effectiveConfigsOf(topic).from('topic', 'broker', 'cluster') ?? []
+  const configs = Object.fromEntries(known.map(({ name, value }) => [name, value]))
+  const policy = node?.compactionOf(topic)?.policy
+  return policy === undefined ? configs : { [POLICY]: policy, ...configs }
+}
+
+function hasLimit(configs: ConfigProperties): boolean {
+  return Object.values(retentionIn(configs)).some((limit) => Number(limit) >= 0)
+}
+
+/** Whether the metadata log has a limit by which a broker deletes the records of a partition or a topic. */
+export function hasStoredLimit(
+  place: { readonly dir: string } | { readonly root: string; readonly topic: string | undefined },
+): boolean {
+  const dir =
+    'dir' in place ? place.dir : join(place.root, partitionFolderName(place.topic ?? '', 0))
+  const topic = parsePartitionFolder(basename(dir))?.topic
+  return topic !== undefined && hasLimit(storedConfigs(nodeAround(diskFileSystem, dir), topic))
+}
+
+/** The retention of the stored topic that a copy reads. A backup keeps its expired records, so their deletion would be a loss. */
+export function storedRetentionOf(sources: readonly RecordSource[], now: bigint): SourceRetention {
+  const configs = storedConfigs(sources[0]?.folder?.node, sources[0]?.topic ?? '')
+  return { configs, expiresFrom: now - BigInt(configs['retention.ms'] ?? 0) }
+}
+
+/** The appender of a log. It throws {@link RetentionError} for records that the broker's next retention check could delete. */
+export function appenderOf(
+  log: Log,
+  node: NodeLayout | undefined,
+  appending: AppenderOptions,
+  options: StoredRetentionOptions,
+): BatchAppender {
+  const configs = storedConfigs(node, log.topic)
+  return options.acceptLoss !== true && hasLimit(configs)
+    ? new CheckingAppender(log, configs, appending, options)
+    : new BatchAppender(log, appending)
+}
+
+class CheckingAppender extends BatchAppender {
+  readonly #log: Log
+  readonly #configs: ConfigProperties
+  readonly #limits: RetentionLimits
+  readonly #preceding: PrecedingRecords
+
+  constructor(
+    log: Log,
+    stored: ConfigProperties,
+    appending: AppenderOptions,
+    options: StoredRetentionOptions,
+  ) {
+    super(log, appending)
+    const { config: given, compressionType, judgesSize = false } = options
+    const hasSize = judgesSize && isStoredUncompressed(compressionType, { ...stored, ...given })
+    this.#log = log
+    this.#configs = {
+      'retention.ms': '-1',
+      ...stored,
+      'message.timestamp.type': log.config.messageTimestampType,
+    }
+    this.#limits = new RetentionLimits(this.#configs, {
+      ...options,
+      ignored: acceptedLimits(given, stored),
+      partitions: hasSize ? 1 : Infinity,
+    })
+    const { oldBefore } = this.#limits
+    const recent = log.segments.findLast((it) => it.size > 0 && it.largestTimestamp >= oldBefore)
+    this.#preceding = new PrecedingRecords(oldBefore, [recent !== undefined])
+  }
+
+  override add(rows: InputRows): void {
+    for (let row = rows.start; row < rows.end; row++) this.#checkAge(rows.table, row)
+    const excess = this.#limits.judgesSize && this.#limits.findTooMany(extentOf(rows).bytes)
+    if (excess) throw this.#refusal(excess)
+    super.add(rows)
+  }
+
+  /** A follower gets what its leader has, and both delete it at the same age. */
+  override appendBatch(...[bytes, as, explain]: Parameters<BatchAppender['appendBatch']>): void {
+    const time = as === 'follower' ? undefined : batchAt(bytes).maxTimestamp
+    if (time !== undefined) this.#checkAge({ timestampOf: () => time, defaultTimestamp: time }, 0)
+    super.appendBatch(bytes, as, explain)
+  }
+
+  #checkAge(table: RowTimes, row: number): void {
+    const { letsOldFollow } = this.#limits
+    const preceding = this.#preceding
+    if (!(letsOldFollow ? preceding.isLost(table, row, 0) : preceding.isOld(table, row))) return
+    const partition = letsOldFollow ? basename(this.#log.dir) : undefined
+    throw this.#refusal(this.#limits.excessOfOld(table.timestampOf(row) ?? 0n, partition))
+  }
+
+  #refusal(excess: Excess): RetentionError {
+    return new RetentionError(excess, {
+      outcome: 'the input is refused',
+      topic: this.#log.topic,
+      configs: this.#configs,
+      remedies: [`raise ${excess.name} of the topic on the running broker first`],
+    })
+  }
+}
