@@ -91,7 +91,7 @@ test.each([
     ).toEqual([
       { 'retention.ms': '-1', 'max.message.bytes': '2000000' },
       { 'cleanup.policy': 'compact', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0.01' },
-      { 'retention.ms': '-1', 'message.timestamp.type': 'LogAppendTime' },
+      { 'message.timestamp.type': 'LogAppendTime' },
     ])
 
     await runCommand(Groups, [

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { newStateDirectory, newTarget, writtenLog } from '../../support/restore.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -23,7 +23,6 @@ async function backup(config: Record<string, string>, ages: readonly number[]) {
 
 it.each([
   [{ 'retention.ms': '60000' }, [3, 2, 1], 3, 'would delete all 3 restored records'],
-  [{ 'retention.ms': `${30 * DAY_MS}` }, [3, 2, 1], 0, 'delete none of the restored records'],
   [{ 'retention.ms': `${5 * DAY_MS}` }, [9, 1, 9], 1, 'up to 1 of the 3 restored records'],
   [{}, [9, 8, 1], 2, 'up to 2 of the 3 restored records'],
   [{ 'retention.bytes': '1500' }, [3, 2, 1], 1, 'up to 1 of the 3 restored records'],
@@ -32,11 +31,45 @@ it.each([
   const [dir, target] = [await backup(config, ages), await newTarget()]
   const { stdout } = await target.restore(dir)
   expect(stdout.replaceAll('\n', ' ')).toContain(words)
-  // A ready command is printed only if it deletes nothing.
-  expect(/--add-config retention\.(ms=MS|bytes=BYTES)/.test(stdout)).toBe(count > 0)
+  expect(stdout).toMatch(/--add-config retention\.(ms=MS|bytes=BYTES)/)
   expect(JSON.parse((await target.restore(dir, '--json')).stdout)).toMatchObject({
     topics: [{ expiringRecords: count }],
   })
+})
+
+it.each([{}, { 'retention.ms': `${30 * DAY_MS}`, 'retention.bytes': '100000' }])(
+  'turns %j on again if that deletes nothing',
+  async (config) => {
+    newStateDirectory()
+    const [dir, target] = [await backup(config, [3, 2, 1]), await newTarget()]
+    for (const flags of [['--dry-run'], [], []]) {
+      const { stdout, stderr } = await target.restore(dir, '--json', ...flags)
+      expect(stderr).toBe('')
+      expect(JSON.parse(stdout)).toHaveProperty('topics.0.config', config)
+      expect(JSON.parse(stdout)).toHaveProperty('topics.0.retention', {})
+    }
+    expect(await target.configs()).toEqual(config)
+  },
+)
+
+it('leaves retention off for records that expire during the restore', async () => {
+  newStateDirectory()
+  const [dir, target] = [await backup({}, [6]), await newTarget()]
+  const later = Date.now() + 2 * DAY_MS
+  onTestFinished(() => void vi.restoreAllMocks())
+  target.broker.intercept('Produce', () => (vi.spyOn(Date, 'now').mockReturnValue(later), 'pass'))
+  expect((await target.restore(dir)).stdout).toMatch(/would\sdelete\sall\s1\srestored/)
+  expect(await target.configs()).toEqual({ 'retention.ms': '-1' })
+})
+
+it('leaves retention off for a user who may not change configs', async () => {
+  newStateDirectory()
+  const [dir, target] = [await backup({}, [1]), await newTarget()]
+  target.broker.intercept('IncrementalAlterConfigs', () => ({
+    error: 'TOPIC_AUTHORIZATION_FAILED',
+  }))
+  const { exitStatus, stdout } = await target.restore(dir)
+  expect([exitStatus, stdout]).toEqual([0, expect.stringContaining('--delete-config retention.ms')])
 })
 
 it('says so if the default is unknown', async () => {

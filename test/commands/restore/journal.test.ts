@@ -43,10 +43,10 @@ describe("a topic's own configs", () => {
       ] as const)
         await interrupt(target, dir, api)
       const { stdout, stderr } = await target.restore(dir)
-      expect(stdout).toContain('--add-config retention.ms=315360000000')
+      expect(stdout).not.toContain('Retention is off')
       expect([stderr, await target.configs(), await target.values()]).toEqual([
         '',
-        { ...OWN, ...OFF },
+        OWN,
         ['a', 'b', 'c'],
       ])
     },
@@ -58,7 +58,7 @@ describe("a topic's own configs", () => {
     const changed = { 'min.compaction.lag.ms': '9' }
     await withCluster(target, (cluster) => alterTopicConfigs(cluster, 't', changed))
     await target.restore(dir)
-    expect(await target.configs()).toEqual({ ...OWN, ...OFF, ...changed })
+    expect(await target.configs()).toEqual({ ...OWN, ...changed })
   })
 
   test('include the endless retention of a compacted topic', async () => {

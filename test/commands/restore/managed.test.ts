@@ -63,11 +63,11 @@ describe.each([
     [{ [MARKER]: '1000' }, COMPACT, COMPACT, /Compaction cannot be suspended/],
     [
       { 'retention.ms=-1': MONTH },
-      { 'retention.ms': '900000' },
+      { 'retention.ms': '0' },
       { 'retention.ms': MONTH },
-      /cannot be turned off.*own value was 900000/s,
+      /cannot be turned off.*own value was 0/s,
     ],
-    [{ 'retention.ms=-1': null }, {}, {}, /retention.ms of t is 604800000 instead of -1/],
+    [{ 'retention.ms=-1': null }, {}, {}, /cannot be turned off.*does not show it/],
     [{ 'cleanup.policy=compact': null }, COMPACT, OFF, /is delete instead of compact/],
   ])('is restored where the cluster stores %j', async (values, config, expected, note) => {
     const [dir, target] = [await smallBackup(config), await newTarget({ topics })]

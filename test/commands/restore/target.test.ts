@@ -57,13 +57,13 @@ describe('a restore that was interrupted', () => {
     hook.remove()
     const { exitStatus, stdout } = await target.restore(dir)
     expect(exitStatus).toBe(0)
-    expect(stdout).toContain('--topic t --add-config retention.ms=600000')
+    expect(stdout).not.toContain('Retention is off')
     expect(withoutOffsets(await target.records())).toEqual(
       withoutOffsets(await recordsIn(dir, '--topic', 't')),
     )
     expect(await target.configs()).toEqual({
       'message.timestamp.type': 'LogAppendTime',
-      'retention.ms': '-1',
+      'retention.ms': '600000',
     })
     expect(await target.offsets()).toEqual(['g 4'])
   })

@@ -43,6 +43,8 @@ export interface ConfigPlan {
   /** The configs of `during` that are not the topic's own. Those that turn retention off are in `after` too. */
   readonly replaced: Readonly<Record<string, ReplacedConfig>>
   readonly notes: readonly TopicNote[]
+  /** An earlier restore has finished, so the configs are the operator's. */
+  readonly isFinished: boolean
 }
 
 /**
@@ -111,7 +113,7 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
           `--config turns retention on for ${topics}, which may delete the restored records at once`,
       })
   }
-  return { during, after, replaced: Object.fromEntries(replaced), notes }
+  return { during, after, replaced: Object.fromEntries(replaced), notes, isFinished }
 }
 
 /** A user who repeats a limit of the topic's retention accepts what it deletes, also where the cluster does not let anybody set it. */
@@ -149,6 +151,14 @@ export function retentionAdvice({ after, replaced }: ConfigPlan): RestoredTopic[
       return after[name] === '-1' && was !== undefined ? [[name, was]] : []
     }),
   )
+}
+
+/** The same plan, at whose end these limits hold again. Null stands for the brokers' default. */
+export function withRetention(plan: ConfigPlan, limits: RestoredTopic['retention']): ConfigPlan {
+  const own = Object.entries(limits).flatMap(([name, value]) =>
+    value === null ? [] : [[name, value] as const],
+  )
+  return { ...plan, after: withValuesOf(plan.after, Object.fromEntries(own), Object.keys(limits)) }
 }
 
 /**

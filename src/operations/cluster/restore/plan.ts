@@ -7,7 +7,7 @@ import { lackNotes } from '../../../internal-topics/placement/mirror-state.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { Source } from '../../../sources/locate/source.ts'
 import type { OperationOptions } from '../../../sources/operation.ts'
-import { retentionAdvice } from './configs.ts'
+import { retentionAdvice, withRetention } from './configs.ts'
 import {
   damageOf,
   decideOffsets,
@@ -35,7 +35,7 @@ import { fullerReplicas, withDeletedTopics } from './stale-nodes.ts'
 import { refuseUnfit, targetNotes } from './target-checks.ts'
 import { readTargetCluster } from './target-cluster.ts'
 import { TargetTopic } from './target-topic.ts'
-import { planTopic, type TopicPlan } from './topic-plan.ts'
+import { planTopic, type TopicPlan, turnsRetentionOn } from './topic-plan.ts'
 import { type OnPlanNote, PlanNotes } from './plan-notes.ts'
 
 export interface PlanOptions extends TopicSelection {
@@ -147,7 +147,13 @@ async function planOf(
     summary: {
       executed: false,
       compared: false,
-      topics: topics.map(summaryOf),
+      topics: topics.map((each) =>
+        summaryOf(
+          turnsRetentionOn(each)
+            ? { ...each, configs: withRetention(each.configs, each.limits) }
+            : each,
+        ),
+      ),
       offsets: decided,
       damage,
       absentTopics: absent?.topics ?? [],

@@ -154,7 +154,12 @@ async function restoreTopics(
   if (options.compares)
     await forEach('Comparing', (topic, onRead) => readBack(topic, { onRead, onNote, onLoss }))
   await configure((topic) => topic.finish())
-  return { compared, topics: suspended.map(({ plan, configs }) => summaryOf({ ...plan, configs })) }
+  return {
+    compared,
+    topics: suspended.map(({ plan, configs, expiringRecords }) =>
+      summaryOf({ ...plan, configs, expiringRecords }),
+    ),
+  }
 }
 
 async function restoreOffsets(

@@ -4,12 +4,14 @@ import {
   POLICY,
   RETENTION,
 } from '../../../internal-topics/placement/destination-configs.ts'
+import { unlessRefused } from '../../../client/refusal.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 import { configChanges, withValuesOf } from '../accepted-configs.ts'
-import { type ConfigPlan, riskNotes } from './configs.ts'
+import { type ConfigPlan, riskNotes, withRetention } from './configs.ts'
+import { countExpiring } from './expiring.ts'
 import { sentRecords } from './repeated.ts'
 import type { TopicNote } from './topic-notes.ts'
-import { isIncomplete, type TopicPlan } from './topic-plan.ts'
+import { isIncomplete, type TopicPlan, turnsRetentionOn } from './topic-plan.ts'
 
 /**
  * Gives a topic its temporary configs, and takes them back. The journal has each before the cluster does. A cluster may accept a
@@ -19,11 +21,14 @@ export class SuspendedTopic {
   readonly plan: TopicPlan
   /** The planned configs, corrected by what the cluster has made of them. */
   configs: ConfigPlan
+  /** The planned count, corrected for the time that the restore has taken. */
+  expiringRecords: number | null
   readonly #hasRecordsToSend: boolean
 
   constructor(plan: TopicPlan) {
     this.plan = plan
     this.configs = plan.configs
+    this.expiringRecords = plan.expiringRecords
     this.#hasRecordsToSend = plan.partitions.some(isIncomplete)
   }
 
@@ -80,6 +85,7 @@ export class SuspendedTopic {
 
   /** Sets the final configs, as far as the cluster allows it. */
   async finish(): Promise<TopicNote[]> {
+    if (turnsRetentionOn(this.plan)) await this.#planRetention()
     const { target } = this.plan
     const { during, after, replaced } = this.configs
     const reasons = new Map<string, string>()
@@ -125,6 +131,17 @@ export class SuspendedTopic {
           ? 'it would delete the latest values of keys'
           : 'the cluster does not show what it has accepted'),
     }))
+  }
+
+  /** Adds the topic's limits to the final configs, unless records have expired meanwhile or the cluster does not take them. */
+  async #planRetention(): Promise<void> {
+    const { target, partitions, limits } = this.plan
+    const logs = partitions.map(({ log }) => log)
+    this.expiringRecords = await countExpiring(target, logs, limits, Date.now())
+    if (this.expiringRecords !== 0) return
+    const planned = withRetention(this.configs, limits)
+    const changed = withValuesOf(target.asked, planned.after, Object.keys(limits))
+    if (await unlessRefused(target.validate(changed).then(() => true))) this.configs = planned
   }
 
   #record(isFinished: boolean): Error | undefined {

@@ -5,7 +5,7 @@ import { sourcesOfTopic } from '../topic-sources.ts'
 import { compareRecords, type Comparison } from './compare.ts'
 import { type ConfigPlan, planConfigs, retentionAdvice } from './configs.ts'
 import { countExpiring } from './expiring.ts'
-import type { RestoredPartition } from './result.ts'
+import type { RestoredPartition, RestoredTopic } from './result.ts'
 import { type OnRead, SourceLog, type SourceLogOptions } from './source-log.ts'
 import type { SourceTopic } from './source-topics.ts'
 import type { LogRange, TargetTopic } from './target-topic.ts'
@@ -30,6 +30,8 @@ export interface TopicPlan {
   readonly configs: ConfigPlan
   /** See {@link countExpiring}. */
   readonly expiringRecords: number | null
+  /** The limits of retention that the topic would have without the restore, as far as they are known. */
+  readonly limits: RestoredTopic['retention']
 }
 
 export interface TopicPlanOptions {
@@ -113,8 +115,23 @@ export async function planTopic(
   const advice = Object.entries(retentionAdvice(configs)).filter(
     ([, value]) => value !== null || source.configState === 'known',
   )
-  const expiringRecords = await countExpiring(target, logs, Object.fromEntries(advice), nowMs)
-  return { source, target, partitions, needs, given: options.config, configs, expiringRecords }
+  const limits = Object.fromEntries(advice)
+  const expiringRecords = await countExpiring(target, logs, limits, nowMs)
+  const given = options.config
+  return { source, target, partitions, needs, given, configs, expiringRecords, limits }
+}
+
+/** Whether the restore ends by turning retention on again, which it does if that deletes no record. */
+export function turnsRetentionOn(plan: TopicPlan): boolean {
+  const { target, partitions, configs, expiringRecords, limits } = plan
+  return (
+    expiringRecords === 0 &&
+    Object.keys(limits).length > 0 &&
+    target.canAlter &&
+    !configs.isFinished &&
+    // The records of other producers were not counted.
+    !partitions.some(({ hasLaterRecords }) => hasLaterRecords)
+  )
 }
 
 async function planPartition(
