@@ -221,7 +221,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         const feed = this.interruptible(lines)
         // Only JSON has timestamps of its own.
         if (flags.input !== 'ndjson' && flags.config === undefined)
-          return appendToTopic(target.cluster, topicOptions, feed)
+          return appendToTopic(target.cluster, { ...topicOptions, onNote }, feed)
         const destination = {
           configs: folderOptions.config,
           mayCompress: false,

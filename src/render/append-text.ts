@@ -9,10 +9,14 @@ export function appendText(totals: AppendedTotals, width = Infinity): string {
   if (!isOfTopic(totals)) return wrap(folderText(totals), width)
   if (totals.length === 0) return 'nothing appended'
   const lines = totals.map((each) => wrap(`${each.partition}: ${appendedText(each)}`, width))
-  const { partition = '', retention } = totals[0] ?? {}
-  if (retention === undefined) return lines.join('\n')
+  const { partition = '', createdPartitions, retention } = totals[0] ?? {}
   const topic = partition.slice(0, partition.lastIndexOf('-'))
-  return [...lines, '', retentionOffText(topic, topic, retention, width)].join('\n')
+  if (createdPartitions !== undefined)
+    lines.push(
+      wrap(`Created the topic ${topic} with ${plural(createdPartitions, 'partition')}.`, width),
+    )
+  if (retention !== undefined) lines.push('', retentionOffText(topic, topic, retention, width))
+  return lines.join('\n')
 }
 
 function isOfTopic(totals: AppendedTotals): totals is readonly PartitionTotals[] {

@@ -60,6 +60,7 @@ describe('append to a topic', () => {
     expect(parseJsonExact(run.stdout)).toEqual([
       {
         partition: 'orders-0',
+        createdPartitions: 1,
         firstOffset: 0,
         lastOffset: 2,
         records: 3,

@@ -303,3 +303,18 @@ test.each([{}, { orders: {} }])(
     expect(configsIn(broker)).toEqual({ 'retention.ms': '-1', 'flush.ms': '100' })
   },
 )
+
+test.each(['append', 'import', 'copy'])('%s says that it has created a topic', async (command) => {
+  const source = await directoryOf({ 'orders-0': 'a:1' })
+  const send = (broker: Broker, ...flags: string[]): Promise<CommandRun> => {
+    const argv = [...to(broker), ...flags]
+    if (command === 'copy') return runCommand(Copy, [source, ...argv])
+    return runCommand(command === 'append' ? Append : Import, argv, { stdin: 'key,value\na,1\n' })
+  }
+  const options = { brokerConfig: { 'num.partitions': '3' } }
+  const broker = await served(options)
+  expect((await send(broker)).stdout).toContain('Created the topic orders with 3 partitions.')
+  expect((await send(broker)).stdout).not.toContain('Created')
+  const { stdout } = await send(await served(options), '--json')
+  expect(JSON.parse(stdout)).toHaveProperty('0.createdPartitions', 3)
+})

@@ -45,9 +45,29 @@ export interface PartitionTotals {
   readonly batches: number
   /** Of the batches as they were sent. */
   readonly bytes: number
+  /** Present if the command has created the topic: its number of partitions. */
+  readonly createdPartitions?: number
   /** Present if the command has turned retention off for the topic: the configs that it had. Null stands for the brokers' default. */
   readonly retention?: FormerRetention
 }
 
 /** What was appended to a directory, or to each partition of a topic that got something. */
 export type AppendedTotals = AppendTotals | readonly PartitionTotals[]
+
+/** What the result says of a topic that the command has created. */
+export type Creation = Pick<PartitionTotals, 'createdPartitions' | 'retention'>
+
+/** Adds the creation of a topic to the result, because its name may be mistyped. A result without records has no place for that. */
+export function withCreation(
+  outcome: AppendOutcome<readonly PartitionTotals[]>,
+  topic: string,
+  creation: Creation | undefined,
+  onNote?: (text: string) => void,
+): AppendOutcome<readonly PartitionTotals[]> {
+  if (creation === undefined) return outcome
+  if (outcome.totals.length === 0)
+    onNote?.(
+      `the topic ${topic} was created${creation.retention ? ' with retention turned off' : ''}`,
+    )
+  return { ...outcome, totals: outcome.totals.map((each) => ({ ...each, ...creation })) }
+}

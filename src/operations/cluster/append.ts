@@ -5,12 +5,15 @@ import type { ConfigProperties } from '../../storage/index.ts'
 import { PartitionChooser, type Placing } from '../append/partition-chooser.ts'
 import {
   type AppendOutcome,
+  type Creation,
   type FeedPreview,
   type PartitionTotals,
   type RecordFeed,
   type RecordSink,
   walkFeed,
+  withCreation,
 } from '../append/sink.ts'
+import { isMissing } from './configure-topic.ts'
 import { deferredSink } from './deferred-sink.ts'
 import {
   type CheckedDestination,
@@ -46,15 +49,19 @@ export interface ClusterCopyOptions
 /** Connects to a cluster and appends records to a topic. Throws BrokerUnreachableError, BrokerRefusedError. */
 export function appendToTopic(
   target: TopicTarget,
-  options: TopicAppendOptions,
+  options: TopicAppendOptions & Partial<Pick<DestinationOptions, 'onNote'>>,
   feed: RecordFeed,
 ): Promise<Outcome> {
+  const { topic } = target
   return withCluster(target, async (cluster) => {
-    const { appender, sink } = await openAppender(cluster, target.topic, options)
-    return outcomeOf(
+    const isNew = await isMissing(cluster, topic)
+    const { appender, sink } = await openAppender(cluster, topic, options)
+    const created = isNew ? await creationOf(cluster, topic) : undefined
+    const outcome = await outcomeOf(
       () => feed(sink),
       () => appender.totals,
     )
+    return withCreation(outcome, topic, created, options.onNote)
   })
 }
 
@@ -84,9 +91,11 @@ export function copyToCluster(
     }
     const checks = new CopyChecks(cluster, topic, { ...options, onRecord }, survey)
     let destination: DestinationTopic | undefined
+    let created: Creation | undefined
     let appender: TopicAppender | undefined
     const open = async (checked: CheckedDestination): Promise<RecordSink> => {
       destination = await checked.open()
+      if (destination.isNew) created = await creationOf(cluster, topic)
       const { admit } = destination
       const opened = await openAppender(cluster, topic, { ...checks.accepted, admit })
       appender = opened.appender
@@ -113,10 +122,13 @@ export function copyToCluster(
     const { totals } = outcome
     if (totals.length > 0 && moved.note !== undefined) onNote(moved.note)
     const retention = destination?.formerRetention
-    if (retention === undefined) return outcome
-    if (totals.length === 0) onNote(`${topic} was created with retention turned off`)
-    return { ...outcome, totals: totals.map((each) => ({ ...each, retention })) }
+    const creation = created && { ...created, ...(retention && { retention }) }
+    return withCreation(outcome, topic, creation, onNote)
   })
+}
+
+async function creationOf(cluster: Cluster, topic: string): Promise<Creation> {
+  return { createdPartitions: (await cluster.leadersOf(topic)).partitions.length }
 }
 
 /** Makes the checks of {@link copyToCluster}, and changes nothing. Returns the number of records, or the outcome of a failure. */
@@ -130,8 +142,8 @@ export function rehearseCopy(
   return withCluster(target, async (cluster) => {
     try {
       await walkFeed(feed, survey.add)
-      const { isMissing } = await new CopyChecks(cluster, topic, options, survey).run()
-      if (isMissing) {
+      const checked = await new CopyChecks(cluster, topic, options, survey).run()
+      if (checked.isMissing) {
         options.onNote(
           options.partitions === undefined
             ? `${topic} does not exist, and the cluster may not create it for a producer; --partitions N creates it`

@@ -112,6 +112,11 @@ export class DestinationTopic {
     return { isMissing: plan.isNew, open }
   }
 
+  /** Whether the command has created the topic. */
+  get isNew(): boolean {
+    return this.#state.isNew
+  }
+
   /** Undefined unless retention was turned off. */
   get formerRetention(): FormerRetention | undefined {
     return this.#state.formerRetention
