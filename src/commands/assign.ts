@@ -10,8 +10,7 @@ import { assignText, changeText } from '../render/assign-text.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { commaList } from '../base/text/comma-list.ts'
 import { nameLike } from '../base/text/name-like.ts'
-
-const MAX_PARTITIONS = 10_000
+import { MAX_NEW_PARTITIONS } from '../base/partition-limit.ts'
 
 interface StepResult {
   readonly change: string | null
@@ -108,9 +107,9 @@ assigns them with uniform or range. A round is one rebalance, or one heartbeat o
 function topicOf(text: string): [name: string, count: number] {
   const [, name, digits] = /^([^:]*[^: ]) *: *(\d+)$/.exec(text.trim()) ?? []
   const count = Number(digits)
-  if (name !== undefined && count <= MAX_PARTITIONS) return [name, count]
+  if (name !== undefined && count <= MAX_NEW_PARTITIONS) return [name, count]
   throw new InvalidArgumentError(`${JSON.stringify(text)} is not a topic with its partitions`, {
-    hint: `give a topic as NAME:PARTITIONS, such as orders:12, with at most ${MAX_PARTITIONS} partitions`,
+    hint: `give a topic as NAME:PARTITIONS, such as orders:12, with at most ${MAX_NEW_PARTITIONS} partitions`,
   })
 }
 

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../base/errors.ts'
+import { MAX_NEW_PARTITIONS } from '../base/partition-limit.ts'
 import type { ConfigValues } from '../internal-topics/metadata/image.ts'
 import { isValidTopicName, parseLogConfig } from '../storage/index.ts'
 import type { InitialTopic } from './broker-options.ts'
@@ -38,8 +39,10 @@ export function createInitialTopics(
         `${JSON.stringify(name)} is not a valid topic name, or it collides with another topic`,
       )
     }
-    if (!Number.isInteger(count) || count < 1) {
-      throw new InvalidArgumentError(`${name} cannot have ${count} partitions`)
+    if (!Number.isInteger(count) || count < 1 || count > MAX_NEW_PARTITIONS) {
+      throw new InvalidArgumentError(`${name} cannot have ${count} partitions`, {
+        hint: `give a number from 1 to ${MAX_NEW_PARTITIONS}`,
+      })
     }
     parseLogConfig({ ...config.topicDefaults, ...own })
     const replicas = replicationFactor ?? config.number('default.replication.factor')

@@ -1,6 +1,7 @@
 import { Flags } from '@oclif/core'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 import type { FolderAppendOptions } from '../../operations/append/folder.ts'
 import { parseHeader } from '../../formats/input/lines.ts'
 import {
@@ -54,12 +55,13 @@ export const writeFlags = {
     exclusive: ['partition'],
   }),
   partitions: Flags.integer({
-    summary: 'Give the topic N partitions, and create those that are missing.',
+    summary: 'Give the topic N partitions, at most 10,000, and create those that are missing.',
     helpValue: 'N',
     helpGroup: 'TOPIC',
     dependsOn: ['topic'],
     exclusive: ['partition', 'bootstrap-server'],
     min: 1,
+    max: MAX_NEW_PARTITIONS,
   }),
   fsync: Flags.option({
     summary: 'Choose when data is flushed to the disk; with never, closing the log still syncs it.',

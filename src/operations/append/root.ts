@@ -1,6 +1,7 @@
 import { dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { InvalidArgumentError, KafkatsError, LossNotAcceptedError } from '../../base/errors.ts'
+import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import {
   type AppendTotals,
@@ -184,6 +185,14 @@ function partitionCount(
   // Keys go to other partitions if those on other disks and brokers are not counted.
   const known = new NodeLayout([root], { fs: diskFileSystem }).topic(topic)?.partitions.size ?? 0
   const count = Math.max(known - 1, ...numbers) + 1
+  // A directory such as log-20260104 looks like the last of millions of partitions.
+  if (count - Math.max(known, numbers.length) > MAX_NEW_PARTITIONS) {
+    const last = partitionFolderName(topic, count - 1)
+    throw new InvalidArgumentError(
+      `${topic} would need more than ${MAX_NEW_PARTITIONS} new partitions, because ${root} has ${last}`,
+      { file: root, hint: 'name the directory of one partition, or another topic' },
+    )
+  }
   if (partitions !== undefined && partitions >= count) return partitions
   if (partitions === undefined && count > 0) return count
   if (count === 0) {

@@ -1,5 +1,11 @@
+import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 import { KAFKA_BASE_SETTINGS } from '../../internal-topics/configs/kafka-broker-settings.ts'
-import { atLeast, type ConfigCheck, type ConfigType } from '../../internal-topics/configs/type.ts'
+import {
+  atLeast,
+  between,
+  type ConfigCheck,
+  type ConfigType,
+} from '../../internal-topics/configs/type.ts'
 
 /** One setting of the broker. Its type and default are those of Kafka's table unless the row gives them. */
 export interface SettingRow {
@@ -12,11 +18,13 @@ export interface SettingRow {
   readonly check?: ConfigCheck
 }
 
+const PARTITION_COUNT = between(1, MAX_NEW_PARTITIONS)
+
 /** The settings that the broker reads through `BrokerConfig`. A new one needs a row here and a line in docs/serve-settings.md. */
 // prettier-ignore
 export const BROKER_SETTINGS = {
   'auto.create.topics.enable': { documentation: 'Whether a request for an unknown topic creates it.' },
-  'num.partitions': { documentation: 'Partitions of a topic that is created without a number of partitions.' },
+  'num.partitions': { documentation: 'Partitions of a topic that is created without a number of partitions.', check: PARTITION_COUNT },
   'default.replication.factor': { documentation: 'Replicas of a topic that is created without a replication factor.' },
   'min.insync.replicas': {},
   'delete.topic.enable': { documentation: 'Whether topics can be deleted.' },
@@ -28,13 +36,13 @@ export const BROKER_SETTINGS = {
   'fetch.max.bytes': { documentation: 'Most bytes that a fetch is answered with.' },
   'max.incremental.fetch.session.cache.slots': { documentation: 'Fetch sessions that are kept.' },
   'max.request.partition.size.limit': { documentation: 'Partitions in one page of a description.' },
-  'offsets.topic.num.partitions': { documentation: 'Partitions of __consumer_offsets when it is created.' },
+  'offsets.topic.num.partitions': { documentation: 'Partitions of __consumer_offsets when it is created.', check: PARTITION_COUNT },
   'offsets.topic.segment.bytes': { documentation: 'Size of segments of __consumer_offsets.' },
   'offsets.topic.replication.factor': { documentation: 'Replicas of __consumer_offsets.' },
   'offsets.retention.minutes': { documentation: 'Time for which offsets of an empty group are kept.' },
   'offsets.retention.check.interval.ms': { documentation: 'Time between two looks for old offsets.' },
   'offset.metadata.max.bytes': { documentation: 'Largest text beside a committed offset.' },
-  'transaction.state.log.num.partitions': { documentation: 'Partitions of __transaction_state when it is created.' },
+  'transaction.state.log.num.partitions': { documentation: 'Partitions of __transaction_state when it is created.', check: PARTITION_COUNT },
   'transaction.state.log.segment.bytes': { documentation: 'Size of segments of __transaction_state.' },
   'transaction.state.log.replication.factor': { documentation: 'Replicas of __transaction_state.' },
   'transaction.state.log.min.isr': { documentation: 'min.insync.replicas of __transaction_state.' },

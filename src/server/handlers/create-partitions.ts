@@ -19,7 +19,8 @@ import { isInternalTopic } from '../replicas/partition.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { type AdminServices, brokerIdsOf } from '../services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
-import { MAX_PARTITIONS, TOO_MANY_PARTITIONS } from './create-topics.ts'
+import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
+import { TOO_MANY_PARTITIONS } from './create-topics.ts'
 
 /**
  * Adds partitions to topics. Existing keys may then belong to another partition.
@@ -94,7 +95,7 @@ function* add(
     }
   }
   // Kafka's own limit; Kafka answers UNKNOWN_SERVER_ERROR above it.
-  if (added > MAX_PARTITIONS) return apiError('POLICY_VIOLATION', TOO_MANY_PARTITIONS)
+  if (added > MAX_NEW_PARTITIONS) return apiError('POLICY_VIOLATION', TOO_MANY_PARTITIONS)
   if (validateOnly) return NO_ERROR
   const how = { assignments: assignments?.map(({ brokerIds }) => brokerIds) }
   const outcome = yield* attemptedInSteps(

@@ -27,9 +27,8 @@ import { assignmentFault, unequalAssignment } from '../topics/replica-assignment
 import { newTopic } from '../topics/topic-manager.ts'
 import { topicNameFault } from '../topics/names.ts'
 import { int32Key } from '../../base/collections/safe-key.ts'
+import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 
-/** Partitions of all topics of one request. */
-export const MAX_PARTITIONS = 10_000
 export const TOO_MANY_PARTITIONS = 'Excessively large number of partitions per request.'
 const USE_DEFAULT = -1
 
@@ -88,7 +87,7 @@ function planner(
   return (topic) => {
     const isRepeated = plans.has(topic.name)
     if (isRepeated) plans.set(topic.name, apiError('INVALID_REQUEST', 'Duplicate topic name.'))
-    else if (total > MAX_PARTITIONS) {
+    else if (total > MAX_NEW_PARTITIONS) {
       plans.set(topic.name, apiError('POLICY_VIOLATION', TOO_MANY_PARTITIONS))
     } else plans.set(topic.name, plan(services, topic))
   }

@@ -20,7 +20,7 @@ import { ELEMENT_BYTES, FEW_ELEMENTS, MANY_ELEMENTS } from '../scheduling/reques
 import { withoutRepetitions } from '../network/repetitions.ts'
 import { authorizedOperations, clusterOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
-import { MAX_PARTITIONS } from './create-topics.ts'
+import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 import type { MetadataImage, TopicImage } from '../../internal-topics/metadata/image.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
@@ -94,7 +94,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         const wanted = yield* once(request.topics ?? [])
         const created =
           mayCreate && controllers === undefined ? createdPartitions(services, wanted) : Infinity
-        let createsHere = created <= MAX_PARTITIONS
+        let createsHere = created <= MAX_NEW_PARTITIONS
         // Thousands of topics take minutes.
         if (createsHere && created > 0) schedule.releasePermit()
         // A crowd may wait for new topics: none of it has described a partition by then, and few continue at a time.
@@ -105,7 +105,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
             createsHere = false
           yield
         }
-        if (created <= MAX_PARTITIONS && found.some((each) => 'errorCode' in each)) {
+        if (created <= MAX_NEW_PARTITIONS && found.some((each) => 'errorCode' in each)) {
           yield schedule.readmit()
         }
         const answers: MetadataResponseTopic[] = []

@@ -1,0 +1,43 @@
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import Append from '../../src/commands/append.ts'
+import Copy from '../../src/commands/copy.ts'
+import Import from '../../src/commands/import.ts'
+import PartitionOf from '../../src/commands/partition-of.ts'
+import { startBroker, startCluster } from '../../src/server/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runCommand } from '../support/run-command.ts'
+
+test('a command refuses more partitions than its limit, and names that', async () => {
+  const dir = temporaryFolder()
+  const flags = ['--topic=t', '--partitions=10001']
+  const runs = [
+    await runCommand(Append, [dir, ...flags, '--input=batches']),
+    await runCommand(Import, [dir, join(dir, 'missing.csv'), ...flags]),
+    await runCommand(Copy, [join(dir, 'missing-0'), dir, ...flags]),
+    await runCommand(PartitionOf, ['key', '--partitions=100001']),
+  ]
+  for (const { exitStatus, stderr } of runs)
+    expect([exitStatus, stderr]).toEqual([2, expect.stringMatching(/\b100000?\b/)])
+  expect((await runCommand(PartitionOf, ['key', '--partitions=20000'])).exitStatus).toBe(0)
+})
+
+test('a log with a large number in its name does not give its topic so many partitions', async () => {
+  const dir = temporaryFolder()
+  await runCommand(Append, [join(dir, 'log-10002'), '--value=x'])
+  const { exitStatus, stderr } = await runCommand(Append, [dir, '--topic=log', '--value=x'])
+  expect([exitStatus, readdirSync(dir)]).toEqual([2, ['log-10002']])
+  expect(stderr).toContain('log-10002')
+})
+
+test.each([
+  { topics: { t: { partitions: 10_001 } } },
+  { brokerConfig: { 'num.partitions': '10001' } },
+  { brokerConfig: { 'offsets.topic.num.partitions': '10001' } },
+  { brokerConfig: { 'transaction.state.log.num.partitions': '10001' } },
+])('neither a broker nor a cluster starts with %j', async (options) => {
+  for (const start of [startBroker, startCluster]) {
+    await expect(start(options).then((started) => started.close())).rejects.toThrow(/10001/)
+  }
+})
