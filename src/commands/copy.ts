@@ -24,7 +24,7 @@ export default class Copy extends TopicCopyCommand<CopyResult> {
   static override description = `Copies partitions to a new directory. Offsets, leader epochs, timestamps, producers \
 and transaction markers are kept. --config segment.bytes=SIZE changes the size of the segments. SOURCE is a partition \
 directory, a .log file or a log directory. DESTINATION is a partition directory, or a directory that receives all the \
-partitions. Records below the log start offset are left out.
+partitions. If it has the name of the only log, it is that log's copy. Records below the log start offset are left out.
 
 With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
 cluster of --bootstrap-server. The partitions are merged by time, and the records get new offsets. Their keys choose \

@@ -261,3 +261,15 @@ test.each([
     }
   },
 )
+
+test('a destination with the name of the only log is its copy', async () => {
+  const folder = temporaryFolder()
+  const at = (path: string) => join(folder, path)
+  await kafkats(['append', at('data/orders')], 'x')
+  await kafkats(['copy', at('data/orders'), at('backup/orders')])
+  await kafkats(['copy', at('backup/orders'), `${at('restored/orders')}/`])
+  await kafkats(['copy', at('data/orders'), at('all')])
+  for (const path of ['backup/orders', 'restored/orders', 'all/orders'])
+    expect(await valuesIn(at(path))).toEqual(['x'])
+  expect((await kafkats(['copy', at('data/orders'), at('data/orders')])).exitStatus).toBe(2)
+})

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { pendingSignals } from '../../base/concurrency/yield-every.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -173,11 +173,13 @@ function pathsOf({ folder }: RecordSource): string[] {
 }
 
 /**
- * The directory of each copy: the destination itself for one partition if it is named like one, else a directory in it.
+ * The directory of each copy: the destination itself for one log if it has that log's name or a partition's, else a directory in it.
  *
  * Throws InvalidArgumentError for several partitions and a destination that is named like one.
  */
 function copyFolders(sources: readonly PartitionName[], destination: string): string[] {
+  if (sources.length === 1 && sources[0]?.name === basename(resolve(destination)))
+    return [destination]
   if (!isPartitionName(destination)) return sources.map(({ name }) => join(destination, name))
   if (sources.length === 1) return [destination]
   const areDistinct = new Set(sources.map(({ name }) => name)).size === sources.length
