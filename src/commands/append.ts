@@ -220,9 +220,10 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         const topicOptions = topicOptionsOf(flags, target.cluster, chooser)
         const feed = this.interruptible(lines)
         // Only JSON has timestamps of its own.
-        if (flags.input !== 'ndjson' && flags.config === undefined)
+        if (flags.input !== 'ndjson' && (flags.config ?? flags.partitions) === undefined)
           return appendToTopic(target.cluster, { ...topicOptions, onNote }, feed)
         const destination = {
+          partitions: flags.partitions,
           configs: folderOptions.config,
           mayCompress: false,
           preview,

@@ -29,8 +29,8 @@ partitions. If it has the name of the only log, it is that log's copy. Records b
 With --topic, the committed records are instead produced to that topic, in the log directory DESTINATION or in the \
 cluster of --bootstrap-server. The partitions are merged by time, and the records get new offsets. Their keys choose \
 the partitions, as in "kafkats append". In a used topic with their topic's name and number of partitions they keep \
-theirs, unless its keys show that it was spread anew. To change a topic's number of partitions, copy it into another \
-directory. In a cluster, a new topic gets its source's compaction and retention. Old records and --config are \
+theirs, unless its keys show that it was spread anew. A new topic in a directory gets as many partitions as the source, \
+unless you give --partitions. In a cluster, a new topic gets its source's compaction and retention. Old records and --config are \
 treated as by "kafkats import", but a record that the source deletes no later is no loss. "kafkats restore" keeps partitions, configs and group offsets.
 
 Of several topics, only the one with the name of --topic is copied, unless you give --from-topic. The filters and \

@@ -16,6 +16,7 @@ import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
 import { withProgress } from '../cli/progress.ts'
 import { printText } from '../cli/terminal.ts'
 import { countRecords } from '../operations/append/dry-run.ts'
+import { exportedPartitionCount } from '../operations/append/default-partitions.ts'
 import { type FeedOptions, recordFeed } from '../operations/append/feed.ts'
 import { pacedFeed } from '../operations/append/paced-feed.ts'
 import { PartitionChooser } from '../operations/append/partition-chooser.ts'
@@ -175,7 +176,14 @@ batches are kept and reported. If the import of a file into a directory is kille
           isLive: !isFile,
           judgesSize: isFile,
         }
-        return this.appendTo(to, flags, chooser, { ...folderOptions, ...writing }, feed)
+        const defaultPartitions = preview && (() => exportedPartitionCount(preview))
+        return this.appendTo(
+          to,
+          { ...flags, defaultPartitions },
+          chooser,
+          { ...folderOptions, ...writing },
+          feed,
+        )
       }
       if (flags['dry-run']) {
         this.note('a dry run checks only the input; it does not ask the cluster')
@@ -184,6 +192,7 @@ batches are kept and reported. If the import of a file into a directory is kille
       const { copyToCluster } = await import('../operations/cluster/append.ts')
       const topicOptions = {
         ...topicOptionsOf(flags, target.cluster, chooser),
+        partitions: flags.partitions,
         configs: folderOptions.config,
         mayCompress: metadata.flags['compression']?.setFromDefault === true,
         preview,

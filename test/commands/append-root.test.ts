@@ -1,8 +1,9 @@
-import { cpSync, existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import Adopt from '../../src/commands/adopt.ts'
 import Append from '../../src/commands/append.ts'
+import Copy from '../../src/commands/copy.ts'
 import Export from '../../src/commands/export.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
@@ -29,13 +30,29 @@ describe('append to a topic of a root', () => {
     expect(stderr).not.toContain('--partitions')
   })
 
+  test('gives a new topic the partitions of its input, and says that it has created it', async () => {
+    const at = (name: string) => join(folder, name)
+    const folder = temporaryFolder()
+    const lines = { stdin: LINES }
+    await runCommand(Append, [at('old'), '--topic=t', '--partitions=3', '-K:'], lines)
+    await runCommand(Export, [at('old'), '-o', at('t.csv')])
+    await runCommand(Append, [at('log-20260104'), '--value=x'])
+    for (const [name, count, run] of [
+      ['a', 1, await runCommand(Append, [at('a'), '--topic=new'], lines)],
+      ['b', 3, await runCommand(Import, [at('b'), at('t.csv'), '--topic=new'])],
+      ['c', 3, await runCommand(Copy, [at('old'), at('c'), '--topic=new'])],
+      ['d', 1, await runCommand(Copy, [at('log-20260104'), at('d'), '--topic=new'])],
+    ] as const) {
+      expect(run.stdout).toContain(`Created the topic new with ${count} partition`)
+      expect(readdirSync(at(name))).toHaveLength(count)
+    }
+    const again = await runCommand(Copy, [at('old'), at('a'), '--topic=new'])
+    expect([again.stdout.includes('Created'), readdirSync(at('a'))]).toEqual([false, ['new-0']])
+  })
+
   test('puts each key where producers do, in a new topic and an existing one', async () => {
     const root = join(temporaryFolder(), 'data')
     const argv = [root, '--topic', 'orders', '-K', ':']
-    const none = await runCommand(Append, argv, { stdin: LINES })
-    expect(none).toMatchObject({ stdout: '', exitStatus: 2 })
-    expect(none.stderr).toContain('--partitions N creates it')
-    expect(existsSync(root)).toBe(false)
     const first = await runCommand(Append, [...argv, '--partitions', '7'], { stdin: 'abc:v\n' })
     expect(first.stdout).toMatch(/^orders-4: 1 record in 1 batch/)
     expect(readdirSync(root)).toHaveLength(7)

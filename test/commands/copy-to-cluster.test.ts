@@ -318,3 +318,14 @@ test.each(['append', 'import', 'copy'])('%s says that it has created a topic', a
   const { stdout } = await send(await served(options), '--json')
   expect(JSON.parse(stdout)).toHaveProperty('0.createdPartitions', 3)
 })
+
+test.each([
+  ['append', Append],
+  ['import', Import],
+])('%s creates a topic with --partitions, and refuses another number later', async (_, command) => {
+  const broker = await served({ brokerConfig: { 'auto.create.topics.enable': 'false' } })
+  const send = (count: number): Promise<CommandRun> =>
+    runCommand(command, [...to(broker), `--partitions=${count}`], { stdin: 'key,value\na,1\n' })
+  expect((await send(4)).stdout).toContain('Created the topic orders with 4 partitions.')
+  expect([(await send(4)).exitStatus, (await send(5)).exitStatus]).toEqual([0, 2])
+})

@@ -3,7 +3,11 @@ import { LossNotAcceptedError } from '../../base/errors.ts'
 import { appendToFolder } from '../../operations/append/folder.ts'
 import { isDryRun, withoutBatches } from '../../operations/append/dry-run.ts'
 import type { PartitionChooser } from '../../operations/append/partition-chooser.ts'
-import { appendToRoot, type RootAppendOptions } from '../../operations/append/root.ts'
+import {
+  appendToRoot,
+  type PartitionCount,
+  type RootAppendOptions,
+} from '../../operations/append/root.ts'
 import { RetentionError } from '../../operations/append/retention-limits.ts'
 import type {
   AppendedTotals,
@@ -72,7 +76,7 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
   /** Appends to a partition directory, or to several of a log directory. */
   protected async appendTo(
     target: Exclude<Destination, { readonly kind: 'cluster' }>,
-    flags: { readonly partitions?: number | undefined },
+    { partitions, defaultPartitions }: PartitionCount,
     chooser: PartitionChooser,
     { whole, rehearsal, ...options }: Writing,
     feed: RecordFeed,
@@ -87,8 +91,8 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     ): Promise<AppendOutcome<AppendedTotals>> => {
       if (target.kind === 'folder') return appendToFolder(target.dir, writing, records)
       const { root, topic } = target
-      const { partitions } = flags
-      const destination = topic === undefined ? 'as-exported' : { topic, partitions, chooser }
+      const destination =
+        topic === undefined ? 'as-exported' : { topic, partitions, defaultPartitions, chooser }
       return appendToRoot(root, destination, writing, records)
     }
     if (rehearsal !== undefined && options.acceptLoss !== true && hasStoredLimit(target)) {

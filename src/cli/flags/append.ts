@@ -55,11 +55,12 @@ export const writeFlags = {
     exclusive: ['partition'],
   }),
   partitions: Flags.integer({
-    summary: 'Give the topic N partitions, at most 10,000, and create those that are missing.',
+    summary:
+      'Give the topic N partitions, at most 10,000; in a cluster only a missing one [default: as the input or the cluster has them].',
     helpValue: 'N',
     helpGroup: 'TOPIC',
     dependsOn: ['topic'],
-    exclusive: ['partition', 'bootstrap-server'],
+    exclusive: ['partition'],
     min: 1,
     max: MAX_NEW_PARTITIONS,
   }),

@@ -20,8 +20,8 @@ import {
   VerifiedLogs,
 } from '../../storage/index.ts'
 import { partitionNameFor } from '../../sources/locate/destination.ts'
-import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import { DEFAULT_BATCH_BYTES, FolderGrowth } from './batch-growth.ts'
+import { isDryRun } from './dry-run.ts'
 import { FolderAppender, type FolderAppendOptions, leaderOptionsOf, pooled } from './folder.ts'
 import { type CheckedLeader, ensureOpensAsLeader } from './leader.ts'
 import type { PartitionChooser } from './partition-chooser.ts'
@@ -33,21 +33,23 @@ import {
   type RecordFeed,
   type RecordSink,
   walkFeed,
+  withCreation,
 } from './sink.ts'
-import { refuseUnknownPartition } from './unknown-partitions.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { NodeLayout, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 
+export interface PartitionCount {
+  /** How many the topic has; those that are missing are created. By default those that are there. */
+  readonly partitions?: number | undefined
+  /** Is asked for a topic that has no partition yet, which otherwise gets one. */
+  readonly defaultPartitions?: (() => number | Promise<number>) | undefined
+}
+
 /** Where the records of an append to a log directory go. */
 export type RootDestination =
   /** To the partitions of a topic, as the chooser decides. */
-  | {
-      readonly topic: string
-      /** How many the topic has; those that are missing are created. By default those that are there. */
-      readonly partitions: number | undefined
-      readonly chooser: PartitionChooser
-    }
+  | (PartitionCount & { readonly topic: string; readonly chooser: PartitionChooser })
   /** Each to the partition that it was exported from. */
   | 'as-exported'
 
@@ -67,7 +69,7 @@ const BYTES_PER_CHECK = 256 * 1024
 /**
  * Appends to several partitions of a log directory, or of any directory, as their leader. A partition is opened for its first record.
  *
- * Throws InvalidArgumentError for a topic without partitions.
+ * Throws InvalidArgumentError for a number of partitions that the topic cannot have.
  */
 export async function appendToRoot(
   path: string,
@@ -78,7 +80,9 @@ export async function appendToRoot(
   const root = resolve(path)
   const isExported = destination === 'as-exported'
   const stored = isExported ? [] : storedPartitions(root, destination.topic)
-  const partitions = isExported ? 0 : partitionCount(root, destination, stored)
+  const known = isExported ? 0 : partitionCount(root, destination, stored)
+  const isDefaulted = !isExported && known === 0
+  const partitions = isDefaulted ? ((await destination.defaultPartitions?.()) ?? 1) : known
   const placing = isExported
     ? undefined
     : destination.chooser.placing({
@@ -101,7 +105,10 @@ export async function appendToRoot(
   } catch (failure) {
     return await sink.end(failure)
   }
-  return await sink.end()
+  const outcome = await sink.end()
+  return isDefaulted && outcome.failure === undefined && !isDryRun(options)
+    ? withCreation(outcome, destination.topic, { createdPartitions: partitions }, options.onNote)
+    : outcome
 }
 
 /** The directory of a record, undefined for one that is left out. */
@@ -176,6 +183,7 @@ function storedPartitions(root: string, topic: string): number[] {
     .map((folder) => folder?.partition ?? 0)
 }
 
+/** The number of partitions that the user or the directory gives a topic, and 0 if neither does. */
 function partitionCount(
   root: string,
   { topic, partitions }: Exclude<RootDestination, 'as-exported'>,
@@ -193,19 +201,10 @@ function partitionCount(
       { file: root, hint: 'name the directory of one partition, or another topic' },
     )
   }
-  if (partitions !== undefined && partitions >= count) return partitions
-  if (partitions === undefined && count > 0) return count
-  if (count === 0) {
-    // In a broker's directory, --partitions cannot create the topic either.
-    const [fs, dir] = [diskFileSystem, join(root, partitionFolderName(topic, 0))]
-    refuseUnknownPartition({ fs, dir, node: nodeAround(fs, dir) }, false)
-  }
-  throw new InvalidArgumentError(
-    count === 0
-      ? `${root} has no partition of the topic ${topic}`
-      : `${topic} has ${count === 1 ? '1 partition' : `${count} partitions`}, and cannot have fewer`,
-    { file: root, ...(count === 0 && { hint: '--partitions N creates it with N partitions' }) },
-  )
+  if (partitions === undefined || partitions >= count) return partitions ?? count
+  throw new InvalidArgumentError(`${topic} has ${count} partitions, and cannot have fewer`, {
+    file: root,
+  })
 }
 
 class RootSink implements RecordSink {

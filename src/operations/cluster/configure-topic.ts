@@ -145,7 +145,9 @@ async function planCreation(
 
   const isByProducer = !isAskedFor && changes === given
   if (!isAskedFor && !isByProducer && (await createsForProducers(cluster)) === false)
-    throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${name}`)
+    throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${name}`, {
+      hint: '--partitions N creates it',
+    })
   if (partition !== undefined && partition >= (count ?? Infinity))
     throw new InvalidArgumentError(
       `${name} does not exist, and would have no partition ${partition}`,

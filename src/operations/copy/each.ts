@@ -108,6 +108,8 @@ export async function copyToTopic(
     readonly root: string
     readonly topic: string
     readonly partitions: number | undefined
+    /** A new topic gets so many unless the user has given a number. */
+    readonly defaultPartitions: number
     readonly isDryRun: boolean
   },
   append: (
@@ -116,7 +118,7 @@ export async function copyToTopic(
   ) => Promise<AppendOutcome<AppendedTotals>>,
 ): Promise<AppendOutcome<AppendedTotals>> {
   const fs = diskFileSystem
-  const { root, topic, partitions = 0 } = to
+  const { root, topic, partitions = to.defaultPartitions } = to
   const inputs = new Inputs([...from.paths, ...from.sources.flatMap(pathsOf)])
   if (!from.isNamed)
     refuseOwnInput(
@@ -124,7 +126,7 @@ export async function copyToTopic(
       inputs,
       'name another destination, or another topic with --topic; --from-topic names the topic to replay',
     )
-  if (from.isDestination && partitions > 0)
+  if (from.isDestination && to.partitions !== undefined)
     throw new InvalidArgumentError(
       '--partitions cannot change a topic that is replayed into itself',
     )
@@ -135,7 +137,7 @@ export async function copyToTopic(
   const isNew = !isFolder(fs, root) || (!isDataRoot(fs, root) && !fs.list(root).some(isOfTopic))
   const origins = from.sources.flatMap(({ folder }) => folder ?? [])
   if (to.isDryRun) return append(root, {})
-  if (!isNew || partitions === 0 || !isValidTopicName(topic)) {
+  if (!isNew || !isValidTopicName(topic)) {
     let readers: Readers | undefined
     const onCreated = (dir: string): void =>
       (readers ??= new Readers(origins, dir)).limitDirectory(dir, isOfBrokerGroup(fs, root))
