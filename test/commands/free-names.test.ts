@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { NotAPartitionError } from '../../src/base/errors.ts'
 import BenchWrite from '../../src/commands/bench/write.ts'
+import { verify } from '../../src/operations/index.ts'
 import { Broker } from '../../src/server/index.ts'
 import { dataRootOf, diskFileSystem, Log } from '../../src/storage/index.ts'
 import { opened, valuesOf } from '../operations/record-log/opened.ts'
@@ -126,7 +127,7 @@ test('messages give such a log no partition number, and do not call it a log dir
   const dir = join(temporaryFolder(), 'logs/events')
   await kafkats(['append', dir], 'x')
   expect((await kafkats(['info', dir])).stdout).not.toMatch(/partition +-1/)
-  expect((await kafkats(['read', dirname(dir)])).stderr).toContain('name the log below it')
+  expect((await kafkats(['info', dirname(dir)])).stderr).toContain('name the log below it')
 })
 
 test('import makes a log directory only of records that name a partition of a topic', async () => {
@@ -272,4 +273,15 @@ test('a destination with the name of the only log is its copy', async () => {
   for (const path of ['backup/orders', 'restored/orders', 'all/orders'])
     expect(await valuesIn(at(path))).toEqual(['x'])
   expect((await kafkats(['copy', at('data/orders'), at('data/orders')])).exitStatus).toBe(2)
+})
+
+test('a directory that has only such logs stands for all of them', async () => {
+  const [data, backup] = [temporaryFolder(), temporaryFolder()]
+  for (const name of ['orders', 'users']) await kafkats(['append', join(data, name)], name)
+  expect(await kafkats(['copy', data, backup])).toMatchObject({ exitStatus: 0, stderr: '' })
+  for (const name of ['orders', 'users']) expect(await valuesIn(join(backup, name))).toEqual([name])
+  expect((await kafkats(['read', backup, '--topic=users', '--template=%s'])).stdout).toBe('users')
+  expect(await verify(data)).toMatchObject({ ok: true, partitions: 2, findings: [] })
+  writeFileSync(join(data, 'users', SEGMENT), 'damage', { flag: 'r+' })
+  expect(await verify(data)).toMatchObject({ ok: false })
 })

@@ -73,7 +73,7 @@ export async function sourceOfCall(call: Call): Promise<OpenedSource> {
     signal,
     topics,
     skipsInternal: isOfRecords,
-    takesFreeLogs: isOfRecords,
+    takesFreeLogs: name === 'verify' ? 'apart' : isOfRecords,
     byNameOnly: name === 'verify' ? entryTest(paths) : () => name === 'recover',
     // An unset variable of the environment often arrives as an empty string.
     remote: remote || undefined,

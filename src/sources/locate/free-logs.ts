@@ -2,12 +2,15 @@
 import { join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { ifReadable } from '../../base/machine-failure.ts'
+import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import type { Batch } from '../../records/batch.ts'
-import { freeLogsIn, offsetOfFileName } from '../../storage/index.ts'
+import { type FileSystem, freeLogsIn, offsetOfFileName } from '../../storage/index.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
+import { VolumeError } from './below.ts'
 import { isRepairBackup } from './repair-backup.ts'
 import {
   type DataRootPath,
+  follow,
   type PartitionPath,
   partitionPath,
   type ResolvedPath,
@@ -15,6 +18,26 @@ import {
 } from './resolve-path.ts'
 
 type Mark = Pick<Batch, 'lastOffset' | 'crc'>
+
+/**
+ * Takes a directory that has only freely named logs for a directory of partitions that has none yet.
+ * @param error why the path did not resolve. It is thrown again for any other directory.
+ */
+export function asDirectoryOfLogs(
+  error: unknown,
+  {
+    fs,
+    path,
+    nodes,
+  }: { readonly fs: FileSystem; readonly path: string; readonly nodes: NodeLookup },
+): DataRootPath {
+  if (!(error instanceof VolumeError)) throw error
+  const { absolute: dir, shown } = follow(fs, path)
+  const otherNames = fs.list(dir)
+  const logs = new Set(freeLogsIn(fs, dir, otherNames).map((name) => join(shown, name)))
+  if (!error.below.every((each) => logs.has(each))) throw error
+  return { kind: 'data-root', dir, shown, partitions: [], otherNames, node: nodes(dir) }
+}
 
 /** The freely named logs in a directory, without spare copies and those that are named by themselves. */
 export function freeLogsOf(

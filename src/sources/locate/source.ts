@@ -46,8 +46,8 @@ import { findPassedOver, type PassedOver } from './passed-over.ts'
 import { passedOverNotes, type TakingCommand } from './passed-over-note.ts'
 import { TopicSelection } from './topic-selection.ts'
 import { type Omission, omissionOf, Omissions, refuse } from '../omission.ts'
-import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { freeLogsOf } from './free-logs.ts'
+import { type NodeLayout, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
+import { asDirectoryOfLogs, freeLogsOf } from './free-logs.ts'
 
 const MAX_LISTED = 10
 
@@ -66,8 +66,11 @@ export interface SourceOptions extends TopicChoice {
   readonly allReplicas?: boolean | undefined
   /** The topic or a path may name a partition whose directory is lost, for a caller that reports or rebuilds it. */
   readonly takesLost?: boolean | undefined
-  /** A directory also stands for its logs that are not named like partitions. Each is a topic of its own name. */
-  readonly takesFreeLogs?: boolean | undefined
+  /**
+   * A directory also stands for its logs that are not named like partitions. Each is a topic of its own name.
+   * With `apart` they are not among its partitions, for a caller that asks `freeLogsOf` itself.
+   */
+  readonly takesFreeLogs?: boolean | 'apart' | undefined
   /** The topics that the caller chooses by itself. Like `topic`, they are taken even if the cluster has deleted them. */
   readonly namedTopics?: readonly string[] | undefined
   readonly onNote?: ((text: string) => void) | undefined
@@ -118,7 +121,7 @@ export class Source implements TopicChoice {
   protected kept: { close(): void }[] | undefined
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
-  readonly #takesFreeLogs: boolean
+  readonly #takesFreeLogs: boolean | 'apart'
   readonly #skipsInternal: boolean
   readonly #namedTopics: SourceOptions['namedTopics']
   readonly #givenTopics: TopicSelection | undefined
@@ -143,7 +146,7 @@ export class Source implements TopicChoice {
     this.partition = options.partition
     this.allReplicas = options.allReplicas === true
     this.#takesLost = options.takesLost === true
-    this.#takesFreeLogs = options.takesFreeLogs === true
+    this.#takesFreeLogs = options.takesFreeLogs ?? false
     this.#onNote = options.onNote
     this.omissions = options.omissions ?? new Omissions((text) => this.note(text))
     this.#namedTopics = options.namedTopics
@@ -177,13 +180,21 @@ export class Source implements TopicChoice {
 
   /** What each path is, whatever topic is chosen. The log directories of a cluster take the place of their parent. */
   get named(): readonly ResolvedPath[] {
-    const resolveOne: typeof resolvePath = (path, fs, nodes) =>
-      (this.#takesLost ? findGonePartition(path, fs) : undefined) ??
-      resolvePath(path, fs, nodes, this.paths, this.#isOtherWork)
+    const resolveOne: typeof resolvePath = (path, fs, nodes = nodeLookup(fs)) => {
+      try {
+        return (
+          (this.#takesLost ? findGonePartition(path, fs) : undefined) ??
+          resolvePath(path, fs, nodes, this.paths, this.#isOtherWork)
+        )
+      } catch (error) {
+        if (this.#takesFreeLogs === false) throw error
+        return asDirectoryOfLogs(error, { fs, path, nodes })
+      }
+    }
     return (this.#named ??= untilNoneMoves(this.fs, () =>
       resolvePaths(this.paths, this.fs, resolveOne),
     ).map((found, _, all) =>
-      this.#takesFreeLogs && found.kind === 'data-root' ? withFreeLogs(found, all) : found,
+      this.#takesFreeLogs === true && found.kind === 'data-root' ? withFreeLogs(found, all) : found,
     ))
   }
 
