@@ -220,9 +220,10 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         const topicOptions = topicOptionsOf(flags, target.cluster, chooser)
         const feed = this.interruptible(lines)
         // Only JSON has timestamps of its own.
-        if (flags.input !== 'ndjson' && flags.config === undefined)
-          return appendToTopic(target.cluster, topicOptions, feed)
+        if (flags.input !== 'ndjson' && (flags.config ?? flags.partitions) === undefined)
+          return appendToTopic(target.cluster, { ...topicOptions, onNote }, feed)
         const destination = {
+          partitions: flags.partitions,
           configs: folderOptions.config,
           mayCompress: false,
           preview,
@@ -233,7 +234,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         return copyToCluster(target.cluster, { ...topicOptions, ...destination }, feed)
       }
       const isRepeatable = isOfFiles || flags.value !== undefined
-      const writing = { ...folderOptions, isRepeatable, isLive: mayWait }
+      const writing = { ...folderOptions, isRepeatable, isLive: mayWait, rehearsal: preview }
       if (target.kind === 'root' || flags.input !== 'batches' || files === undefined) {
         return this.appendTo(target, flags, chooser, writing, lines)
       }

@@ -130,19 +130,19 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     const { exitStatus, stderr } = await send(broker, one, [], WEEK_LATER)
     expect([exitStatus, await valuesIn(broker)]).toEqual([2, ''])
     const hinted = stderr.match(/--[a-z-]+(\s\S+=\S+)?/g)?.map((flag) => flag.split(/\s/)) ?? []
-    expect(hinted).toEqual([['--new-timestamps'], ['--config', 'retention.ms=604800000']])
+    expect(hinted).toEqual([['--accept-loss'], ['--new-timestamps']])
     for (const flags of hinted)
       expect((await send(broker, one, flags, WEEK_LATER)).exitStatus).toBe(0)
     const times = (await broker.records('orders')).map(({ timestamp }) => Number(timestamp))
-    expect([times, configsIn(broker)]).toEqual([[WEEK_LATER, WRITTEN].map(Date.parse), {}])
+    expect([times, configsIn(broker)]).toEqual([[WRITTEN, WEEK_LATER].map(Date.parse), {}])
   })
 
   test('refuses a raised retention that is still too short', async () => {
     const broker = await served({ topics: { orders: { config: { 'retention.ms': '1000' } } } })
     const run = await send(broker, one, ['--config', 'retention.ms=2000'], WEEK_LATER)
     expect([run.exitStatus, await valuesIn(broker)]).toEqual([2, ''])
-    const flags = run.stderr.match(/--config\s\S+/g)?.[0]?.split(/\s/)
-    expect((await send(broker, one, flags, WEEK_LATER)).exitStatus).toBe(0)
+    const present = Object.entries(configsIn(broker)).map((it) => `--config=${it.join('=')}`)
+    expect((await send(broker, one, present, WEEK_LATER)).exitStatus).toBe(0)
   })
 
   test('refuses old records if the cluster keeps retention on', async () => {
@@ -303,3 +303,29 @@ test.each([{}, { orders: {} }])(
     expect(configsIn(broker)).toEqual({ 'retention.ms': '-1', 'flush.ms': '100' })
   },
 )
+
+test.each(['append', 'import', 'copy'])('%s says that it has created a topic', async (command) => {
+  const source = await directoryOf({ 'orders-0': 'a:1' })
+  const send = (broker: Broker, ...flags: string[]): Promise<CommandRun> => {
+    const argv = [...to(broker), ...flags]
+    if (command === 'copy') return runCommand(Copy, [source, ...argv])
+    return runCommand(command === 'append' ? Append : Import, argv, { stdin: 'key,value\na,1\n' })
+  }
+  const options = { brokerConfig: { 'num.partitions': '3' } }
+  const broker = await served(options)
+  expect((await send(broker)).stdout).toContain('Created the topic orders with 3 partitions.')
+  expect((await send(broker)).stdout).not.toContain('Created')
+  const { stdout } = await send(await served(options), '--json')
+  expect(JSON.parse(stdout)).toHaveProperty('0.createdPartitions', 3)
+})
+
+test.each([
+  ['append', Append],
+  ['import', Import],
+])('%s creates a topic with --partitions, and refuses another number later', async (_, command) => {
+  const broker = await served({ brokerConfig: { 'auto.create.topics.enable': 'false' } })
+  const send = (count: number): Promise<CommandRun> =>
+    runCommand(command, [...to(broker), `--partitions=${count}`], { stdin: 'key,value\na,1\n' })
+  expect((await send(4)).stdout).toContain('Created the topic orders with 4 partitions.')
+  expect([(await send(4)).exitStatus, (await send(5)).exitStatus]).toEqual([0, 2])
+})

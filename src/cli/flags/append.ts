@@ -1,6 +1,7 @@
 import { Flags } from '@oclif/core'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 import type { FolderAppendOptions } from '../../operations/append/folder.ts'
 import { parseHeader } from '../../formats/input/lines.ts'
 import {
@@ -15,7 +16,6 @@ import { PARTITIONERS } from '../../operations/append/partitioner.ts'
 import { parseCharset } from '../../base/text/charset.ts'
 import { clusterTargetOf, needOneTarget, type ClusterTarget } from './cluster.ts'
 import {
-  acceptLossFlag,
   configFlag,
   encodingFlags,
   followLinksFlag,
@@ -55,12 +55,14 @@ export const writeFlags = {
     exclusive: ['partition'],
   }),
   partitions: Flags.integer({
-    summary: 'Give the topic N partitions, and create those that are missing.',
+    summary:
+      'Give the topic N partitions, at most 10,000; in a cluster only a missing one [default: as the input or the cluster has them].',
     helpValue: 'N',
     helpGroup: 'TOPIC',
     dependsOn: ['topic'],
-    exclusive: ['partition', 'bootstrap-server'],
+    exclusive: ['partition'],
     min: 1,
+    max: MAX_NEW_PARTITIONS,
   }),
   fsync: Flags.option({
     summary: 'Choose when data is flushed to the disk; with never, closing the log still syncs it.',
@@ -70,7 +72,11 @@ export const writeFlags = {
   })(),
   config: configFlag(),
   now: nowFlag,
-  'accept-loss': acceptLossFlag,
+  'accept-loss': Flags.boolean({
+    summary:
+      'Write records that retention would soon delete; in a directory, also give up lost offsets and records behind damage.',
+    helpGroup: 'SAFETY',
+  }),
   'follow-links': followLinksFlag,
   'broker-is-stopped': Flags.boolean({
     summary: 'Work in a log directory even if its broker was not shut down cleanly.',
@@ -399,9 +405,10 @@ export function topicOptionsOf(
   readonly chooser: PartitionChooser
   readonly batchBytes: number | undefined
   readonly compressionType: WriteFlags['compression']
+  readonly acceptLoss: boolean
 } {
   const { 'batch-size': batchBytes, compression: compressionType } = flags
-  return { partition, chooser, batchBytes, compressionType }
+  return { partition, chooser, batchBytes, compressionType, acceptLoss: flags['accept-loss'] }
 }
 
 /** Flags that control how a directory is written. */
@@ -412,7 +419,6 @@ const OF_FOLDERS = [
   'topic-id',
   'max-decompressed-bytes',
   'broker-is-stopped',
-  'accept-loss',
   'follow-links',
 ] as const
 

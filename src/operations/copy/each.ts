@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { pendingSignals } from '../../base/concurrency/yield-every.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -108,6 +108,8 @@ export async function copyToTopic(
     readonly root: string
     readonly topic: string
     readonly partitions: number | undefined
+    /** A new topic gets so many unless the user has given a number. */
+    readonly defaultPartitions: number
     readonly isDryRun: boolean
   },
   append: (
@@ -116,7 +118,7 @@ export async function copyToTopic(
   ) => Promise<AppendOutcome<AppendedTotals>>,
 ): Promise<AppendOutcome<AppendedTotals>> {
   const fs = diskFileSystem
-  const { root, topic, partitions = 0 } = to
+  const { root, topic, partitions = to.defaultPartitions } = to
   const inputs = new Inputs([...from.paths, ...from.sources.flatMap(pathsOf)])
   if (!from.isNamed)
     refuseOwnInput(
@@ -124,7 +126,7 @@ export async function copyToTopic(
       inputs,
       'name another destination, or another topic with --topic; --from-topic names the topic to replay',
     )
-  if (from.isDestination && partitions > 0)
+  if (from.isDestination && to.partitions !== undefined)
     throw new InvalidArgumentError(
       '--partitions cannot change a topic that is replayed into itself',
     )
@@ -135,7 +137,7 @@ export async function copyToTopic(
   const isNew = !isFolder(fs, root) || (!isDataRoot(fs, root) && !fs.list(root).some(isOfTopic))
   const origins = from.sources.flatMap(({ folder }) => folder ?? [])
   if (to.isDryRun) return append(root, {})
-  if (!isNew || partitions === 0 || !isValidTopicName(topic)) {
+  if (!isNew || !isValidTopicName(topic)) {
     let readers: Readers | undefined
     const onCreated = (dir: string): void =>
       (readers ??= new Readers(origins, dir)).limitDirectory(dir, isOfBrokerGroup(fs, root))
@@ -173,11 +175,13 @@ function pathsOf({ folder }: RecordSource): string[] {
 }
 
 /**
- * The directory of each copy: the destination itself for one partition if it is named like one, else a directory in it.
+ * The directory of each copy: the destination itself for one log if it has that log's name or a partition's, else a directory in it.
  *
  * Throws InvalidArgumentError for several partitions and a destination that is named like one.
  */
 function copyFolders(sources: readonly PartitionName[], destination: string): string[] {
+  if (sources.length === 1 && sources[0]?.name === basename(resolve(destination)))
+    return [destination]
   if (!isPartitionName(destination)) return sources.map(({ name }) => join(destination, name))
   if (sources.length === 1) return [destination]
   const areDistinct = new Set(sources.map(({ name }) => name)).size === sources.length
