@@ -92,6 +92,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
     const { argv, flags } = await this.parse(Verify)
     const source = await this.open(argv, flags, {
       byNameOnly: entryTest(argv.map(String)),
+      takesFreeLogs: 'apart',
       ...(flags.quiet && { onNote: undefined, runWalk: (walk) => walkToEnd(walk) }),
     })
     const paths = source.paths.map((path) => source.shown(path))

@@ -88,7 +88,9 @@ it.each([
 ] as const)('append writes and counts each record once after %j', async (fault) => {
   const [broker, argv] = await start()
   broker.intercept('Produce', at(2, fault))
-  expect((await append(argv)).output).toMatch(/^t-0: 3 records in 3 batches .* offsets 0 to 2\n$/)
+  expect((await append(argv)).output).toMatch(
+    /^t-0: 3 records in 3 batches .* offsets 0 to 2\nCreated the topic t with 1 partition\.\n$/,
+  )
   expect(await values(argv)).toBe(LINES)
 })
 

@@ -54,7 +54,7 @@ const UNUSED: readonly UnusedFlags[] = [
   ],
   ['*', 'verbose', 'with --json', ({ has }) => has('json')],
   ['append', `linger-ms ${ENCODINGS}`, 'with --input batches', ({ input }) => input === 'batches'],
-  ['copy import', OF_EXISTING_LOGS, ...ON_CLUSTER],
+  ['copy import', 'follow-links broker-is-stopped', ...ON_CLUSTER],
   [
     'copy import',
     'fsync',
