@@ -2,7 +2,6 @@ import { Args, Flags } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { ENCODINGS } from '../cli/flags/common.ts'
 import { decodeText } from '../formats/encoding.ts'
-import { MAX_PARTITION } from '../internal-topics/placement/taken-in.ts'
 import { HASH_NAMES, partitionByHash } from '../operations/append/key-hashes.ts'
 
 export interface PartitionOfKey {
@@ -30,11 +29,10 @@ export default class PartitionOf extends BaseCommand<PartitionOfKey> {
   }
   static override flags = {
     partitions: Flags.integer({
-      summary: 'The number of partitions that the topic has, at most 100,000.',
+      summary: 'The number of partitions that the topic has.',
       helpValue: 'N',
       required: true,
       min: 1,
-      max: MAX_PARTITION + 1,
     }),
     partitioner: Flags.option({
       summary: 'Hash the key with this partitioner.',

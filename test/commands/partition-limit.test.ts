@@ -16,11 +16,10 @@ test('a command refuses more partitions than its limit, and names that', async (
     await runCommand(Append, [dir, ...flags, '--input=batches']),
     await runCommand(Import, [dir, join(dir, 'missing.csv'), ...flags]),
     await runCommand(Copy, [join(dir, 'missing-0'), dir, ...flags]),
-    await runCommand(PartitionOf, ['key', '--partitions=100001']),
   ]
   for (const { exitStatus, stderr } of runs)
-    expect([exitStatus, stderr]).toEqual([2, expect.stringMatching(/\b100000?\b/)])
-  expect((await runCommand(PartitionOf, ['key', '--partitions=20000'])).exitStatus).toBe(0)
+    expect([exitStatus, stderr]).toEqual([2, expect.stringMatching(/\b10000\b/)])
+  expect((await runCommand(PartitionOf, ['key', '--partitions=1000000000'])).exitStatus).toBe(0)
 })
 
 test('a log with a large number in its name does not give its topic so many partitions', async () => {
