@@ -3,7 +3,7 @@ import { deltaBinaryUnpack } from 'hyparquet/src/delta.js'
 import { readVarInt } from 'hyparquet/src/thrift.js'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { Runs } from './runs.ts'
-import { type Reader, readerOf } from './thrift.ts'
+import { type Reader, readerOf } from '../../parquet/thrift.ts'
 
 /**
  * The values of a page, each decoded when it is asked for. The library makes an object of every text in a page, and a page of every

@@ -1,5 +1,5 @@
 import { readVarInt } from 'hyparquet/src/thrift.js'
-import { type Reader, readerOf } from './thrift.ts'
+import { type Reader, readerOf } from '../../parquet/thrift.ts'
 
 /**
  * Small numbers in Parquet's mix of run-length encoding and bit packing, one by one. The library unpacks a whole page, in which a few

@@ -1,8 +1,8 @@
 import type { Compressors } from 'hyparquet'
 import { brotliDecompressSync } from 'node:zlib'
-import { asBuffer } from '../../../base/bytes/views.ts'
-import { decompress } from '../../../records/compression.ts'
-import { readLz4Block } from '../../../records/lz4-frame.ts'
+import { asBuffer } from '../../base/bytes/views.ts'
+import { decompress } from '../../records/compression.ts'
+import { readLz4Block } from '../../records/lz4-frame.ts'
 
 /** Decompress a page of a known size, with the libraries that batches use too. */
 export const CODECS = {

@@ -2,7 +2,7 @@ import { type CompressionCodec, type FileMetaData, parquetMetadata } from 'hypar
 import { CompressionCodecs } from 'hyparquet/src/constants.js'
 import { markGeoColumns } from 'hyparquet/src/geoparquet.js'
 import { deserializeTCompactProtocol } from 'hyparquet/src/thrift.js'
-import { asBuffer } from '../../../base/bytes/views.ts'
+import { asBuffer } from '../../base/bytes/views.ts'
 import { type Reader, readerOf, skipList, skipStruct } from './thrift.ts'
 
 /**
