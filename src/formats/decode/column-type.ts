@@ -17,6 +17,8 @@ interface ColumnOrigin extends Pick<FieldType, 'time' | 'needsDebezium'> {
   readonly isDuration?: boolean
   /** One version of a schema has a long where another has a fraction. The column takes each long that a double holds. */
   readonly takesLongs?: boolean
+  /** All values are whole numbers, even if one is written like `1.0`, which JSON Schema counts as an integer. */
+  readonly isWhole?: boolean
 }
 
 type ColumnShape =
@@ -192,6 +194,7 @@ function unifiedScalar(a: ColumnType, b: ColumnType): ColumnType {
   if ('unit' in a && 'unit' in b && a.kind === b.kind) {
     return a.unit === b.unit && a.isUtc === b.isUtc ? a : JSON_TYPE
   }
+  if (a.isWhole && b.kind === 'double') return b.isWhole ? a : b
   if (a.kind === b.kind || (a.takesLongs && b.kind === 'long')) return a
   if (WIDER[a.kind]?.includes(b.kind) === true) return b
   if (WIDER[b.kind]?.includes(a.kind) === true) return a

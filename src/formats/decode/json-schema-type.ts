@@ -8,7 +8,7 @@ import type { SchemaFormat } from './subject-types.ts'
 const SCALARS = new Map<unknown, ColumnType>([
   ['null', NULL_TYPE],
   ['boolean', { kind: 'boolean' }],
-  ['integer', { kind: 'integer' }],
+  ['integer', { kind: 'integer', isWhole: true }],
   ['number', { kind: 'double' }],
   ['string', { kind: 'string' }],
 ])

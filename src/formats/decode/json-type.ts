@@ -1,9 +1,11 @@
 import { exactIntegerOf } from '../../base/text/exact-json.ts'
 import {
+  afterDigits,
   afterValue,
   LETTER_F,
   LETTER_N,
   LETTER_T,
+  MINUS,
   numberAt,
   OPEN_LIST,
   OPEN_OBJECT,
@@ -20,6 +22,7 @@ import {
   unifiedType,
 } from './column-type.ts'
 import { ABSENT, JsonMembers, namesAt } from './json-members.ts'
+import { JsonValue } from './json-text.ts'
 import { losslessNumberOf } from './long-numbers.ts'
 
 /** What lies deeper stays JSON, because each level takes a part of the stack, here and in the readers of a file. */
@@ -29,6 +32,7 @@ const SHORT_NUMBER_BYTES = 18
 
 const STRING_TYPE = typeOfValue('')
 const BOOLEAN_TYPE = typeOfValue(true)
+const WHOLE_DOUBLE_TYPE: ColumnType = { kind: 'double', isWhole: true }
 const NO_FIELDS: RecordType = { kind: 'record', fields: new Map() }
 
 interface Layout {
@@ -38,6 +42,13 @@ interface Layout {
 }
 
 const layouts = new WeakMap<RecordType, Layout>()
+
+/** The type that takes the values of `known`, and what a decoder without a schema has returned. */
+export function typeWithValue(known: ColumnType, decoded: unknown): ColumnType {
+  return decoded instanceof JsonValue
+    ? typeWithJson(known, decoded.source, decoded.start, decoded.end)
+    : unifiedType(known, typeOfValue(decoded))
+}
 
 /**
  * The type that takes the values of `known`, and the checked JSON without blanks in a range. It creates nothing for a value that fits
@@ -76,13 +87,18 @@ export function typeWithJson(
   }
 }
 
+/** A number such as `20.00` or `2e1` is a double, because the next one in its field may well be `19.99`. */
 function typeOfNumberAt(bytes: Buffer, start: number, end: number): ColumnType {
   const number = numberAt(bytes, start, end)
   const isOrdinary =
     end - start <= SHORT_NUMBER_BYTES &&
     Math.abs(number) <= Number.MAX_SAFE_INTEGER &&
     (number !== 0 || end - start < '1e-400'.length)
-  return typeOfValue(isOrdinary ? number : losslessNumberOf(bytes.toString('latin1', start, end)))
+  const value = isOrdinary ? number : losslessNumberOf(bytes.toString('latin1', start, end))
+  const type = typeOfValue(value)
+  if (type.kind !== 'integer') return type
+  const firstDigit = bytes[start] === MINUS ? start + 1 : start
+  return afterDigits(bytes, firstDigit, end) === end ? type : WHOLE_DOUBLE_TYPE
 }
 
 function typeWithObject(

@@ -5,13 +5,12 @@ import {
   anyColumnTest,
   type ColumnType,
   TypedValue,
-  typeOfValue,
   unifiedType,
   withColumnsOf,
 } from '../decode/column-type.ts'
 import type { DeclaredType } from '../decode/declared-types.ts'
-import { findJsonRange, JsonValue } from '../decode/json-text.ts'
-import { typeWithJson } from '../decode/json-type.ts'
+import { findJsonRange } from '../decode/json-text.ts'
+import { typeWithValue } from '../decode/json-type.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
 import { INFINITE_NANOS, parseNanos, UNIT_NANOS } from '../../sources/read/time-type.ts'
 import { mayOverflow, typeWithoutOverflow } from './time-conversion.ts'
@@ -67,9 +66,7 @@ export function isUndecoded(view: RecordView, part: Part): boolean {
 export function typeWith(known: ColumnType, decoded: unknown): ColumnType {
   if (decoded instanceof TypedValue && hasVariable(decoded.type))
     return unifiedType(known, widened(decoded.type, decoded.value))
-  return decoded instanceof JsonValue
-    ? typeWithJson(known, decoded.source, decoded.start, decoded.end)
-    : unifiedType(known, typeOfValue(decoded))
+  return typeWithValue(known, decoded)
 }
 
 /** Returns a test of whether a guessed type takes what a decoder has returned. It looks at the type of each schema once. */

@@ -1,4 +1,5 @@
 import type { SchemaElement } from 'hyparquet'
+import assert from 'node:assert'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
@@ -88,6 +89,12 @@ const JSON_TEXT: LeafType = {
     to.addText(normalJson(bytes.toString('utf8', start, end)), repetition),
 }
 
+/** Readers unite Parquet's null type with whatever type the field has in another file. */
+const ONLY_NULL: LeafType = {
+  element: { type: 'INT32', logical_type: { type: 'NULL' } },
+  add: () => assert.fail('a column of nulls is given a value'),
+}
+
 /** Equal values get equal texts, except for those that are nested too deeply for the stack. */
 export function normalJson(text: string): string {
   try {
@@ -130,8 +137,9 @@ export function leafType(type: ColumnType): LeafType {
     case 'list':
     case 'record':
     case 'json':
-    case 'null':
       return JSON_TEXT
+    case 'null':
+      return ONLY_NULL
   }
 }
 
