@@ -144,16 +144,13 @@ FILE.partial, and exits with 3. --skip-damaged continues after the damage.`
       merge: flags.merge,
       yieldToEventLoop,
     }
-    const importNote = importCommandNote(
-      output?.isDirect === true ? undefined : path,
-      options,
-      decodingOptionsOf(flags),
-    )
+    const decoders = decodingOptionsOf({ ...flags, ...columns.decoders })
+    const importNote = importCommandNote(output?.isDirect === true ? undefined : path, options, decoders)
     const isHidden = path === undefined && (process.stdout.isTTY || isStdoutPiped())
     // The export itself does not see the pass that chooses the latest or the last records.
     const hasFirstPass = !resume && (flags['latest-per-key'] || flags.last !== undefined)
     const records = await this.openRecords(request, {
-      decoders: decodingOptionsOf({ ...flags, ...columns.decoders }),
+      decoders,
       progress: { text: 'Exporting', isHidden: isHidden || !hasFirstPass },
       isParquet: format === 'parquet',
       isResumed: resume && output?.isBegun === true,

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { type ColumnKinds, columnKindsOf } from '../../formats/export/column-kinds.ts'
+import { type ColumnKinds, columnKindsOf, isDecodedKind } from '../../formats/export/column-kinds.ts'
 import { EXPORT_FORMATS, type ExportFormat } from '../../formats/export/destination.ts'
 import {
   COLUMN_KINDS,
@@ -19,7 +19,7 @@ export const columnFlags = {
   })(),
   'value-as': Flags.option({
     summary:
-      'Store values in Parquet as this type; decoded gives each field a column, in CSV and TSV too [default in Parquet: bytes, or decoded with --value-decoder].',
+      'Store values in Parquet as this type; decoded gives each field a column, in CSV and TSV too, and is nested JSON in JSON [default in Parquet: bytes, or decoded with --value-decoder].',
     helpGroup: 'FORMAT',
     options: COLUMN_KINDS,
   })(),
@@ -53,8 +53,8 @@ interface ColumnFlags extends DecoderFlags {
 function refuseParquetFlags(flags: ColumnFlags, format: ExportFormat, isCsv: boolean): void {
   for (const part of ['value', 'key'] as const) {
     const kind = flags[`${part}-as`]
-    if (kind === undefined || (kind === 'decoded' && isCsv)) continue
-    const formats = kind === 'decoded' ? 'Parquet, csv and tsv' : 'Parquet'
+    if (kind === undefined || (isCsv ? kind === 'decoded' : isDecodedKind(kind))) continue
+    const formats = kind === 'json' ? 'Parquet, json and ndjson' : 'Parquet'
     throw new InvalidArgumentError(
       `--${part}-as ${kind} is for ${formats}, and this is ${format}`,
       {
@@ -66,7 +66,7 @@ function refuseParquetFlags(flags: ColumnFlags, format: ExportFormat, isCsv: boo
   }
   if (flags.compression === undefined) return
   throw new InvalidArgumentError(`--compression is for Parquet, and this is ${format}`, {
-    hint: 'a name that ends with .gz compresses the file',
+    hint: 'a name that ends with .gz or .zst compresses the file',
   })
 }
 
@@ -95,7 +95,7 @@ export function columnsOf(
     { key: flags['key-as'], value: flags['value-as'] },
   )
   const implied = (kind: ColumnKind): string | undefined =>
-    kind === 'json' || kind === 'decoded' ? 'json' : undefined
+    isDecodedKind(kind) ? 'json' : undefined
   const hasFieldColumns = isCsv && (flags['value-as'] ?? flags['key-as']) !== undefined
   return {
     parquet: { ...kinds, codec: flags.compression ?? 'snappy' },

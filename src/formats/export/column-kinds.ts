@@ -3,6 +3,11 @@ import type { ColumnKind, ParquetOptions } from './parquet.ts'
 
 export type ColumnKinds = Pick<ParquetOptions, 'key' | 'value' | 'mayKeysBeBytes'>
 
+/** Whether a decoder fills such a column. Unless another one is given, that is `json`. */
+export function isDecodedKind(kind: string): boolean {
+  return kind === 'json' || kind === 'decoded'
+}
+
 /** What keys and values are in Parquet: as given, or else typed columns where there is a decoder. */
 export function columnKindsOf(
   { keyDecoder, valueDecoder }: DecodingOptions,

@@ -71,7 +71,7 @@ function tableIn(
   // Hive's files have names such as 000000_0, or part-00000.c000 if Spark wrote them.
   const isPart = (path: string): boolean =>
     /^(?:part-|\d)/.test(basename(path)) &&
-    extname(path.replace(/(?:\.c\d+)?(?:\.gz)?$/, '')) === ''
+    extname(path.replace(/(?:\.c\d+)?(?:\.gz|\.zst)?$/, '')) === ''
   const taken = new Set(
     format !== undefined && named.length === 0 ? all : [...named, ...all.filter(isPart)],
   )
@@ -83,6 +83,8 @@ function tableIn(
       },
     )
   }
+  // `zstd` keeps the file that it compresses.
+  for (const path of taken) taken.delete(`${path}.zst`)
   const others = all.filter((path) => !taken.has(path)).map((path) => relative(directory, path))
   const stems = new Set([...taken].map((path) => stemOf(relative(directory, path))))
   const data = others.filter((path) => showsData(path, stems, format))

@@ -4,7 +4,7 @@ export type ImportFormat = (typeof IMPORT_FORMATS)[number]
 
 /** The format that a file's name ends with. */
 export function formatOfName(path: string): ImportFormat | undefined {
-  const extension = /\.(\w+)(?:\.gz)?$/i.exec(path)?.[1]?.toLowerCase() ?? ''
+  const extension = /\.(\w+)(?:\.gz|\.zst)?$/i.exec(path)?.[1]?.toLowerCase() ?? ''
   const name = { jsonl: 'ndjson', tab: 'tsv' }[extension] ?? extension
   return IMPORT_FORMATS.find((format) => format === name && format !== 'console')
 }

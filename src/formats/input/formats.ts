@@ -38,7 +38,6 @@ export const FORMAT_BYTES = 512
 const OTHER_FILES = [
   ['PK\x03\x04', 'a ZIP archive or a workbook', 'unpack it, or save the sheet as CSV'],
   ['\xd0\xcf\x11\xe0', 'a workbook of Excel', 'save the sheet as CSV'],
-  ['\x28\xb5\x2f\xfd', 'compressed with zstd', 'unpack it with "zstd -d"'],
   ['\xfd7zXZ\0', 'compressed with xz', 'unpack it with "xz -d"'],
   ['BZh91AY', 'compressed with bzip2', 'unpack it with "bzip2 -d"'],
   ['Obj\x01', 'a file of Avro', 'convert it to Parquet or JSON'],

@@ -1,21 +1,24 @@
 import { closeSync, createReadStream, fstatSync, openSync, ReadStream, readSync } from 'node:fs'
 import { pipeline, Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
-import { createGunzip } from 'node:zlib'
+import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { yieldEvery } from '../../base/concurrency/yield-every.ts'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { acquireIoBuffer, releaseIoBuffer } from '../../storage/index.ts'
-import { isGzip } from '../../base/bytes/signatures.ts'
 import { inMebibytes, MAX_LINE_BYTES } from './limits.ts'
 
 const CHUNK_BYTES = 256 * 1024
 /** Each chunk has a fixed cost in the layers above. The first one stays smaller, because the checks of a beginning look at it. */
 const LATER_FILE_CHUNK_BYTES = 512 * 1024
-const GZIP_FIRST_BYTE = 0x1f
-const GZIP_START_BYTES = 3
 const YIELD_EVERY_MS = 50
+
+/** The compressed files that are unpacked, and how they begin. */
+const COMPRESSIONS = [
+  { codec: 'gzip', magic: [0x1f, 0x8b, 0x08], open: () => createGunzip({ chunkSize: CHUNK_BYTES }) },
+  { codec: 'zstd', magic: [0x28, 0xb5, 0x2f, 0xfd], open: () => createZstdDecompress({ chunkSize: CHUNK_BYTES }) },
+] as const
 
 /** A stream, or the part of one that an input uses. */
 interface Chunks extends AsyncIterable<Buffer> {
@@ -23,14 +26,14 @@ interface Chunks extends AsyncIterable<Buffer> {
 }
 
 export interface InputOptions {
-  /** The input is one value, so gzip stays packed, and the size has a limit. */
+  /** The input is one value, so it stays compressed, and the size has a limit. */
   readonly isWhole?: boolean
 }
 
 /** Opens an input as {@link Input.open} does. */
 export type OpenInput = (path: string | undefined, options?: InputOptions) => Input
 
-/** The bytes of a file or of stdin, chunk by chunk. Gzip is recognised by its content and unpacked. */
+/** The bytes of a file or of stdin, chunk by chunk. Gzip and zstd are recognised by their content and unpacked. */
 export class Input {
   /** As given; `stdin` without a path. */
   readonly name: string
@@ -90,12 +93,12 @@ export class Input {
     return Buffer.concat(chunks)
   }
 
-  /** Throws what reading would throw, as far as the beginning shows it. Gzip is read to its end, which uses the input up. */
+  /** Throws what reading would throw, as far as the beginning shows it. A compressed input is read to its end, which uses it up. */
   async check(checkStart?: (input: Input) => Promise<void>): Promise<void> {
-    const start = await this.#stored.start(GZIP_START_BYTES)
+    const compression = await findCompression(this.#stored)
     await checkStart?.(this)
     if (this.#isWhole) this.#refuseLargeValue(this.sizeInBytes)
-    else if (isGzip(start)) await finished(Readable.from(this.#chunks).resume())
+    else if (compression) await finished(Readable.from(this.#chunks).resume())
   }
 
   #refuseLargeValue(bytes = this.#doneBytes): void {
@@ -186,18 +189,28 @@ function sizeOfFile(fd: number): number | undefined {
   }
 }
 
+/** Asks for a further byte only while all before it match, because a short first line of a pipe must not wait for more. */
+async function findCompression(source: ReadAhead): Promise<(typeof COMPRESSIONS)[number] | undefined> {
+  for (const compression of COMPRESSIONS) {
+    const { magic } = compression
+    let at = 0
+    while (at < magic.length && (await source.start(at + 1))[at] === magic[at]) at++
+    if (at === magic.length) return compression
+  }
+  return undefined
+}
+
 async function* unzipped(source: ReadAhead, name: string): AsyncGenerator<Buffer, void, void> {
-  // A short first line of a pipe must not wait for more.
-  const mayBeGzip = (await source.start(1))[0] === GZIP_FIRST_BYTE
-  if (!mayBeGzip || !isGzip(await source.start(GZIP_START_BYTES))) return yield* source
-  const gunzip = createGunzip({ chunkSize: CHUNK_BYTES })
+  const compression = await findCompression(source)
+  if (compression === undefined) return yield* source
+  const plain = compression.open()
   // The errors of both streams reach the reader of the last one.
-  pipeline(Readable.from(copiesOf(source), { objectMode: false }), gunzip, () => undefined)
+  pipeline(Readable.from(copiesOf(source), { objectMode: false }), plain, () => undefined)
   try {
-    yield* gunzip as AsyncIterable<Buffer>
+    yield* plain as AsyncIterable<Buffer>
   } catch (cause) {
     throwIfMachineFailure(cause)
-    const message = `${name} is compressed with gzip and cannot be decompressed: ${messageOf(cause)}`
+    const message = `${name} is compressed with ${compression.codec} and cannot be decompressed: ${messageOf(cause)}`
     throw new InvalidInputError(message, { file: name, cause })
   }
 }

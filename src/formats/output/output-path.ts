@@ -1,5 +1,5 @@
 import { type BigIntStats, rmSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { dirname, sep } from 'node:path'
 import { InvalidArgumentError, StorageIoError } from '../../base/errors.ts'
 import {
   findEntry,
@@ -8,7 +8,7 @@ import {
   linkChain,
 } from '../../base/platform/file-identity.ts'
 import { inputError, type Inputs } from '../../sources/locate/inputs.ts'
-import { type Origin, Readers } from '../../storage/index.ts'
+import { diskFileSystem, isDataRoot, makeDurableDirectory, type Origin, Readers } from '../../storage/index.ts'
 import { DirectOutput, findDescriptor, lacksRedirection } from './direct-output.ts'
 import { isJoinedByName, isLogFile } from './log-files.ts'
 import { haveSameStart, PartialFile, partialPathOf } from './partial-file.ts'
@@ -69,8 +69,13 @@ export class OutputPath {
     return (this.#found ?? findFile(partialPathOf(this.path))) !== undefined
   }
 
+  /** Whether the name is that of a directory, which need not exist. */
+  get isDirectory(): boolean {
+    return endsWithSeparator(this.path) || this.#found?.isDirectory() === true
+  }
+
   /**
-   * Throws InvalidArgumentError for a file that exists without `force` or `resume`, and StorageIoError if another command is
+   * Creates the directories that are missing. Throws InvalidArgumentError for a file that exists without `force` or `resume`, and StorageIoError if another command is
    * writing it.
    */
   async open(options: OutputOptions): Promise<OutputFile> {
@@ -87,9 +92,10 @@ export class OutputPath {
         throw existsError(path, 'is a disk', false)
       return DirectOutput.open(path, options.signal)
     }
+    if (!endsWithSeparator(path)) this.#makeDirectory(dirname(path))
     // Only `force` spares what a link leads to, and no hint may propose to write there.
     if (!force) this.#refuse(linkChain(path).slice(1))
-    if ((force ? findEntry(path) : findFile(path))?.isDirectory() === true) {
+    if (endsWithSeparator(path) || (force ? findEntry(path) : findFile(path))?.isDirectory()) {
       // Without a flag, every name that exists is wrong usage.
       const Refusal = force || resume ? StorageIoError : InvalidArgumentError
       throw new Refusal(`cannot write ${path}: it is a directory`, {
@@ -131,6 +137,21 @@ export class OutputPath {
   /** Removes the file, unless its name has become that of a log's file meanwhile. */
   remove(): void {
     if (!this.isDirect && !isLogFile(this.path)) rmSync(this.path, { force: true })
+  }
+
+  #makeDirectory(dir: string): void {
+    if (findEntry(dir) !== undefined) return
+    let above = dirname(dir)
+    while (findEntry(above) === undefined && above !== dirname(above)) above = dirname(above)
+    if (isDataRoot(diskFileSystem, above)) {
+      throw new InvalidArgumentError(
+        `cannot create ${dir}: Kafka does not start if a log directory has other directories than partitions`,
+        { file: dir, hint: 'name a directory outside it for the output' },
+      )
+    }
+    makeDurableDirectory(diskFileSystem, dir)
+    // A path such as `new/../orders-0/x` leads somewhere only now.
+    this.#check()
   }
 
   #check(): void {
@@ -180,6 +201,10 @@ export class OutputPath {
   #readersAt(path: string): Readers {
     return new Readers(this.#source.origins(), path)
   }
+}
+
+function endsWithSeparator(path: string): boolean {
+  return path.endsWith('/') || path.endsWith(sep)
 }
 
 function existsError(file: string, what: string, isResumable: boolean): InvalidArgumentError {

@@ -1,0 +1,75 @@
+import { finished } from 'node:stream/promises'
+import { constants, createZstdCompress, type ZstdCompress } from 'node:zlib'
+import type { OutputFile } from './output-path.ts'
+
+const CHUNK_BYTES = 256 * 1024
+
+/** Writes a file as one zstd frame with a checksum, because some readers stop after the first frame. */
+export class ZstdOutput {
+  readonly #file: Pick<OutputFile, 'write'>
+  #frame = new Frame()
+  #hasFailed = false
+
+  constructor(file: Pick<OutputFile, 'write'>) {
+    this.#file = file
+  }
+
+  async write(bytes: Uint8Array): Promise<void> {
+    await this.#frame.write(bytes)
+    await this.#writeWaiting()
+  }
+
+  /** Begins the frame again, for a file that is emptied. */
+  restart(): void {
+    this.#frame.abandon()
+    this.#frame = new Frame()
+  }
+
+  async finish(): Promise<void> {
+    await this.#frame.end()
+    await this.#writeWaiting()
+  }
+
+  /** Nothing is written after a failure, because the file would then have a gap. */
+  async #writeWaiting(): Promise<void> {
+    if (this.#hasFailed) return
+    this.#hasFailed = true
+    for (const bytes of this.#frame.waiting.splice(0)) await this.#file.write(bytes)
+    this.#hasFailed = false
+  }
+}
+
+/** Compresses in a thread of Node's, while the caller makes the next bytes. */
+class Frame {
+  readonly waiting: Buffer[] = []
+  readonly #stream: ZstdCompress = createZstdCompress({
+    chunkSize: CHUNK_BYTES,
+    params: { [constants.ZSTD_c_checksumFlag]: 1 },
+  }).on('data', (bytes: Buffer) => this.waiting.push(bytes))
+  /** Resolves to the error of the stream, if it has one. */
+  readonly #ended: Promise<unknown> = finished(this.#stream).catch((error: unknown) => error)
+  #lastWrite: Promise<unknown> | undefined
+
+  async write(bytes: Uint8Array): Promise<void> {
+    const copy = Buffer.from(bytes)
+    await this.#lastWrite
+    if (this.#stream.errored) throw this.#stream.errored
+    // A stream that fails does not call back.
+    this.#lastWrite = new Promise((resolve) => {
+      this.#stream.once('close', resolve).write(copy, () => {
+        this.#stream.off('close', resolve)
+        resolve(undefined)
+      })
+    })
+  }
+
+  async end(): Promise<void> {
+    this.#stream.end()
+    await this.#ended
+    if (this.#stream.errored) throw this.#stream.errored
+  }
+
+  abandon(): void {
+    this.#stream.destroy()
+  }
+}
