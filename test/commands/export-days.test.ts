@@ -29,7 +29,10 @@ function columnsOf(file: string, part = 'value', next = 'headers'): string {
   const at = (wanted: string): number => schema.findIndex(({ name }) => name === wanted)
   return schema
     .slice(at(part), at(next))
-    .map(({ name, type }) => (type ? `${name}:${type.replace('BYTE_ARRAY', 'TEXT')}` : name))
+    .map(({ name, type, logical_type: logical }) => {
+      if (logical?.type === 'NULL') return `${name}:NULL`
+      return type ? `${name}:${type.replace('BYTE_ARRAY', 'TEXT')}` : name
+    })
     .join(' ')
 }
 
@@ -70,6 +73,52 @@ describe.each(SCHEMA_FORMATS)('the days of a topic of %s', (format) => {
   })
 })
 
+describe('the days of JSON without a schema', () => {
+  async function logOf(...lines: string[]): Promise<string[]> {
+    const dir = join(temporaryFolder(), 'orders-0')
+    await runCommand(Append, [dir], { stdin: lines.join('\n') })
+    return [dir, '--value-as=decoded']
+  }
+
+  test.each([
+    ['20.00', 'a:DOUBLE'],
+    ['-2e1', 'a:DOUBLE'],
+    ['-20', 'a:INT64'],
+    ['null', 'a:NULL'],
+    ['[]', 'a list element:NULL'],
+  ])('type %s', async (a, columns) => {
+    expect(columnsOf(await exported(...(await logOf(`{"a":${a}}`))))).toBe(`value ${columns}`)
+  })
+
+  test('have the null type for the values of an empty log', async () => {
+    const dir = join(temporaryFolder(), 'orders-0')
+    mkdirSync(dir)
+    writeFileSync(join(dir, `${'0'.repeat(20)}.log`), '')
+    expect(columnsOf(await exported(dir, '--value-as=decoded'))).toBe('value:NULL')
+  })
+
+  test('have the types of the first and last records of each partition of a cluster', async () => {
+    const broker = await served({ topics: { orders: { partitions: 2 } } })
+    const quiet = Array<string>(300).fill('{"amount":20,"geo":null}')
+    const values = ['{"amount":0.5}', ...quiet, '{"geo":{"lat":1}}']
+    await broker.seed('orders', [
+      ...values.map((value) => ({ partition: 0, value })),
+      { partition: 1, value: '{"tip":1}' },
+    ])
+    const words = ['-b', broker.bootstrapServers.join(), '--topic=orders', '--value-as=decoded']
+    for (const day of [[], [NOTHING], ['--where=amount = 20']])
+      expect(columnsOf(await exported(...words, ...day))).toBe(
+        'value amount:DOUBLE geo lat:INT64 tip:INT64',
+      )
+  })
+
+  test('do not become JSON text for a stray record at an end', async () => {
+    const words = await logOf('1', '{"a":"x","b":0.5}', '{"a":1,"b":1}', '"test"')
+    const file = await exported(...words, '--offset=2', '--until-offset=3')
+    expect(columnsOf(file)).toBe('value a:INT64 b:DOUBLE')
+  })
+})
+
 describe('a JSON Schema', () => {
   const [integer, number, string] = [{ type: 'integer' }, { type: 'number' }, { type: 'string' }]
   const object = (properties: object) => ({ type: 'object', properties })
@@ -99,6 +148,17 @@ describe('a JSON Schema', () => {
     [{}, 'a:TEXT'],
   ])('types %j', async (a, columns) => {
     expect(columnsOf(await exported(...(await logOf(a, '{}'))))).toBe(`value ${columns}`)
+  })
+
+  test('keeps an integer that is written with a fraction', async () => {
+    expect(await valuesOf(await exported(...(await logOf(integer, '{"a":2.0}'))))).toEqual([
+      { a: 2n },
+    ])
+  })
+
+  test('rounds no fraction in a field that should be an integer', async () => {
+    const file = await exported(...(await logOf(integer, '{"a":2.0}', '{"a":0.5}')))
+    expect(await valuesOf(file)).toEqual([{ a: 2 }, { a: 0.5 }])
   })
 
   test('keeps a map as JSON, whatever names it has', async () => {

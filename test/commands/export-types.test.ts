@@ -1,7 +1,7 @@
 import { parquetReadObjects } from 'hyparquet'
-import { readFileSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
-import { gunzipSync } from 'node:zlib'
+import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { gunzipSync, zstdDecompressSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
@@ -17,16 +17,65 @@ async function partition(stdin: string | Uint8Array): Promise<string> {
   return dir
 }
 
-test.each(['csv', 'ndjson'])('.%s.gz goes out and comes back', async (format) => {
+test.each([
+  ['csv', 'gz', gunzipSync],
+  ['ndjson', 'gz', gunzipSync],
+  ['csv', 'zst', zstdDecompressSync],
+  ['ndjson', 'zst', zstdDecompressSync],
+])('.%s.%s goes out and comes back', async (format, suffix, unpack) => {
   const dir = await partition('a:1\nb:2\n')
-  const file = join(temporaryFolder(), `out.${format}.gz`)
+  const file = join(temporaryFolder(), `out.${format}.${suffix}`)
   expect(await runCommand(Export, [dir, '--output', file])).toMatchObject({ exitStatus: 0 })
   const plain = await runCommand(Export, [dir, '--format', format])
-  expect(gunzipSync(readFileSync(file)).toString()).toBe(plain.stdout)
+  expect(unpack(readFileSync(file)).toString()).toBe(plain.stdout)
   const copy = join(temporaryFolder(), 'copy-0')
   expect(await runCommand(Import, [copy, file])).toMatchObject({ stderr: '', exitStatus: 0 })
   const { stdout } = await runCommand(Read, [copy, '--template', '%k=%s '])
   expect(stdout).toBe('a=1 b=2 ')
+})
+
+test('a .zst file begins again if a late record changes its columns', async () => {
+  const dir = await partition(`${'a:{"x":1}\n'.repeat(3 * SAMPLE_RECORDS)}a:{"y":2}\n`)
+  const file = join(temporaryFolder(), 'out.csv.zst')
+  await runCommand(Export, [dir, '--value-as=decoded', '-o', file])
+  const plain = await runCommand(Export, [dir, '--value-as=decoded', '--format=csv'])
+  expect(zstdDecompressSync(readFileSync(file)).toString()).toBe(plain.stdout)
+})
+
+test('a .zst file is not resumed, is imported once beside its original, and not if it is cut', async () => {
+  const dir = await partition('a:1\n')
+  const file = join(temporaryFolder(), 'out.ndjson')
+  for (const name of [file, `${file}.zst`]) await runCommand(Export, [dir, '-o', name])
+  const resumed = await runCommand(Export, [dir, '-o', `${file}.zst`, '--resume'])
+  expect(resumed.stderr).toContain('--resume does not work with .zst')
+  const copy = join(temporaryFolder(), 'copy-0')
+  expect((await runCommand(Import, [copy, dirname(file)])).stdout).toMatch(/^1 record /)
+  truncateSync(`${file}.zst`, readFileSync(`${file}.zst`).length - 1)
+  const cut = await runCommand(Import, [copy, `${file}.zst`])
+  expect(cut.stderr).toContain('is compressed with zstd and cannot be decompressed')
+})
+
+test('--value-as decoded writes nested JSON to NDJSON, which can be resumed', async () => {
+  const dir = await partition('a:{"x": 1}\n')
+  const file = join(temporaryFolder(), 'out.ndjson')
+  const resume = () => runCommand(Export, [dir, '--value-as=decoded', '-o', file, '--resume'])
+  expect((await resume()).stderr).toContain('--value-column value')
+  await runCommand(Append, [dir, '--value={"x":2}'])
+  expect((await resume()).exitStatus).toBe(0)
+  expect(readFileSync(file, 'utf8').match(/"value":\{.*?\}/g)).toEqual([
+    '"value":{"x":1}',
+    '"value":{"x":2}',
+  ])
+})
+
+test('a missing directory of the output is created, but not in a log directory', async () => {
+  const dir = await partition('a:1\n')
+  const exportTo = async (file: string) => (await runCommand(Export, [dir, '-o', file])).exitStatus
+  const top = temporaryFolder()
+  expect(await exportTo(join(top, '2026/01/out.csv'))).toBe(0)
+  writeFileSync(join(top, 'meta.properties'), '')
+  expect(await exportTo(join(top, '2027/01/out.csv'))).toBe(2)
+  expect(existsSync(join(top, '2027'))).toBe(false)
 })
 
 /** @param notes how many lines stderr has */
@@ -71,13 +120,13 @@ test.each([
   [
     'csv',
     '--value-as=json',
-    '--value-as json is for Parquet',
+    '--value-as json is for Parquet, json and ndjson',
     '--value-as decoded gives each field',
   ],
   [
     'json',
-    '--value-as=decoded',
-    '--value-as decoded is for Parquet, csv and tsv',
+    '--value-as=bytes',
+    '--value-as bytes is for Parquet',
     '--value-decoder writes decoded values to any format',
   ],
   [
@@ -90,7 +139,7 @@ test.each([
     'tsv',
     '--compression=zstd',
     '--compression is for Parquet',
-    'a name that ends with .gz compresses the file',
+    'a name that ends with .gz or .zst compresses the file',
   ],
 ])('%s refuses %s', async (format, flag, message, hint) => {
   const dir = await partition('a:{"x": 1}\n')

@@ -17,7 +17,7 @@ interface ColumnOrigin extends Pick<FieldType, 'time' | 'needsDebezium'> {
   readonly isDuration?: boolean
   /** One version of a schema has a long where another has a fraction. The column takes each long that a double holds. */
   readonly takesLongs?: boolean
-  /** All values are whole numbers, even if one is written like `1.0`, which JSON Schema counts as an integer. */
+  /** The column is an `integer` of JSON Schema, which counts a number such as `1.0` as one. */
   readonly isWhole?: boolean
 }
 
@@ -120,6 +120,8 @@ export function withColumnsOf(other: ColumnType, own: ColumnType, areVersions = 
   }
   // The records of a day may have both the long and the fraction.
   if (other.takesLongs && own.kind === 'json' && !areVersions) return other
+  // A record that has a true fraction widens the column again.
+  if (other.isWhole && own.kind === 'double' && !areVersions) return other
   const kinds = [other, own].map(({ kind, time }) => (time ? undefined : kind))
   const hasFraction = kinds.includes('double') || kinds.includes('float')
   if (areVersions && hasFraction && kinds.includes('long'))
@@ -194,7 +196,6 @@ function unifiedScalar(a: ColumnType, b: ColumnType): ColumnType {
   if ('unit' in a && 'unit' in b && a.kind === b.kind) {
     return a.unit === b.unit && a.isUtc === b.isUtc ? a : JSON_TYPE
   }
-  if (a.isWhole && b.kind === 'double') return b.isWhole ? a : b
   if (a.kind === b.kind || (a.takesLongs && b.kind === 'long')) return a
   if (WIDER[a.kind]?.includes(b.kind) === true) return b
   if (WIDER[b.kind]?.includes(a.kind) === true) return a

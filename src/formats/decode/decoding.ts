@@ -2,7 +2,12 @@ import { findFile } from '../../base/platform/file-identity.ts'
 import type { Decoding, DecodingMessage } from '../../sources/read/decoding.ts'
 import { readsSchemas } from '../../sources/read/key-schemas.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
-import { findDeclaredType, type FindDeclaredType, findTypeOfEnds, type PartDecoder } from './declared-types.ts'
+import {
+  findDeclaredType,
+  type FindDeclaredType,
+  findTypeOfEnds,
+  type PartDecoder,
+} from './declared-types.ts'
 import { decoderOf, findDecoderModule } from './decoder.ts'
 import { namesSchema } from './schema-ids.ts'
 import { decoderHint, keepsText } from './decoder-hint.ts'
@@ -176,20 +181,22 @@ async function decodingWith(
     needsValueDecoder: keepsText(valueDecoder)
       ? ({ value, headers }) => value !== null && namesSchema(value, { headers, part: 'value' })
       : undefined,
-    declaredTypes: (stored) => async ({ met, needsOtherValues }) => {
-      const [name, factory] = [options[`${met.part}Decoder`], decodersOf?.[met.part]]
-      if (!name || !factory) return undefined
-      const aside = async (): ReturnType<PartDecoder['aside']> =>
-        factoryOf(options, findings.aside(), met.part, name)
-      // Only values tell what plain JSON or a module gives.
-      const mayDeclare = findDecoderModule(name) === undefined && !/^json$/i.test(name)
-      const decoder = { factory, hasSchemas: readsSchemas(name), aside }
-      const declared = mayDeclare ? await findDeclaredType(stored, decoder, met) : undefined
-      // `json-schema` may find no schema, and then reads plain JSON.
-      const lacksSchema = !mayDeclare || (declared === undefined && decoder.hasSchemas)
-      const other = lacksSchema && needsOtherValues ? await aside() : undefined
-      return other ? findTypeOfEnds(stored, other, met.part) : declared
-    },
+    declaredTypes:
+      (stored) =>
+      async ({ met, needsOtherValues }) => {
+        const [name, factory] = [options[`${met.part}Decoder`], decodersOf?.[met.part]]
+        if (!name || !factory) return undefined
+        const aside = async (): ReturnType<PartDecoder['aside']> =>
+          factoryOf(options, findings.aside(), met.part, name)
+        // Only values tell what plain JSON or a module gives.
+        const mayDeclare = findDecoderModule(name) === undefined && !/^json$/i.test(name)
+        const decoder = { factory, hasSchemas: readsSchemas(name), aside }
+        const declared = mayDeclare ? await findDeclaredType(stored, decoder, met) : undefined
+        // `json-schema` may find no schema, and then reads plain JSON.
+        const lacksSchema = !mayDeclare || (declared === undefined && decoder.hasSchemas)
+        const other = lacksSchema && needsOtherValues ? await aside() : undefined
+        return other ? findTypeOfEnds(stored, other, met.part) : declared
+      },
     hintFor: (record, filter) => decoderHint(record, filter, options),
   }
 }

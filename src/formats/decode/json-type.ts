@@ -32,7 +32,7 @@ const SHORT_NUMBER_BYTES = 18
 
 const STRING_TYPE = typeOfValue('')
 const BOOLEAN_TYPE = typeOfValue(true)
-const WHOLE_DOUBLE_TYPE: ColumnType = { kind: 'double', isWhole: true }
+const DOUBLE_TYPE = typeOfValue(0.5)
 const NO_FIELDS: RecordType = { kind: 'record', fields: new Map() }
 
 interface Layout {
@@ -83,12 +83,12 @@ export function typeWithJson(
       return known.kind === 'list' && known.item === item ? known : { kind: 'list', item }
     }
     default:
-      return unifiedType(known, typeOfNumberAt(bytes, start, end))
+      return unifiedType(known, typeOfNumberAt(known, bytes, start, end))
   }
 }
 
 /** A number such as `20.00` or `2e1` is a double, because the next one in its field may well be `19.99`. */
-function typeOfNumberAt(bytes: Buffer, start: number, end: number): ColumnType {
+function typeOfNumberAt(known: ColumnType, bytes: Buffer, start: number, end: number): ColumnType {
   const number = numberAt(bytes, start, end)
   const isOrdinary =
     end - start <= SHORT_NUMBER_BYTES &&
@@ -96,9 +96,9 @@ function typeOfNumberAt(bytes: Buffer, start: number, end: number): ColumnType {
     (number !== 0 || end - start < '1e-400'.length)
   const value = isOrdinary ? number : losslessNumberOf(bytes.toString('latin1', start, end))
   const type = typeOfValue(value)
-  if (type.kind !== 'integer') return type
+  if (type.kind !== 'integer' || known.isWhole) return type
   const firstDigit = bytes[start] === MINUS ? start + 1 : start
-  return afterDigits(bytes, firstDigit, end) === end ? type : WHOLE_DOUBLE_TYPE
+  return afterDigits(bytes, firstDigit, end) === end ? type : DOUBLE_TYPE
 }
 
 function typeWithObject(
