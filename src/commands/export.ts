@@ -47,8 +47,8 @@ or with --output -, the records go to stdout, which does not work for Parquet.
 
 The command writes FILE.partial, and renames it to FILE when it is complete. Even with --force, it never replaces its \
 source or a file of a log. It writes straight into a pipe or a device. --resume continues an interrupted CSV, TSV or \
-NDJSON export, or adds the new records of every partition to a complete one. It exits with 3 if records were deleted \
-meanwhile, and refuses a replaced topic and other encodings or decoders.
+NDJSON export, or adds the new records of every partition to a complete one. With --output DIR/ --format parquet, it adds them \
+to the directory as one more file, which has the columns of the earlier ones. It exits with 3 if records were deleted meanwhile, and refuses a replaced topic and other encodings or decoders.
 
 In CSV and TSV, a cell such as =1+1 gets an apostrophe, so that a spreadsheet does not take it for a formula. Its \
 encoding is then "escaped", and an import removes the apostrophe.
@@ -67,13 +67,17 @@ FILE.partial, and exits with 3. --skip-damaged continues after the damage.`
       description: 'Write lines of JSON, and later add what was appended since.',
       command: '<%= config.bin %> export data/orders-0 --output orders.ndjson --resume',
     },
+    {
+      description: 'Add a Parquet file with the records that are new since the last run.',
+      command: '<%= config.bin %> export data/orders-0 --output orders/ --format parquet --resume',
+    },
   ]
   static override args = recordArgs
   static override strict = false
   static override flags = {
     output: Flags.string({ char: 'o', summary: 'Write to FILE; - is stdout.', helpValue: 'FILE' }),
     resume: Flags.boolean({
-      summary: 'Add the records that follow those in FILE.',
+      summary: 'Add the records that follow those in FILE, or in the Parquet files of DIR/.',
       dependsOn: ['output'],
       exclusive: ['force', 'last', 'max-records', 'max-messages', 'merge'],
     }),
@@ -145,7 +149,11 @@ FILE.partial, and exits with 3. --skip-damaged continues after the damage.`
       yieldToEventLoop,
     }
     const decoders = decodingOptionsOf({ ...flags, ...columns.decoders })
-    const importNote = importCommandNote(output?.isDirect === true ? undefined : path, options, decoders)
+    const importNote = importCommandNote(
+      output?.isDirect === true ? undefined : path,
+      options,
+      decoders,
+    )
     const isHidden = path === undefined && (process.stdout.isTTY || isStdoutPiped())
     // The export itself does not see the pass that chooses the latest or the last records.
     const hasFirstPass = !resume && (flags['latest-per-key'] || flags.last !== undefined)

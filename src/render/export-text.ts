@@ -14,8 +14,9 @@ export function uncommittedNote(records: number | null): string | undefined {
 }
 
 /** The human-readable result of an export to a file. */
-export function exportText({ file, bytes, records, interrupted }: ExportResult): string {
+export function exportText({ file, format, bytes, records, interrupted }: ExportResult): string {
   const count = plural(records, 'record')
   if (interrupted === true) return `Interrupted after ${count}\n`
+  if (format === 'parquet' && bytes === 0) return `No new records for ${escapeLine(file)}\n`
   return `${count} to ${escapeLine(file)} (${formatBytes(bytes)})\n`
 }

@@ -1,6 +1,10 @@
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { type ColumnKinds, columnKindsOf, isDecodedKind } from '../../formats/export/column-kinds.ts'
+import {
+  type ColumnKinds,
+  columnKindsOf,
+  isDecodedKind,
+} from '../../formats/export/column-kinds.ts'
 import { EXPORT_FORMATS, type ExportFormat } from '../../formats/export/destination.ts'
 import {
   COLUMN_KINDS,

@@ -37,9 +37,7 @@ export function writeDescription(
 ): KeyValue[] {
   const describe = (part: Part): PartDescription => {
     const as = options[part]
-    const given = options[`${part}Decoder`]
-    // The directory of a decoder module is of no use to whoever gets the file.
-    const decoder = given === undefined ? undefined : basename(given).toLowerCase()
+    const decoder = decoderNameOf(options[`${part}Decoder`])
     const column = typed[part]
     const hasSchemaIds = /^json.?schema$/.test(decoder ?? '') ? withSchemaIds.has(part) : undefined
     return {
@@ -52,6 +50,11 @@ export function writeDescription(
   }
   const description: Description = { key: describe('key'), value: describe('value') }
   return [{ key: METADATA_KEY, value: JSON.stringify(description) }]
+}
+
+/** The directory of a decoder module is of no use to whoever gets the file. */
+export function decoderNameOf(given: string | undefined): string | undefined {
+  return given === undefined ? undefined : basename(given).toLowerCase()
 }
 
 /** Returns undefined for a file that has none. Throws SyntaxError. */

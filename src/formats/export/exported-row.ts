@@ -9,14 +9,20 @@ import type { Part } from './decoded-types.ts'
 /** A record as a file has it. What serves to compare it is undefined for a very large one. */
 export interface ExportedRow {
   readonly offset: bigint
-  readonly timestamp: bigint
-  /** A hash of its timestamp type, key, value and headers. It depends on the decoders, but not on how the file spells bytes. */
+  /** Undefined if a broker removed the record before a Parquet file could note it. */
+  readonly timestamp?: bigint | undefined
+  /**
+   * A hash of its timestamp type, key, value and headers. It depends on the decoders, but not on how the file spells bytes. Parquet
+   * files store it, so it must not change.
+   */
   readonly content?: string
   /** Its leader epoch, producer and sequence. */
   readonly origin?: string
   readonly isTransactional?: boolean
   /** A part that the export would not have written in that way. */
   readonly misfit?: Part | undefined
+  /** The producers whose transactions span this record, and were known to be committed when a Parquet file got it. */
+  readonly committedProducerIds?: readonly bigint[] | undefined
 }
 
 /** What an export writes. */
@@ -30,6 +36,7 @@ export interface RowLayout {
 
 export const MAX_COMPARED_BYTES = 4 * 1024 * 1024
 
+const CONTENT_DIGITS = 16
 const OFFSET_AND_TIMESTAMP = /^(?:\{"offset":)?(\d+)[,\t](?:"timestamp":)?(-?\d+)/
 const ORIGIN_FIELDS = ['partitionLeaderEpoch', 'producerId', 'producerEpoch', 'sequence']
 
@@ -61,7 +68,7 @@ export function parseRow(bytes: Buffer, layout: RowLayout): ExportedRow | undefi
   const parts = [key, value].map(({ bytes }) => bytes && hash('sha256', bytes))
   return {
     ...place,
-    content: hash('sha256', JSON.stringify([parts, others])),
+    content: hash('sha256', JSON.stringify([parts, others])).slice(0, CONTENT_DIGITS),
     origin: origin.join(),
     isTransactional,
     misfit: (['key', 'value'] as const).find((part) => !fields[part].fits),

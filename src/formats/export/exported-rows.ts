@@ -52,13 +52,13 @@ export class ExportedRows {
     for (const [name, [start, end]] of places) this.last.set(name, this.#rowAt(start, end))
   }
 
-  /** The rows that have these offsets, by the names of their partitions. */
-  find(offsets: ReadonlyMap<string, bigint>): ReadonlyMap<string, ExportedRow> {
+  /** The rows that have the offsets of these records, by the names of their partitions. */
+  find(records: ReadonlyMap<string, ExportedRow>): ReadonlyMap<string, ExportedRow> {
     const found = new Map<string, ExportedRow>()
-    if (offsets.size === 0) return found
+    if (records.size === 0) return found
     const { delimiter = ',' } = this.#layout
     const wanted = new Map(
-      Array.from(offsets, ([name, offset]) => [name, Buffer.from(`${offset}${delimiter}`)]),
+      Array.from(records, ([name, { offset }]) => [name, Buffer.from(`${offset}${delimiter}`)]),
     )
     this.#scan((name, start, end, head, at) => {
       const text = wanted.get(name)

@@ -1,4 +1,4 @@
-import type { RowGroup, SchemaElement } from 'hyparquet'
+import type { KeyValue, RowGroup, SchemaElement } from 'hyparquet'
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
@@ -81,6 +81,11 @@ interface TableColumn {
   readonly add: (view: RecordView, from: PartitionColumns | undefined) => void
 }
 
+export interface ParquetWriter extends ExportWriter {
+  /** @param metadata goes into the footer, after the description */
+  end(metadata?: readonly KeyValue[]): Uint8Array
+}
+
 /**
  * Loads the Parquet library. The writer throws InvalidInputError for a record that does not fit its columns, and has then no
  * valid file.
@@ -92,7 +97,7 @@ export async function parquetWriter(
   hasLabel: boolean,
   options: ParquetOptions,
   types: DecodedTypes = NO_TYPES,
-): Promise<ExportWriter> {
+): Promise<ParquetWriter> {
   const library = await import('./parquet-file.ts')
   const table = new TableColumns(library, options, types)
   const columns = [
@@ -174,8 +179,8 @@ export async function parquetWriter(
         typed.forEach((column, index) => column.addNulls(nulls[index] ?? []))
       },
     },
-    end: () => {
-      file.finish(writeDescription(options, table.typed, schemas.parts))
+    end: (metadata = []) => {
+      file.finish([...writeDescription(options, table.typed, schemas.parts), ...metadata])
       return file.take()
     },
   }

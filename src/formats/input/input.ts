@@ -16,8 +16,16 @@ const YIELD_EVERY_MS = 50
 
 /** The compressed files that are unpacked, and how they begin. */
 const COMPRESSIONS = [
-  { codec: 'gzip', magic: [0x1f, 0x8b, 0x08], open: () => createGunzip({ chunkSize: CHUNK_BYTES }) },
-  { codec: 'zstd', magic: [0x28, 0xb5, 0x2f, 0xfd], open: () => createZstdDecompress({ chunkSize: CHUNK_BYTES }) },
+  {
+    codec: 'gzip',
+    magic: [0x1f, 0x8b, 0x08],
+    open: () => createGunzip({ chunkSize: CHUNK_BYTES }),
+  },
+  {
+    codec: 'zstd',
+    magic: [0x28, 0xb5, 0x2f, 0xfd],
+    open: () => createZstdDecompress({ chunkSize: CHUNK_BYTES }),
+  },
 ] as const
 
 /** A stream, or the part of one that an input uses. */
@@ -190,7 +198,9 @@ function sizeOfFile(fd: number): number | undefined {
 }
 
 /** Asks for a further byte only while all before it match, because a short first line of a pipe must not wait for more. */
-async function findCompression(source: ReadAhead): Promise<(typeof COMPRESSIONS)[number] | undefined> {
+async function findCompression(
+  source: ReadAhead,
+): Promise<(typeof COMPRESSIONS)[number] | undefined> {
   for (const compression of COMPRESSIONS) {
     const { magic } = compression
     let at = 0

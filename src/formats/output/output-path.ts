@@ -8,7 +8,13 @@ import {
   linkChain,
 } from '../../base/platform/file-identity.ts'
 import { inputError, type Inputs } from '../../sources/locate/inputs.ts'
-import { diskFileSystem, isDataRoot, makeDurableDirectory, type Origin, Readers } from '../../storage/index.ts'
+import {
+  diskFileSystem,
+  isDataRoot,
+  makeDurableDirectory,
+  type Origin,
+  Readers,
+} from '../../storage/index.ts'
 import { DirectOutput, findDescriptor, lacksRedirection } from './direct-output.ts'
 import { isJoinedByName, isLogFile } from './log-files.ts'
 import { haveSameStart, PartialFile, partialPathOf } from './partial-file.ts'
@@ -114,6 +120,15 @@ export class OutputPath {
     return PartialFile.create(path, this.#found, this.#readersAt(path))
   }
 
+  /** Begins a further file for the directory that the path names, and keeps other commands from adding one meanwhile. */
+  openInDirectory(): PartialFile {
+    const dir = endsWithSeparator(this.path) ? this.path : this.path + sep
+    this.#makeDirectory(dir)
+    const realDir = dirname(inRealDirectory(partialPathOf(dir)))
+    this.#refuse([dir, realDir].map(partialPathOf))
+    return PartialFile.createFor({ dir, realDir }, this.#readersAt(partialPathOf(realDir)))
+  }
+
   /** Writes a text that is made after the opening, so that nobody waits for it in vain. An error leaves nothing behind. */
   async writeWhole<T extends { readonly text: string }>(
     options: Pick<OutputOptions, 'force' | 'signal'>,
@@ -156,6 +171,8 @@ export class OutputPath {
 
   #check(): void {
     const { path } = this
+    // A directory is never replaced, so it may have an input below it.
+    if (endsWithSeparator(path) && !isLogFile(path)) return
     if (!this.isDirect) return this.#refuse([path, partialPathOf(path)])
     if (lacksRedirection(path)) {
       throw new InvalidArgumentError(`cannot write ${path}: it was not opened for output`, {

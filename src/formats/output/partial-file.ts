@@ -18,9 +18,10 @@ import {
   writeSync,
 } from 'node:fs'
 import { basename, dirname } from 'node:path'
+import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { findEntry, findFile, ifReachable, isSameFile } from '../../base/platform/file-identity.ts'
-import { errorCodeOf } from '../../base/platform/system-errors.ts'
+import { errorCodeOf, isSystemError } from '../../base/platform/system-errors.ts'
 import {
   diskFileSystem,
   type Readers,
@@ -48,7 +49,7 @@ export function partialPathOf(path: string): string {
  */
 export class PartialFile {
   readonly path: string
-  readonly partialPath: string
+  partialPath: string
   #fd: number | undefined
   #isLocked = false
   #isNew = true
@@ -82,6 +83,30 @@ export class PartialFile {
   static create(path: string, replaced: BigIntStats | undefined, readers: Readers): PartialFile {
     const file = new PartialFile(path, replaced, readers)
     return file.#orClose(() => file.#renew())
+  }
+
+  /**
+   * Begins a file for a directory, which gets its name in {@link commit}. Until then it is `DIR.partial`, because Polars and a glob
+   * such as `DIR/*` read hidden files too. Where it cannot leave the directory, as on a volume of its own, it is `DIR/.partial`.
+   * Throws StorageIoError if another command is writing either.
+   *
+   * @param names the directory with a separator at its end, and its real path without one
+   */
+  static createFor(
+    names: { readonly dir: string; readonly realDir: string },
+    readers: Readers,
+  ): PartialFile {
+    // The file begins inside, so that it inherits the directory's group and access list, and its lock covers the move.
+    const file = PartialFile.create(names.dir, undefined, readers)
+    try {
+      closeAfter(new PartialFile(names.realDir, undefined), ({ partialPath }) =>
+        file.#moveIfPossible(partialPath),
+      )
+      return file
+    } catch (error) {
+      file.discard()
+      throw error
+    }
   }
 
   /**
@@ -134,23 +159,26 @@ export class PartialFile {
     }
   }
 
-  /** The contents are on the disk before the file gets its name, and the name before this returns. */
-  commit(): void {
+  /**
+   * The contents are on the disk before the file gets its name, and the name before this returns.
+   * @param path the name of a file that was made by {@link createFor}
+   */
+  commit(path = this.path): void {
     this.#keepPermissions(0)
     syncDescriptor(this.partialPath, this.#openFd)
     try {
       if (!this.#isAt(this.partialPath)) {
         throw new StorageIoError(
-          `${this.path} was not written, because another command has replaced or removed ${this.partialPath}`,
-          { file: this.path },
+          `${path} was not written, because another command has replaced or removed ${this.partialPath}`,
+          { file: path },
         )
       }
       this.#closeUnlessLocked()
-      renameSync(this.partialPath, this.path)
+      renameSync(this.partialPath, path)
     } finally {
       this.close()
     }
-    diskFileSystem.syncDirectory(dirname(this.path))
+    diskFileSystem.syncDirectory(dirname(path))
   }
 
   /** Keeps `NAME.partial`. */
@@ -174,6 +202,15 @@ export class PartialFile {
   get #openFd(): number {
     assert(this.#fd !== undefined, `${this.partialPath} is closed`)
     return this.#fd
+  }
+
+  #moveIfPossible(partialPath: string): void {
+    try {
+      renameSync(this.partialPath, partialPath)
+      this.partialPath = partialPath
+    } catch (error) {
+      if (!isSystemError(error)) throw error
+    }
   }
 
   #continue(unfinished: string): void {

@@ -9,7 +9,7 @@ import { expect, test } from 'vitest'
 import { KafkatsError } from '../../../src/base/errors.ts'
 import { jsonTextOf } from '../../../src/formats/decode/json-text.ts'
 import { parquetRecords } from '../../../src/formats/input/parquet/reader.ts'
-import { openParquetFile } from '../../../src/formats/input/parquet/source.ts'
+import { openParquetFile } from '../../../src/formats/parquet/file.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { kept, readText } from '../../support/input.ts'
 

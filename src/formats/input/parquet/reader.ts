@@ -18,7 +18,7 @@ import { applyDescription, type Exported } from './exported.ts'
 import { type Field, fieldOf } from './fields.ts'
 import { type ReadBytes, readFooter, type RowGroup } from '../../parquet/footer.ts'
 import { findRangeIndex, type RangeIndex } from './pandas.ts'
-import type { ParquetSource } from './source.ts'
+import type { ParquetSource } from '../../parquet/file.ts'
 import { markSparkVariants } from './spark.ts'
 import { FineTime } from './times.ts'
 import {

@@ -1,29 +1,6 @@
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
-import { InvalidInputError } from '../../../base/errors.ts'
 import { TemporaryFile } from '../../../sources/objects/temporary-file.ts'
+import type { ParquetSource } from '../../parquet/file.ts'
 import type { Input } from '../input.ts'
-
-/** The bytes of a Parquet file, which is read from its end. Close it. */
-export interface ParquetSource {
-  readonly name: string
-  readonly size: number
-  /** Fills the target, which must end within the file. */
-  copy(target: Uint8Array, position: number): void
-  close(): void
-}
-
-export function openParquetFile(path: string): ParquetSource {
-  const fd = openSync(path, 'r')
-  return {
-    name: path,
-    size: fstatSync(fd).size,
-    copy: (target, position) => {
-      if (readSync(fd, target, 0, target.length, position) === target.length) return
-      throw new InvalidInputError(`${path} became shorter while it was read`, { file: path })
-    },
-    close: () => closeSync(fd),
-  }
-}
 
 /** Holds Parquet from stdin or a pipe in a temporary file, which all readings of an import share. Close it. */
 export class PipedParquet {

@@ -1,0 +1,140 @@
+/** A directory of Parquet files is continued by a further file, which appears under its name only when it is complete. */
+import { parquetSchema } from 'hyparquet'
+import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
+import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
+import { InvalidArgumentError } from '../../base/errors.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { PartialFile } from '../output/partial-file.ts'
+import { isDecodedKind } from './column-kinds.ts'
+import type { DecodedTypes } from './decoded-types.ts'
+import { decoderNameOf, type Description, type PartDescription } from './description.ts'
+import { typesOfFile } from './earlier-types.ts'
+import { ExportedFiles } from './exported-files.ts'
+import type { ExportedRow } from './exported-row.ts'
+import { UNLABELLED } from './exported-rows.ts'
+import { ndjsonWriter } from './ndjson.ts'
+import { parquetFormat } from './parquet-format.ts'
+import type { ParquetOptions, ParquetWriter } from './parquet.ts'
+import { findCommittedProducerIds } from './passed-transactions.ts'
+import { writeResumePoint } from './resume-point.ts'
+import { resumedSources, type ResumeOptions } from './resume.ts'
+import type { ExportOutcome } from './run.ts'
+import { recordUpTo } from './same-log.ts'
+import { exportTyped, type TypedSelection } from './type-passes.ts'
+
+export interface DirectoryOptions extends TypedSelection {
+  readonly parquet: ParquetOptions
+}
+
+/** A row is compared as a line of NDJSON, whatever its columns are. */
+const COMPARED_AS = {
+  delimiter: undefined,
+  encodings: { key: 'utf8', value: 'utf8' },
+  isDecoded: { key: true, value: true },
+} as const
+
+/**
+ * Writes the records that follow those in a directory's files, and commits the file unless there are none. Throws what
+ * {@link resumedSources} and {@link exportTyped} throw.
+ *
+ * @param file its path is the directory, which no other export continues while it is held
+ * @returns with the path of the new file, if there is one
+ */
+export async function addParquetFile(
+  sources: readonly RecordSource[],
+  file: PartialFile,
+  options: DirectoryOptions,
+): Promise<ExportOutcome & { readonly added?: string }> {
+  const { path } = file
+  const { parquet, isLabelled, selection, signal } = options
+  const files = new ExportedFiles(path)
+  const { newest, unnumbered } = files
+  const hasStart = typeof selection.startAt === 'bigint' || selection.startTimestamp !== undefined
+  if (newest === undefined && unnumbered !== undefined && !hasStart) {
+    throw new InvalidArgumentError(
+      `${unnumbered} has exported records, but was not written by --resume and does not say how far it goes; nothing was added`,
+      {
+        file: unnumbered,
+        hint: 'name a new directory, or begin after its records with --offset or --timestamp',
+      },
+    )
+  }
+  const earlier = newest && {
+    ...typesOfFile(parquetSchema(newest.metadata), newest.description),
+    hasBinaryKeys: parquet.mayKeysBeBytes === true && newest.description.key.as === 'bytes',
+  }
+  if (newest && earlier) requireSameColumns(newest, earlier, parquet)
+  const comparison: ResumeOptions = {
+    ...options,
+    ...COMPARED_AS,
+    path,
+    isDirectory: true,
+    wasComplete: newest !== undefined,
+    newWriter: () => ndjsonWriter(COMPARED_AS.encodings),
+  }
+  // After the signal the export ends before its first record, whatever its sources are.
+  const from = (await unlessAborted(resumedSources(sources, files, comparison), signal)) ?? sources
+
+  // The footer has to wait until the last rows are known.
+  const format = parquetFormat(isLabelled, parquet)
+  let writer: ParquetWriter | undefined
+  const output = {
+    write: (bytes: Uint8Array) => (file.write(bytes), true),
+    restart: () => file.cut(0),
+  }
+  const outcome = await exportTyped(from, output, options, {
+    ...format,
+    earlier,
+    writerFor: async (types) => {
+      writer = await format.writerFor(types)
+      return { ...writer, end: () => new Uint8Array() }
+    },
+  })
+  const ends = sources.flatMap((source, index) => {
+    const offset = outcome.partitions[index]?.lastOffset ?? null
+    return offset === null ? [] : [{ source, offset }]
+  })
+  if (!outcome.isComplete || ends.length === 0 || writer === undefined) return outcome
+  const rows = await mapInChunks(ends, async ({ source, offset }) => {
+    const label = isLabelled ? source.name : UNLABELLED
+    return [label, await lastRowOf(source, offset, comparison)] as const
+  })
+  const last = new Map([...files.last, ...rows])
+  file.write(writer.end([writeResumePoint({ file: files.nextNumber, last })]))
+  file.commit(files.nextPath)
+  return { ...outcome, added: files.nextPath }
+}
+
+/** Reads an exported record again, because a worker may have written it. A broker may have removed it since. */
+async function lastRowOf(
+  source: RecordSource,
+  offset: bigint,
+  options: ResumeOptions,
+): Promise<ExportedRow> {
+  const row = await recordUpTo(source, offset, { ...options, signal: undefined })
+  const committedProducerIds = findCommittedProducerIds(source, offset, options)
+  return { ...(row?.offset === offset ? row : { offset }), committedProducerIds }
+}
+
+/** Throws InvalidArgumentError if keys or values would get another form than the earlier files have, even if their records are gone. */
+function requireSameColumns(
+  { path, description }: { readonly path: string; readonly description: Description },
+  { hasBinaryKeys }: DecodedTypes,
+  options: ParquetOptions,
+): void {
+  for (const part of ['value', 'key'] as const) {
+    const flagsOf = ({
+      as,
+      decoder = isDecodedKind(as) ? 'json' : undefined,
+    }: PartDescription): string =>
+      `--${part}-as ${as}${decoder === undefined ? '' : ` --${part}-decoder ${decoder}`}`
+    const as = part === 'key' && hasBinaryKeys === true ? 'bytes' : options[part]
+    const wanted = flagsOf({ as, decoder: decoderNameOf(options[`${part}Decoder`]) })
+    const written = flagsOf(description[part])
+    if (written === wanted) continue
+    throw new InvalidArgumentError(
+      `the ${part}s in ${path} were written with ${written}, and not with ${wanted}; nothing was added`,
+      { file: path, hint: 'give the flags of the earlier runs, or a new directory to --output' },
+    )
+  }
+}

@@ -1,0 +1,24 @@
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { InvalidInputError } from '../../base/errors.ts'
+
+/** The bytes of a Parquet file, which is read from its end. Close it. */
+export interface ParquetSource {
+  readonly name: string
+  readonly size: number
+  /** Fills the target, which must end within the file. */
+  copy(target: Uint8Array, position: number): void
+  close(): void
+}
+
+export function openParquetFile(path: string): ParquetSource {
+  const fd = openSync(path, 'r')
+  return {
+    name: path,
+    size: fstatSync(fd).size,
+    copy: (target, position) => {
+      if (readSync(fd, target, 0, target.length, position) === target.length) return
+      throw new InvalidInputError(`${path} became shorter while it was read`, { file: path })
+    },
+    close: () => closeSync(fd),
+  }
+}
