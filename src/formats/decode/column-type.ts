@@ -17,6 +17,8 @@ interface ColumnOrigin extends Pick<FieldType, 'time' | 'needsDebezium'> {
   readonly isDuration?: boolean
   /** One version of a schema has a long where another has a fraction. The column takes each long that a double holds. */
   readonly takesLongs?: boolean
+  /** The column is an `integer` of JSON Schema, which counts a number such as `1.0` as one. */
+  readonly isWhole?: boolean
 }
 
 type ColumnShape =
@@ -118,6 +120,8 @@ export function withColumnsOf(other: ColumnType, own: ColumnType, areVersions = 
   }
   // The records of a day may have both the long and the fraction.
   if (other.takesLongs && own.kind === 'json' && !areVersions) return other
+  // A record that has a true fraction widens the column again.
+  if (other.isWhole && own.kind === 'double' && !areVersions) return other
   const kinds = [other, own].map(({ kind, time }) => (time ? undefined : kind))
   const hasFraction = kinds.includes('double') || kinds.includes('float')
   if (areVersions && hasFraction && kinds.includes('long'))
