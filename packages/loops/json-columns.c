@@ -91,13 +91,12 @@ INLINE const uint8_t *add_number(Field *leaf, const uint8_t *start) {
   uint64_t digits = 0;
   while (is_digit(*at)) digits = 10 * digits + (*at++ - '0');
   if (at == first || at - first > INT64_DIGITS) return NULL;
-  if (digits > (leaf->kind == LONG && *at != '.' ? INT64_MAX : MAX_SAFE_INTEGER)) return NULL;
+  if (digits > (leaf->kind == LONG ? INT64_MAX : MAX_SAFE_INTEGER)) return NULL;
   uint8_t *to = leaf->now.values;
   leaf->now.values += 8;
   if (leaf->kind != DOUBLE) {
-    if (*at == '.') for (at++; *at == '0';) at++;
     STORE(uint64_t, to, is_negative ? -digits : digits);
-    return is_digit(*at) || (*at | 0x20) == 'e' ? NULL : at;
+    return *at == '.' || (*at | 0x20) == 'e' ? NULL : at;
   }
   double divisor = is_negative ? -1 : 1;
   if (*at == '.') for (at++; is_digit(*at); divisor *= 10) digits = 10 * digits + (*at++ - '0');

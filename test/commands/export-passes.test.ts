@@ -29,6 +29,7 @@ async function exported(...argv: string[]) {
 test.each([
   ['{ "a": 2 }', { a: 1n }, { a: 2n }],
   ['{"a":2.5}', { a: 1 }, { a: 2.5 }],
+  ['{"a":2.00}', { a: 1 }, { a: 2 }],
   ['{"a":2.5}\n{"a":"x"}', { a: '1' }, { a: '"x"' }],
   ['{"b":true}', { a: 1n, b: null }, { a: null, b: true }],
   ['{"a":2,"a":3}', { a: 1n }, { a: 3n }],

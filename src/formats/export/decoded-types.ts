@@ -72,26 +72,13 @@ export function typeWith(known: ColumnType, decoded: unknown): ColumnType {
 /** Returns a test of whether a guessed type takes what a decoder has returned. It looks at the type of each schema once. */
 export function guessTest(guess: ColumnType): (decoded: unknown) => boolean {
   const fitting = new WeakSet<ColumnType>()
-  const taking = takingWholeFractions(guess)
   return (decoded) => {
     const type = decoded instanceof TypedValue ? decoded.type : undefined
     if (type !== undefined && fitting.has(type)) return true
-    if (typeWith(taking, decoded) !== taking) return false
+    if (typeWith(guess, decoded) !== guess) return false
     if (type !== undefined && !hasVariable(type)) fitting.add(type)
     return true
   }
-}
-
-/** `json-columns.c` takes a number such as `20.00` into a column of integers, and a file must not depend on whether that loop runs. */
-function takingWholeFractions(type: ColumnType): ColumnType {
-  if (type.kind === 'list') return { ...type, item: takingWholeFractions(type.item) }
-  if (type.kind === 'integer' || type.kind === 'long') return { ...type, isWhole: true }
-  if (type.kind !== 'record') return type
-  const fields = Array.from(
-    type.fields,
-    ([name, each]) => [name, takingWholeFractions(each)] as const,
-  )
-  return { ...type, fields: new Map(fields) }
 }
 
 export function otherTypeError({ offset }: RecordView, part: Part): InvalidInputError {

@@ -109,8 +109,6 @@ test('a guessed type takes just the values that leave it as it is, and gives the
       const guess = values.slice(0, sampleCount).reduce(typeWith, NULL_TYPE)
       const file = Buffer.from(fileOf(values, guess, Infinity, true))
       const isRight = values.reduce(typeWith, guess) === guess
-      // A guessed column of integers also takes a whole number that is written like a double.
-      fc.pre(isRight || !/1\.0|1e3/.test(texts[1]))
       expect(file.length > 0).toBe(isRight)
       if (file.length > 0) expect(file.equals(Buffer.from(fileOfJson(texts)))).toBe(true)
     }),
