@@ -41,7 +41,7 @@ created if it is missing. A file from "kafkats export" keeps its timestamps, key
 gets new offsets. The output of "kcat -J", "rpk topic consume", "kcl consume -f json" and kafka-console-consumer is read too.
 
 For other tables, --key-column and --value-column name the keys and values. Without a column of values, each row \
-becomes a JSON value. The delimiter, title rows and gzip are detected, and a note names every column that is left out. \
+becomes a JSON value. The delimiter, title rows, gzip and zstd are detected, and a note names every column that is left out. \
 --dry-run shows what was decided.
 
 --value-subject or --value-schema encodes values as Avro, Protobuf or JSON Schema, and converts each cell by the type \
