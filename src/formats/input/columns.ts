@@ -12,7 +12,7 @@ const FIELDS = [
 type Field = (typeof FIELDS)[number]
 
 /** The fields that a flag can give another column. */
-export const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
+const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
 
 export type ChosenField = (typeof CHOSEN_FIELDS)[number]
 
@@ -35,7 +35,7 @@ export interface ColumnChoice {
   readonly timestamp?: string | undefined
   /** Every row becomes a JSON value, even if the table has a column `value`. */
   readonly isWholeRow?: boolean | undefined
-  /** The table is one object of JSON, which leaves out a named column if that is null. */
+  /** The table is one object of JSON, which may lack a named column that other objects have. */
   readonly mayBeAbsent?: boolean | undefined
 }
 
@@ -70,10 +70,8 @@ export interface Layout extends Readonly<Record<Field, number>> {
   readonly isWholeRow: boolean
   /** A key or value may be any JSON. In an export it is text, null or `{"base64":"…"}`, and anything else is a mistake. */
   readonly takesJson: boolean
-  /** All values are null, and only the absence of other columns says that this is meant. */
-  readonly hasKeysAlone: boolean
-  /** The column `offset`, if it is what shows that rows without values are records. */
-  readonly offset: number
+  /** The rows are records, but have no value, not even a null. */
+  readonly lacksValue: boolean
   /** The column of an index of pandas, which is left out as long as it only numbers the rows. */
   readonly index: number
   /** Fields in which `{"base64":"…"}` is JSON like any other, because their column is not named `key` or `value`. */
@@ -99,8 +97,7 @@ const WHOLE_ROW = {
   isFromLog: false,
   isWholeRow: true,
   takesJson: true,
-  hasKeysAlone: false,
-  offset: -1,
+  lacksValue: false,
   index: -1,
   areHeadersGuessed: false,
   dropped: [],
@@ -169,8 +166,7 @@ export function layoutOf(
   const isChosen = choice?.key !== undefined || choice?.value !== undefined
   // Any table may have a column such as "offset" or "sequence". Only together do they show records that were read from a log.
   const isFromLog = has('timestamptype') || has('topic', 'partition', 'offset')
-  const hasOffsets = !isFromLog && (has('offset', 'timestamp') || has('offset', 'partition'))
-  const isOfRecords = isFromLog || hasOffsets
+  const isOfRecords = isFromLog || has('offset', 'timestamp') || has('offset', 'partition')
   const hasData =
     foreign.length > 0 || (!isOfRecords && (unused.length > 0 || has('topic') !== has('partition')))
   const lacksValues = choice !== undefined && choice.value === undefined && columns.value === -1
@@ -223,6 +219,10 @@ export function layoutOf(
   if (keepsAll && dropped.length > 0 && find('key') === -1)
     return layoutOf(names, { ...choice, isWholeRow: true }, schemas)
   const index = keepsAll ? dropped.find((name) => OF_INDEX.test(name)) : undefined
+  // The JSON of rpk and kcl states a tombstone by leaving out the value.
+  const isObject = choice === undefined || choice.mayBeAbsent === true
+  const omitsNullValue =
+    isObject && isDump && has('timestamp') && !isPrinted && !plainJson.includes('value')
   return {
     ...columns,
     base64,
@@ -236,8 +236,7 @@ export function layoutOf(
     isFromLog,
     isWholeRow: false,
     takesJson: isChosen || isKcat || (choice !== undefined && !isOfRecords),
-    hasKeysAlone: lacksValues && !isFromLog,
-    offset: lacksValues && hasOffsets ? find('offset') : -1,
+    lacksValue: columns.value === -1 && !omitsNullValue,
     index: index === undefined ? -1 : names.indexOf(index),
     plainJson,
     areHeadersGuessed: isChosen && !isKcat && !names.includes('headers'),

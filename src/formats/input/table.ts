@@ -1,6 +1,7 @@
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { type Headers, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
@@ -117,10 +118,6 @@ export class Table {
     return this.#layout
   }
 
-  hasColumn(name: string): boolean {
-    return this.#names.some((each) => each?.toLowerCase() === name)
-  }
-
   /** The error for a field that a flag names, and that no object has. */
   absentError(field: ChosenField): InvalidArgumentError {
     const more = field === 'key' ? '; without --key-column the keys are null' : ''
@@ -133,8 +130,9 @@ export class Table {
    */
   announce(dropped = this.#layout.dropped, isFirst = true): void {
     if (this.#isAnnounced) return
+    if (this.#layout.lacksValue) throw this.#absentValue()
     if (this.#layout.dropsData) throw this.#droppedData()
-    const { isWholeRow, hasKeysAlone, key, value, timestamp, headers } = this.#layout
+    const { isWholeRow, key, value, timestamp, headers } = this.#layout
     const named = this.#options.columns
     const hasKeys = key !== -1 || named?.key !== undefined
     if (isFirst && isWholeRow && !hasKeys && this.#options.schemas?.key === true) {
@@ -158,14 +156,10 @@ export class Table {
     this.#options.onDecided?.({
       isWholeRow,
       keyColumn: keyColumn ?? named?.key,
-      valueColumn: valueColumn ?? named?.value,
+      valueColumn,
       timestampColumn,
       headersColumn,
     })
-    if (hasKeysAlone)
-      this.#options.onNote(
-        'a key without a column of values gets a null value, which deletes it from a compacted topic; --whole-row makes a JSON value of each row',
-      )
     this.#noteDropped(dropped)
   }
 
@@ -174,6 +168,23 @@ export class Table {
     const what = `${columnsText(names)} ${names.length === 1 ? 'is' : 'are'}`
     this.#options.onNote(
       `${what} left out; ${this.#wholeRowFlag()} keeps all columns, as a JSON value`,
+    )
+  }
+
+  /** A null value deletes its key from a compacted topic, so the input has to state it. */
+  #absentValue(): InvalidArgumentError {
+    const name = this.#options.columns?.value
+    if (name === undefined) {
+      return new InvalidArgumentError('it has a key, but no "value"', {
+        hint: `${this.#wholeRowFlag()} makes a JSON value of each row; to delete a key, write "value":null, or an empty cell in a column value`,
+      })
+    }
+    const field = JSON.stringify(name)
+    const filter = `jq -c ${shellQuoted(`select(has(${field}))`)} FILE | kafkats import …`
+    return absentColumn(
+      name,
+      this.#names,
+      `; --whole-row in place of --value-column makes a JSON value of each object, and "${filter}" leaves out those without the field; to delete a key, write ${field}:null`,
     )
   }
 
@@ -197,7 +208,6 @@ export class Table {
     if (layout.isControl !== -1) this.#refuseControl(row)
     if (layout.index !== -1 && !/^\d*$/.test(this.#wordOf(row, layout.index) ?? ''))
       throw this.#droppedData()
-    if (layout.offset !== -1) this.#refuseOtherOffset(row)
     if (this.#mayBeDecoded.length > 0) this.#refuseDecoded(row)
     const timestamp = this.#times.read(row, line, layout, this.#names, this.dates)
     this.#place(row, layout.key, layout.keyEncoding, 'key', to)
@@ -353,17 +363,6 @@ export class Table {
           : row.kindOf(this.#layout[part]) !== 'null' || this.#isDecodedNull(row, part)
       if (isDecoded) throw decodedError(part, decoder, columns !== undefined)
     }
-  }
-
-  #refuseOtherOffset(row: Row): void {
-    const word = this.#wordOf(row, this.#layout.offset) ?? ''
-    if (/^\d*$/.test(word)) return
-    throw new InvalidArgumentError(
-      `there is no column of values, and ${quoted(word)} is not the offset of a record`,
-      {
-        hint: '--whole-row makes a JSON value of each row',
-      },
-    )
   }
 
   #partitionOf(row: Row): string | undefined {

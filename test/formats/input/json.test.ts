@@ -13,7 +13,7 @@ async function recordOf(
 }
 
 const keyOf = async (key: unknown, encoding: Encoding): Promise<unknown> =>
-  (await recordOf(JSON.stringify({ key }), encoding))?.key
+  (await recordOf(JSON.stringify({ key, value: null }), encoding))?.key
 
 describe('a key', () => {
   test('takes {"base64"} under every encoding', async () => {
@@ -65,15 +65,15 @@ describe('a line', () => {
     })
   })
 
-  test('what is missing is null, and the time is absent', async () => {
+  test('a missing key is null, and a missing time is absent', async () => {
     const nothing = { key: null, value: null, headers: [] }
-    expect(await recordOf('{"key":null}')).toEqual(nothing)
     expect(await recordOf('{"value":null}')).toEqual(nothing)
   })
 
   test.each([
     ['{}', /neither "key" nor "value"/],
     ['{"timestamp":5}', /neither "key" nor "value"/],
+    ['{"key":"k"}', /it has a key, but no "value"/],
     ['{"key":"k","payload":"a"}', /no "value" field, and "payload" is not a field.*"value":null/],
   ])('refuses %s, in which a field is missing', async (line, message) => {
     await expect(recordOf(line)).rejects.toThrow(message)
@@ -122,7 +122,7 @@ describe('a line', () => {
   })
 
   test('reads every digit of a timestamp', async () => {
-    const line = '{"timestamp":9007199254740993,"timestamp":9223372036854775807,"key":"1"}'
+    const line = '{"timestamp":9007199254740993,"timestamp":9223372036854775807,"value":"1"}'
     expect((await recordOf(line))?.timestamp).toBe(2n ** 63n - 1n)
   })
 
@@ -135,16 +135,16 @@ describe('a line', () => {
     ['[]', /"\[" is not expected/],
     ['null', /"n" is not expected/],
     ['7', /"7" is not expected/],
-    ['{"key":null,"isControl":true}', /isControl: a control record cannot be appended/],
-    ['{"key":null,"timestamp":1.5}', /timestamp "1.5" is not a time/],
-    ['{"key":null,"timestamp":9223372036854775808}', /timestamp/],
-    ['{"key":null,"timestamp":1e30}', /timestamp/],
-    ['{"key":1}', /key is a number/],
+    ['{"value":null,"isControl":true}', /isControl: a control record cannot be appended/],
+    ['{"value":null,"timestamp":1.5}', /timestamp "1.5" is not a time/],
+    ['{"value":null,"timestamp":9223372036854775808}', /timestamp/],
+    ['{"value":null,"timestamp":1e30}', /timestamp/],
+    ['{"key":1,"value":null}', /key is a number/],
     ['{"value":{"a":1}}', /value is an object/],
-    ['{"key":null,"headers":[["a"]]}', /headers\[0\] is not a \[key, value\] pair/],
-    ['{"key":null,"headers":[["a","b"],"c"]}', /headers\[1\]/],
-    ['{"key":null,"headers":[[null,"b"]]}', /the key of headers\[0\] is null/],
-    ['{"key":null,"headers":[["a",1]]}', /the value of headers\[0\] is a number/],
+    ['{"value":null,"headers":[["a"]]}', /headers\[0\] is not a \[key, value\] pair/],
+    ['{"value":null,"headers":[["a","b"],"c"]}', /headers\[1\]/],
+    ['{"value":null,"headers":[[null,"b"]]}', /the key of headers\[0\] is null/],
+    ['{"value":null,"headers":[["a",1]]}', /the value of headers\[0\] is a number/],
   ])('refuses %s', async (line, message) => {
     let failure: unknown
     try {

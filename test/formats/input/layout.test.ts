@@ -67,25 +67,50 @@ test('a later row that may be the header gets a note', async () => {
 })
 
 describe('a tombstone', () => {
-  test.each(['"topic":"t"', '"offset":1', '"partition":0'])(
-    'comes from a record with %s whose null was left out, if the values are named',
-    async (field) => {
-      const text = `{"key":"b",${field}}\n{"key":"a","value":"1",${field}}`
-      await expect(readText(text, 'ndjson')).rejects.toThrow('line 2: its fields make it a record')
-      const options = { columns: { value: 'value' }, chunkBytes: 9 }
-      expect(await valuesOf(text, 'ndjson', options)).toEqual([null, '1'])
+  test.each([
+    ['ndjson', '{"key":"a","value":null}', {}],
+    ['ndjson', '{"id":"a","body":null}', { key: 'id', value: 'body' }],
+    ['csv', 'key,value\na,\n', {}],
+  ] as const)('comes from the null that the %s %j states', async (format, text, columns) => {
+    expect(await readText(text, format, { columns })).toMatchObject({
+      records: [{ key: Buffer.from('a'), value: null }],
+      notes: [],
+    })
+  })
+
+  test.each([{}, { value: 'value' }, undefined])(
+    'comes from a record of rpk, which leaves out a null value (%j)',
+    async (columns) => {
+      const text = '{"topic":"t","key":"a","timestamp":5,"partition":0,"offset":0}'
+      expect(await valuesOf(text, 'ndjson', { columns })).toEqual([null])
     },
   )
 
-  test('does not hold up the records of a pipe', () => {
-    const reader = new JsonReader({
-      columns: {},
-      encodings: { key: 'utf8', value: 'utf8' },
-      onNote: () => undefined,
-    })
-    const table = new InputTable()
-    reader.read(new Views(Buffer.from('{"key":"a","value":"1"}\n{"key":"b"}\n')), false, table)
-    expect(table.count).toBe(2)
+  test.each([
+    ['{"key":"a"}', '{"key":"b","value":"1"}', {}],
+    ['{"key":"a"}', '{"key":"b","value":"1"}', undefined],
+    ['{"key":"a","topic":"t"}', '{"key":"b","value":"1"}', { value: 'value' }],
+    ['{"id":"a","type":"ping"}', '{"id":"b","body":1}', { key: 'id', value: 'body' }],
+    ['{"topic":"t","partition":0,"offset":0,"timestamp":5}', '{"body":1}', { value: 'body' }],
+  ])('does not come from %s, wherever it stands among %s (%j)', async (absent, other, columns) => {
+    for (const before of [0, 1, 500]) {
+      const text = [...Array<string>(before).fill(other), absent, other].join('\n')
+      await expect(readText(text, 'ndjson', { columns })).rejects.toMatchObject({
+        lineNumber: before + 1,
+        message: expect.stringMatching(/no "value"|no column/) as string,
+      })
+    }
+  })
+
+  test.each([
+    ['csv', 'key\na\n'],
+    ['csv', 'key,timestamp\na,5\n'],
+    ['csv', 'key,timestamp,offset\na,5,+01:00\n'],
+    ['csv', 'topic,partition,offset,timestamp,key\nt,0,0,5,a\n'],
+    ['ndjson', '{"topic":"t","partition":0,"offset":0,"key":"a"}'],
+    ['ndjson', '{"offset":0,"timestamp":5,"timestampType":"CreateTime","key":"a"}'],
+  ] as const)('does not come from the %s %j, which has no values', async (format, text) => {
+    await expect(readText(text, format)).rejects.toThrow('it has a key, but no "value"')
   })
 
   test.each(['offset', 'sequence', 'topic', 'partition', 'producerId'])(
@@ -95,57 +120,26 @@ describe('a tombstone', () => {
     },
   )
 
-  test('does not come from the offset of a time zone', async () => {
-    await expect(readText('key,timestamp,offset\na,5,+01:00\n', 'csv')).rejects.toThrow(
-      'not the offset of a record',
-    )
-  })
-
-  test.each([
-    ['csv', 'key,partition,offset\na,0,5\n', [null], 1],
-    [
-      'ndjson',
-      '{"key":"a"}\n{"key":"b","value":"x","topic":"t"}\n{"key":"c"}',
-      [null, 'x', null],
-      2,
-    ],
-    ['csv', 'key,timestamp\na,5\n', [null], 1],
-    ['ndjson', '{"key":"a"}\n{"key":"b","value":"x"}\n{"key":"c"}', [null, 'x', null], 1],
-    ['ndjson', '{"topic":"t","key":"a","timestamp":5,"partition":0,"offset":0}', [null], 0],
-  ] as const)(
-    'comes from keys and their record fields: %s %j',
-    async (format, text, values, notes) => {
-      expect(await valuesOf(text, format)).toEqual(values)
-      expect((await readText(text, format)).notes).toHaveLength(notes)
-    },
-  )
-
   test.each([
     [['{"key":"a","owner":"x"}', '{"key":"b"}', '{"key":"c","value":"1"}']],
     [['{"key":"a"}', '{"key":"b","values":[1]}']],
     [[...Array<string>(500).fill('{"key":"b"}'), '{"key":"a","owner":"x"}']],
   ])('does not come from an object that lacks an optional field (%#)', async (lines) => {
     for (const text of [lines.join('\n'), `[${lines.join()}]`]) {
-      await expect(readText(text, 'json', { chunkBytes: 100 })).rejects.toThrow('a tombstone')
+      await expect(readText(text, 'json', { chunkBytes: 100 })).rejects.toThrow(/a key.* "?value/)
       expect(await valuesOf(text, 'json', { columns: { isWholeRow: true } })).toEqual(lines)
     }
-  })
-
-  test('is not appended before an object that does not fit the records', async () => {
-    const text = '{"key":"a","value":"1"}\n{"key":"b"}\n{"key":"c","owner":"x"}'
-    await expect(readText(text, 'ndjson')).rejects.toThrow('line 2: its fields make it a tombstone')
   })
 })
 
 test.each([
-  ['{"timestamp":5,"value":"on"}', '{"timestamp":5,"value":"on","by":"ada"}'],
   ['{"key":"a","value":"1"}', '{"id":1}'],
   ['{"value":"1"}', '{}'],
 ])('%s and %s are refused in either order', async (...lines) => {
   for (const text of [lines.join('\n'), lines.toReversed().join('\n')]) {
     await expect(readText(text, 'ndjson')).rejects.toMatchObject({
       lineNumber: 2,
-      hint: expect.stringMatching(/--whole-row .* --value-column value/) as string,
+      hint: '--whole-row makes a JSON value of every object',
     })
   }
 })
@@ -153,11 +147,9 @@ test.each([
 describe('a field that a flag names', () => {
   const text = '{"n":1}\n{"n":2,"User":"ada"}\n{"n":3}\n'
 
-  test('is null where it is absent', async () => {
+  test('is a null key where it is absent', async () => {
     const { records } = await readText(text, 'ndjson', { columns: { key: 'user' }, chunkBytes: 3 })
     expect(records.map(({ key }) => key && String(key))).toEqual([null, 'ada', null])
-    const values = await valuesOf(text, 'ndjson', { columns: { value: 'user' } })
-    expect(values).toEqual([null, 'ada', null])
   })
 
   test.each(['key', 'value', 'timestamp'])('as the %s must be in some object', async (field) => {

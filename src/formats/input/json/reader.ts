@@ -141,14 +141,14 @@ export class JsonReader implements TextReader, Row {
       line: this.line,
       isPlain: (column) =>
         this.kindOf(column) !== 'null' && isPlainCell(asBuffer(this.bytesOf(column)).toString()),
-      search: (test, waits) => this.#search(test, waits, isLast),
+      search: (test) => this.#search(test, isLast),
     })
     this.#last = table && { table, names }
     return table
   }
 
   /** Looks for a later object whose names pass the test; undefined until enough of the input is there. */
-  #search(test: (names: string) => boolean, waits: boolean, isLast: boolean): Ahead | undefined {
+  #search(test: (names: string) => boolean, isLast: boolean): Ahead | undefined {
     const { bytes } = this.#views
     const items = new JsonItems(this.#buffer)
     let names: readonly Buffer[] = []
@@ -167,7 +167,7 @@ export class JsonReader implements TextReader, Row {
       throw error
     }
     if (isLast) return 'absent'
-    return waits && bytes.length - this.position < LOOK_AHEAD_BYTES ? undefined : 'unknown'
+    return bytes.length - this.position < LOOK_AHEAD_BYTES ? undefined : 'unknown'
   }
 
   kindOf(column: number): CellKind {

@@ -1,5 +1,4 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
-import { CHOSEN_FIELDS } from '../columns.ts'
 import { atLine, inInput } from '../record.ts'
 import { Table, type TableOptions } from '../table.ts'
 import { TimeColumn } from '../time-column.ts'
@@ -20,8 +19,8 @@ export interface CurrentObject {
   readonly line: number
   /** Whether a field is known to hold no object. */
   readonly isPlain: (column: number) => boolean
-  /** Tests the names of the later objects. Returns undefined if it `waits` for more of the input. */
-  readonly search: (test: (names: string) => boolean, waits: boolean) => Ahead | undefined
+  /** Tests the names of the later objects. Returns undefined if more of the input must be seen first. */
+  readonly search: (test: (names: string) => boolean) => Ahead | undefined
 }
 
 /**
@@ -34,7 +33,6 @@ export class JsonTables {
   readonly #noted = new Set<string>()
   readonly #named: NamedFields
   #last: Table | undefined
-  #takesKeysAlone = false
 
   constructor(options: TableOptions) {
     const columns = options.columns && { ...options.columns, mayBeAbsent: true }
@@ -56,45 +54,28 @@ export class JsonTables {
     const table = this.#tableOf(names)
     if (!this.#checkNamedFields(table, object)) return undefined
     if (last !== undefined && last.layout.isWholeRow !== table.layout.isWholeRow)
-      throw mixedKinds(table, last, 'an earlier')
-    if (table.layout.hasKeysAlone && !this.#takesKeysAlone) {
-      // A pipe cannot take a tombstone back. Only the first object waits, so that a later one does not hold up the records.
-      let later = table
-      const isWhole = (each: Table): boolean => (later = each).layout.isWholeRow
-      const ahead = this.#search(object, isWhole, last === undefined)
-      if (ahead === undefined) return undefined
-      if (ahead === 'found') throw mixedKinds(table, later, 'a later')
-      this.#takesKeysAlone = true
-    }
+      throw mixedKinds(table, last)
     this.#announce(table)
     return (this.#last = table)
   }
 
-  /** A field that a flag names is null where it is absent, unless no object has it. Returns false if more input must be seen. */
+  /** A key or a time that a flag names is null where it is absent, unless no object has it. Returns false if more input must be seen. */
   #checkNamedFields(table: Table, object: CurrentObject): boolean {
     const { columns, file, namedFields } = this.#options
-    for (const field of CHOSEN_FIELDS) {
+    for (const field of ['key', 'timestamp'] as const) {
       if (columns?.[field] === undefined || (field === 'timestamp' && columns[field] === ''))
         continue
       const has = ({ layout }: Table): boolean => layout[field] !== -1
       if (has(table)) this.#named.markFound(field)
       if (this.#named.isExpected(field)) continue
       // Of several files, a later one may have the field.
-      const ahead = file === undefined ? this.#search(object, has, true) : 'unknown'
+      const ahead = file === undefined ? object.search((names) => has(this.#tableOf(names))) : 'unknown'
       if (ahead === undefined) return false
       const error = inInput(atLine(table.absentError(field), object.line), { file })
       if (ahead === 'absent' || (ahead === 'unknown' && namedFields === undefined)) throw error
       this.#named.expect(field, error)
     }
     return true
-  }
-
-  #search(
-    object: CurrentObject,
-    test: (table: Table) => boolean,
-    waits: boolean,
-  ): Ahead | undefined {
-    return object.search((names) => test(this.#tableOf(names)), waits)
   }
 
   #tableOf(names: string): Table {
@@ -115,14 +96,11 @@ export class JsonTables {
   }
 }
 
-function mixedKinds(table: Table, other: Table, which: string): InvalidArgumentError {
+function mixedKinds(table: Table, earlier: Table): InvalidArgumentError {
   const kindOf = ({ layout }: Table): string =>
-    layout.isWholeRow ? 'a value as a whole' : layout.hasKeysAlone ? 'a tombstone' : 'a record'
-  const ofRecords = [table, other].some((each) => each.hasColumn('value'))
-    ? ', and --value-column value takes that field alone, as null where it is absent'
-    : ''
+    layout.isWholeRow ? 'a value as a whole' : layout.lacksValue ? 'a key without a value' : 'a record'
   return new InvalidArgumentError(
-    `its fields make it ${kindOf(table)}, but ${which} object is ${kindOf(other)}`,
-    { hint: `--whole-row makes a JSON value of every object${ofRecords}` },
+    `its fields make it ${kindOf(table)}, but an earlier object is ${kindOf(earlier)}`,
+    { hint: '--whole-row makes a JSON value of every object' },
   )
 }
