@@ -5,6 +5,7 @@ import Append from '../../src/commands/append.ts'
 import Erase from '../../src/commands/erase.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
+import { readingsOf } from '../../src/sources/read/where/formatted-number.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -32,6 +33,10 @@ test.each([
   ['amount > 100', '1_250', '2'],
   ['amount > 100', '$250', '2'],
   ['amount > 100', '250,00 €', '2'],
+  ['amount > 100', '1250 EUR', '2'],
+  ['amount > 100', '1250 kr', '2'],
+  ['amount > 100', 'USD 900', '2'],
+  ['amount < 0', 'EUR -5', ''],
   ['amount < 0', '-1,250.50', ''],
   ['amount < 0', '(1,250.50)', ''],
   ['amount = 1250.5', '1,250.50', ''],
@@ -54,6 +59,7 @@ test.each([
 test.each([
   ['amount > 100', 'n/a', '2'],
   ['amount > 100', '5 apples', '2'],
+  ['amount > 100', 'SKU-500', '2'],
   ['amount > 1.2', '1.3.0', '012'],
   ['amount < 100', '1,250.50', '0'],
   ['amount = 19.99', '1,250.50', '0'],
@@ -64,6 +70,36 @@ test.each([
   ['?amount > 100 OR amount ~ ,', '1,250.50', '12'],
 ])('%s does not depend on %j, and selects %j', async (where, amount, stdout) => {
   expect(await read(await salesWith(amount), where)).toMatchObject({ stdout, exitStatus: 0 })
+})
+
+test.each([
+  ['1250EUR', '1250'],
+  ['1.250,50 zł', '1250.50'],
+  ['1250 руб.', '1250'],
+  ['1250円', '1250'],
+  ['1250,- Kč', '1250'],
+  ["CHF 1'250.50", '1250.50'],
+  ['kr 1250', '1250'],
+  ['Rs. 500', '500'],
+  ['Rs.500', '500'],
+  ['-US$5', '-5'],
+  ['(5 EUR)', '-5'],
+  ['5.50-', '-5.50'],
+  ['$.50', '.50'],
+  ['12kg', '12'],
+  ['80 km/h', '80'],
+  ['21.5 °C', '21.5'],
+  ['1.5M', '1.5', '1.5e6'],
+])('%j is a number with a unit', (text, ...readings) => {
+  expect(readingsOf(text)).toEqual(readings)
+})
+
+test.each([
+  ...['12 Main Street', '3 days ago', 'Room 101', 'No. 5', 'order 500', '3rd', '1.'],
+  ...['A123', 'INV 2041', 'TOP-100', 'user7', '12B', '500abc', '#500', '7seas', '12-B'],
+  ...['12 Jan', 'Jan 2026', '10 AM', '2026-01-05', '2026/', '10:30 h', 'v2', '1.2.3 beta'],
+])('%j is a text, an id, a date or a version', (text) => {
+  expect(readingsOf(text)).toEqual([])
 })
 
 test('a formatted number outside the range is no reason to fail', async () => {

@@ -233,7 +233,6 @@ function stringTest(
   if (kind === 'boolean') return () => BOOLEAN.test(field.text())
   if (kind === 'number' && (isOrdered || !texts.some((it) => NUMERIC_ID.test(it)))) {
     return () => {
-      if (isLetter(field.byteAt(1))) return false
       const text = field.text()
       return (
         parseDecimal(text) !== undefined ||
@@ -292,8 +291,4 @@ function beginsLike(text: string, number: string): boolean {
     text.search(/\D/) === number.length &&
     (YEAR_FIRST.test(text) || !isBase64(text))
   )
-}
-
-function isLetter(byte: number): boolean {
-  return (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a
 }

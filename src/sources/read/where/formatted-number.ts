@@ -1,25 +1,60 @@
-/** A spreadsheet writes a number as `1,250.50` or `1.250,50 €`, and the text does not say which separator is the point. */
+/** People write a number as `1,250.50`, `1.250,50 €` or `12 kg`, and the text does not say which separator is the point. */
 import { parseDecimal } from '../../../base/text/decimal-order.ts'
 import { JsonField } from '../../../base/text/json-fields.ts'
 import { QUOTE } from '../../../base/text/json-scan.ts'
 import { comparisonTest } from './comparison.ts'
 import type { Comparison } from './condition-syntax.ts'
 
-const FORMATTED = /^([\s(+\p{Sc}−-]*)(\d(?:[\d.,_'’\s]{0,60}\d)?)[\s)%\p{Sc}]*$/u
+/** The digits and separators of a number, with what stands before and after them. */
+const FORMATTED = /^(\D{0,16}?)((?:(?<!\p{L})[.,])?\d(?:[\d.,_'’\s]{0,60}\d)?)(\D{0,24})$/u
+/** Signs and symbols may come first, and the letters of a currency, as in `-US$5` or `EUR -5`, but not those of `EUR-5`. */
+const BEFORE = /^[\s(+\p{Sc}−-]*(?:(\p{L}{1,4})\.?(?![−-])(\p{Sc})?[\s(+\p{Sc}−-]*)?$/u
+/** A unit is one word or symbol, such as `€`, `kr.` or `km/h`. Prices also end as in `5,-`. */
+const AFTER = /^(?:[.,][–-])?(\s*)((?!\/)[\p{L}\p{M}\p{Sc}%‰°²³/]*\.?)[\s)\p{Sc}]*(-?)$/u
+/** These words make a date, a time or a rank of the number. */
+const NO_UNIT =
+  /^(?:(?:jan|febr?)(?:uary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|(?:sept?|nov|dec)(?:ember)?|oct(?:ober)?|[ap]m|st|nd|rd|th)?\.?$/i
+/** Letters that touch an integer are part of an id, as in `12B`, `500abc` or `7seas`, unless they may be a unit, as in `12kg`. */
+const ID = /^\d+(?:[A-Z]|[A-Fa-f]+|[A-Za-z]{4,})$/
+/** The powers of ten for which a unit may stand. */
+const MAGNITUDES = new Map(Object.entries({ k: 3, K: 3, M: 6, million: 6, bn: 9, billion: 9 }))
 /** Dots and underscores separate thousands only in groups of three. Elsewhere they belong to a version or a date. */
 const VERSION = /^(?![1-9]\d{0,2}(?:[._]\d{3})+(?:\.\d+)?$)\d+(?:\.\d+\.|_)[\d._]+$/
 const LAST_GROUP = /[.,](\d+)$/
 const DOT = 0x2e
 
-/** The numbers that a text of digits and separators may stand for. A plain number and any other text have none. */
+let currencies: ReadonlySet<string> | undefined
+
+/** The numbers that a text with separators or a unit may stand for. A plain number and any other text have none. */
 export function readingsOf(text: string): string[] {
-  const [, before = '', number] = FORMATTED.exec(text) ?? []
+  const [, before = '', number, after = ''] = FORMATTED.exec(text) ?? []
   if (number === undefined || VERSION.test(number) || parseDecimal(text) !== undefined) return []
-  const digits = (/[(−-]/.test(before) ? '-' : '') + number.replaceAll(/\D/g, '')
+  const [, gap, unit, minus] = AFTER.exec(after) ?? []
+  if (unit === undefined || !isBeforeAmount(before)) return []
+  if (unit !== '' && (NO_UNIT.test(unit) || (gap === '' && ID.test(number + unit)))) return []
+  const digits = (/[(−-]/.test(before + minus) ? '-' : '') + number.replaceAll(/\D/g, '')
   const [, { length } = ''] = LAST_GROUP.exec(number) ?? []
-  if (length === 0) return [digits]
   const withPoint = `${digits.slice(0, -length)}.${digits.slice(-length)}`
-  return length === 3 ? [digits, withPoint] : [withPoint]
+  const readings = length === 0 ? [digits] : length === 3 ? [digits, withPoint] : [withPoint]
+  const power = MAGNITUDES.get(unit)
+  return power === undefined ? readings : readings.flatMap((it) => [it, `${it}e${power}`])
+}
+
+/** Of all units only a currency stands before its number. Another word there begins an id or a name, as in `Room 101`. */
+function isBeforeAmount(text: string): boolean {
+  const [whole, letters, symbol] = BEFORE.exec(text) ?? []
+  if (letters === undefined || symbol !== undefined) return whole !== undefined
+  // The first call takes milliseconds, so it is spared for the usual ids, such as `A7` and `user7`.
+  if (!/^(?:\p{Lu}\p{L}{1,2}|\p{L}{2})$/u.test(letters)) return false
+  currencies ??= new Set(Intl.supportedValuesOf('currency').flatMap((it) => [it, symbolOf(it)]))
+  return currencies.has(letters)
+}
+
+/** The local symbol of a currency, such as `kr` for SEK. */
+function symbolOf(currency: string): string {
+  return new Intl.NumberFormat('en', { style: 'currency', currency, currencyDisplay: 'narrowSymbol' })
+    .format(0)
+    .replaceAll(/[\d.\s]/g, '')
 }
 
 /**
