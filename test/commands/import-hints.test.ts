@@ -14,6 +14,7 @@ const TOTALS = 'shop,n\nnorth,1\nsouth,2\nTotal,3\n'
 const SHOPS = ['{"shop":"north","n":"1"}', '{"shop":"south","n":"2"}']
 const UNITS = 'shop,n\n,kg\nnorth,1\nsouth,2\n'
 const MIXED = ['{"value":"on","by":"ada"}', '{"value":"off"}']
+const READING = 'timestamp,sensor,value,unit\n2026-01-01,a,5,C\n'
 const times = (time: string): string => `value,timestamp\na,${time}\n`
 
 function fileOf(name: string, text: string | Buffer): string {
@@ -50,6 +51,9 @@ const HINTS: readonly (readonly [string, string | Buffer, string, string, readon
   ['a.csv', Buffer.from('value\nä\n', 'latin1'), 'import', '--charset windows-1252', ['ä']],
   ['a.csv', 'key,value,n\na,b,1\n', 'import', '--value-column value', ['a=b']],
   ['a.csv', 'key,value,n\na,b,1\n', 'import', '--whole-row', ['a={"key":"a","value":"b","n":"1"}']],
+  ['a.csv', READING, 'import', '--value-column value', ['5@1767225600000']],
+  ['a.csv', READING, 'import', '--whole-row --timestamp-column timestamp', ['{"timestamp":"2026-01-01","sensor":"a","value":"5","unit":"C"}@1767225600000']],
+  ['a.csv', 'topic,value\nt,5\n', 'import', '--whole-row', ['{"topic":"t","value":"5"}']],
   ['a.csv', times('1767225600'), 'import', '--timestamp-unit s', ['a@1767225600000']],
   ['a.csv', times('1767225600'), 'import', '--timestamp-unit ms', ['a@1767225600']],
   ['a.csv', times('1767225600.25'), 'import', '--timestamp-unit s', ['a@1767225600250']],
@@ -99,6 +103,12 @@ test.skipIf(process.platform === 'win32')('the pipe of a hint leaves out the tot
   )
   const stdin = execSync(`${head?.[1]} "$FILE"`, { env: { ...process.env, FILE: path } })
   expect(await outcomeOf(['import'], String(stdin))).toEqual(SHOPS)
+})
+
+test('one more column beside value changes neither the values nor the times', async () => {
+  const line = (text: string): string[] => ['import', fileOf('a.csv', text), '--key-column=sensor']
+  expect(await outcomeOf(line('timestamp,sensor,value\n2026-01-01,a,5\n'))).toEqual(['a=5@1767225600000'])
+  expect(await outcomeOf(line(READING))).toMatch(/^--whole-row .* --value-column value/)
 })
 
 test('a day without the key field is imported without the flag', async () => {

@@ -106,8 +106,7 @@ const WHOLE_ROW = {
 
 /**
  * Decides what the columns of a table are. A table with a column of values, or with nothing but keys and their record fields, has a
- * record in each row. Of any other table the whole row becomes the value, and its other columns are data like the rest. So does the
- * row of a table that has data beside a column `value`, but no column `key`.
+ * record in each row. Of any other table the whole row becomes the value, and its other columns are data like the rest.
  *
  * Throws InvalidArgumentError for a chosen column that is missing, and for a record whose data would be lost for want of a value.
  *
@@ -216,8 +215,8 @@ export function layoutOf(
     (name) => name !== names[keyType] && name !== names[valueType],
   )
   const keepsAll = choice !== undefined && choice.value === undefined && !lacksValues && !isFromLog
-  if (keepsAll && dropped.length > 0 && find('key') === -1)
-    return layoutOf(names, { ...choice, isWholeRow: true }, schemas)
+  // Only beside a column `key` does a column `topic` show where records were read from.
+  const unneeded = find('key') === -1 ? [] : lostTopic
   const index = keepsAll ? dropped.find((name) => OF_INDEX.test(name)) : undefined
   // The JSON of rpk and kcl states a tombstone by leaving out the value.
   const isObject = choice === undefined || choice.mayBeAbsent === true
@@ -244,7 +243,7 @@ export function layoutOf(
     dropsData:
       choice === undefined
         ? !isFromLog && dropped.some((name) => foreign.includes(name))
-        : keepsAll && dropped.some((name) => name !== index && !lostTopic.includes(name)),
+        : keepsAll && dropped.some((name) => name !== index && !unneeded.includes(name)),
   }
 }
 

@@ -189,10 +189,14 @@ export class Table {
   }
 
   #droppedData(): InvalidArgumentError {
+    // A whole row gives its record a time only from a column that is named.
+    const time = this.#names[this.#layout.timestamp]
+    const isNamed = this.#options.columns?.timestamp !== undefined
+    const timeFlag = time === undefined || isNamed ? '' : ` --timestamp-column ${shellQuoted(time)}`
     return new InvalidArgumentError(
       `a record has no place for ${columnsText(this.#layout.dropped)}`,
       {
-        hint: `${this.#wholeRowFlag()} makes a JSON value of each row, and --value-column value takes that column alone`,
+        hint: `${this.#wholeRowFlag()}${timeFlag} makes a JSON value of each row, and --value-column value takes that column alone`,
       },
     )
   }
