@@ -127,3 +127,19 @@ test('no count is printed, no file is left, and nothing is erased', async () => 
   expect(readdirSync(folder)).toEqual([])
   expect(await succeeds(Read, dir, '--count')).toBe('3\n')
 })
+
+test.each([
+  ['id >= 0', '01234'],
+  ['amount > 100', '14'],
+  ['amount < 100', '23'],
+  ['amount = NaN', '0'],
+  ['other = 1', ''],
+])('%s reads values with NaN and Infinity, and selects %j', async (where, stdout) => {
+  const dir = join(temporaryFolder(), 'sales-0')
+  const amounts = ['NaN', 'Infinity', '-Infinity', '5', '"inf"']
+  const stdin = amounts.map((it, id) => `{"id": ${id}, "amount": ${it}}\n`).join('')
+  await runCommand(Append, [dir], { stdin })
+  const run = await read(dir, where)
+  expect(run).toMatchObject({ stdout, exitStatus: 0 })
+  expect(run.stderr).not.toContain('not JSON')
+})

@@ -21,6 +21,7 @@ import {
   stringAt,
 } from './json-scan.ts'
 import type { JsonTimestamp } from './json-timestamp.ts'
+import { quoteNonFinite } from './non-finite.ts'
 
 export type JsonKind = 'missing' | 'null' | 'true' | 'false' | 'number' | 'string' | 'nested'
 
@@ -92,10 +93,17 @@ export class JsonField {
     return child.fieldAt(rest)
   }
 
-  /** Returns false if the range is not JSON. The fields are valid as long as the bytes are. */
+  /**
+   * Returns false if the range is not JSON. The fields are valid as long as the bytes are. `NaN` and `Infinity` in an object or a
+   * list are read as strings.
+   */
   read(bytes: Buffer, start: number, end: number): boolean {
     const after = this.#afterOwn(bytes, afterBlanks(bytes, start, end), end)
-    return after !== NOT_JSON && afterBlanks(bytes, after, end) === end
+    if (after !== NOT_JSON) return afterBlanks(bytes, after, end) === end
+    if (this.kind !== 'nested') return false
+    const written = bytes.subarray(start, end)
+    const json = quoteNonFinite(written)
+    return json !== written && this.read(json, 0, json.length)
   }
 
   /** {@link read} for one of many values in a window, which WebAssembly does faster. */

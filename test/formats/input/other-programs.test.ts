@@ -55,3 +55,22 @@ test('a decoded value of an export is no JSON of the user', async () => {
   const text = '{"offset":0,"timestamp":5,"timestampType":"CreateTime","key":null,"value":{"n":1}}'
   await expect(read(text, 'ndjson')).rejects.toThrow('value is an object')
 })
+
+test('NaN and Infinity become the strings that they are from Parquet', async () => {
+  // So many lines are scanned by the loop.
+  const finite = '{"n":1,"more":[]}\n'.repeat(500)
+  const text = `${finite}{"n": NaN, "more": ["NaN", {"x": Infinity}]}\n{"n":-Infinity,"more":[-1]}\n`
+  expect((await read(text, 'ndjson')).slice(499)).toEqual([
+    'null={"n":1,"more":[]}',
+    'null={"n":"NaN","more":["NaN",{"x":"Infinity"}]}',
+    'null={"n":"-Infinity","more":[-1]}',
+  ])
+  expect(await read('{"key":"a","value":NaN}{"key":"b","value":[NaN]}', 'ndjson')).toEqual([
+    'a="NaN"',
+    'b=["NaN"]',
+  ])
+})
+
+test.each(['NaNa', '1NaN', '-NaN', 'None', '[NaN NaN]', '{NaN:1}'])('%s is no JSON', async (text) => {
+  await expect(read(`{"n":${text}}`, 'ndjson')).rejects.toThrow('this is not JSON')
+})

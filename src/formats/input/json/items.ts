@@ -16,11 +16,12 @@ import {
   QUOTE,
   ZERO,
 } from '../../../base/text/json-scan.ts'
+import { quoteNonFinite } from '../../../base/text/non-finite.ts'
 import { MAX_COLUMNS, MAX_JSON_DEPTH } from '../limits.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import type { CellKind } from '../row.ts'
 import { LINE_FEED } from '../text-reader.ts'
-import { Views } from '../../../base/bytes/views.ts'
+import { asBuffer, Views } from '../../../base/bytes/views.ts'
 
 /** The bytes end before the JSON does. */
 export const INCOMPLETE = -1
@@ -62,6 +63,8 @@ export class JsonItems {
   count = 0
   /** Line feeds inside the object or list. */
   lineFeeds = 0
+  /** Whether it has `NaN` or `Infinity`, and so is JSON only after {@link quoteNonFinite}. */
+  hasNonFinite = false
   /** Where the name of each member begins and ends, with its quotes. */
   readonly nameStarts: number[] = []
   readonly nameEnds: number[] = []
@@ -86,6 +89,7 @@ export class JsonItems {
     const isObject = bytes[start] === OPEN_OBJECT
     const close = isObject ? CLOSE_OBJECT : CLOSE_LIST
     this.count = this.lineFeeds = 0
+    this.hasNonFinite = false
     let at = this.#afterBlanks(start + 1)
     if (bytes[at] === close) return at + 1
     for (let item = 0; item < MAX_COLUMNS; item++) {
@@ -126,7 +130,10 @@ export class JsonItems {
   bytesOf(item: number): Uint8Array {
     const start = this.#starts[item] ?? 0
     const end = this.#ends[item] ?? 0
-    if (this.#views.bytes[start] !== QUOTE) return this.#views.of(start, end)
+    if (this.#views.bytes[start] !== QUOTE) {
+      const json = this.#views.of(start, end)
+      return this.hasNonFinite ? quoteNonFinite(asBuffer(json)) : json
+    }
     return this.#hasEscapes[item] === true
       ? this.#buffer.since(this.#unescape(start + 1, end - 1))
       : this.#views.of(start + 1, end - 1)
@@ -256,6 +263,9 @@ export class JsonItems {
   #checked(start: number, end: number): number {
     const { bytes } = this.#views
     if (afterValue(bytes, start, end) === end) return end
+    const json = quoteNonFinite(bytes.subarray(start, end))
+    this.hasNonFinite = afterValue(json, 0, json.length) === json.length
+    if (this.hasNonFinite) return end
     throw new NotJsonError(
       `the value that begins with ${bytes.toString('utf8', start, Math.min(end, start + 20))} is invalid`,
     )

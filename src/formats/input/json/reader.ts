@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { UTF8_MARK } from '../../../base/text/charset.ts'
+import { quoteNonFinite } from '../../../base/text/non-finite.ts'
 import type { Field, InputTable } from '../../../records/input-table.ts'
 import { inMebibytes, MAX_LARGE_ROW_BYTES, MAX_NAMES_BYTES } from '../limits.ts'
 import { atLine } from '../record.ts'
@@ -195,7 +196,9 @@ export class JsonReader implements TextReader, Row {
   }
 
   json(): Uint8Array {
-    const json = this.#views.bytes.subarray(this.position, this.#end)
+    const written = this.#views.bytes.subarray(this.position, this.#end)
+    const hasNonFinite = this.#cells === this.#items && this.#items.hasNonFinite
+    const json = hasNonFinite ? quoteNonFinite(written) : written
     // A schema refuses a repeated name, of which the normal form keeps only the last.
     return this.#hasValueSchema ? json : normalJson(json)
   }

@@ -9,6 +9,8 @@ export const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
 /** JSON writes no number like this, so the zeros of `0042` and the plus of `+4930` are part of an id. */
 export const NUMERIC_ID = /^(?:\+|-?0\d)/
 export const BOOLEAN = /^(?:true|false)$/i
+/** JSON has infinite numbers as the strings `Infinity` and `-Infinity`, and the CSV of pandas, DuckDB and R as `inf` or `Inf`. */
+export const INFINITE = /^[+-]?[Ii]nf(?:inity)?$/
 const INTEGER = /^-?\d+$/
 const PROTOBUF_TIMESTAMP = /^\{(?:"seconds":(-?\d+),?)?(?:"nanos":(-?\d+))?\}$/
 const WORDS = ['true', 'false', 'null'] as const
@@ -231,6 +233,7 @@ function orderOfString(held: string, { text, decimal }: Value, fold: Fold): numb
   if (decimal !== undefined) {
     const number = parseDecimal(held)
     if (number !== undefined) return compareDecimals(number, decimal)
+    if (INFINITE.test(held)) return held.startsWith('-') ? -1 : 1
     // A date or a version comes after the number with which it begins, but "n/a" is neither more nor less than a number.
     if (!DATE_OR_VERSION.test(held)) return Number.NaN
   }

@@ -1,4 +1,5 @@
 import type { JsonField } from '../../../base/text/json-fields.ts'
+import { quoteNonFinite } from '../../../base/text/non-finite.ts'
 import { KIND_CHECK_BYTES, type KindCheck, type Mismatch } from './condition-kinds.ts'
 import { mismatchCause, mismatchRemedy } from './condition-mismatch.ts'
 import type { Comparison } from './condition-syntax.ts'
@@ -122,7 +123,7 @@ export class ConditionFindings {
   /** Takes in the value that was just read. */
   add(value: Buffer): void {
     if (!this.isNew()) return
-    if (value.length <= MAX_EXAMPLE_BYTES) this.#example = value.toString()
+    if (value.length <= MAX_EXAMPLE_BYTES) this.#example = quoteNonFinite(value).toString()
     this.known[PARSED] = 1
     for (const [index, { kind }] of this.#fields.entries()) {
       if (kind !== 'missing') this.known[FIELDS + index] = 1

@@ -4,6 +4,7 @@ import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
 import {
   BOOLEAN,
   DATE_OR_VERSION,
+  INFINITE,
   isNumber,
   isOnlyText,
   isTime,
@@ -236,6 +237,7 @@ function stringTest(
       const text = field.text()
       return (
         parseDecimal(text) !== undefined ||
+        INFINITE.test(text) ||
         VERSION.test(text) ||
         readingsOf(text).length > 0 ||
         (isOrdered && beginsLike(text, first))
