@@ -21,13 +21,18 @@ const MAGNITUDES = new Map(Object.entries({ k: 3, K: 3, M: 6, million: 6, bn: 9,
 /** Dots and underscores separate thousands only in groups of three. Elsewhere they belong to a version or a date. */
 const VERSION = /^(?![1-9]\d{0,2}(?:[._]\d{3})+(?:\.\d+)?$)\d+(?:\.\d+\.|_)[\d._]+$/
 const LAST_GROUP = /[.,](\d+)$/
+/** Digits of other scripts, and the full-width and Arabic forms of what stands between them. */
+const OTHER_FORMS = /[\p{Nd}\uff01-\uff5e\u066b\u066c](?<!\d)/gu
+const ARABIC_SEPARATORS: Readonly<Record<string, string>> = { '\u066b': '.', '\u066c': ',' }
+const DIGIT = /\p{Nd}/u
+const NOT_ASCII = /[^ -~]/
 const DOT = 0x2e
 
 let currencies: ReadonlySet<string> | undefined
 
 /** The numbers that a text with separators or a unit may stand for. A plain number and any other text have none. */
 export function readingsOf(text: string): string[] {
-  const [, before = '', number, after = ''] = FORMATTED.exec(text) ?? []
+  const [, before = '', number, after = ''] = FORMATTED.exec(withAsciiDigits(text)) ?? []
   if (number === undefined || VERSION.test(number) || parseDecimal(text) !== undefined) return []
   const [, gap, unit, minus] = AFTER.exec(after) ?? []
   if (unit === undefined || !isBeforeAmount(before)) return []
@@ -38,6 +43,18 @@ export function readingsOf(text: string): string[] {
   const readings = length === 0 ? [digits] : length === 3 ? [digits, withPoint] : [withPoint]
   const power = MAGNITUDES.get(unit)
   return power === undefined ? readings : readings.flatMap((it) => [it, `${it}e${power}`])
+}
+
+function withAsciiDigits(text: string): string {
+  if (!NOT_ASCII.test(text)) return text
+  return text.replaceAll(OTHER_FORMS, (character) => {
+    if (!DIGIT.test(character)) return ARABIC_SEPARATORS[character] ?? character.normalize('NFKC')
+    // Unicode has the digits of each script in a row, from zero to nine.
+    const code = character.codePointAt(0) ?? 0
+    let zero = code
+    while (DIGIT.test(String.fromCodePoint(zero - 1))) zero--
+    return String((code - zero) % 10)
+  })
 }
 
 /** Of all units only a currency stands before its number. Another word there begins an id or a name, as in `Room 101`. */
