@@ -413,3 +413,28 @@ describe('a field of another kind than its value', () => {
     expect(await succeeds(Read, dir, '--where', where)).toContain(note)
   })
 })
+
+describe('a field that the records have in another letter case', () => {
+  const SALES = [{ id: 1 }, { Amount: 5, Items: [{ 'Unit price': 2 }] }, { Amount: 50, Key: 'a' }]
+
+  test.each([
+    ['amount > 10', 'Amount', '2'],
+    ['amount != 5', 'Amount', '02'],
+    ['id = 1 OR AMOUNT = 5', 'Amount', '01'],
+    ['items[0]["unit price"] = 2', 'Items[0]["Unit price"]', '1'],
+    ['key = a', 'Key', '2'],
+  ])('is refused in %s, and the error names %s', async (where, name, selected) => {
+    const dir = await partitionOf(SALES)
+    const said = await refusal(dir, where)
+    expect(said).toContain(`but some have ${name},`)
+    expect(await offsetsByHint(dir, said)).toBe(selected)
+    await offsets(dir, keptByHint(where, said))
+  })
+
+  test('is accepted if the condition or the log has both spellings', async () => {
+    expect(await offsets(await partitionOf(SALES), 'amount > 10 OR Amount > 10')).toBe('2')
+    const dir = await partitionOf([...SALES, { amount: 20 }])
+    expect(await offsets(dir, 'amount > 10')).toBe('3')
+    expect(await offsets(dir, 'amount > 10', '--until-offset=3')).toBe('')
+  })
+})

@@ -1,6 +1,10 @@
 /** Comparisons whose field or value occurs in no record. A search for either is no mistake by itself. */
+import { isDeepStrictEqual } from 'node:util'
+import { JsonField } from '../../../base/text/json-fields.ts'
+import { quoteNonFinite } from '../../../base/text/non-finite.ts'
 import { isOrder } from '../where/condition-kinds.ts'
 import {
+  ALWAYS,
   equalityOf,
   isAboutNull,
   presence,
@@ -10,8 +14,64 @@ import {
 import { filterOf, type LookAhead } from './look-ahead.ts'
 import type { Suspect } from './suspect.ts'
 
+const PLAIN_NAME = /^[\p{L}\p{N}_]+$/u
 const VALUE_COLUMN = /^(\$?\.)?value(?:\.|$|(?=\[))/
+/** A larger value would take too much of the heap if it were parsed. */
+const MAX_PARSED_BYTES = 1024 * 1024
 const RECORD_COLUMN = /^(?:(?:key|headers)(?=$|[.[])|(?:topic|partition|offset|timestamp)$)/
+
+/**
+ * The header of a spreadsheet has `Amount`, so `amount > 10` selects nothing.
+ * @param terms all of the conditions, because `amount > 10 OR Amount > 10` names each spelling that the field may have
+ */
+export async function findOtherCase(
+  { comparison }: Term,
+  terms: readonly Term[],
+  { all, early }: LookAhead,
+): Promise<Suspect | undefined> {
+  const { path } = comparison
+  if (await early(filterOf([presence([path.names])]))) return undefined
+  const found = await early(filterOf([ALWAYS]), {
+    accepts: ({ record }) => findSpelling(record.value, path.names) !== undefined,
+  })
+  const names = found && findSpelling(found.record.value, path.names)
+  if (names === undefined || terms.some((it) => isDeepStrictEqual(it.comparison.path.names, names)))
+    return undefined
+  if (await all(filterOf([presence([path.names])]))) return undefined
+  const meant = pathText(names)
+  return {
+    comparison,
+    cause: `no record has the field ${path.text}, but some have ${meant}, and the letter case of a name counts`,
+    remedy: [{ ...path, meant }],
+  }
+}
+
+/** The names of the field that a path leads to in any letter case, as the value has them. */
+function findSpelling(json: Buffer | null, names: readonly string[]): string[] | undefined {
+  // A condition sees the records of an internal topic decoded, whereas these are their stored bytes.
+  if (json === null || json.length > MAX_PARSED_BYTES || !new JsonField().read(json, 0, json.length))
+    return undefined
+  let value: unknown = JSON.parse(quoteNonFinite(json).toString())
+  const spelled: string[] = []
+  for (const name of names) {
+    if (typeof value !== 'object' || value === null) return undefined
+    const lower = name.toLowerCase()
+    const own = Object.hasOwn(value, name)
+      ? name
+      : Object.keys(value).find((it) => it.toLowerCase() === lower)
+    if (own === undefined) return undefined
+    spelled.push(own)
+    value = (value as Record<string, unknown>)[own]
+  }
+  return spelled
+}
+
+function pathText(names: readonly string[]): string {
+  const parts = names.map((name) =>
+    /^\d+$/.test(name) ? `[${name}]` : PLAIN_NAME.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`,
+  )
+  return parts.join('').replace(/^\./, '')
+}
 
 /** An export calls the field `status` of the value `value.status`, and has columns such as `key` that are no part of the value. */
 export async function findColumnName(

@@ -8,7 +8,7 @@ import type { RecordFilter } from '../filter.ts'
 import type { ConditionFindings } from '../where/condition-findings.ts'
 import { type Condition, type Expression, parseCondition } from '../where/condition-syntax.ts'
 import { ALWAYS, NEVER, type Term, termsOf, withComparisons } from '../where/condition-terms.ts'
-import { findAbsentField, findAbsentValue, findColumnName } from './absences.ts'
+import { findAbsentField, findAbsentValue, findColumnName, findOtherCase } from './absences.ts'
 import { filterOf, type LookAhead } from './look-ahead.ts'
 import { findMismatches } from './mismatches.ts'
 import type { Suspect } from './suspect.ts'
@@ -120,7 +120,11 @@ async function findSuspects(
   }
   const all: (Suspect | undefined)[] = []
   const isWhole = erasing?.isPart !== true
-  if (isWhole) for (const term of terms) all.push(await findColumnName(term, records))
+  const lacksFields = probe.findings?.hasAllFields() === false
+  for (const term of terms) {
+    const inOtherCase = lacksFields ? await findOtherCase(term, terms, records) : undefined
+    all.push(inOtherCase ?? (isWhole ? await findColumnName(term, records) : undefined))
+  }
   for (const term of terms) all.push(await findAbsentField(term, records, facts))
   if (isWhole) all.push(...(await findWords(conditions, records)))
   all.push(...mismatches)
