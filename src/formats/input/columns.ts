@@ -68,7 +68,7 @@ export interface Layout extends Readonly<Record<Field, number>> {
   readonly isFromLog: boolean
   /** The value is the whole row as JSON. */
   readonly isWholeRow: boolean
-  /** A key or value may be any JSON. In an export it is text, null or `{"base64":"…"}`, and anything else is a mistake. */
+  /** A key or value may be any JSON. In a line that is written for `append`, it is text, null or `{"base64":"…"}`. */
   readonly takesJson: boolean
   /** The rows are records, but have no value, not even a null. */
   readonly lacksValue: boolean
@@ -234,7 +234,7 @@ export function layoutOf(
     isPrinted,
     isFromLog,
     isWholeRow: false,
-    takesJson: isChosen || isKcat || (choice !== undefined && !isOfRecords),
+    takesJson: choice !== undefined || isOfRecords,
     lacksValue: columns.value === -1 && !omitsNullValue,
     index: index === undefined ? -1 : names.indexOf(index),
     plainJson,

@@ -58,6 +58,12 @@ export interface TableOptions extends OriginOptions {
 
 /** The fields that hold a name or a word are not read beyond this. */
 const MAX_WORD_BYTES = 1024
+/** How `read` prints the decoded key of a coordinator's record, and the value of a metadata record. */
+const INTERNAL_RECORD = {
+  key: /^\{\s*"type":\s*"\w+",\s*"data":\s*\{/,
+  value: /^\{\s*"type":\s*"\w+Record",\s*"version":\s*\d+,\s*"data":\s*\{/,
+}
+const MAX_START_BYTES = 128
 const JSON_NULL = Buffer.from('null')
 
 /**
@@ -284,8 +290,10 @@ export class Table {
     if (kind === 'bytes' || this.#options.schemas?.[field] === true) return bytes
     const exact = this.#layout.plainJson.includes(field) ? undefined : exactBytesOf(bytes, field)
     if (exact !== undefined) return exact
-    if (this.#layout.takesJson) return row.jsonOf?.(column) ?? bytes
-    throw notBytes(bytes, field, this.#options.columns !== undefined)
+    if (!this.#layout.takesJson) throw notBytes(bytes, field)
+    if (this.#layout.isFromLog && !this.#takesDecoded(field))
+      refuseOtherBytes(bytes, field, this.#encodingOf(row, column, encodingColumn, field))
+    return row.jsonOf?.(column) ?? bytes
   }
 
   /** Whether a key or value is there although its cell is null. JSON says so in a field, and a typed column has it as undecoded. */
@@ -430,17 +438,22 @@ function isSame(a: Uint8Array, b: Uint8Array): boolean {
   return true
 }
 
-function notBytes(json: Uint8Array, field: string, hasFlags: boolean): InvalidArgumentError {
-  const start = asBuffer(json).toString('latin1', 0, MAX_WORD_BYTES)
-  const flags = `--${field}-column ${field} takes it as JSON, and --whole-row makes a JSON value of each row`
-  const encodes = `--${field}-subject NAME encodes it by a schema`
-  const hint = /^\{"type":.*"data":/.test(start)
-    ? '"kafkats read --decoder none" prints records as they are'
-    : hasFlags
-      ? `${flags}; ${encodes}`
-      : `"kafkats import" takes it as JSON with --${field}-column ${field}; ${encodes}`
+function notBytes(json: Uint8Array, field: 'key' | 'value'): InvalidArgumentError {
   return new InvalidArgumentError(
     `${field} is ${jsonKindOf(json)}; give a string, null, or {"base64":"…"}`,
-    { hint },
+    { hint: `"kafkats import" takes it as JSON; --${field}-subject NAME encodes it by a schema` },
   )
+}
+
+/** Throws if a row that was printed from a log shows that its record had other bytes than this JSON. */
+function refuseOtherBytes(json: Uint8Array, field: 'key' | 'value', encoding: CellEncoding): void {
+  if (encoding === 'hex' || encoding === 'base64') {
+    throw new InvalidArgumentError(`the ${field} is ${jsonKindOf(json)}, and no text in ${encoding}`, {
+      hint: `the program that has rewritten the export must read the column ${field} as text`,
+    })
+  }
+  if (!INTERNAL_RECORD[field].test(asBuffer(json).toString('latin1', 0, MAX_START_BYTES))) return
+  throw new InvalidArgumentError(`the ${field} is the decoded form of an internal topic's record`, {
+    hint: `"kafkats read --decoder none" prints records as they are, and "kafkats import" with --${field}-column ${field} takes it as JSON`,
+  })
 }

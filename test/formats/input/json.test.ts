@@ -92,7 +92,8 @@ describe('a line', () => {
   )
 
   test('names the way to append decoded records of an internal topic', async () => {
-    const line = '{"key":{"type":"GroupMetadata","data":{"group":"g"}},"value":null}'
+    const line =
+      '{"timestampType":"CreateTime","key":{"type":"GroupMetadata","data":{"group":"g"}},"value":null}'
     const hint = expect.stringContaining('--decoder none') as string
     await expect(recordOf(line)).rejects.toThrow(expect.objectContaining({ hint }))
   })

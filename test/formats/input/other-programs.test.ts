@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { readText } from '../../support/input.ts'
 
 async function read(...input: Parameters<typeof readText>): Promise<string[]> {
@@ -51,9 +51,26 @@ test('an index that holds more than numbers is not left out', async () => {
   await expect(read(',key,value\nnorth,a,1\n', 'csv')).rejects.toThrow('no place for the column ""')
 })
 
-test('a decoded value of an export is no JSON of the user', async () => {
-  const text = '{"offset":0,"timestamp":5,"timestampType":"CreateTime","key":null,"value":{"n":1}}'
-  await expect(read(text, 'ndjson')).rejects.toThrow('value is an object')
+describe.each([{}, undefined])('an export that another program has rewritten (%j)', (columns) => {
+  const row = (fields: string): string =>
+    `{"offset":0,"timestamp":5,"timestampType":"CreateTime",${fields}}`
+
+  test.each([
+    ['"key":7,"value":{"n": 1}', '7={"n":1}'],
+    ['"key":{"id":7},"value":[true]', '{"id":7}=[true]'],
+    ['"key":7,"value":{"type":"order","data":{}}', '7={"type":"order","data":{}}'],
+  ])('has %s as that JSON', async (fields, record) => {
+    expect(await read(row(fields), 'ndjson', { columns })).toEqual([record])
+  })
+
+  test.each([
+    ['"key":61,"value":"62","keyEncoding":"hex"', 'no text in hex'],
+    ['"key":null,"value":{"n":1},"valueSchemaId":7', 'decoded by a schema'],
+    ['"key":{"type":"GroupMetadata","data":{}},"value":null', 'an internal topic'],
+    ['"key":null,"value":{"type":"TopicRecord","version":0,"data":{}}', 'an internal topic'],
+  ])('is refused with %s, which shows other bytes', async (fields, cause) => {
+    await expect(read(row(fields), 'ndjson', { columns })).rejects.toThrow(cause)
+  })
 })
 
 test('NaN and Infinity become the strings that they are from Parquet', async () => {
