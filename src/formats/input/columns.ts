@@ -105,8 +105,8 @@ const WHOLE_ROW = {
 }
 
 /**
- * Decides what the columns of a table are. A table with a column of values, or with nothing but keys and their record fields, has a
- * record in each row. Of any other table the whole row becomes the value, and its other columns are data like the rest.
+ * Decides what the columns of a table are. A table with a column of values has a record in each row, and one with nothing but keys
+ * and record fields lacks its values. Of any other table the whole row becomes the value, and its other columns are data like the rest.
  *
  * Throws InvalidArgumentError for a chosen column that is missing, and for a record whose data would be lost for want of a value.
  *

@@ -69,7 +69,8 @@ export class JsonTables {
       if (has(table)) this.#named.markFound(field)
       if (this.#named.isExpected(field)) continue
       // Of several files, a later one may have the field.
-      const ahead = file === undefined ? object.search((names) => has(this.#tableOf(names))) : 'unknown'
+      const ahead =
+        file === undefined ? object.search((names) => has(this.#tableOf(names))) : 'unknown'
       if (ahead === undefined) return false
       const error = inInput(atLine(table.absentError(field), object.line), { file })
       if (ahead === 'absent' || (ahead === 'unknown' && namedFields === undefined)) throw error
@@ -98,7 +99,11 @@ export class JsonTables {
 
 function mixedKinds(table: Table, earlier: Table): InvalidArgumentError {
   const kindOf = ({ layout }: Table): string =>
-    layout.isWholeRow ? 'a value as a whole' : layout.lacksValue ? 'a key without a value' : 'a record'
+    layout.isWholeRow
+      ? 'a value as a whole'
+      : layout.lacksValue
+        ? 'a key without a value'
+        : 'a record'
   return new InvalidArgumentError(
     `its fields make it ${kindOf(table)}, but an earlier object is ${kindOf(earlier)}`,
     { hint: '--whole-row makes a JSON value of every object' },
