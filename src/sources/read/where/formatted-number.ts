@@ -14,8 +14,9 @@ const AFTER = /^(?:[.,][–-])?(\s*)((?!\/)[\p{L}\p{M}\p{Sc}%‰°²³/]*\.?)[\s
 /** These words make a date, a time or a rank of the number. */
 const NO_UNIT =
   /^(?:(?:jan|febr?)(?:uary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|(?:sept?|nov|dec)(?:ember)?|oct(?:ober)?|[ap]m|st|nd|rd|th)?\.?$/i
-/** Letters that touch an integer are part of an id, as in `12B`, `500abc` or `7seas`, unless they may be a unit, as in `12kg`. */
-const ID = /^\d+(?:[A-Z]|[A-Fa-f]+|[A-Za-z]{4,})$/
+/** Letters that touch an integer are part of an id, as in `12B` or `500abc`, unless they are a currency or such a short unit. */
+const ID = /^\d+[A-Za-z]+$/
+const SHORT_UNIT = /^(?![a-f]+$)(?:[a-z]{1,2}|[kKMGT]i?B)$/
 /** The powers of ten for which a unit may stand. */
 const MAGNITUDES = new Map(Object.entries({ k: 3, K: 3, M: 6, million: 6, bn: 9, billion: 9 }))
 /** Dots and underscores separate thousands only in groups of three. Elsewhere they belong to a version or a date. */
@@ -33,10 +34,11 @@ let currencies: ReadonlySet<string> | undefined
 /** The numbers that a text with separators or a unit may stand for. A plain number and any other text have none. */
 export function readingsOf(text: string): string[] {
   const [, before = '', number, after = ''] = FORMATTED.exec(withAsciiDigits(text)) ?? []
-  if (number === undefined || VERSION.test(number) || parseDecimal(text) !== undefined) return []
+  if (number === undefined || !isBeforeAmount(before)) return []
+  if (VERSION.test(number) || parseDecimal(text) !== undefined) return []
   const [, gap, unit, minus] = AFTER.exec(after) ?? []
-  if (unit === undefined || !isBeforeAmount(before)) return []
-  if (unit !== '' && (NO_UNIT.test(unit) || (gap === '' && ID.test(number + unit)))) return []
+  if (unit === undefined || (unit !== '' && NO_UNIT.test(unit))) return []
+  if (gap === '' && ID.test(number + unit) && !SHORT_UNIT.test(unit) && !isCurrency(unit)) return []
   const digits = (/[(−-]/.test(before + minus) ? '-' : '') + number.replaceAll(/\D/g, '')
   const [, { length } = ''] = LAST_GROUP.exec(number) ?? []
   const withPoint = `${digits.slice(0, -length)}.${digits.slice(-length)}`
@@ -60,8 +62,11 @@ function withAsciiDigits(text: string): string {
 /** Of all units only a currency stands before its number. Another word there begins an id or a name, as in `Room 101`. */
 function isBeforeAmount(text: string): boolean {
   const [whole, letters, symbol] = BEFORE.exec(text) ?? []
-  if (letters === undefined || symbol !== undefined) return whole !== undefined
-  // The first call takes milliseconds, so it is spared for the usual ids, such as `A7` and `user7`.
+  return letters === undefined || symbol !== undefined ? whole !== undefined : isCurrency(letters)
+}
+
+function isCurrency(letters: string): boolean {
+  // Listing the currencies takes milliseconds, so it is spared for the usual ids, such as `A7` and `user7`.
   if (!/^(?:\p{Lu}\p{L}{1,2}|\p{L}{2})$/u.test(letters)) return false
   currencies ??= new Set(Intl.supportedValuesOf('currency').flatMap((it) => [it, symbolOf(it)]))
   return currencies.has(letters)
@@ -69,7 +74,11 @@ function isBeforeAmount(text: string): boolean {
 
 /** The local symbol of a currency, such as `kr` for SEK. */
 function symbolOf(currency: string): string {
-  return new Intl.NumberFormat('en', { style: 'currency', currency, currencyDisplay: 'narrowSymbol' })
+  return new Intl.NumberFormat('en', {
+    style: 'currency',
+    currency,
+    currencyDisplay: 'narrowSymbol',
+  })
     .format(0)
     .replaceAll(/[\d.\s]/g, '')
 }
