@@ -52,7 +52,13 @@ const HINTS: readonly (readonly [string, string | Buffer, string, string, readon
   ['a.csv', 'key,value,n\na,b,1\n', 'import', '--value-column value', ['a=b']],
   ['a.csv', 'key,value,n\na,b,1\n', 'import', '--whole-row', ['a={"key":"a","value":"b","n":"1"}']],
   ['a.csv', READING, 'import', '--value-column value', ['5@1767225600000']],
-  ['a.csv', READING, 'import', '--whole-row --timestamp-column timestamp', ['{"timestamp":"2026-01-01","sensor":"a","value":"5","unit":"C"}@1767225600000']],
+  [
+    'a.csv',
+    READING,
+    'import',
+    '--whole-row --timestamp-column timestamp',
+    ['{"timestamp":"2026-01-01","sensor":"a","value":"5","unit":"C"}@1767225600000'],
+  ],
   ['a.csv', 'topic,value\nt,5\n', 'import', '--whole-row', ['{"topic":"t","value":"5"}']],
   ['a.csv', times('1767225600'), 'import', '--timestamp-unit s', ['a@1767225600000']],
   ['a.csv', times('1767225600'), 'import', '--timestamp-unit ms', ['a@1767225600']],
@@ -107,7 +113,9 @@ test.skipIf(process.platform === 'win32')('the pipe of a hint leaves out the tot
 
 test('one more column beside value changes neither the values nor the times', async () => {
   const line = (text: string): string[] => ['import', fileOf('a.csv', text), '--key-column=sensor']
-  expect(await outcomeOf(line('timestamp,sensor,value\n2026-01-01,a,5\n'))).toEqual(['a=5@1767225600000'])
+  expect(await outcomeOf(line('timestamp,sensor,value\n2026-01-01,a,5\n'))).toEqual([
+    'a=5@1767225600000',
+  ])
   expect(await outcomeOf(line(READING))).toMatch(/^--whole-row .* --value-column value/)
 })
 

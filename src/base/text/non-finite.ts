@@ -13,7 +13,7 @@ const QUOTE_BYTES = Buffer.of(QUOTE)
 export function quoteNonFinite(json: Buffer): Buffer {
   const parts: Buffer[] = []
   let copied = 0
-  for (let at = 0; at !== NOT_JSON && at < json.length; ) {
+  for (let at = 0; at !== NOT_JSON && at < json.length;) {
     const byte = json[at] === MINUS ? json[at + 1] : json[at]
     if (json[at] === QUOTE) at = afterString(json, at, json.length)
     else if (byte !== CAPITAL_N && byte !== CAPITAL_I) at++

@@ -448,9 +448,12 @@ function notBytes(json: Uint8Array, field: 'key' | 'value'): InvalidArgumentErro
 /** Throws if a row that was printed from a log shows that its record had other bytes than this JSON. */
 function refuseOtherBytes(json: Uint8Array, field: 'key' | 'value', encoding: CellEncoding): void {
   if (encoding === 'hex' || encoding === 'base64') {
-    throw new InvalidArgumentError(`the ${field} is ${jsonKindOf(json)}, and no text in ${encoding}`, {
-      hint: `the program that has rewritten the export must read the column ${field} as text`,
-    })
+    throw new InvalidArgumentError(
+      `the ${field} is ${jsonKindOf(json)}, and no text in ${encoding}`,
+      {
+        hint: `the program that has rewritten the export must read the column ${field} as text`,
+      },
+    )
   }
   if (!INTERNAL_RECORD[field].test(asBuffer(json).toString('latin1', 0, MAX_START_BYTES))) return
   throw new InvalidArgumentError(`the ${field} is the decoded form of an internal topic's record`, {

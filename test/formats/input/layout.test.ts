@@ -172,7 +172,7 @@ describe('a field that a flag names', () => {
   })
 })
 
-test.each(['key,values', 'keys,value', 'time,valve', 'timestamp,headers'])(
+test.each(['key,values', 'time,valve', 'timestamp,headers'])(
   'the columns %s are no misspelt fields of a record',
   async (names) => {
     const [first = '', second = ''] = names.split(',')

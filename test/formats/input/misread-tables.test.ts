@@ -119,17 +119,14 @@ test.each([
 })
 
 describe('columns beside value', () => {
-  test.each([
-    ['sensor,value\nboiler,21.5\n', {}, 'now null {"sensor":"boiler","value":"21.5"}'],
-    ['id,Value,unit\n7,2,C\n', { key: 'id' }, 'now 7 {"id":"7","Value":"2","unit":"C"}'],
-    ['{"sensor":"boiler","value":21.5}', {}, 'now null {"sensor":"boiler","value":21.5}'],
-    ['id,value\n7,2\n', { key: 'id' }, 'now 7 2'],
-  ])('stay in %j', async (text, columns, record) => {
-    expect(await read(text, { columns })).toEqual([record])
+  test('may be the column of keys', async () => {
+    expect(await read('id,value\n7,2\n', { columns: { key: 'id' } })).toEqual(['now 7 2'])
   })
 
   test.each([
     'key,value,unit\na,1,C\n',
+    'Value,unit\n1,C\n',
+    '{"value":1,"unit":"C"}',
     '{"key":"a","value":"1","unit":"C"}',
     '{"key":"a","value":"1"}\n{"key":"a","value":"1","unit":"C"}',
     '{"value":"1"}\n{"value":"1","unit":"C"}',

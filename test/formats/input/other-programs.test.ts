@@ -88,6 +88,9 @@ test('NaN and Infinity become the strings that they are from Parquet', async () 
   ])
 })
 
-test.each(['NaNa', '1NaN', '-NaN', 'None', '[NaN NaN]', '{NaN:1}'])('%s is no JSON', async (text) => {
-  await expect(read(`{"n":${text}}`, 'ndjson')).rejects.toThrow('this is not JSON')
-})
+test.each(['NaNa', '1NaN', '-NaN', 'None', '[NaN NaN]', '{NaN:1}'])(
+  '%s is no JSON',
+  async (text) => {
+    await expect(read(`{"n":${text}}`, 'ndjson')).rejects.toThrow('this is not JSON')
+  },
+)

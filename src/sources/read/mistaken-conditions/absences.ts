@@ -49,7 +49,11 @@ export async function findOtherCase(
 /** The names of the field that a path leads to in any letter case, as the value has them. */
 function findSpelling(json: Buffer | null, names: readonly string[]): string[] | undefined {
   // A condition sees the records of an internal topic decoded, whereas these are their stored bytes.
-  if (json === null || json.length > MAX_PARSED_BYTES || !new JsonField().read(json, 0, json.length))
+  if (
+    json === null ||
+    json.length > MAX_PARSED_BYTES ||
+    !new JsonField().read(json, 0, json.length)
+  )
     return undefined
   let value: unknown = JSON.parse(quoteNonFinite(json).toString())
   const spelled: string[] = []
@@ -68,7 +72,11 @@ function findSpelling(json: Buffer | null, names: readonly string[]): string[] |
 
 function pathText(names: readonly string[]): string {
   const parts = names.map((name) =>
-    /^\d+$/.test(name) ? `[${name}]` : PLAIN_NAME.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`,
+    /^\d+$/.test(name)
+      ? `[${name}]`
+      : PLAIN_NAME.test(name)
+        ? `.${name}`
+        : `[${JSON.stringify(name)}]`,
   )
   return parts.join('').replace(/^\./, '')
 }
