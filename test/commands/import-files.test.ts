@@ -94,7 +94,10 @@ describe('a directory', () => {
 
   test.each([
     [{ 'a.json': '{"id":1}', '_delta_log/0.json': '{}' }, 'Delta Lake'],
-    [{ 'a.json': '{"key":"a","value":"1"}', 'b.json': '{"key":"b","id":1}' }, 'a.json holds records, but'],
+    [
+      { 'a.json': '{"key":"a","value":"1"}', 'b.json': '{"key":"b","id":1}' },
+      'a.json holds records, but',
+    ],
     [{ 'a.json': '{"id":1}', 'b.json': 'id' }, 'b.json, line 1: this is not JSON'],
     [
       { 'a.csv': 'partition,value\nt-0,x', 'b.csv': 'partition,value\nt-1,y' },
@@ -107,6 +110,10 @@ describe('a directory', () => {
       stderr: expect.stringContaining(cause) as string,
     })
   })
+})
+
+test.each([{}, { _SUCCESS: '' }])('a directory without files has no records: %j', async (files) => {
+  expect(await imported(files)).toEqual({ values: [], stderr: '' })
 })
 
 describe('a file beside day-1.csv', () => {
