@@ -295,10 +295,9 @@ describe('the decoder debezium', () => {
     expect((await exported(...log, AVRO)).output).toContain('--value-decoder debezium')
   })
 
-  test('refuses Avro without schemas, and schemas without a decoder are refused', async () => {
-    const [dir, schemas] = await avroLog(['int', 1])
-    for (const flag of [DEBEZIUM, schemas])
-      expect(await runCommand(Read, [dir, flag])).toMatchObject({ exitStatus: 2, stdout: '' })
+  test('refuses Avro without schemas', async () => {
+    const [dir] = await avroLog(['int', 1])
+    expect(await runCommand(Read, [dir, DEBEZIUM])).toMatchObject({ exitStatus: 2, stdout: '' })
   })
 
   test('leaves each kind of deletion out of the latest records', async () => {

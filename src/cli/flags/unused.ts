@@ -38,13 +38,11 @@ const UNUSED: readonly UnusedFlags[] = [
   [
     'read export erase dump',
     'schema-registry',
-    'without --value-decoder or --key-decoder',
-    ({ has, decoder }) =>
-      decoder !== 'debezium' && !has('value-decoder', 'key-decoder', 'header-decoder'),
-    (_, { has }) =>
-      has('decoder')
-        ? undefined
-        : 'name the format, as in --value-decoder avro, or remove the flag',
+    'with this --decoder',
+    ({ has, decoder = 'auto' }) =>
+      decoder !== 'auto' &&
+      decoder !== 'debezium' &&
+      !has('value-decoder', 'key-decoder', 'header-decoder', 'value-schema', 'key-schema'),
   ],
   [
     '*',

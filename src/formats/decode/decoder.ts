@@ -1,16 +1,19 @@
+import { isUtf8 } from 'node:buffer'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { findFile } from '../../base/platform/file-identity.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { OPEN_OBJECT } from '../../base/text/json-scan.ts'
-import { TypedValue } from './column-type.ts'
-import { unframe } from './framing.ts'
+import { type ColumnType, TypedValue } from './column-type.ts'
+import { isGuid, unframe } from './framing.ts'
 import { hasGlueHeader, unframeGlue } from './glue.ts'
-import { decodeJson } from './json-text.ts'
+import { decodeJson, JsonValue } from './json-text.ts'
 import { MIRROR_MAKER_DECODERS, readMirrorMaker } from './mirror-maker.ts'
 import { alwaysPlan, findFramedUse, planOfSchema } from './plan-choice.ts'
-import type { FindPlanUse, Plan } from './plan.ts'
+import { type FindPlanUse, type Plan, PlannedValue } from './plan.ts'
+import { namesSchema } from './schema-ids.ts'
 import { WINDOW_KINDS, windowedDecoder } from './windowed-key.ts'
 import { subjectTypes } from './subject-types.ts'
 import type { DecoderOptions, SchemaPlaces } from './schema-places.ts'
@@ -19,7 +22,7 @@ import { nameLike } from '../../base/text/name-like.ts'
 
 /**
  * What keys and values are, by Kafka's serializers: numbers are big-endian, a UUID is its text or 16 bytes. `avro`, `protobuf` and
- * `json-schema` are those of Confluent's Schema Registry, with or without it.
+ * `json-schema` are those of Confluent's Schema Registry, with or without it, and `schema` is whichever of them a record's schema needs.
  */
 export const DECODERS = [
   'json',
@@ -32,6 +35,7 @@ export const DECODERS = [
   'avro',
   'protobuf',
   'json-schema',
+  'schema',
   'connect',
   'debezium',
   ...MIRROR_MAKER_DECODERS,
@@ -44,11 +48,13 @@ interface DecoderModule {
 type DecoderName = (typeof DECODERS)[number]
 
 const JSON_PLAN: Plan = { root: { kind: 'whole json' } }
+const TEXT: ColumnType = { kind: 'string' }
+const TEXT_PLAN: Plan = { root: { kind: 'whole text' }, type: TEXT }
 
 /** The decoders without a schema whose work the loop can do. */
 const PLANS: Readonly<Partial<Record<DecoderName, FindPlanUse>>> = {
   json: alwaysPlan(JSON_PLAN),
-  string: alwaysPlan({ root: { kind: 'whole text' }, type: { kind: 'string' } }),
+  string: alwaysPlan(TEXT_PLAN),
   int: alwaysPlan({ root: { kind: 'whole int' }, type: { kind: 'int' } }),
   long: alwaysPlan({ root: { kind: 'whole long' }, type: { kind: 'long' } }),
   'json-schema': (_, bytes, ...rest) =>
@@ -74,6 +80,7 @@ export async function decoderOf(name: string, options: DecoderOptions): Promise<
   }
   const known = nameLike(name, DECODERS)
   if (known === 'debezium') return debeziumDecoders(options)
+  if (known === 'schema') return anySchemaDecoders(options)
   if (known === 'avro' || known === 'protobuf') {
     return (await import('./schema-decoders.ts')).schemaDecoders(known, options)
   }
@@ -95,6 +102,31 @@ function jsonSchemaTypes(options: DecoderOptions): NonNullable<DecoderFactory['t
     const { JSON_SCHEMA } = await import('./json-schema-type.ts')
     return subjectTypes(place, subject, JSON_SCHEMA)
   }
+}
+
+/** Decodes each key or value by the schema that it names. Many topics have schemas beside keys of text, or after values of plain JSON. */
+async function anySchemaDecoders(options: DecoderOptions): Promise<DecoderFactory> {
+  const framedOf = await (await import('./schema-decoders.ts')).schemaDecoders(undefined, options)
+  if (options.schema !== undefined && findFile(options.schema)?.isDirectory() === false)
+    return framedOf
+  const findPlanUse: FindPlanUse = (decoded, ...stored) => {
+    if (decoded instanceof PlannedValue) return planOfSchema(decoded, ...stored)
+    if (decoded instanceof JsonValue) return PLANS['json-schema']?.(decoded, ...stored)
+    const isText = decoded instanceof TypedValue && decoded.type === TEXT
+    return isText ? findFramedUse(TEXT_PLAN, 0, ...stored) : undefined
+  }
+  const decoderFor: DecoderFactory = (source) => {
+    const framed = framedOf(source)
+    const decode: Decoder = (bytes, context, limit) => {
+      const { headers, part } = context
+      if (namesSchema(bytes, context) || isGuid(unframe(bytes, headers, part).schema ?? ''))
+        return framed(bytes, context, limit)
+      if (bytes[0] === 0 || !isUtf8(bytes)) throw new InvalidInputError('it names no schema')
+      return part === 'key' ? new TypedValue(bytes.toString(), TEXT) : decodeJson(bytes)
+    }
+    return Object.assign(decode, { findPlanUse })
+  }
+  return Object.assign(decoderFor, { typesOf: framedOf.typesOf })
 }
 
 /** Chooses between Avro and Connect's JSON for each key or value. Only Avro needs a source of schemas. */
@@ -145,7 +177,7 @@ async function ofModule(name: string): Promise<Decoder> {
 }
 
 async function builtIn(
-  name: Exclude<DecoderName, 'avro' | 'protobuf' | 'debezium'>,
+  name: Exclude<DecoderName, 'avro' | 'protobuf' | 'schema' | 'debezium'>,
 ): Promise<Decoder> {
   switch (name) {
     case 'json':

@@ -6,6 +6,7 @@ import { avroColumnType, avroDecoder } from './avro.ts'
 import type { NoteOnce } from './findings.ts'
 import { type FramedBytes, isGuid, unframe } from './framing.ts'
 import { hasGlueHeader, unframeGlue } from './glue.ts'
+import { decodeJson } from './json-text.ts'
 import type { Dialect } from './logical-types.ts'
 import { planOfSchema } from './plan-choice.ts'
 import { protobufTypes } from './protobuf.ts'
@@ -14,6 +15,7 @@ import { NoSchemasError } from './registry-error.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { secondIdCheck } from './schema-ids.ts'
 import { type DecoderOptions, type SchemaPlace, schemaPlaces } from './schema-places.ts'
+import { schemaTypeOf } from './schema-type.ts'
 import { type SchemaFormat, subjectTypes } from './subject-types.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
 
@@ -21,28 +23,36 @@ import type { Decoder, DecoderFactory } from './source.ts'
 type Decode = (framed: FramedBytes, whole: Buffer) => unknown
 type Compile = (schema: Schema, onNote: NoteOnce) => Promise<Decode>
 
-/** The decoders of Avro or Protobuf. Throws InvalidArgumentError for a schema that is missing or cannot be used. */
+/**
+ * The decoders of Avro or Protobuf, or without a format those of whatever type each schema has. Throws InvalidArgumentError for a
+ * schema that is missing or cannot be used.
+ */
 export async function schemaDecoders(
-  format: 'avro' | 'protobuf',
+  format: 'avro' | 'protobuf' | undefined,
   options: DecoderOptions,
 ): Promise<DecoderFactory> {
   const { schema, dialect } = options
   const [path, message] = format === 'protobuf' ? (schema?.split('#') ?? []) : [schema]
-  const compile: Compile = (found, onNote) => {
-    if (found.type !== undefined && found.type !== format.toUpperCase()) {
-      throw new InvalidInputError(`its schema is ${found.type}, and the decoder is ${format}`)
+  const type = format && (format === 'avro' ? 'AVRO' : 'PROTOBUF')
+  const compile: Compile = async (found, onNote) => {
+    const own = type ?? schemaTypeOf(found)
+    if (found.type !== undefined && found.type !== own) {
+      throw new InvalidInputError(
+        `its schema is ${found.type}, and the decoder is ${format ?? 'schema'}`,
+      )
     }
-    return format === 'avro' ? avro(found, dialect) : framedProtobufDecoder(found, message, onNote)
+    if (own === 'JSON') return ({ bytes }) => decodeJson(bytes)
+    return own === 'AVRO' ? avro(found, dialect) : framedProtobufDecoder(found, message, onNote)
   }
   const places = await schemaPlaces({ ...options, schema: path }, message)
   const decoders = new Map<SchemaPlace, Decoder>()
   const { given } = places
   if (given?.file !== undefined)
-    decoders.set(given, await decoderOfFile(format, given.file, given, compile))
+    decoders.set(given, await decoderOfFile(format ?? 'avro', given.file, given, compile))
   const decoderFor: DecoderFactory = (source) => {
     const place = places.find(source)
     if (place === undefined) {
-      throw new NoSchemasError(`the decoder ${dialect ?? format} needs a schema`, {
+      throw new NoSchemasError(`the decoder ${dialect ?? format ?? 'schema'} needs a schema`, {
         hint: `give --value-schema or --key-schema with a file or a directory, or --schema-registry URL; a log directory that holds ${SCHEMAS_PARTITION} needs neither`,
       })
     }
@@ -50,13 +60,15 @@ export async function schemaDecoders(
     decoders.set(place, decoder)
     return Object.assign(decoder, { findPlanUse: planOfSchema })
   }
-  const types: SchemaFormat =
-    format === 'avro'
-      ? {
-          type: 'AVRO',
-          typesOf: async (found) => [await lenient(found, (it) => avroColumnType(it, dialect))],
-        }
-      : { type: 'PROTOBUF', typesOf: (found, met) => protobufTypes(found, message, met.messages) }
+  const types: SchemaFormat = {
+    type,
+    typesOf: async (found, met) => {
+      const own = type ?? schemaTypeOf(found)
+      if (own === 'AVRO') return [await lenient(found, (it) => avroColumnType(it, dialect))]
+      if (own === 'PROTOBUF') return protobufTypes(found, message, met.messages)
+      return (await import('./json-schema-type.ts')).JSON_SCHEMA.typesOf(found, met)
+    },
+  }
   const typesOf: DecoderFactory['typesOf'] = async (source, subject) => {
     const place = places.find(source)
     return place && subjectTypes(place, subject, types)

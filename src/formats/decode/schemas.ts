@@ -6,6 +6,7 @@ import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { decodeText, readSmallFile, readTextFile } from '../../base/text/text-file.ts'
 import type { Schema } from '../../schema-types/schema.ts'
+import { type FoundSchema, isDescriptorSet } from './schema-type.ts'
 
 /**
  * Finds the schema of an id; `undefined` asks for that of bytes that name none. Throws InvalidArgumentError if there is none, and
@@ -14,7 +15,7 @@ import type { Schema } from '../../schema-types/schema.ts'
  * @param subject such as `orders-value`; it tells apart the contexts of a registry, each of which has its own ids
  */
 export interface SchemaSource {
-  (id: string | undefined, subject: string): Promise<Schema>
+  (id: string | undefined, subject: string): Promise<FoundSchema>
   /** The newest {@link MAX_VERSIONS} versions of a subject, the oldest of them first. Files have no subjects. */
   readonly versionsOf?: (subject: string) => Promise<readonly SchemaVersion[]>
 }
@@ -38,17 +39,18 @@ export function schemasIn(
   onNote?: (text: string) => void,
   message?: string,
 ): SchemaSource {
-  const read = async (file: string): Promise<Schema> => {
+  const read = async (file: string): Promise<FoundSchema> => {
     const bytes = readSmallFile(resolve(file))
-    if (!isDescriptorSet(bytes)) return readSchema(file, bytes)
+    if (!isDescriptorSet(bytes)) return { ...readSchema(file, bytes), path: file }
     const { schemaOfDescriptorSet } = await import('./descriptor-set.ts')
-    return schemaOfDescriptorSet(bytes, message, onNote).catch((cause: unknown) => {
+    const schema = await schemaOfDescriptorSet(bytes, message, onNote).catch((cause: unknown) => {
       throwIfMachineFailure(cause)
       throw new InvalidArgumentError(`the descriptor set is invalid: ${messageOf(cause)}`, {
         file,
         cause,
       })
     })
+    return { ...schema, path: file }
   }
   if (!existsSync(path)) throw new InvalidArgumentError(`${path}: no such schema`, { file: path })
   if (!statSync(path).isDirectory()) return () => read(path)
@@ -60,13 +62,6 @@ export function schemasIn(
       { file: path, hint: 'name files by their id, such as 7.avsc' },
     )
   }
-}
-
-/** A set begins with two tags, each with a length, and then the name of its first file. */
-function isDescriptorSet(bytes: Buffer): boolean {
-  const start = bytes.toString('latin1', 0, 1024)
-  // The tags are line feeds, so a text can begin alike, but it has no bytes below a tab.
-  return /^\n.{1,4}\n.{1,2}[^\n]*\.proto/s.test(start) && bytes.some((byte) => byte < 9)
 }
 
 /** A schema that is named by its id or GUID. An export such as `2026.csv` may lie beside it. */

@@ -5,6 +5,7 @@ import type { ColumnType } from './column-type.ts'
 import type { MetSchemas } from './met-schemas.ts'
 import { ifUsable } from './registry-error.ts'
 import type { SchemaPlace } from './schema-places.ts'
+import { type SchemaType, schemaTypeOf } from './schema-type.ts'
 
 /** The types of the schemas that the keys or values of a topic may have, whether or not a record has them. */
 export interface SubjectTypes {
@@ -15,8 +16,8 @@ export interface SubjectTypes {
 }
 
 export interface SchemaFormat {
-  /** As a registry names it. */
-  readonly type: 'AVRO' | 'PROTOBUF' | 'JSON'
+  /** Undefined if schemas of every type are read. */
+  readonly type: SchemaType | undefined
   /** A schema of Protobuf has a type for each message that records have. */
   readonly typesOf: (schema: Schema, met: MetSchemas) => ColumnType[] | Promise<ColumnType[]>
 }
@@ -41,15 +42,17 @@ export async function subjectTypes(
     return { areListed: true, typesFor }
   }
   const listed = (await schemas.versionsOf?.(subject)) ?? []
-  const versions = listed.filter(({ schema }) => (schema.type ?? 'AVRO') === type)
+  const versions = listed.filter(
+    ({ schema }) => type === undefined || schemaTypeOf(schema) === type,
+  )
   const typesFor = async (met: MetSchemas): Promise<ColumnType[]> => {
     const loads = versions.map(
       ({ schema }) =>
         () =>
           Promise.resolve(schema),
     )
-    // The values of the other formats bring their types along.
-    for (const id of type === 'JSON' ? met.ids : [])
+    // The values of Avro and Protobuf bring their types along.
+    for (const id of (type ?? 'JSON') === 'JSON' ? met.ids : [])
       if (!versions.some((version) => String(version.id) === id))
         loads.push(() => schemas(id, subject))
     const types: ColumnType[] = []

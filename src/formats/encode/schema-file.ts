@@ -1,8 +1,7 @@
 import type { Schema } from '../../schema-types/schema.ts'
+import { schemaTypeOf } from '../decode/schema-type.ts'
 import { schemasIn } from '../decode/schemas.ts'
 
-/** JSON Schema has none of these types. */
-const OF_AVRO = /"type"\s*:\s*"(?:record|enum|fixed|map|int|long|float|double|bytes)"/
 /** Projects often have copies of these files, but serializers register none of them. */
 const WELL_KNOWN = /^(?:google\/(?:protobuf|type)|confluent)\//
 
@@ -13,7 +12,7 @@ export async function readSchemaFile(
   message?: string,
 ): Promise<Schema> {
   const schema = await schemasIn(path, onNote, message)(undefined, '')
-  return asRegistered(schema, typeOf(path, schema.text))
+  return asRegistered(schema, schemaTypeOf(schema))
 }
 
 function asRegistered({ text, references }: Schema, type: string): Schema {
@@ -23,10 +22,4 @@ function asRegistered({ text, references }: Schema, type: string): Schema {
     type,
     references: own.map(({ name, schema }) => ({ name, schema: asRegistered(schema, type) })),
   }
-}
-
-function typeOf(path: string, text: string): string {
-  if (/\.avsc$/i.test(path) || /^\s*["[]/.test(text)) return 'AVRO'
-  if (!/^\s*\{/.test(text)) return /\.json$/i.test(path) ? 'JSON' : 'PROTOBUF'
-  return OF_AVRO.test(text) && !/"(?:\$schema|properties)"\s*:/.test(text) ? 'AVRO' : 'JSON'
 }

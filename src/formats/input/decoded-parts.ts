@@ -8,7 +8,7 @@ export type Decoders = Readonly<Partial<Record<Part, string | undefined>>>
 
 /** Whether a decoder has left the bytes as they were, but for their spelling. Kafka's serializer writes a UUID as its text. */
 export function keepsBytes({ as, decoder = 'json', hasSchemaIds }: PartDescription): boolean {
-  if (/^json.?schema$/.test(decoder)) return hasSchemaIds === false
+  if (/^(?:json.?)?schema$/.test(decoder)) return hasSchemaIds === false
   return decoder === 'json' || ((decoder === 'string' || decoder === 'uuid') && as !== 'json')
 }
 
@@ -24,7 +24,7 @@ export function decodedError(
   hasFlags: boolean,
 ): InvalidArgumentError {
   const how = decoder === undefined ? 'by a schema' : `with the decoder ${decoder}`
-  const back = /^(?:avro|protobuf|json.?schema|debezium)$/.test(decoder ?? 'avro')
+  const back = /^(?:avro|protobuf|(?:json.?)?schema|debezium)$/.test(decoder ?? 'avro')
     ? `--${part}-subject NAME or --${part}-schema FILE encodes it again`
     : `an export without --${part}-decoder keeps the bytes`
   const flag = `${hasFlags ? '' : '"kafkats import" with '}--${part}-column ${part}`

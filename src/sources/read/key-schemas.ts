@@ -7,7 +7,7 @@ const PREFIX_BYTES: readonly (number | undefined)[] = [5, 17, undefined, 18]
 const OPEN_OBJECT = 0x7b
 const ENVELOPE = /^\{\s*"schema"\s*:[^]*?"payload"\s*:/
 const SCHEMA_FIRST = Buffer.from('{"schema"')
-const READS_SCHEMAS = /(?:^|:)(?:avro|protobuf|json-schema|connect|debezium)$/i
+const READS_SCHEMAS = /(?:^|:)(?:avro|protobuf|json-schema|schema|connect|debezium)$/i
 const READS_OTHERS = /(?:^|:)(?:int|long|double|uuid|hex|checkpoints|offset-syncs|heartbeats)$/i
 /** Keys with more different beginnings are binary data that only looks like ids. */
 const MAX_SCHEMAS = 16

@@ -59,10 +59,7 @@ test.each([
   ['dump LOG --print-data-log', '--encoding hex'],
   ['dump LOG --print-data-log --format kafka', '--value-encoding base64'],
   ['dump LOG --print-data-log --format ndjson', '--skip-record-metadata'],
-  ['erase DIR --value-regex a --dry-run', '--schema-registry URL'],
-  ['export DIR -o NEW --format ndjson', '--schema-registry URL'],
   ['import --topic t --bootstrap-server CLUSTER', '--fsync batch'],
-  ['read DIR', '--schema-registry URL'],
 ])('%s refuses %s, because it would not give what that asks for', async (line, flag) => {
   const { stdout, stderr } = await run(`${line} ${flag}`, 2)
   expect(stderr).toContain(`${flag.split(' ')[0]} would have no effect`)
