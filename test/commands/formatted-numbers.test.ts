@@ -159,3 +159,19 @@ test.each([
   expect(run).toMatchObject({ stdout, exitStatus: 0 })
   expect(run.stderr).not.toContain('not JSON')
 })
+
+test.each([
+  ['1,250.50', '', 1],
+  ['１２５０', '', 1],
+  ['5 kg', '2', 0],
+  ['0250', '12', 0],
+  ['inf', '12', 0],
+  ['n/a', '2', 0],
+])(
+  'a whole value %j, which is not JSON, is judged as that string',
+  async (text, stdout, exitStatus) => {
+    const dir = join(temporaryFolder(), 'sales-0')
+    await runCommand(Append, [dir], { stdin: `19.99\n${text}\n320.10\n` })
+    expect(await read(dir, '$ > 100')).toMatchObject({ stdout, exitStatus })
+  },
+)

@@ -5,7 +5,7 @@ import { comparisonTest, isNumber, isOnlyText, isTime, operandsOf } from './comp
 import { ConditionFindings, type RecordPlace } from './condition-findings.ts'
 import { type KindCheck, kindChecksOf } from './condition-kinds.ts'
 import type { Condition, Expression } from './condition-syntax.ts'
-import { formattedNumberTest } from './formatted-number.ts'
+import { findNumberString, formattedNumberTest } from './formatted-number.ts'
 import { WrongRecordsError } from '../wrong-records-error.ts'
 import { type CurrentType, type FieldType, typeAt } from '../field-type.ts'
 
@@ -30,6 +30,8 @@ export class ConditionTest {
   readonly #checks: KindCheck[] = []
   readonly #holds: () => boolean
   readonly #hasTexts: (value: Buffer) => boolean
+  /** Whether the whole value is compared with a number, as in `$ > 10`. */
+  #comparesWhole = false
   #hasMatch = false
   /** What its schema says about the value that was just read. */
   #type: FieldType | undefined
@@ -51,7 +53,7 @@ export class ConditionTest {
     this.#type = type
     this.#hasMatch = false
     if (this.#lacksTexts(window.bytes, start, end)) return false
-    if (!this.#root.readIn(window, start, end))
+    if (!this.#root.readIn(window, start, end) && !this.#readNumber(window.bytes, start, end))
       return this.findings.isNewUnparsed(start < end ? window.bytes[start] : undefined)
     const holds = this.#judge()
     this.#hasMatch = holds === true
@@ -70,11 +72,12 @@ export class ConditionTest {
   holds(value: Buffer, place: RecordPlace, type?: FieldType): boolean {
     this.#type = type
     if (this.#lacksTexts(value, 0, value.length)) return false
-    if (!this.#read(value)) {
+    const json = this.#read(value) ? value : this.#readNumber(value, 0, value.length)
+    if (json === undefined) {
       this.findings.addUnparsed(place, value[0])
       return false
     }
-    this.findings.add(value)
+    this.findings.add(json)
     const holds = this.#judge()
     if (typeof holds === 'boolean') return holds
     const { offset, partition = 'the log' } = place
@@ -101,6 +104,12 @@ export class ConditionTest {
     return this.#root.readIn({ bytes, end, generation: 0 }, 0, end)
   }
 
+  /** Reads a value that is a number although it is not JSON, such as the cell `1,250.50` of a column `value`. Returns it as JSON. */
+  #readNumber(bytes: Buffer, start: number, end: number): Buffer | undefined {
+    const json = this.#comparesWhole ? findNumberString(bytes, start, end) : undefined
+    return json !== undefined && this.#read(json) ? json : undefined
+  }
+
   /** An object that lacks a wanted text cannot match, whether it is valid or not. */
   #lacksTexts(bytes: Buffer, start: number, end: number): boolean {
     if (end - start < TEXT_SEARCH_FROM_BYTES || this.#hasTexts === ANY_TEXT) return false
@@ -119,6 +128,7 @@ export class ConditionTest {
       this.#checks.push(...kindChecksOf({ comparison: expression, field, type }))
       const test = comparisonTest(expression, field, condition.ignoreCase, type)
       if (!operandsOf(expression).some(isNumber)) return test
+      this.#comparesWhole ||= field === this.#root
       const onDoubt = (): boolean => {
         this.#doubt = { path: expression.path.text, field }
         return this.#selectsInDoubt !== isNegated

@@ -2,7 +2,7 @@
 import { parseDecimal } from '../../../base/text/decimal-order.ts'
 import { JsonField } from '../../../base/text/json-fields.ts'
 import { QUOTE } from '../../../base/text/json-scan.ts'
-import { comparisonTest } from './comparison.ts'
+import { comparisonTest, INFINITE } from './comparison.ts'
 import type { Comparison } from './condition-syntax.ts'
 
 /** The digits and separators of a number, with what stands before and after them. */
@@ -27,6 +27,7 @@ const OTHER_FORMS = /[\p{Nd}\uff01-\uff5e\u066b\u066c](?<!\d)/gu
 const ARABIC_SEPARATORS: Readonly<Record<string, string>> = { '\u066b': '.', '\u066c': ',' }
 const DIGIT = /\p{Nd}/u
 const NOT_ASCII = /[^ -~]/
+const MAX_NUMBER_BYTES = 256
 const DOT = 0x2e
 
 let currencies: ReadonlySet<string> | undefined
@@ -45,6 +46,15 @@ export function readingsOf(text: string): string[] {
   const readings = length === 0 ? [digits] : length === 3 ? [digits, withPoint] : [withPoint]
   const power = MAGNITUDES.get(unit)
   return power === undefined ? readings : readings.flatMap((it) => [it, `${it}e${power}`])
+}
+
+/** The JSON string of a text that stands for a number in any form; undefined for other bytes. */
+export function findNumberString(bytes: Buffer, start: number, end: number): Buffer | undefined {
+  if (end - start > MAX_NUMBER_BYTES) return undefined
+  const text = bytes.toString('utf8', start, end)
+  const isNumber =
+    parseDecimal(text) !== undefined || INFINITE.test(text) || readingsOf(text).length > 0
+  return isNumber ? Buffer.from(JSON.stringify(text)) : undefined
 }
 
 function withAsciiDigits(text: string): string {
