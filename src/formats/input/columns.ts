@@ -12,7 +12,7 @@ const FIELDS = [
 type Field = (typeof FIELDS)[number]
 
 /** The fields that a flag can give another column. */
-export const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
+const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
 
 export type ChosenField = (typeof CHOSEN_FIELDS)[number]
 
@@ -35,7 +35,7 @@ export interface ColumnChoice {
   readonly timestamp?: string | undefined
   /** Every row becomes a JSON value, even if the table has a column `value`. */
   readonly isWholeRow?: boolean | undefined
-  /** The table is one object of JSON, which leaves out a named column if that is null. */
+  /** The table is one object of JSON, which may lack a named column that other objects have. */
   readonly mayBeAbsent?: boolean | undefined
 }
 
@@ -68,12 +68,10 @@ export interface Layout extends Readonly<Record<Field, number>> {
   readonly isFromLog: boolean
   /** The value is the whole row as JSON. */
   readonly isWholeRow: boolean
-  /** A key or value may be any JSON. In an export it is text, null or `{"base64":"…"}`, and anything else is a mistake. */
+  /** A key or value may be any JSON. In a line that is written for `append`, it is text, null or `{"base64":"…"}`. */
   readonly takesJson: boolean
-  /** All values are null, and only the absence of other columns says that this is meant. */
-  readonly hasKeysAlone: boolean
-  /** The column `offset`, if it is what shows that rows without values are records. */
-  readonly offset: number
+  /** The rows are records, but have no value, not even a null. */
+  readonly lacksValue: boolean
   /** The column of an index of pandas, which is left out as long as it only numbers the rows. */
   readonly index: number
   /** Fields in which `{"base64":"…"}` is JSON like any other, because their column is not named `key` or `value`. */
@@ -99,8 +97,7 @@ const WHOLE_ROW = {
   isFromLog: false,
   isWholeRow: true,
   takesJson: true,
-  hasKeysAlone: false,
-  offset: -1,
+  lacksValue: false,
   index: -1,
   areHeadersGuessed: false,
   dropped: [],
@@ -108,9 +105,8 @@ const WHOLE_ROW = {
 }
 
 /**
- * Decides what the columns of a table are. A table with a column of values, or with nothing but keys and their record fields, has a
- * record in each row. Of any other table the whole row becomes the value, and its other columns are data like the rest. So does the
- * row of a table that has data beside a column `value`, but no column `key`.
+ * Decides what the columns of a table are. A table with a column of values has a record in each row, and one with nothing but keys
+ * and record fields lacks its values. Of any other table the whole row becomes the value, and its other columns are data like the rest.
  *
  * Throws InvalidArgumentError for a chosen column that is missing, and for a record whose data would be lost for want of a value.
  *
@@ -169,8 +165,7 @@ export function layoutOf(
   const isChosen = choice?.key !== undefined || choice?.value !== undefined
   // Any table may have a column such as "offset" or "sequence". Only together do they show records that were read from a log.
   const isFromLog = has('timestamptype') || has('topic', 'partition', 'offset')
-  const hasOffsets = !isFromLog && (has('offset', 'timestamp') || has('offset', 'partition'))
-  const isOfRecords = isFromLog || hasOffsets
+  const isOfRecords = isFromLog || has('offset', 'timestamp') || has('offset', 'partition')
   const hasData =
     foreign.length > 0 || (!isOfRecords && (unused.length > 0 || has('topic') !== has('partition')))
   const lacksValues = choice !== undefined && choice.value === undefined && columns.value === -1
@@ -220,9 +215,13 @@ export function layoutOf(
     (name) => name !== names[keyType] && name !== names[valueType],
   )
   const keepsAll = choice !== undefined && choice.value === undefined && !lacksValues && !isFromLog
-  if (keepsAll && dropped.length > 0 && find('key') === -1)
-    return layoutOf(names, { ...choice, isWholeRow: true }, schemas)
+  // Only beside a column `key` does a column `topic` show where records were read from.
+  const unneeded = find('key') === -1 ? [] : lostTopic
   const index = keepsAll ? dropped.find((name) => OF_INDEX.test(name)) : undefined
+  // The JSON of rpk and kcl states a tombstone by leaving out the value.
+  const isObject = choice === undefined || choice.mayBeAbsent === true
+  const omitsNullValue =
+    isObject && isDump && has('timestamp') && !isPrinted && !plainJson.includes('value')
   return {
     ...columns,
     base64,
@@ -235,9 +234,8 @@ export function layoutOf(
     isPrinted,
     isFromLog,
     isWholeRow: false,
-    takesJson: isChosen || isKcat || (choice !== undefined && !isOfRecords),
-    hasKeysAlone: lacksValues && !isFromLog,
-    offset: lacksValues && hasOffsets ? find('offset') : -1,
+    takesJson: choice !== undefined || isOfRecords,
+    lacksValue: columns.value === -1 && !omitsNullValue,
     index: index === undefined ? -1 : names.indexOf(index),
     plainJson,
     areHeadersGuessed: isChosen && !isKcat && !names.includes('headers'),
@@ -245,7 +243,7 @@ export function layoutOf(
     dropsData:
       choice === undefined
         ? !isFromLog && dropped.some((name) => foreign.includes(name))
-        : keepsAll && dropped.some((name) => name !== index && !lostTopic.includes(name)),
+        : keepsAll && dropped.some((name) => name !== index && !unneeded.includes(name)),
   }
 }
 

@@ -1,6 +1,7 @@
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { type Headers, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
 import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
@@ -57,6 +58,12 @@ export interface TableOptions extends OriginOptions {
 
 /** The fields that hold a name or a word are not read beyond this. */
 const MAX_WORD_BYTES = 1024
+/** How `read` prints the decoded key of a coordinator's record, and the value of a metadata record. */
+const INTERNAL_RECORD = {
+  key: /^\{\s*"type":\s*"\w+",\s*"data":\s*\{/,
+  value: /^\{\s*"type":\s*"\w+Record",\s*"version":\s*\d+,\s*"data":\s*\{/,
+}
+const MAX_START_BYTES = 128
 const JSON_NULL = Buffer.from('null')
 
 /**
@@ -117,10 +124,6 @@ export class Table {
     return this.#layout
   }
 
-  hasColumn(name: string): boolean {
-    return this.#names.some((each) => each?.toLowerCase() === name)
-  }
-
   /** The error for a field that a flag names, and that no object has. */
   absentError(field: ChosenField): InvalidArgumentError {
     const more = field === 'key' ? '; without --key-column the keys are null' : ''
@@ -133,8 +136,9 @@ export class Table {
    */
   announce(dropped = this.#layout.dropped, isFirst = true): void {
     if (this.#isAnnounced) return
+    if (this.#layout.lacksValue) throw this.#absentValue()
     if (this.#layout.dropsData) throw this.#droppedData()
-    const { isWholeRow, hasKeysAlone, key, value, timestamp, headers } = this.#layout
+    const { isWholeRow, key, value, timestamp, headers } = this.#layout
     const named = this.#options.columns
     const hasKeys = key !== -1 || named?.key !== undefined
     if (isFirst && isWholeRow && !hasKeys && this.#options.schemas?.key === true) {
@@ -158,14 +162,10 @@ export class Table {
     this.#options.onDecided?.({
       isWholeRow,
       keyColumn: keyColumn ?? named?.key,
-      valueColumn: valueColumn ?? named?.value,
+      valueColumn,
       timestampColumn,
       headersColumn,
     })
-    if (hasKeysAlone)
-      this.#options.onNote(
-        'a key without a column of values gets a null value, which deletes it from a compacted topic; --whole-row makes a JSON value of each row',
-      )
     this.#noteDropped(dropped)
   }
 
@@ -177,11 +177,32 @@ export class Table {
     )
   }
 
+  /** A null value deletes its key from a compacted topic, so the input has to state it. */
+  #absentValue(): InvalidArgumentError {
+    const name = this.#options.columns?.value
+    if (name === undefined) {
+      return new InvalidArgumentError('it has a key, but no "value"', {
+        hint: `${this.#wholeRowFlag()} makes a JSON value of each row; to delete a key, write "value":null, or an empty cell in a column value`,
+      })
+    }
+    const field = JSON.stringify(name)
+    const filter = `jq -c ${shellQuoted(`select(has(${field}))`)} FILE | kafkats import …`
+    return absentColumn(
+      name,
+      this.#names,
+      `; --whole-row in place of --value-column makes a JSON value of each object, and "${filter}" leaves out those without the field; to delete a key, write ${field}:null`,
+    )
+  }
+
   #droppedData(): InvalidArgumentError {
+    // A whole row gives its record a time only from a column that is named.
+    const time = this.#names[this.#layout.timestamp]
+    const isNamed = this.#options.columns?.timestamp !== undefined
+    const timeFlag = time === undefined || isNamed ? '' : ` --timestamp-column ${shellQuoted(time)}`
     return new InvalidArgumentError(
       `a record has no place for ${columnsText(this.#layout.dropped)}`,
       {
-        hint: `${this.#wholeRowFlag()} makes a JSON value of each row, and --value-column value takes that column alone`,
+        hint: `${this.#wholeRowFlag()}${timeFlag} makes a JSON value of each row, and --value-column value takes that column alone`,
       },
     )
   }
@@ -197,7 +218,6 @@ export class Table {
     if (layout.isControl !== -1) this.#refuseControl(row)
     if (layout.index !== -1 && !/^\d*$/.test(this.#wordOf(row, layout.index) ?? ''))
       throw this.#droppedData()
-    if (layout.offset !== -1) this.#refuseOtherOffset(row)
     if (this.#mayBeDecoded.length > 0) this.#refuseDecoded(row)
     const timestamp = this.#times.read(row, line, layout, this.#names, this.dates)
     this.#place(row, layout.key, layout.keyEncoding, 'key', to)
@@ -270,8 +290,10 @@ export class Table {
     if (kind === 'bytes' || this.#options.schemas?.[field] === true) return bytes
     const exact = this.#layout.plainJson.includes(field) ? undefined : exactBytesOf(bytes, field)
     if (exact !== undefined) return exact
-    if (this.#layout.takesJson) return row.jsonOf?.(column) ?? bytes
-    throw notBytes(bytes, field, this.#options.columns !== undefined)
+    if (!this.#layout.takesJson) throw notBytes(bytes, field)
+    if (this.#layout.isFromLog && !this.#takesDecoded(field))
+      refuseOtherBytes(bytes, field, this.#encodingOf(row, column, encodingColumn, field))
+    return row.jsonOf?.(column) ?? bytes
   }
 
   /** Whether a key or value is there although its cell is null. JSON says so in a field, and a typed column has it as undecoded. */
@@ -355,17 +377,6 @@ export class Table {
     }
   }
 
-  #refuseOtherOffset(row: Row): void {
-    const word = this.#wordOf(row, this.#layout.offset) ?? ''
-    if (/^\d*$/.test(word)) return
-    throw new InvalidArgumentError(
-      `there is no column of values, and ${quoted(word)} is not the offset of a record`,
-      {
-        hint: '--whole-row makes a JSON value of each row',
-      },
-    )
-  }
-
   #partitionOf(row: Row): string | undefined {
     const layout = this.#layout
     const topic = this.#wordOf(row, layout.topic)
@@ -427,17 +438,25 @@ function isSame(a: Uint8Array, b: Uint8Array): boolean {
   return true
 }
 
-function notBytes(json: Uint8Array, field: string, hasFlags: boolean): InvalidArgumentError {
-  const start = asBuffer(json).toString('latin1', 0, MAX_WORD_BYTES)
-  const flags = `--${field}-column ${field} takes it as JSON, and --whole-row makes a JSON value of each row`
-  const encodes = `--${field}-subject NAME encodes it by a schema`
-  const hint = /^\{"type":.*"data":/.test(start)
-    ? '"kafkats read --decoder none" prints records as they are'
-    : hasFlags
-      ? `${flags}; ${encodes}`
-      : `"kafkats import" takes it as JSON with --${field}-column ${field}; ${encodes}`
+function notBytes(json: Uint8Array, field: 'key' | 'value'): InvalidArgumentError {
   return new InvalidArgumentError(
     `${field} is ${jsonKindOf(json)}; give a string, null, or {"base64":"…"}`,
-    { hint },
+    { hint: `"kafkats import" takes it as JSON; --${field}-subject NAME encodes it by a schema` },
   )
+}
+
+/** Throws if a row that was printed from a log shows that its record had other bytes than this JSON. */
+function refuseOtherBytes(json: Uint8Array, field: 'key' | 'value', encoding: CellEncoding): void {
+  if (encoding === 'hex' || encoding === 'base64') {
+    throw new InvalidArgumentError(
+      `the ${field} is ${jsonKindOf(json)}, and no text in ${encoding}`,
+      {
+        hint: `the program that has rewritten the export must read the column ${field} as text`,
+      },
+    )
+  }
+  if (!INTERNAL_RECORD[field].test(asBuffer(json).toString('latin1', 0, MAX_START_BYTES))) return
+  throw new InvalidArgumentError(`the ${field} is the decoded form of an internal topic's record`, {
+    hint: `"kafkats read --decoder none" prints records as they are, and "kafkats import" with --${field}-column ${field} takes it as JSON`,
+  })
 }

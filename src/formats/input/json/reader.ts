@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { UTF8_MARK } from '../../../base/text/charset.ts'
+import { quoteNonFinite } from '../../../base/text/non-finite.ts'
 import type { Field, InputTable } from '../../../records/input-table.ts'
 import { inMebibytes, MAX_LARGE_ROW_BYTES, MAX_NAMES_BYTES } from '../limits.ts'
 import { atLine } from '../record.ts'
@@ -141,14 +142,14 @@ export class JsonReader implements TextReader, Row {
       line: this.line,
       isPlain: (column) =>
         this.kindOf(column) !== 'null' && isPlainCell(asBuffer(this.bytesOf(column)).toString()),
-      search: (test, waits) => this.#search(test, waits, isLast),
+      search: (test) => this.#search(test, isLast),
     })
     this.#last = table && { table, names }
     return table
   }
 
   /** Looks for a later object whose names pass the test; undefined until enough of the input is there. */
-  #search(test: (names: string) => boolean, waits: boolean, isLast: boolean): Ahead | undefined {
+  #search(test: (names: string) => boolean, isLast: boolean): Ahead | undefined {
     const { bytes } = this.#views
     const items = new JsonItems(this.#buffer)
     let names: readonly Buffer[] = []
@@ -167,7 +168,7 @@ export class JsonReader implements TextReader, Row {
       throw error
     }
     if (isLast) return 'absent'
-    return waits && bytes.length - this.position < LOOK_AHEAD_BYTES ? undefined : 'unknown'
+    return bytes.length - this.position < LOOK_AHEAD_BYTES ? undefined : 'unknown'
   }
 
   kindOf(column: number): CellKind {
@@ -195,7 +196,9 @@ export class JsonReader implements TextReader, Row {
   }
 
   json(): Uint8Array {
-    const json = this.#views.bytes.subarray(this.position, this.#end)
+    const written = this.#views.bytes.subarray(this.position, this.#end)
+    const hasNonFinite = this.#cells === this.#items && this.#items.hasNonFinite
+    const json = hasNonFinite ? quoteNonFinite(written) : written
     // A schema refuses a repeated name, of which the normal form keeps only the last.
     return this.#hasValueSchema ? json : normalJson(json)
   }

@@ -4,6 +4,7 @@ import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
 import {
   BOOLEAN,
   DATE_OR_VERSION,
+  INFINITE,
   isNumber,
   isOnlyText,
   isTime,
@@ -233,10 +234,10 @@ function stringTest(
   if (kind === 'boolean') return () => BOOLEAN.test(field.text())
   if (kind === 'number' && (isOrdered || !texts.some((it) => NUMERIC_ID.test(it)))) {
     return () => {
-      if (isLetter(field.byteAt(1))) return false
       const text = field.text()
       return (
         parseDecimal(text) !== undefined ||
+        INFINITE.test(text) ||
         VERSION.test(text) ||
         readingsOf(text).length > 0 ||
         (isOrdered && beginsLike(text, first))
@@ -292,8 +293,4 @@ function beginsLike(text: string, number: string): boolean {
     text.search(/\D/) === number.length &&
     (YEAR_FIRST.test(text) || !isBase64(text))
   )
-}
-
-function isLetter(byte: number): boolean {
-  return (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a
 }
