@@ -1,14 +1,7 @@
-import { Flags, type Interfaces } from '@oclif/core'
+import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { DECODERS } from '../../formats/decode/decoder.ts'
 import { type DecodingOptions, withPartDecoders } from '../../formats/decode/decoding.ts'
-
-/** A schema depends on the decoder of its part, which `--decoder debezium` gives too. */
-function needsDecoder(name: string): NonNullable<Interfaces.OptionFlag<string>['relationships']> {
-  const when = (flags: Record<string, unknown>): Promise<boolean> =>
-    Promise.resolve(flags['decoder'] !== 'debezium')
-  return [{ type: 'all', flags: [{ name, when }] }]
-}
 
 /** How keys and values are decoded; spread them into `flags`. */
 export const decoderFlags = {
@@ -31,19 +24,18 @@ export const decoderFlags = {
     multipleNonGreedy: true,
   }),
   'value-schema': Flags.string({
-    summary: 'Schema of values: a file, a directory with a file for each id, or _schemas-0.',
+    summary:
+      'Decode values by this schema: a file, a directory with a file for each id, or _schemas-0.',
     helpValue: 'PATH',
     helpGroup: 'FORMAT',
-    relationships: needsDecoder('value-decoder'),
   }),
   'key-schema': Flags.string({
-    summary: 'Read the schema of keys from this file or directory.',
+    summary: 'Decode keys by the schema in this file or directory.',
     helpValue: 'PATH',
     helpGroup: 'FORMAT',
-    relationships: needsDecoder('key-decoder'),
   }),
   'schema-registry': Flags.string({
-    summary: "Ask this registry for schemas (Confluent's REST API).",
+    summary: "Decode by the schemas of this registry (Confluent's REST API).",
     helpValue: 'URL',
     helpGroup: 'FORMAT',
   }),

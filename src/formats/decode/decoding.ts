@@ -12,6 +12,7 @@ import { decoderOf, findDecoderModule } from './decoder.ts'
 import { namesSchema } from './schema-ids.ts'
 import { decoderHint, keepsText } from './decoder-hint.ts'
 import { DecoderFindings } from './findings.ts'
+import { withImpliedDecoders } from './implied-decoders.ts'
 import { keyIdentityOf } from './key-identity.ts'
 import { MIRROR_MAKER_DECODERS } from './mirror-maker.ts'
 import { decodedSource, type DecoderFactory } from './source.ts'
@@ -23,7 +24,8 @@ import { truncationCheck } from './truncations.ts'
 export interface DecodingOptions {
   /**
    * `json`, `string`, `int`, `long`, `double`, `uuid`, `hex`, `avro`, `protobuf`, `json-schema`,
-   * `connect`, `debezium`, `checkpoints`, `offset-syncs`, `heartbeats`, or the path of a module.
+   * `schema`, `connect`, `debezium`, `checkpoints`, `offset-syncs`, `heartbeats`, or the path of a module.
+   * By default it is the one that `valueSchema` or `schemaRegistry` needs.
    */
   readonly valueDecoder?: string | undefined
   /** The same, and for Kafka Streams with `window:`, `window-store:` or `session:` in front. */
@@ -53,12 +55,12 @@ export function isPairDecoder(name: string | undefined): name is PairDecoder {
   return PAIR_DECODERS.some((each) => each === name)
 }
 
-/** Replaces such a `decoder` by the decoders of keys and values that it stands for. */
+/** Names the decoders of keys and values that such a `decoder` stands for, or that their schemas need. */
 export function withPartDecoders<O extends DecodingOptions>(options: O): O {
   const { decoder, keyDecoder = decoder, valueDecoder = decoder } = options
   return isPairDecoder(decoder)
     ? { ...options, decoder: undefined, keyDecoder, valueDecoder }
-    : options
+    : withImpliedDecoders(options)
 }
 
 type Part = 'key' | 'value'

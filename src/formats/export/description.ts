@@ -16,7 +16,7 @@ export interface PartDescription {
   /** As `--key-as` or `--value-as`. */
   readonly as: string
   readonly decoder?: string | undefined
-  /** Whether a record named a schema. Only the decoder `json-schema` has this, which also reads plain JSON. */
+  /** Whether a record named a schema. Only the decoders `json-schema` and `schema` have this, which also read plain JSON. */
   readonly hasSchemaIds?: boolean | undefined
   /** The paths in the schema of the strings that hold JSON. */
   readonly jsonColumns?: readonly Path[] | undefined
@@ -39,7 +39,9 @@ export function writeDescription(
     const as = options[part]
     const decoder = decoderNameOf(options[`${part}Decoder`])
     const column = typed[part]
-    const hasSchemaIds = /^json.?schema$/.test(decoder ?? '') ? withSchemaIds.has(part) : undefined
+    const hasSchemaIds = /^(?:json.?)?schema$/.test(decoder ?? '')
+      ? withSchemaIds.has(part)
+      : undefined
     return {
       as,
       decoder,

@@ -75,7 +75,7 @@ function tableIn(
   const taken = new Set(
     format !== undefined && named.length === 0 ? all : [...named, ...all.filter(isPart)],
   )
-  if (taken.size === 0) {
+  if (taken.size === 0 && all.length > 0) {
     throw new InvalidArgumentError(
       `${directory} is a directory without files of Parquet, CSV, TSV or JSON`,
       {
