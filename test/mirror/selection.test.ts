@@ -33,3 +33,12 @@ it('leaves out excluded topics, also those that it has, and needs none to match'
   const { notes } = await once(broker, temporaryFolder(), { excluded: ['.*'] })
   expect(notes).toEqual([expect.stringContaining('none that is chosen')])
 })
+
+it('takes the dot in the name of a missing topic for a dot', async () => {
+  const broker = await source({ topics: { 'audit-events': {} } })
+  const copied = async (options: Parameters<typeof once>[2]) =>
+    (await once(broker, temporaryFolder(), options)).partitions.map(({ partition }) => partition)
+  expect(await copied({ excluded: ['audit.events'] })).toEqual(['audit-events-0'])
+  await expect(copied({ topics: ['audit.events'] })).rejects.toThrow('has no topic audit.events')
+  expect(await copied({ topics: ['audit.*'] })).toEqual(['audit-events-0'])
+})

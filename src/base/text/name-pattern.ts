@@ -3,6 +3,8 @@ import { InvalidArgumentError } from '../errors.ts'
 import { isTooLarge } from './pattern-size.ts'
 import { shellQuoted } from './shell-quoted.ts'
 
+/** A text of these characters is only a name, so that `audit.events` does not match `audit-events`. */
+const PLAIN_NAME = /^[\w.-]*$/
 /** The characters of a topic's name, and the wildcards of a shell. */
 const SHELL_PATTERN = /^(?:[\w.*?-]|\[[!^]?[\w.-]+\])+$/
 /** The wildcards that an expression reads in another way. `.*` is not among them. */
@@ -31,7 +33,7 @@ export class NamePattern {
     const spelling = meantSpelling(text)
     const meant = spelling === undefined ? undefined : compiled(spelling)
     this.#meant = typeof meant === 'string' ? undefined : meant
-    const pattern = compiled(text)
+    const pattern = compiled(PLAIN_NAME.test(text) ? RE2JS.quote(text) : text)
     if (typeof pattern === 'string') {
       throw new InvalidArgumentError(`${flag} "${text}" is not a regular expression: ${pattern}`, {
         hint: this.#meant ? this.#hint(this.#meant) : `give a ${noun}'s name, or an RE2 expression`,

@@ -2,8 +2,6 @@ import assert from 'node:assert/strict'
 import { decodeVarint } from '../../base/bytes/varint.ts'
 import { NamePattern } from '../../base/text/name-pattern.ts'
 
-/** Such a text is only a name, so that `trace.id` does not take `trace-id` too. */
-const PLAIN_NAME = /^[\w.-]*$/
 /** A topic has few names of headers, unless its producers put data into them. */
 const MAX_KNOWN_NAMES = 4096
 
@@ -19,9 +17,7 @@ export class DroppedHeaders {
    */
   constructor(texts: readonly string[]) {
     this.#names = new Set(texts)
-    this.#patterns = texts
-      .filter((text) => !PLAIN_NAME.test(text))
-      .map((text) => new NamePattern(text, '--drop-header', 'header'))
+    this.#patterns = texts.map((text) => new NamePattern(text, '--drop-header', 'header'))
   }
 
   /**
