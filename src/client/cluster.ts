@@ -12,6 +12,7 @@ import type {
 } from '../protocol/messages/metadata-response.ts'
 import { formatHostPort, parseHostPort } from '../base/text/host-port.ts'
 import type { ClientSettings, GivenSettings } from './client-settings.ts'
+import { type AnsweredClusterId, otherClusterError } from './cluster-id.ts'
 import { type Exchange, FETCH, METADATA } from './exchanges.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
 import { protocolMismatch } from './protocol-mismatch.ts'
@@ -31,6 +32,11 @@ export interface ClusterOptions extends GivenSettings {
    * @internal
    */
   readonly outlivesTopics?: boolean | undefined
+  /**
+   * An earlier client of the same command, whose cluster id the brokers must have.
+   * @internal
+   */
+  readonly sameAs?: Cluster | undefined
 }
 
 /** The brokers of a cluster, by their ids. */
@@ -51,7 +57,12 @@ interface Link {
   readonly closing: AbortController
 }
 
-/** A cluster as its clients see it: the addresses of its brokers, a connection to each, and one deadline for repeating requests. */
+/**
+ * A cluster as its clients see it: the addresses of its brokers, a connection to each, and one deadline for repeating requests.
+ *
+ * Every connection must answer with the cluster id of the first before it gets a request, because a broker may advertise an
+ * address at which another cluster listens, such as `localhost:9092`.
+ */
 export class Cluster {
   readonly bootstrap: string
   readonly settings: ClientSettings
@@ -70,17 +81,19 @@ export class Cluster {
   readonly #lookups = new Map<string, Promise<TopicLeaders>>()
   /** The topics that are looked up at the same moment share one request. */
   #gathered: { readonly names: Set<string>; readonly topics: Promise<TopicsByName> } | undefined
+  #first: AnsweredClusterId | undefined
   #notedAtMs = -Infinity
   #isThrottleNoted = false
 
   private constructor(
-    { bootstrap, onNote, outlivesTopics = false }: ClusterOptions,
+    { bootstrap, onNote, outlivesTopics = false, sameAs }: ClusterOptions,
     settings: ClientSettings,
   ) {
     this.outlivesTopics = outlivesTopics
     this.bootstrap = bootstrap
     this.settings = settings
     this.#onNote = onNote
+    if (sameAs !== undefined) this.#first = sameAs.#first
     // Each partition that pauses before a retry listens to this signal.
     setMaxListeners(0, this.#closing.signal)
     const addresses = bootstrap.split(',').map(parseHostPort)
@@ -111,9 +124,11 @@ export class Cluster {
       const failures: KafkatsError[] = []
       for (const address of [...this.#candidates.values()]) {
         try {
-          return this.#learn(await this.#sendTo(address, METADATA, metadataRequest([])))
+          await this.#connectTo(address, METADATA)
+          return
         } catch (error) {
           if (!(error instanceof BrokerUnreachableError)) throw error
+          this.#tryLast(address)
           failures.push((await protocolMismatch(address, this.settings, error)) ?? error)
         }
       }
@@ -317,10 +332,15 @@ export class Cluster {
       return await work(address)
     } catch (error) {
       if (!(error instanceof BrokerUnreachableError)) throw error
-      const isGiven = this.bootstrap.split(',').includes(formatHostPort(address))
-      const hint = isGiven ? undefined : "the address is from that broker's advertised.listeners"
+      const hint = this.#isGiven(address)
+        ? undefined
+        : "the address is from that broker's advertised.listeners"
       throw reworded(error, `broker ${brokerId} at ${error.message}`, error.hint ?? hint)
     }
+  }
+
+  #isGiven(address: Address): boolean {
+    return this.bootstrap.split(',').includes(formatHostPort(address))
   }
 
   async #sendTo<Q, A>(address: Address, exchange: Exchange<Q, A>, value: Q): Promise<A> {
@@ -342,7 +362,13 @@ export class Cluster {
       link?.closing.abort()
       const closing = new AbortController()
       const { settings } = this
-      const node = NodeConnection.open(address, settings, settings.requestTimeoutMs, closing.signal)
+      const node = NodeConnection.open(
+        address,
+        settings,
+        settings.requestTimeoutMs,
+        closing.signal,
+        async (send) => this.#admit(address, await send(METADATA, metadataRequest([]))),
+      )
       this.#links.set(key, (link = { node, closing }))
     }
     try {
@@ -354,6 +380,18 @@ export class Cluster {
     link.opened.maxInFlight = MAX_IN_FLIGHT
     link.opened.onThrottle = this.#noteThrottle
     return link.opened
+  }
+
+  /** Takes the first metadata of a new connection, and throws if it is that of another cluster. A failing broker names none. */
+  #admit(address: Address, metadata: MetadataResponse): void {
+    const { clusterId } = metadata
+    if (clusterId) {
+      const answered = { address: formatHostPort(address), clusterId }
+      this.#first ??= answered
+      if (clusterId !== this.#first.clusterId)
+        throw otherClusterError(this.#first, answered, this.#isGiven(address))
+    }
+    if (this.#brokers.size === 0) this.#learn(metadata)
   }
 
   #learn({ brokers }: MetadataResponse): void {

@@ -8,6 +8,7 @@ import type { FetchResponse, PartitionData } from '../protocol/messages/fetch-re
 import { FETCH_SNAPSHOT_REQUEST } from '../protocol/messages/fetch-snapshot-request.ts'
 import { FETCH_SNAPSHOT_RESPONSE } from '../protocol/messages/fetch-snapshot-response.ts'
 import { runToCompletion, type Steps } from '../base/concurrency/steps.ts'
+import type { AnsweredClusterId } from './cluster-id.ts'
 import type { ClientCredentials } from './credentials.ts'
 import { DESCRIBE_CLUSTER, FETCH_BY_ID } from './exchanges.ts'
 import type { Address, NodeConnection } from './node-connection.ts'
@@ -60,7 +61,7 @@ const PASSING: readonly ErrorName[] = [
 export class MetadataObserver {
   readonly #options: ObserverOptions
   readonly #log = new ObservedLog()
-  #clusterId: string | undefined
+  #first: AnsweredClusterId | undefined
   #connection: NodeConnection | undefined
   /** Of {@link ObserverOptions.controllers}, the next one to ask without a known leader. */
   #next = 0
@@ -105,7 +106,7 @@ export class MetadataObserver {
   }
 
   get clusterId(): string {
-    return this.#clusterId ?? ''
+    return this.#first?.clusterId ?? ''
   }
 
   /** The id of the controller that leads, −1 during an election. */
@@ -165,7 +166,7 @@ export class MetadataObserver {
     if (address === undefined) throw new Error('no controller is named')
     const node = await open(address, this.#options)
     this.#connection = node
-    this.#clusterId ??= await clusterIdAt(node)
+    this.#first ??= { address: node.address, clusterId: await clusterIdAt(node) }
     return node
   }
 
@@ -200,6 +201,14 @@ export class MetadataObserver {
 
   async #take(node: NodeConnection, answer: FetchResponse): Promise<void> {
     const { errorCode = ERROR_CODES.NONE, responses, nodeEndpoints = [] } = answer
+    // Each fetch carries the cluster id, so the controllers of another cluster refuse it themselves.
+    if (errorCode === ERROR_CODES.INCONSISTENT_CLUSTER_ID) {
+      throw refusal(
+        'INCONSISTENT_CLUSTER_ID',
+        `${node.address} leads to another cluster than ${this.#first?.address} did at first: its cluster id is not ${this.clusterId}`,
+        { hint: "check the given addresses, and the controllers' advertised.listeners" },
+      )
+    }
     ensureNone(errorCode, node)
     const data = responses[0]?.partitions[0]
     if (data === undefined)

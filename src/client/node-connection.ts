@@ -26,6 +26,14 @@ export type Address = HostPort
 /** Returns what to wait for if other work is to have a turn. */
 export type Pause = () => Promise<void> | undefined
 
+/**
+ * Runs after the login on each new socket, before any other request, and may send requests of its own. If it throws, the
+ * connection is closed.
+ */
+export type NodeCheck = (
+  send: <Q, A>(exchange: Exchange<Q, A>, value: Q) => Promise<A>,
+) => Promise<void>
+
 const CLIENT_ID = 'kafkats'
 /** Controllers answer within half a second; a part of a snapshot may take longer. */
 const TIMEOUT_MS = 5000
@@ -50,6 +58,7 @@ export class NodeConnection {
   readonly #at: Address
   readonly #credentials: ClientCredentials
   readonly #timeoutMs: number
+  readonly #check: NodeCheck | undefined
   readonly #queue = new SerialQueue()
   /** Each resolves when its request has a response or has failed. */
   readonly #inFlight = new Set<Promise<void>>()
@@ -60,12 +69,18 @@ export class NodeConnection {
   #renewAtMs = Infinity
   #failures = 0
 
-  private constructor(at: Address, credentials: ClientCredentials, timeoutMs: number) {
+  private constructor(
+    at: Address,
+    credentials: ClientCredentials,
+    timeoutMs: number,
+    check: NodeCheck | undefined,
+  ) {
     this.address = formatHostPort(at)
     this.#at = at
     this.#socket = new FrameSocket(at, credentials, connectMsOf(timeoutMs))
     this.#credentials = credentials
     this.#timeoutMs = timeoutMs
+    this.#check = check
   }
 
   /**
@@ -79,9 +94,10 @@ export class NodeConnection {
     credentials: ClientCredentials,
     timeoutMs = TIMEOUT_MS,
     signal?: AbortSignal,
+    check?: NodeCheck,
   ): Promise<NodeConnection> {
     return withAcceptedCertificate(credentials, (chosen) =>
-      NodeConnection.#open(at, chosen, timeoutMs, signal),
+      NodeConnection.#open(at, chosen, timeoutMs, signal, check),
     )
   }
 
@@ -90,12 +106,13 @@ export class NodeConnection {
     credentials: ClientCredentials,
     timeoutMs: number,
     signal: AbortSignal | undefined,
+    check: NodeCheck | undefined,
   ): Promise<NodeConnection> {
     let node: NodeConnection | undefined
     try {
       await HOST_NAMES.check(at.host, connectMsOf(timeoutMs), signal)
       signal?.throwIfAborted()
-      node = new NodeConnection(at, credentials, timeoutMs)
+      node = new NodeConnection(at, credentials, timeoutMs, check)
       signal?.addEventListener('abort', () => void node?.close())
       await node.#begin()
       return node
@@ -109,6 +126,10 @@ export class NodeConnection {
     await this.#socket.connected
     this.#versions = await this.#servedVersions()
     await this.#logIn()
+    await this.#check?.((exchange, value) => {
+      const version = commonVersion(this.#versions, exchange, this.address)
+      return this.#exchange(exchange, version, value, undefined)
+    })
   }
 
   /** Whether either side has closed the connection. Kafka closes one that was idle for ten minutes. */

@@ -66,7 +66,8 @@ export async function mirror(
     const losses = (hasBegun && options.findLosses?.()) || []
     await mendLosses(losses, { ...origin, cluster, catalog, root, now, once, onNote })
     folder = MirrorFolder.open(root, origin)
-    const run = { ...options, keepMs, losses, connect: () => Cluster.connect(target) }
+    const connect = (): Promise<Cluster> => Cluster.connect({ ...target, sameAs: cluster })
+    const run = { ...options, keepMs, losses, connect }
     const mirroring = new Mirroring(cluster, folder, selection, run)
     await mirroring.run(catalog).catch((error: unknown) => failures.push(error))
     const { copies, groups, bytes } = mirroring

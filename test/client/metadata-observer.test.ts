@@ -140,3 +140,19 @@ it('asks the other controllers after a refusal', async () => {
   await observer.advance()
   expect(namesIn(observer)).toEqual(['a', 'b'])
 })
+
+it('names both addresses if the leader that a controller names is of another cluster', async () => {
+  const leader = await fakeController({
+    fetch: () => ({ topError: ERROR_CODES.INCONSISTENT_CLUSTER_ID }),
+  })
+  const first = await fakeController({
+    fetch: () => ({
+      errorCode: ERROR_CODES.FENCED_LEADER_EPOCH,
+      currentLeader: LEADER,
+      nodeEndpoints: [{ nodeId: 1, host: '127.0.0.1', port: leader }],
+    }),
+  })
+  await expect(opened([first])).rejects.toThrow(
+    `127.0.0.1:${leader} leads to another cluster than 127.0.0.1:${first}`,
+  )
+})
