@@ -4,9 +4,8 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { Decoding } from '../../sources/read/decoding.ts'
-import { RecordFilter } from '../../sources/read/filter.ts'
+import type { RecordFilter } from '../../sources/read/filter.ts'
 import { SAMPLE_RECORDS } from '../../sources/read/hinted-source.ts'
-import { keyFormHint, keysInFormOf } from '../../sources/read/key-form.ts'
 import { type Erasing, refuseMistakes } from '../../sources/read/mistaken-conditions/check.ts'
 import { filterOf, lookAhead } from '../../sources/read/mistaken-conditions/look-ahead.ts'
 import { findUntried, refuseUnparsed } from '../../sources/read/mistaken-conditions/unparsed.ts'
@@ -14,6 +13,7 @@ import type { RecordSource } from '../../sources/read/record-source.ts'
 import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { checkSelectingAll } from './erase-all.ts'
+import { refuseUncomparedKeys } from './erase-keys.ts'
 import { type EraseSelection, searchOf } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
 
@@ -33,7 +33,7 @@ interface FilterFindings {
  * Each topic is judged by itself too, because `status != paid` would empty a topic without that field, and `id = '5'` would miss the
  * records of a topic that has numbers.
  *
- * Throws as {@link refuseUnparsed}, {@link refuseOtherKeyForm}, {@link checkSelectingAll} and {@link refuseMistakes}.
+ * Throws as {@link refuseUnparsed}, {@link refuseUncomparedKeys}, {@link checkSelectingAll} and {@link refuseMistakes}.
  */
 export async function checkFilters(
   selected: Selected,
@@ -83,7 +83,7 @@ export async function checkFilters(
     const hasMatches = own.values().some(({ runCount }) => runCount > 0)
     if (!hasMatches) {
       unmatched.set(topic, [...own.keys()])
-      if (!isKafkasOwn(topic)) await refuseOtherKeyForm([...own.keys()], selection)
+      if (!isKafkasOwn(topic)) await refuseUncomparedKeys([...own.keys()], selection)
     }
     const note = hasMatches ? await checkSelectingAll(own, selection) : undefined
     await refuseMistakesIn(own, selection, { selectsAll: note !== undefined, isPart })
@@ -100,41 +100,14 @@ export async function checkFilters(
   return { unparsed, notes }
 }
 
-/**
- * Throws InvalidArgumentError if a topic without matches has a wanted key in another form, such as `{"id":95}` for `95`. The erasure
- * would otherwise succeed and leave those records.
- */
-async function refuseOtherKeyForm(
-  sources: readonly RecordSource[],
-  selection: EraseSelection,
-): Promise<void> {
-  const { options } = selection.filter ?? {}
-  if (options?.keys === undefined) return
-  let left = SAMPLE_RECORDS
-  const first = await searchOf(sources, { offsets: [] })(filterOf([]), {
-    accepts: ({ record }) => --left === 0 || record.key !== null,
-  })
-  const key = first?.record.innerKey ?? first?.record.key ?? null
-  if (key === null) return
-  // The next search may reuse the bytes of the sample.
-  const hint =
-    key[0] === 0 ? 'has keys in Avro; try --key-decoder avro' : keyFormHint(key, options.keys)
-  const keys = keysInFormOf(key, options.keys)
-  if (keys.length === 0) return
-  const found = await searchOf(sources, selection)(new RecordFilter({ ...options, keys }))
-  if (found === undefined) return
-  throw new InvalidArgumentError(
-    `--key matches no record, but offset ${found.record.offset} of ${found.source.name} has that key in another form, so nothing was changed`,
-    { hint: hint && `the topic ${hint}` },
-  )
-}
-
-/** One note for each decoder, or other form of a key, that the first records of these topics call for. */
+/** One note for each decoder of values or headers that the first records of these topics call for. */
 async function decoderNotes(
   topics: ReadonlyMap<string, readonly RecordSource[]>,
-  { options }: RecordFilter,
+  filter: RecordFilter,
   decoding: Decoding,
 ): Promise<string[]> {
+  const { options } = filter.without({ key: true, value: false }) ?? {}
+  if (options === undefined) return []
   const hints: { readonly topic: string; readonly hint: string }[] = []
   for (const [topic, sources] of topics) {
     if (isKafkasOwn(topic)) continue

@@ -6,8 +6,6 @@ const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"(\s*:)?|-?\d[\d.]*/g
 const STRUCT_VALUE = /(?<==)[^,}]*/g
 /** Longer keys are shown only in part. */
 const MAX_BYTES = 200
-/** A zero, and the id of a schema. */
-const FRAME_BYTES = 5
 
 /**
  * Shows a key with fields to someone who has searched for keys of another form, such as `95` for
@@ -34,32 +32,14 @@ export function keyFormHint(
   return `has keys that look like ${sample}${isCut ? '…' : ''}; ${advice}`
 }
 
-/**
- * The keys that have the form of a sample, and a wanted text as their only value. The form is JSON, a struct, or a string of Avro
- * after the id of its schema. Nothing but that schema shows what other binary keys hold.
- */
-export function keysInFormOf(
-  sample: Buffer,
-  wanted: readonly (Uint8Array | string)[],
-): (Uint8Array | string)[] {
-  const form = sample.toString('utf8', 0, MAX_BYTES)
-  // Avro doubles the length, which takes one byte for a text of up to 63.
-  const isAvroString =
-    sample[0] === 0 && sample[FRAME_BYTES] === 2 * (sample.length - FRAME_BYTES - 1)
-  return wanted.flatMap((each) => {
-    const bytes = Buffer.from(each)
-    // Two keys of eight bytes may just as well be numbers.
-    const mayBeLong = sample.length === 8 && bytes.length === 2
-    if (isAvroString && !mayBeLong && bytes.length > 0 && bytes.length < 64)
-      return Buffer.concat([
-        sample.subarray(0, FRAME_BYTES),
-        Buffer.from([2 * bytes.length]),
-        bytes,
-      ])
-    const meant = STRUCTURED.test(form) ? withOnlyValue(form, bytes.toString()) : undefined
-    if (meant === undefined) return []
-    return typeof each === 'string' ? meant.toLowerCase() : Buffer.from(meant)
-  })
+/** The words and numbers in a plain key, or in the values of a key with fields, in lower case. Escapes count as gaps. */
+export function wordsOfKey(key: Uint8Array | string): string[] {
+  const text = Buffer.from(key).toString()
+  const values: string[] = []
+  if (STRUCTURED.test(text)) replaceValues(text, (value) => (values.push(value), value))
+  else values.push(text)
+  const unescaped = values.join(' ').replace(/\\(?:u[\da-f]{4}|.)/gi, ' ')
+  return unescaped.toLowerCase().match(/\w+/g) ?? []
 }
 
 function replaceValues(key: string, replace: (value: string) => string): string {

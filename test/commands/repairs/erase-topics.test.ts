@@ -101,56 +101,30 @@ it('notes the one topic that loses every record', async () => {
   expect((await runCommand(Erase, argv)).stderr).toContain('in orders, --where selects every')
 })
 
-it('names the topics whose keys need a decoder, although others have matches', async () => {
+it('names the topics whose keys need a decoder, and the others', async () => {
   const root = newRoot()
-  for (const name of ['avro-0', 'zebra-0'])
-    await succeeds(
-      Append,
-      join(root, name),
-      '--key-encoding=hex',
-      '--key=00000000010278',
-      '--value=1',
-    )
+  const avro = ['--key-encoding=hex', '--key=00000000010278', '--value=1']
+  for (const name of ['avro-0', 'zebra-0']) await succeeds(Append, join(root, name), ...avro)
   await succeeds(Append, join(root, 'json-0'), '--key={"id":"x"}', '--value=1')
-  const { stderr } = await runCommand(Erase, [root, '--topic=.*', '--key=e', '--dry-run'])
-  expect(
-    stderr
-      .replaceAll(/\s+/g, ' ')
-      .trim()
-      .split(/ ?Note: /),
-  ).toEqual([
-    '',
-    'no record of avro and zebra matches, but each has keys that are not text; try --key-decoder avro',
-    `no record of json matches, but it has keys that look like {"id":"x"}; try --key '{"id":"e"}'`,
+  const before = folderState(root)
+  const { exitStatus, stderr } = await runCommand(Erase, [root, '--topic=.*', '--key=e', '--yes'])
+  const others = 'json,orders,outbox,visits,words'
+  expect([exitStatus, stderr.replaceAll(/\s+/g, ' ')]).toEqual([
+    2,
+    expect.stringContaining(
+      `avro and zebra need commands of their own; for the other topics, give --topic ${others} `,
+    ),
   ])
+  expect(folderState(root)).toEqual(before)
+  await succeeds(Erase, root, `--topic=${others}`, '--key=e', '--no-backup')
 })
 
-it.each([
-  ['JSON', ['--key={"id":"x"}'], ['--key={"id":"e"}'], `try --key '{"id":"e"}'`],
-  ['a struct', ['--key=Struct{id=x}'], ['--key=Struct{id=e}'], `try --key 'Struct{id=e}'`],
-  [
-    'Avro',
-    ['--key-encoding=hex', '--key=0000000001047879'],
-    ['--key-encoding=hex', '--key=00000000010265'],
-    'try --key-decoder avro',
-  ],
-])('refuses to leave a topic that has the key as %s', async (_, other, wanted, hint) => {
+it('names the topics whose values need a decoder, although others have matches', async () => {
   const root = newRoot()
-  const erase = async (...flags: string[]): Promise<[number | undefined, string]> => {
-    const { exitStatus, stderr } = await runCommand(Erase, [root, '--key=e', '--yes', ...flags])
-    return [exitStatus, stderr.replaceAll(/\s+/g, ' ')]
-  }
-  await succeeds(Append, join(root, 'users-0'), ...other, '--value=1')
-  expect((await erase('--topic=users'))[0]).toBe(0)
-  await succeeds(Append, join(root, 'users-0'), ...wanted, '--value=1')
-  const before = folderState(root)
-  for (const topic of ['--topic=users', '--topic=.*']) {
-    const [status, stderr] = await erase(topic)
-    expect([status, stderr]).toEqual([2, expect.stringContaining('offset 1 of users-0')])
-    expect(stderr).toContain(hint)
-  }
-  expect(folderState(root)).toEqual(before)
-  expect((await erase('--topic=users', '--header=absent'))[0]).toBe(0)
+  await succeeds(Append, join(root, 'counts-0'), '--value-encoding=hex', '--value=00000005')
+  expect(await succeeds(Erase, root, '--topic=.*', '--value-regex=eve', '--dry-run')).toMatch(
+    /no record of counts matches[^]*--value-decoder\s+int/,
+  )
 })
 
 it('erases from the earlier copies of each chosen topic, also of one that is gone', async () => {
