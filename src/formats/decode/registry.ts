@@ -27,8 +27,10 @@ const OWN_ERROR_CODE = /^4\d{4}$/
 interface RegistryOptions {
   /** How long a request is repeated while the registry is busy or away. */
   readonly retryTimeoutMs?: number
-  /** The file of `--command-config`, which may have the login. */
+  /** A client's config file, which may have the login. */
   readonly loginFile?: string | undefined
+  /** The flag that names that file, for hints. The default is `--command-config`. */
+  readonly loginFlag?: string | undefined
 }
 
 /**
@@ -65,12 +67,15 @@ export class RegistryRefusal extends InvalidArgumentError {
 
 export class Registry {
   readonly #options: HttpOptions
+  readonly #loginFlag: string
   /** The one that has answered last comes first, as in Confluent's clients. */
   #servers: readonly RegistryServer[]
   /** A response has shown that this is a registry. */
   #isProven = false
 
-  constructor(urls: string, { retryTimeoutMs = RETRY_TIMEOUT_MS, loginFile }: RegistryOptions) {
+  constructor(urls: string, options: RegistryOptions) {
+    const { retryTimeoutMs = RETRY_TIMEOUT_MS, loginFile, loginFlag = '--command-config' } = options
+    this.#loginFlag = loginFlag
     this.#servers = registryServersOf(urls, loginFile)
     this.#options = { routes: new HttpRoutes(), retryTimeoutMs }
   }
@@ -125,7 +130,7 @@ export class Registry {
     const message = `${origin}${pathname} answered ${status}: ${status === 200 ? 'it is not a schema' : reason}`
     if (status === 401 || status === 403) {
       throw new SchemaRegistryError(`the schema registry refuses the login: ${message}`, {
-        hint: `give a user and password that may ${body === undefined ? 'read' : 'read and add'} schemas, as basic.auth.user.info=USER:PASSWORD in the file of --command-config, or as in https://USER:PASSWORD@HOST`,
+        hint: `give a user and password that may ${body === undefined ? 'read' : 'read and add'} schemas, as basic.auth.user.info=USER:PASSWORD in the file of ${this.#loginFlag}, or as in https://USER:PASSWORD@HOST`,
       })
     }
     if (!REFUSALS.includes(status)) throw new SchemaRegistryError(message)

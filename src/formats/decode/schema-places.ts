@@ -16,6 +16,8 @@ export interface DecoderOptions {
   readonly registry: string | undefined
   /** The file that may have the registry's login. */
   readonly loginFile?: string | undefined
+  /** The flag that names that file, for hints. */
+  readonly loginFlag?: string | undefined
   readonly dialect?: Dialect
   readonly findings: DecoderFindings
 }
@@ -44,7 +46,7 @@ export interface SchemaPlaces {
  * @param message chooses among the files of a descriptor set
  */
 export async function schemaPlaces(
-  { schema: path, registry, loginFile, findings }: DecoderOptions,
+  { schema: path, registry, loginFile, loginFlag, findings }: DecoderOptions,
   message?: string,
 ): Promise<SchemaPlaces> {
   const ofTopics = new Map<string, SchemaPlace>()
@@ -69,7 +71,7 @@ export async function schemaPlaces(
   if (given === undefined && registry !== undefined) {
     const schemas = findings.isCopy
       ? giveUp
-      : (await import('./registry.ts')).schemasAt(registry, { loginFile })
+      : (await import('./registry.ts')).schemasAt(registry, { loginFile, loginFlag })
     given = { schemas, findings }
   }
   return {
