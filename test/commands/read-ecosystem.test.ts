@@ -491,7 +491,8 @@ describe('a search that finds nothing', () => {
       expect(output.split(`try ${hint}`)).toHaveLength(2)
       // Connect's values are JSON, so a condition can be tried on them.
       const isUntried = filter.startsWith('--where') && topic !== 'connect-base64'
-      expect(exitStatus !== 0).toBe(isUntried)
+      const leavesKey = command === Erase && filter.startsWith('--key')
+      expect(exitStatus !== 0).toBe(isUntried || leavesKey)
     }
     expect(await run(Read, root, `${filter} ${hint} --count`)).toMatch(/^[1-9]\d*\n$/)
   })

@@ -40,9 +40,10 @@ test.each(['avro', 'connect', 'json', undefined])(
     for (const { stderr } of [
       await runCommand(Read, [...words, '--key=95']),
       await runCommand(Read, [...words, '--key=95', '--latest-per-key', '--count']),
-      await runCommand(Erase, [...words, '--key=95', '--dry-run']),
     ])
       expect(stderr).toContain(`look like {"id":1}; try --key ${shellQuoted('{"id":95}')}`)
+    const erased = await runCommand(Erase, [...words, '--key=95', '--dry-run'])
+    expect(erased.stderr).toContain(`look like {"id":95}; try --key ${shellQuoted('{"id":95}')}`)
     const found = await runCommand(Read, [...words, '--key={"id":95}', '--template=%o'])
     expect(found).toMatchObject({ stdout: '1', stderr: '' })
   },
