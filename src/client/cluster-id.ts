@@ -20,7 +20,8 @@ export function otherClusterError(
   other: AnsweredClusterId,
   isGiven: boolean,
 ): KafkatsError {
-  const message = `${other.address} leads to another cluster than ${first.address} did at first: its cluster id is ${other.clusterId}, not ${first.clusterId}`
+  const before = other.address === first.address ? 'it did at first' : first.address
+  const message = `${other.address} leads to another cluster than ${before}: its cluster id is ${other.clusterId}, not ${first.clusterId}`
   const hint = isGiven
     ? 'give only addresses of one cluster, and check whether a tunnel or the cluster itself was replaced meanwhile'
     : `a broker of ${first.address} advertises ${other.address}; set its advertised.listeners to an address at which this machine reaches that broker`

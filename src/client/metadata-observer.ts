@@ -205,7 +205,7 @@ export class MetadataObserver {
     if (errorCode === ERROR_CODES.INCONSISTENT_CLUSTER_ID) {
       throw refusal(
         'INCONSISTENT_CLUSTER_ID',
-        `${node.address} leads to another cluster than ${this.#first?.address} did at first: its cluster id is not ${this.clusterId}`,
+        `${node.address} leads to another cluster than ${this.#first?.address} did: its cluster id is not ${this.clusterId}`,
         { hint: "check the given addresses, and the controllers' advertised.listeners" },
       )
     }

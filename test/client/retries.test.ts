@@ -8,6 +8,7 @@ import Mirror from '../../src/commands/mirror.ts'
 import Read from '../../src/commands/read.ts'
 import { type Broker, failNext, startBroker } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { adminOf } from '../support/follower.ts'
 import { freePort } from '../support/kafka/free-port.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -146,13 +147,12 @@ it('mirror names the one broker that is down, and not the addresses that it was 
 })
 
 it('does not continue in a topic that was created again', async () => {
-  const [broker, argv] = await start()
+  const [, argv] = await start()
   await append(argv)
   const cluster = await Cluster.connect({ bootstrap: argv[1] ?? '' })
   onTestFinished(() => cluster.close())
   await cluster.leadersOf('t')
-  await broker.close()
-  await start(temporaryFolder(), broker.address.port)
+  await (await adminOf(argv[1] ?? '')).deleteTopics({ topics: ['t'] })
   await append(argv)
   await expect(cluster.leadersOf('t')).rejects.toThrow('was deleted and created again')
 })
