@@ -19,10 +19,12 @@ import { served } from '../support/server/served.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 const KEYS = Array.from({ length: 40 }, (_, n) => `user-${n}`)
+const OTHER_KEYS = KEYS.map((key) => `other-${key}`)
 const linesOf = (value: string, keys = KEYS): string =>
   keys.map((key) => `${key}:${value}\n`).join('')
-const placesBy = (hash: HashName, partitions = 6): string[] =>
-  KEYS.map((key) => `${key} ${partitionByHash(hash, Buffer.from(key), partitions)}`).sort()
+const placeBy = (hash: HashName, key: string): string =>
+  `${key} ${partitionByHash(hash, Buffer.from(key), 6)}`
+const placesBy = (hash: HashName): string[] => KEYS.map((key) => placeBy(hash, key)).sort()
 
 /** A key that murmur2 and crc32 both put into a partition, of six. */
 function sharedKeyOf(partition: number): string {
@@ -117,9 +119,61 @@ describe.each([
   })
 
   test('keys that no hash explains get murmur2, with a note', async () => {
-    const to = await filledBy('round-robin')
+    const to = await filledBy('round-robin', linesOf('old', OTHER_KEYS))
     expect((await append(to, linesOf('new'))).stderr).toContain('no hash explains')
     expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
+  })
+
+  test('a key that the topic has stays in its partition, although no hash explains it', async () => {
+    const to = await filledBy('round-robin')
+    expect((await append(to, linesOf('new'))).stderr).toBe('')
+    expect(await newPlacesIn(to)).toEqual(KEYS.map((key, n) => `${key} ${n % 6}`).sort())
+  })
+
+  test.each(['crc32', 'fnv1a'])('one key that %s explains proves nothing', async (hash) => {
+    const to = await filledBy(hash, 'probe:old\n')
+    expect((await append(to, linesOf('new'))).stderr).toBe('')
+    expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
+  })
+
+  test('the keys of a small topic of librdkafka stay in their partitions', async () => {
+    const few = KEYS.filter((key) => !placesBy('murmur2').includes(placeBy('crc32', key))).slice(
+      0,
+      3,
+    )
+    const to = await filledBy('crc32', linesOf('old', few))
+    // Each round adds keys of murmur2, until those prove their hash.
+    for (const count of [2, 40, 0]) {
+      const added = linesOf('added', OTHER_KEYS.slice(0, count))
+      await append(to, added + linesOf('new', few))
+    }
+    const places = few.map((key) => placeBy('crc32', key))
+    expect(await newPlacesIn(to)).toEqual([...places, ...places, ...places].sort())
+  })
+
+  test('an exported row does not return to another partition than a small topic has its key in', async () => {
+    const to = await filledBy('crc32', 'user-7:old\n')
+    const rows = [7, 8].map((n) => ({
+      topic: 'users',
+      partition: 5,
+      offset: n,
+      key: `user-${n}`,
+      value: 'new',
+    }))
+    await runCommand(Import, to, { stdin: rows.map((row) => `${JSON.stringify(row)}\n`).join('') })
+    expect(await newPlacesIn(to)).toEqual(['user-7 3', 'user-8 5'])
+  })
+
+  test('one busy key at the ends of the partitions does not hide the proof', async () => {
+    const to = await filledBy('crc32')
+    const busy = KEYS.find((key) => !placesBy('murmur2').includes(placeBy('crc32', key)))
+    for (let partition = 0; partition < 6; partition++) {
+      const key = placeBy('crc32', busy ?? '').endsWith(` ${partition}`) ? busy : ''
+      const lines = `${key}:busy\n`.repeat(1000)
+      await append([...to, `--partition=${partition}`, '-Z', '--batch-size=1KiB'], lines)
+    }
+    await append(to, linesOf('new'))
+    expect(await newPlacesIn(to)).toEqual(placesBy('crc32'))
   })
 
   test('exported rows that return to their partitions get no note about a hash', async () => {
@@ -142,7 +196,7 @@ describe.each([
   })
 
   test('the newest keys show the hash if the older ones are elsewhere, as after growth', async () => {
-    const to = await filledBy('round-robin')
+    const to = await filledBy('round-robin', linesOf('old', [...KEYS.slice(0, 10), ...OTHER_KEYS]))
     const later = `--timestamp=${Date.now() + 60_000}`
     await append([...to, '--partitioner=fnv1a', later], linesOf('later', KEYS.slice(0, 10)))
     expect((await append(to, linesOf('new'))).stderr).toContain('fnv1a places')
@@ -247,16 +301,50 @@ test('an exported row is checked and placed with one fetch', async () => {
   expect([fetchCount, stdout]).toEqual([1, expect.stringContaining('users-3:')])
 })
 
-test.each([
-  ['TOPIC_AUTHORIZATION_FAILED', /^$/],
-  ['CORRUPT_MESSAGE', /the keys of users cannot be read/],
-] as const)('keys that a fetch answers with %s get murmur2', async (error, note) => {
+test('a user who may not read the keys gets murmur2', async () => {
   const { broker, to } = await inCluster()
   await append([...to, '--partitioner=crc32'], linesOf('old'))
-  broker.intercept('Fetch', () => ({ error }))
-  expect((await append(to, linesOf('new'))).stderr).toMatch(note)
+  broker.intercept('Fetch', () => ({ error: 'TOPIC_AUTHORIZATION_FAILED' }))
+  expect((await append(to, linesOf('new'))).stderr).toBe('')
   await broker.removeHooks()
   expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
+})
+
+test('keys that cannot be read are no reason to guess, and --partitioner is the way on', async () => {
+  const { broker, to } = await inCluster()
+  await append([...to, '--partitioner=crc32'], linesOf('old'))
+  broker.intercept('Fetch', () => ({ error: 'REQUEST_TIMED_OUT' }))
+  const file = join(temporaryFolder(), 'rows.ndjson')
+  writeFileSync(file, '{"key":null,"value":"new"}\n{"key":"user-7","value":"new"}\n')
+  for (const [command, ...argv] of [
+    [Append, '--key=user-7', '--value=new'],
+    [Import, file],
+  ] as const) {
+    const { exitStatus, stderr } = await runCommand(command, [...to, ...argv, '--retry-timeout=0'])
+    expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('--partitioner')])
+  }
+  await append([...to, '--partitioner=crc32'], linesOf('new'))
+  await broker.removeHooks()
+  expect(await newPlacesIn(to)).toEqual(placesBy('crc32'))
+})
+
+test('partitions for which a response has no room, as under a quota, are asked again', async () => {
+  const brokerConfig = { 'fetch.max.bytes': '1024' }
+  const broker = await served({ topics: { users: { partitions: 6 } }, brokerConfig })
+  const to = ['--bootstrap-server', addressOf(broker), '--topic=users']
+  await append([...to, '--partitioner=crc32', '--batch-size=1'], linesOf('x'.repeat(800)))
+  await append(to, linesOf('new'))
+  expect(await newPlacesIn(to)).toEqual(placesBy('crc32'))
+})
+
+test('the keys of the other brokers prove the hash if one does not give its own', async () => {
+  const cluster = await clusterOf({ topics: { users: { partitions: 6, replicationFactor: 1 } } })
+  const to = ['--bootstrap-server', cluster.bootstrapServers.join(), '--topic=users']
+  await append([...to, '--partitioner=crc32'], linesOf('old'))
+  cluster.broker(2).intercept('Fetch', () => ({ error: 'REQUEST_TIMED_OUT' }))
+  await append([...to, '--retry-timeout=0'], linesOf('new'))
+  await cluster.broker(2).removeHooks()
+  expect(await newPlacesIn(to)).toEqual(placesBy('crc32'))
 })
 
 describe("the partitioner of a client's file", () => {

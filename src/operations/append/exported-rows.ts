@@ -34,6 +34,8 @@ export class ExportedRows {
   readonly firstRows = new Map<TopicPartition, InputPlace>()
   /** The place of the first row that names no partition. */
   firstWithoutOrigin: InputPlace | undefined
+  /** Whether one of the rows that name no partition has a key. */
+  hasKeyWithoutOrigin = false
   readonly #originOf = originFinder()
   /** For each hash, the numbers of partitions with which it puts every key where its row comes from. */
   #layouts: { readonly name: HashName; counts: readonly number[] }[] | undefined
@@ -45,6 +47,7 @@ export class ExportedRows {
       const from = this.#originOf(table, row)
       if (from === undefined) {
         this.firstWithoutOrigin ??= table.placeOf(row)
+        this.hasKeyWithoutOrigin ||= table.hasKey(row)
         continue
       }
       if (from !== last && !this.firstRows.has(from)) this.firstRows.set(from, table.placeOf(row))

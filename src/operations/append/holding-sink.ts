@@ -34,6 +34,10 @@ export class HoldingSink implements RecordSink {
     return this.#held.length > 0 || this.#sink.hasPending
   }
 
+  get usesPool(): boolean {
+    return this.#sink.usesPool === true
+  }
+
   add(rows: InputRows): void {
     const { table, end } = rows
     const start = this.#held.length === 0 ? this.#pass(rows) : rows.start

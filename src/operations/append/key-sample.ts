@@ -6,12 +6,12 @@ import { HASH_NAMES, type HashName, partitionByHash } from './key-hashes.ts'
 export const SAMPLED_PARTITIONS = 32
 /** The partitions share so many records. One busy key may have most of them. */
 const SAMPLED_RECORDS = 2048
-/** A hash that misses some keys counts only if chance would do as well in one of 2^10 samples at most. */
+/** Keys prove a hash only if chance would fit them as well in one of 2^10 samples at most. */
 const PROOF_BITS = 10
 /** A few keys in the wrong partition do not disprove a hash. The growth of a topic moves at least half of them. */
 const MIN_EXPLAINED_SHARE = 0.75
 
-interface SampledKey {
+export interface SampledKey {
   readonly key: Uint8Array
   readonly partition: number
   /** The time of the key's last record there. */
@@ -22,8 +22,11 @@ interface SampledKey {
 export interface KeyEvidence {
   /** The hashes that put the keys where they are, in the order of preference. A small sample may fit several. */
   readonly explaining: readonly HashName[]
-  /** The hash that explains the newest keys, if none explains the sample. The topic has then probably grown. */
-  readonly ofNewest?: HashName | undefined
+  /**
+   * The hash that enough keys show to be the producers'. If no hash explains the sample, the topic has probably grown, and its
+   * newest keys decide.
+   */
+  readonly proven: HashName | undefined
 }
 
 /** Which records of a partition a batch is of. */
@@ -49,9 +52,15 @@ export class KeySample {
     return this.#keys.first.size === 0 && this.#keys.last.size === 0
   }
 
-  /** Whether the last keys leave a choice among the hashes. */
+  /** All sampled keys, the newest first. A key occurs once for each partition and end that has it. */
+  get keys(): readonly SampledKey[] {
+    return newestFirst([...this.#keys.last.values(), ...this.#keys.first.values()])
+  }
+
+  /** Whether the last keys leave a choice among the hashes, or are too few to prove theirs. */
   get needsFirstKeys(): boolean {
-    return this.#evidenceOf('last', 'murmur2').explaining.length > 1
+    const { explaining, proven } = this.#evidenceOf('last', 'murmur2')
+    return explaining.length > (proven === undefined ? 0 : 1)
   }
 
   /** Takes the keys of a batch, and returns whether its partition should give more. A damaged batch shows nothing. */
@@ -80,12 +89,19 @@ export class KeySample {
     if (this.#keys.last.size === 0) return first
     const last = this.#evidenceOf('last', preferred)
     const explaining = last.explaining.filter((name) => first.explaining.includes(name))
-    return explaining.length > 0 ? { explaining } : last
+    if (explaining.length === 0) return last
+    const { size } = new Set([...this.#keys.last.keys(), ...this.#keys.first.keys()])
+    return { explaining, proven: this.#isProof(size) ? explaining[0] : undefined }
+  }
+
+  /** Whether so many keys that all fit a hash prove it. One key fits a wrong hash as often as it hits any one partition. */
+  #isProof(keyCount: number): boolean {
+    return keyCount * Math.log2(this.#partitions) >= PROOF_BITS
   }
 
   /** Every hash explains an end without keys. */
   #evidenceOf(end: LogEnd, preferred: HashName): KeyEvidence {
-    const keys = [...this.#keys[end].values()].sort((a, b) => Number(b.timestamp - a.timestamp))
+    const keys = newestFirst([...this.#keys[end].values()])
     const bitsPerKey = Math.log2(this.#partitions)
     const scores = [...new Set([preferred, ...HASH_NAMES])].map((name) => {
       const hits = keys.map(
@@ -99,10 +115,15 @@ export class KeySample {
         hitCount >= MIN_EXPLAINED_SHARE * keys.length &&
         hitCount * bitsPerKey - bitsOfChoice(keys.length, keys.length - hitCount) >= PROOF_BITS,
     )
-    const newest = scores.find(({ newestCount }) => newestCount * bitsPerKey >= PROOF_BITS)
+    const newest = scores.find(({ newestCount }) => this.#isProof(newestCount))
     const explaining = (exact.length > 0 ? exact : close).map(({ name }) => name)
-    return { explaining, ofNewest: explaining.length === 0 ? newest?.name : undefined }
+    const [best = newest?.name] = explaining
+    return { explaining, proven: this.#isProof(keys.length) ? best : undefined }
   }
+}
+
+function newestFirst(keys: readonly SampledKey[]): SampledKey[] {
+  return keys.toSorted((a, b) => Number(b.timestamp - a.timestamp))
 }
 
 /** The logarithm of the number of ways in which some of the keys can be the missed ones. */

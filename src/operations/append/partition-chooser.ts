@@ -1,10 +1,10 @@
-import { InvalidInputError } from '../../base/errors.ts'
+import { InvalidInputError, KafkatsError } from '../../base/errors.ts'
 import type { ConfiguredPartitioner } from '../../client/client-settings.ts'
 import { InvalidLineError } from '../../formats/input/record.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
 import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
 import { ExportedRows, hashOfRow, originFinder } from './exported-rows.ts'
-import { HoldingSink } from './holding-sink.ts'
+import { type Hold, HoldingSink } from './holding-sink.ts'
 import type { HashName } from './key-hashes.ts'
 import { KeyOrder } from './key-order.ts'
 import { KeySample } from './key-sample.ts'
@@ -18,7 +18,8 @@ import {
   type PartitionerFactory,
   type PartitionerOptions,
 } from './partitioner.ts'
-import { type FeedPreview, type RecordSink, walkFeed } from './sink.ts'
+import { SampledPartitions } from './sampled-partitions.ts'
+import { type FeedPreview, type RecordFeed, type RecordSink, walkFeed } from './sink.ts'
 
 /** A look at the last keys of a topic. */
 export interface KeySearch {
@@ -30,8 +31,8 @@ export interface KeySearch {
   readonly appended: readonly number[]
 }
 
-/** Whether all partitions that were asked could be read. With `forbidden`, the user may only write. */
-export type KeySearchEnd = 'read' | 'forbidden' | 'unreadable'
+/** Whether all partitions that were asked could be read, or why one could not. With `forbidden`, the user may only write. */
+export type KeySearchEnd = 'read' | 'forbidden' | KafkatsError
 
 /** What a directory or a cluster knows about a topic. */
 export interface TopicFacts {
@@ -77,10 +78,12 @@ export interface Placing {
 
 /** How the keys of the destination are spread. */
 interface KeyRule {
-  /** The hashes that are known to put keys where the topic has them. */
+  /** The hashes that put keys where the topic has them. Too few keys prove none of them. */
   readonly explaining: readonly HashName[]
-  /** The hash for keys that do not return to a partition. */
+  /** The hash for keys that neither return to a partition nor are in the sample. */
   readonly hash: HashName
+  /** Present if the hash would move a key of the sample. */
+  readonly sampled?: SampledPartitions | undefined
   readonly isWithoutKeys?: boolean
   /** It is told once a key is placed by that hash. */
   readonly note?: string | undefined
@@ -92,8 +95,9 @@ interface KeyRule {
  *   1. `--partitioner`
  *   2. the partitioner in the client's file
  *   3. the row's own partition, if the topic has its name and all partitions of the input, and was not spread anew
- *   4. the hash that explains the last keys of the topic
- *   5. murmur2
+ *   4. the partition that has the key among the last keys of the topic
+ *   5. the hash that those keys prove
+ *   6. murmur2
  *
  * The topic is looked at for the first key, and the input is read again for the first row whose place depends on
  * the others.
@@ -141,8 +145,34 @@ export class PartitionChooser {
     this.#configure(to, facts)
     if (this.#options.isPipe === true || this.#options.preview === undefined) return
     if (this.#named?.name === 'exported') return this.#refuseMissingPartitions(to)
-    if (this.#rows === undefined || this.#rows.firstRows.size === 0 || !this.#placesByKey) return
-    await this.#judgeRows(to, () => this.#lookAtKeys(to, facts, []))
+    if (this.#rows === undefined || !this.#placesByKey) return
+    const look = (): Promise<KeyRule> => this.#lookAtKeys(to, facts, [])
+    if (this.#rows.hasKeyWithoutOrigin) this.#keys ??= await look()
+    if (this.#rows.firstRows.size > 0) await this.#judgeRows(to, look)
+  }
+
+  /** Reads an input whose rows all go to one partition, and throws InvalidInputError if an old value of a key would come last. */
+  async checkOnePartition(): Promise<void> {
+    await this.#refuseHiddenValues(1)
+  }
+
+  /** The same feed, which makes {@link checkOnePartition} at its first row that names a partition. Other input is read only once. */
+  guardOnePartition(feed: RecordFeed): RecordFeed {
+    if (this.#options.preview === undefined) return feed
+    let isChecked = false
+    const hold: Hold = {
+      firstWaiting: ({ table, start, end }) => {
+        if (isChecked || table.isUniform) return end
+        for (let row = start; row < end; row++)
+          if (this.#originOf(table, row) !== undefined) return row
+        return end
+      },
+      wait: () => {
+        isChecked = true
+        return this.checkOnePartition()
+      },
+    }
+    return (sink) => feed(new HoldingSink(sink, hold))
   }
 
   placing(facts: TopicFacts): Placing {
@@ -208,7 +238,9 @@ export class PartitionChooser {
     if (this.#options.isPipe === true) return true
     if (this.#keys === undefined || !table.hasKey(row))
       return from.topic === topic && partitions > 1 && this.#named === undefined
-    return hashOfRow(this.#keys.hash, table, row) % partitions !== from.partition
+    const { hash, sampled } = this.#keys
+    const byKey = sampled?.find(table, row) ?? hashOfRow(hash, table, row) % partitions
+    return byKey !== from.partition
   }
 
   async #lookAtKeys(
@@ -219,16 +251,15 @@ export class PartitionChooser {
     const { preferred = 'murmur2' } = this.#options
     const sample = new KeySample(partitions)
     const end = await facts.sampleKeys({ topic, partitions, sample, appended })
-    if (sample.isEmpty) {
-      const note = `the keys of ${topic} cannot be read, so ${preferred} places the new ones`
-      const rule = { explaining: [], hash: preferred, isWithoutKeys: end === 'read' }
-      return end === 'unreadable' ? { ...rule, note } : rule
-    }
-    const { explaining, ofNewest = preferred } = sample.evidence(preferred)
-    const [hash = ofNewest] = explaining
-    if (explaining.length > 0) return { explaining, hash }
-    const note = `no hash explains where ${topic} has its keys, as after it has grown; ${hash} places the new records`
-    return { explaining, hash, note }
+    const { explaining, proven } = sample.evidence(preferred)
+    if (end instanceof KafkatsError && proven === undefined) throw unknownHash(topic, end)
+    if (sample.isEmpty) return { explaining: [], hash: preferred, isWithoutKeys: end === 'read' }
+    const hash = proven ?? preferred
+    const isProven = proven !== undefined
+    const sampled = SampledPartitions.of(sample.keys, { hash, isProven, partitions })
+    if (explaining.length > 0) return { explaining, hash, sampled }
+    const note = `no hash explains where ${topic} has its keys, as after it has grown; ${hash} places the keys that its last records lack`
+    return { explaining, hash, sampled, note }
   }
 
   /**
@@ -252,15 +283,20 @@ export class PartitionChooser {
       mayReturn &&
       keys?.explaining.length === 0 &&
       rows.firstRows.keys().every((from) => from.topic === topic)
-    if (!allReturn && !rows.hasOnePartitionPerKey) {
-      const order = new KeyOrder()
-      await this.#read(order.add)
-      const hasAll = rows.firstRows.keys().every(({ partition }) => partition < partitions)
-      order.ensureRising(
-        `export the rows with --merge time, or import them into a new directory and send them with "kafkats copy --topic", which merges by time${hasAll ? '; --partitioner exported keeps each in its partition' : ''}`,
-      )
-    }
+    if (!allReturn) await this.#refuseHiddenValues(partitions)
     this.#mayReturn = mayReturn
+  }
+
+  /** Throws InvalidInputError for a row that would hide a newer value once the rows of each key are in one partition. */
+  async #refuseHiddenValues(partitions: number): Promise<void> {
+    const rows = await this.#survey()
+    if (rows.hasOnePartitionPerKey) return
+    const order = new KeyOrder()
+    await this.#read(order.add)
+    const hasAll = rows.firstRows.keys().every(({ partition }) => partition < partitions)
+    order.ensureRising(
+      `export the rows with --merge time, or import them into a new directory and send them with "kafkats copy --topic", which merges by time${hasAll ? '; --partitioner exported keeps each in its partition' : ''}`,
+    )
   }
 
   async #refuseMissingPartitions(to: Destination): Promise<void> {
@@ -307,6 +343,8 @@ export class PartitionChooser {
         }
         if (isOwn && this.#returns(keys, table, row, from.partition, partitions))
           return returning.partitionFor(table, row, hasRoom)
+        const sampled = keys.sampled?.find(table, row)
+        if (sampled !== undefined) return sampled
         if (!this.#isNoted) this.#noteHash(keys, table, row)
         return (byKey ??= builtIn(keys.hash, options)).partitionFor(table, row, hasRoom)
       },
@@ -322,18 +360,34 @@ export class PartitionChooser {
       return copied.keepsPartitions === true
     }
     if (keys.explaining.length === 0) return true
+    const sampled = keys.sampled?.find(table, row)
+    if (sampled !== undefined) return sampled === own
+    // A few keys that fit another hash by chance say nothing about the others.
+    if (!keys.explaining.includes(keys.hash)) return true
     return keys.explaining.some((name) => hashOfRow(name, table, row) % count === own)
   }
 
-  #noteHash({ explaining, note }: KeyRule, table: InputTable, row: number): void {
+  #noteHash({ explaining, hash, note }: KeyRule, table: InputTable, row: number): void {
     // Until the rows are judged, an exported one passes only if it returns to its partition.
     const isReturning = this.#mayReturn === undefined && this.#originOf(table, row) !== undefined
     if (note !== undefined && isReturning) return
     this.#isNoted = true
     if (note !== undefined) this.#options.onNote?.(note)
-    else if (explaining.length === 0 && table.partitionOf(row) === undefined)
+    else if (!explaining.includes(hash) && table.partitionOf(row) === undefined)
       this.#options.onPreferred?.()
   }
 }
 
 type Destination = Pick<PartitionerOptions, 'topic' | 'partitions'>
+
+/** The refusal to guess where keys belong. It has the code of its cause, but not the class, so that nobody repeats it or calls it damage. */
+function unknownHash(topic: string, cause: KafkatsError): KafkatsError {
+  return new KafkatsError(
+    cause.code,
+    `the keys of ${topic} cannot be read, so the partition of a key is not known: ${cause.message}`,
+    {
+      cause,
+      hint: "give --partitioner the hash of the topic's producers: murmur2 for Java's, crc32 for librdkafka and kcat, or fnv1a for sarama",
+    },
+  )
+}

@@ -1,34 +1,39 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import { diskFileSystem, holdsSegments, partitionFolderName } from '../../storage/index.ts'
 import { type LogEnd, SAMPLED_PARTITIONS } from './key-sample.ts'
-import type { KeySearch } from './partition-chooser.ts'
+import type { KeySearch, KeySearchEnd } from './partition-chooser.ts'
 
 /** No more of a partition is read for its keys. */
 const MAX_READ_BYTES = 8 * 1024 * 1024
 
 /** Samples the partitions of a topic that are in a directory. It locks nothing, and passes over damage. */
-export function sampleStoredKeys(root: string, search: KeySearch): 'read' | 'unreadable' {
+export function sampleStoredKeys(root: string, search: KeySearch): KeySearchEnd {
   const { topic, partitions, sample, appended } = search
-  let [usedCount, isWhole] = [0, true]
+  let usedCount = 0
+  let outcome: KeySearchEnd = 'read'
   /** Returns whether the partition has records. */
   const look = (partition: number, end: LogEnd): boolean => {
     const dir = join(root, partitionFolderName(topic, partition))
     if (!diskFileSystem.exists(dir) || !holdsSegments(diskFileSystem, dir)) return false
     const last = sample.recordsPerPartition + (appended[partition] ?? 0)
     const add = (batch: Batch): boolean => sample.add(partition, end, batch)
-    const isUsed = ifReadable(() => sampleLog(dir, end === 'last' ? { last } : {}, add))
-    isWhole &&= isUsed !== undefined
-    return isUsed === true
+    try {
+      return sampleLog(dir, end === 'last' ? { last } : {}, add)
+    } catch (error) {
+      if (!isDataError(error)) throw error
+      outcome = error
+      return false
+    }
   }
   for (let partition = 0; partition < partitions && usedCount < SAMPLED_PARTITIONS; partition++)
     usedCount += Number(look(partition, 'last'))
   if (usedCount > 0 && sample.needsFirstKeys)
     for (let partition = partitions - 1; partition >= 0; partition--)
       if (look(partition, 'first')) break
-  return isWhole ? 'read' : 'unreadable'
+  return outcome
 }
 
 /** Returns whether the log has records. */

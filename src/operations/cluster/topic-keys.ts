@@ -11,12 +11,20 @@ import {
 import { clusterError } from '../../client/refusal.ts'
 import { TopicFetcher } from '../../client/topic-fetcher.ts'
 import { partitionsOfTopic, type TopicPartition } from '../../client/topic-partition.ts'
+import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
 import { type LogEnd, SAMPLED_PARTITIONS } from '../append/key-sample.ts'
 import type { KeySearch, KeySearchEnd, TopicFacts } from '../append/partition-chooser.ts'
 
 /** A batch of Kafka's default limit fits, so that a topic of large records shows several keys. */
 const BATCH_BYTES = 1_048_588
+
+/** Where one fetch for the sample begins. */
+interface Look {
+  readonly from: TopicPartition
+  readonly offset: bigint
+  readonly end: LogEnd
+}
 
 /** What a cluster tells about the producers of one of its topics. */
 export function topicFactsOf(cluster: Cluster, isMissing = false): TopicFacts {
@@ -45,7 +53,7 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
     // A fetch from remote storage would take long.
     return end > start ? { from, last, first: highest(start, at(LOCAL_LOG_START).offset) } : []
   })
-  const looks: { from: TopicPartition; offset: bigint; end: LogEnd }[] = used
+  const looks: Look[] = used
     .slice(0, SAMPLED_PARTITIONS)
     .map(({ from, last }) => ({ from, offset: last, end: 'last' }))
   // A request names a partition only once, so the first records take the place of the last ones.
@@ -53,18 +61,30 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
   if (from !== undefined && used.length > 1 && first < last)
     looks.splice(-1, 1, { from, offset: first, end: 'first' })
   const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
-  await Promise.all(
-    looks.map(async ({ from, offset, end }) => {
-      const fetched = await fetcher
-        .fetch(from, { offset, leastBytes: BATCH_BYTES })
-        .catch(clusterError)
-      if (fetched instanceof KafkatsError) return void failures.push(fetched)
-      const { records } = fetched.data
-      if (!Buffer.isBuffer(records)) return
-      ifReadable(() => batchesIn(records).every((batch) => sample.add(from.partition, end, batch)))
-    }),
-  )
-  if (failures.length === 0) return 'read'
+  /** Returns false if the response had no room for a whole batch of this partition. */
+  const read = async ({ from, offset, end }: Look): Promise<boolean> => {
+    const fetched = await fetcher
+      .fetch(from, { offset, leastBytes: BATCH_BYTES })
+      .catch(clusterError)
+    if (fetched instanceof KafkatsError) {
+      failures.push(fetched)
+      return true
+    }
+    const { records } = fetched.data
+    let hasBatch = false
+    const add = (batch: Batch): boolean => {
+      hasBatch = true
+      return sample.add(from.partition, end, batch)
+    }
+    if (Buffer.isBuffer(records)) ifReadable(() => batchesIn(records).every(add))
+    return hasBatch || !fetched.mayBeCut
+  }
+  // Under a quota a broker gives only some partitions at once, whose keys may be too few to prove a hash.
+  for (let unread = looks; unread.length > 0;) {
+    const isRead = await Promise.all(unread.map(read))
+    if (failures.length > 0 || sample.evidence('murmur2').proven !== undefined) break
+    unread = unread.filter((_, index) => isRead[index] !== true)
+  }
   const isForbidden = failures.some(({ kafkaError }) => kafkaError === 'TOPIC_AUTHORIZATION_FAILED')
-  return isForbidden ? 'forbidden' : 'unreadable'
+  return isForbidden ? 'forbidden' : (failures[0] ?? 'read')
 }
