@@ -154,8 +154,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
     const isTyped = inputs.some((path) => this.announceTerminalInput(path))
     const reading = { encodings, hasLargeRows, schemas: bySchema?.schemas, onNote }
     // Only JSON names the partitions that its rows come from.
-    const hasOrigins =
-      flags.input === 'ndjson' && flags.topic !== undefined && flags.partition === undefined
+    const hasOrigins = flags.input === 'ndjson'
     const pipes = hasOrigins ? new HeldPipes({ maxWaitMs: MAX_HELD_MS }) : undefined
     const { files, groups } = await openAppendInput(paths, flags, this.otherTools, {
       ...reading,
@@ -202,7 +201,7 @@ arguments are files. Old records and --config are then treated as by "kafkats im
       onNote,
     })
     const outcome = await withProgress(options, async (onProgress) => {
-      const lines = await recordFeed(groups, {
+      const given = await recordFeed(groups, {
         headers,
         key,
         emptyAsNull: flags['empty-as-null'],
@@ -215,6 +214,8 @@ arguments are files. Old records and --config are then treated as by "kafkats im
         onProgress: () => onProgress(files?.doneBytes ?? 0),
         onNote,
       })
+      const isOnePartition = target.kind === 'folder' || flags.partition !== undefined
+      const lines = isOnePartition ? chooser.guardOnePartition(given) : given
       if (target.kind === 'cluster') {
         const { appendToTopic, copyToCluster } = await import('../operations/cluster/append.ts')
         const topicOptions = topicOptionsOf(flags, target.cluster, chooser)

@@ -154,6 +154,8 @@ batches are kept and reported. If the import of a file into a directory is kille
     const limit = flags['dry-run'] ? undefined : limitOf(flags.throughput, feeding.signal)
     const options = { text: 'Importing', totalBytes: input.sizeInBytes, isHidden: isTyped }
     const outcome = await withProgress(options, async (onProgress) => {
+      const isOnePartition = target.kind === 'folder' || flags.partition !== undefined
+      if (flags.merge && isOnePartition) await chooser.checkOnePartition()
       const records = await recordFeed(groups, {
         ...feeding,
         onProgress: () => onProgress(input.doneBytes()),

@@ -311,6 +311,24 @@ describe('a login', () => {
     expect(logins).toEqual([undefined, `Basic ${btoa('reader:r')}`])
     expect(await target.values('orders')).toEqual([String(value), String(value)])
   })
+
+  test('that the registry refuses is to go into the file that its hint names', async () => {
+    const { source, copy } = await twoClusters()
+    await source.broker.seed('orders', [
+      { partition: 3, value: Buffer.from([0, 0, 0, 0, 7, 2, 97]) },
+    ])
+    const registry = createServer(({ headers }, response) => {
+      response.statusCode = headers.authorization === undefined ? 401 : 200
+      response.end(JSON.stringify({ schema: '"string"' }))
+    })
+    const flags = [
+      ...[...TOPIC, '--offset', '3:earliest', '--value-decoder', 'avro', '--value-regex', 'a'],
+      ...['--schema-registry', `http://127.0.0.1:${await listenForTest(registry)}`],
+    ]
+    const [, flag = ''] = /file\s+of\s+(--[\w-]+)/.exec((await copy(...flags)).stderr) ?? []
+    const { exitStatus } = await copy(...flags, flag, fileWith('basic.auth.user.info=reader:r'))
+    expect([flag, exitStatus]).toEqual(['--from-command-config', 0])
+  })
 })
 
 test.each([

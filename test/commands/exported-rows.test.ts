@@ -136,6 +136,18 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
       },
     )
 
+    test('go into one partition only if no old value would come last', async () => {
+      const topic = await topicOf('other', 2, 'empty')
+      const to = [...topic, '--partition=1', ...(command === 'import' ? ['--merge'] : [])]
+      const { exitStatus, stderr } = await imported(to, grown())
+      expect([exitStatus, stderr]).toEqual([1, expect.stringContaining('would hide a newer value')])
+      expect(await placesIn(topic)).toEqual([])
+      const rising = `${grown().trim().split('\n').reverse().join('\n')}\n`
+      for (const rows of [rising, exportOf(crc32)])
+        expect((await imported(to, rows)).exitStatus).toBe(0)
+      expect(await placesIn(topic)).toEqual(placesOf(() => 1, [...KEYS, ...KEYS, ...KEYS]))
+    })
+
     test('of a topic that has grown return, and are placed by key if their times rise', async () => {
       const [same, other] = [
         await topicOf('prices', 4, 'empty'),

@@ -44,6 +44,8 @@ export interface DecodingOptions {
    * @internal
    */
   readonly loginFile?: string | undefined
+  /** @internal The flag that names that file, for hints. */
+  readonly loginFlag?: string | undefined
 }
 
 /** The choices of `decoder` that name the decoder of both keys and values. */
@@ -94,6 +96,7 @@ function factoryOf(
     schema,
     registry: schemaRegistry,
     loginFile,
+    loginFlag: options.loginFlag,
     findings: findings.of(part),
   })
 }

@@ -204,13 +204,13 @@ test('topics are left out, and the others spare the quota of partitions', async 
   await source.broker.close()
   const target = await newTarget({ topics: { __canary: { partitions: 2 } } })
   const hint = /--exclude-topic \w+/.exec((await target.restore(dir)).stderr)?.[0].split(' ') ?? []
-  for (const wrong of ['_', '(', '.*'])
+  for (const wrong of ['_', '_.', '(', '.*'])
     expect((await target.restore(dir, ...hint, '--exclude-topic', wrong)).exitStatus).toBe(2)
   let validated = 0
   target.broker.intercept('CreateTopics', ({ body }) => {
     if (body.validateOnly) validated += body.topics[0]?.numPartitions ?? 0
   })
-  expect((await target.restore(dir, ...hint, '--exclude-topic', '_.')).exitStatus).toBe(0)
+  expect((await target.restore(dir, ...hint, '--exclude-topic', '_.{1}')).exitStatus).toBe(0)
   expect((await (await adminOf(target.bootstrap)).listTopics()).sort()).toEqual([
     '__canary',
     'a',
