@@ -83,6 +83,7 @@ function storeExports(): void {
     kafkats(`export plain/none-0 --output exports/bytes.${format}`)
   }
   kafkats('export plain/none-0 --output exports/bytes.base64.ndjson --encoding base64')
+  kafkats('export plain --output exports/nights/ --format parquet --resume')
   const formulas = FORMULAS.map((value) => ({ timestamp: FIRST_TIMESTAMP, value }))
   kafkats(`append formulas-0 --input ndjson ${SMALL}`, formulas)
   kafkats('export formulas-0 --output exports/formulas.csv')
