@@ -64,10 +64,6 @@ FILE.partial, and exits with 3. --skip-damaged continues after the damage.`
       command: '<%= config.bin %> export data/orders-0 --output orders.parquet --force',
     },
     {
-      description: 'Write lines of JSON, and later add what was appended since.',
-      command: '<%= config.bin %> export data/orders-0 --output orders.ndjson --resume',
-    },
-    {
       description: 'Add a Parquet file with the records that are new since the last run.',
       command: '<%= config.bin %> export data/orders-0 --output orders/ --format parquet --resume',
     },

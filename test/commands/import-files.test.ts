@@ -122,7 +122,7 @@ describe('a file beside day-1.csv', () => {
 
   test.each([
     'day-2.csv.bz2',
-    'old/orders.JSON.zst',
+    'old/orders.JSON.xz',
     'day-2.zip',
     'day-2.txt',
     'orders.xlsx',

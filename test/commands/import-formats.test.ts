@@ -398,7 +398,7 @@ describe('import --dry-run', () => {
     ['a-0', ['--config', 'cleanup.policy=compact'], 'value\n1\n'],
     ['a-0', [], 'value,timestamp\n1,1767225600000000\n'],
     ['a-0.0123-delete', [], 'value\n1\n'],
-    ['data', ['--topic', 'a'], 'value\n1\n'],
+    ['data', ['--topic', 'a/b'], 'value\n1\n'],
   ])('refuses what the import refuses: %s %j', async (name, flags, stdin) => {
     const base = temporaryFolder()
     const argv = [join(base, name), '--format', 'csv', '--now', String(NOW), ...flags]

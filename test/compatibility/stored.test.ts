@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { basename, join } from 'node:path'
-import { beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test, vi } from 'vitest'
 import {
   BENCH_LEVELS,
   CODECS,
@@ -163,9 +163,10 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
   test.skipIf(BEFORE_JOURNAL.includes(archive))('an interrupted restore continues', async () => {
     newStateDirectory(at('state'))
     const target = await newTarget({ dir: at('restoring') })
-    const { stdout } = await target.restore(at('plain/none-0'))
-    expect(stdout).toContain(`retention.ms=${OWN_CONFIGS['retention.ms']}`)
-    expect(await target.configs('none')).toEqual({ ...OWN_CONFIGS, 'retention.ms': '-1' })
+    // The journal has the topic's own retention, which is turned on again as long as the records are young enough.
+    const now = vi.spyOn(Date, 'now').mockReturnValue(Number(RECORDS[0]?.timestamp))
+    await target.restore(at('plain/none-0')).finally(() => now.mockRestore())
+    expect(await target.configs('none')).toEqual(OWN_CONFIGS)
     expect(await target.records('none')).toMatchObject(RECORDS)
   })
 

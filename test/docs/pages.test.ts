@@ -253,6 +253,7 @@ it('the index names every page', () => {
 const CITED_FACTS: Readonly<Record<string, readonly string[]>> = {
   'cookbook.md': ['npm run example-data'],
   'differences.md': ['## Not supported by the broker'],
+  'formats/exports.md': ['`kafkats.resume`'],
   'formats/kafkats-unfinished.md': ['## The list of an append'],
   'formats/releases.md': ['index', 'ZooKeeper'],
   'limits.md': ['`kafkats.max.groups`'],

@@ -55,8 +55,7 @@ export const writeFlags = {
     exclusive: ['partition'],
   }),
   partitions: Flags.integer({
-    summary:
-      'Give the topic N partitions, at most 10,000; in a cluster only a missing one [default: as the input or the cluster has them].',
+    summary: 'Give the topic N partitions, at most 10,000; in a cluster only a missing one.',
     helpValue: 'N',
     helpGroup: 'TOPIC',
     dependsOn: ['topic'],

@@ -23,7 +23,7 @@ export const columnFlags = {
   })(),
   'value-as': Flags.option({
     summary:
-      'Store values in Parquet as this type; decoded gives each field a column, in CSV and TSV too, and is nested JSON in JSON [default in Parquet: bytes, or decoded with --value-decoder].',
+      'Store values in Parquet as this type; decoded gives each field its own column, also in CSV and TSV, and gives nested values in JSON [default in Parquet: bytes, or decoded with --value-decoder].',
     helpGroup: 'FORMAT',
     options: COLUMN_KINDS,
   })(),
