@@ -1,10 +1,18 @@
-import { mkdirSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { readRecords } from '../../src/operations/index.ts'
 import { diskFileSystem, logFileName, storageIoError } from '../../src/storage/index.ts'
-import { FIRST_TIME, writeNumberedLog } from '../support/folders/numbered-log.ts'
+import { FIRST_TIME, numberedBatch, writeNumberedLog } from '../support/folders/numbered-log.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runLine } from '../support/readers.ts'
 
@@ -110,27 +118,28 @@ describe('a topic that is deleted during its first partition', () => {
 })
 
 describe('an import that begins during a read', () => {
-  /** Leaves the list of a killed import into one partition, when a segment is first read. */
-  function importInto(root: string, name: string, during: string): void {
+  /** Leaves the list of a killed import into one partition. */
+  function listImport(root: string, name: string): void {
     const folder = join(root, 'kafkats-unfinished', 'append.1')
     const end = { segment: '0', bytes: 0, endOffset: '0' }
     const lines = [{ command: 'import rows.csv' }, { [name]: end }].map((it) => JSON.stringify(it))
-    const begin = (): void => {
-      mkdirSync(folder, { recursive: true })
-      writeFileSync(join(folder, 'partitions.ndjson'), `${lines.join('\n')}\n`)
-    }
-    watchedDisk({ onRead: atSegment(join(root, during), 1, begin) })
+    mkdirSync(folder, { recursive: true })
+    writeFileSync(join(folder, 'partitions.ndjson'), `${lines.join('\n')}\n`)
+  }
+
+  function importInto(root: string, name: string, during: string): void {
+    watchedDisk({ onRead: atSegment(join(root, during), 1, () => listImport(root, name)) })
   }
 
   it.each([
-    'read ROOT',
-    'read ROOT --count',
-    'export ROOT',
-    'dump ROOT',
-    'copy ROOT ROOT.copy',
-    'redact ROOT --output ROOT.copy',
-  ])('fails "%s" if its partition is still to be read', async (words) => {
-    for (const name of ['a-1', 't-0']) {
+    ['read ROOT', ['t-0']],
+    ['read ROOT --count', ['t-0']],
+    ['export ROOT', ['t-0']],
+    ['dump ROOT', ['a-1', 't-0']],
+    ['copy ROOT ROOT.copy', ['a-1', 't-0']],
+    ['redact ROOT --output ROOT.copy', ['a-1', 't-0']],
+  ])('fails "%s" if the end of its partition is still to be found', async (words, names) => {
+    for (const name of names) {
       const root = rootOf(['a-0', 'a-1', 't-0'], 4)
       importInto(root, name, 'a-0')
       const { exitStatus, stderr } = await run(words, root)
@@ -138,6 +147,25 @@ describe('an import that begins during a read', () => {
       vi.restoreAllMocks()
     }
   })
+
+  it.each(['read ROOT', 'read ROOT --count', 'export ROOT'])(
+    'adds nothing to "%s" once its topic is begun, whether or not it ends',
+    async (words) => {
+      for (const ends of [true, false]) {
+        const root = rootOf(['a-0', 'a-1'], 4)
+        const { stdout } = await run(words, root)
+        const append = (): void => {
+          for (const name of ['a-0', 'a-1'])
+            appendFileSync(join(root, name, logFileName(3n)), numberedBatch({ at: 4, times: [4] }))
+          if (!ends) listImport(root, 'a-1')
+        }
+        watchedDisk({ onRead: atSegment(join(root, 'a-0'), 1, append) })
+        expect(await run(words, root)).toMatchObject({ exitStatus: 0, stdout })
+        vi.restoreAllMocks()
+        if (ends) expect((await run(words, root)).stdout).not.toBe(stdout)
+      }
+    },
+  )
 
   it('makes readRecords() reject', async () => {
     const root = rootOf(['a-0', 't-0'], 4)

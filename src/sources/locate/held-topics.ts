@@ -101,8 +101,15 @@ export class HeldTopics {
     entry.topic.waiting.delete(entry)
   }
 
-  /** Holds the other partitions of a topic. */
-  holdRest(partition: PartitionPath, needed: NeededFiles): void {
+  /**
+   * Holds the other partitions of a topic.
+   * @param onHeld is called with each whole log. If it throws, that partition is listed again in its turn.
+   */
+  holdRest(
+    partition: PartitionPath,
+    needed: NeededFiles,
+    onHeld?: (listed: ListedPartition) => void,
+  ): void {
     const own = this.#entries.get(partition)
     if (own?.live.listed.fs.canHold !== true) return
     for (const entry of own.topic.waiting) {
@@ -112,7 +119,9 @@ export class HeldTopics {
       own.topic.waiting.delete(entry)
       this.#holding.add(entry)
       try {
-        live.untilStill((listed) => live.hold(listed, namesOf(listed)))
+        live.untilStill((listed) => {
+          if (live.hold(listed, namesOf(listed)) && named === undefined) onHeld?.(listed)
+        })
       } catch {
         // The error comes again in the turn of that partition, after the records before it.
         live.renew()
