@@ -40,7 +40,8 @@ test.each([undefined, 'EACCES'])(
     const words = shellWords(/"kafkats retain ([^"]+)"/.exec(stdout)?.[1] ?? '')
     expect(words).toEqual([root, '--dry-run'])
     // No topic of the fixture has a limit of its own.
-    expect((await runCommand(Retain, words)).stderr).toContain('--config')
+    const plain = await runCommand(Retain, words)
+    expect([plain.exitStatus, plain.stdout]).toEqual([0, expect.stringContaining('--config')])
     const planned = await runCommand(Retain, [...words, '--config=retention.bytes=100000'])
     expect(planned.exitStatus, planned.output).toBe(0)
   },

@@ -68,7 +68,8 @@ export interface RetentionTarget extends PartitionPath {
 
 /**
  * The partitions of a source with their settings, by all named log directories of their node.
- * Throws PartitionLockedError if a broker runs, and InvalidArgumentError if no topic has a known retention.
+ * Throws PartitionLockedError if a broker runs, and InvalidArgumentError if no topic has a known retention. A dry run lists
+ * those topics instead, because it is the first look at a full disk.
  */
 export function retentionTargets(
   source: Source,
@@ -118,6 +119,7 @@ export function retentionTargets(
   })
   for (const text of withheldNotes(targets)) source.note(text)
   if (
+    !options.dryRun &&
     targets.every(({ spared }) => spared !== undefined) &&
     targets.some(({ spared }) => spared === 'no-limit')
   )
