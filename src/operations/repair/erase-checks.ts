@@ -13,7 +13,7 @@ import type { RecordSource } from '../../sources/read/record-source.ts'
 import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { checkSelectingAll } from './erase-all.ts'
-import { refuseUncomparedKeys } from './erase-keys.ts'
+import { refuseSecondKeyForm, refuseUncomparedKeys } from './erase-keys.ts'
 import { type EraseSelection, searchOf } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
 
@@ -33,7 +33,8 @@ interface FilterFindings {
  * Each topic is judged by itself too, because `status != paid` would empty a topic without that field, and `id = '5'` would miss the
  * records of a topic that has numbers.
  *
- * Throws as {@link refuseUnparsed}, {@link refuseUncomparedKeys}, {@link checkSelectingAll} and {@link refuseMistakes}.
+ * Throws as {@link refuseUnparsed}, {@link refuseUncomparedKeys}, {@link refuseSecondKeyForm}, {@link checkSelectingAll} and
+ * {@link refuseMistakes}.
  */
 export async function checkFilters(
   selected: Selected,
@@ -81,10 +82,9 @@ export async function checkFilters(
   const unmatched = new Map<string, RecordSource[]>()
   await forEachTopic(async (own, topic) => {
     const hasMatches = own.values().some(({ runCount }) => runCount > 0)
-    if (!hasMatches) {
-      unmatched.set(topic, [...own.keys()])
-      if (!isKafkasOwn(topic)) await refuseUncomparedKeys([...own.keys()], selection)
-    }
+    if (!hasMatches) unmatched.set(topic, [...own.keys()])
+    const refuseMissedKeys = hasMatches ? refuseSecondKeyForm : refuseUncomparedKeys
+    if (!isKafkasOwn(topic)) await refuseMissedKeys([...own.keys()], selection)
     const note = hasMatches ? await checkSelectingAll(own, selection) : undefined
     await refuseMistakesIn(own, selection, { selectsAll: note !== undefined, isPart })
     if (note !== undefined) notes.push(isPart ? `in ${topic}, ${note}` : note)

@@ -1,8 +1,9 @@
 /**
- * An erasure by key that matches nothing succeeds, so that it can be repeated. This file refuses one that matches nothing only
- * because the topic has its keys in another form than the user has given, since the records would stay.
+ * An erasure by key that matches nothing succeeds, so that it can be repeated. This file refuses one that misses records only
+ * because the topic has their keys in another form than the user has given, since those records would stay.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { type EncodedKey, findEncodedKey } from '../../formats/decode/decoder-hint.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { type FilterOptions, RecordFilter, type Wanted } from '../../sources/read/filter.ts'
@@ -46,9 +47,8 @@ export async function refuseUncomparedKeys(
   const { keys } = options
   if (!hasOtherFields || keys === undefined) return
   const wanted = keys.map(wordsOfKey)
-  const keyPattern = new RegExp(wanted.map(([first = '']) => first).join('|'), 'i')
   let hint: string | undefined
-  const found = await search(new RecordFilter({ ...anyKey, keyPattern }), {
+  const found = await search(candidatesOf(options, keys), {
     accepts: ({ record }) => {
       const words = new Set(wordsOfKey(record.innerKey ?? record.key ?? ''))
       const held = keys.filter((_, index) => wanted[index]?.every((word) => words.has(word)))
@@ -61,6 +61,57 @@ export async function refuseUncomparedKeys(
     `--key matches no record, but offset ${found.record.offset} of ${found.source.name} has that key in another form, so nothing was changed`,
     { hint: `the topic ${hint}` },
   )
+}
+
+/**
+ * Throws InvalidArgumentError if a wanted key also occurs in another form, as after its producers have changed their serializer.
+ * Encoded keys alone prove nothing here, because the user may mean a stray text key among them.
+ * @param sources the partitions of one topic, in which the selection has matches
+ */
+export async function refuseSecondKeyForm(
+  sources: readonly RecordSource[],
+  selection: EraseSelection,
+): Promise<void> {
+  const { options } = selection.filter ?? {}
+  if (options?.keys === undefined) return
+  const { keys } = options
+  const { encoded, hasOtherFields } = await sampleKeyForms(sources, options)
+  if (encoded?.hasSchema !== true && !hasOtherFields) return
+  let hint: string | undefined
+  const found = await searchOf(sources, selection)(candidatesOf(options, keys), {
+    accepts: ({ record }) => {
+      const { key } = record
+      const wanted = key && keys.find((each) => endsWithValue(key, Buffer.from(each)))
+      if (!wanted) return false
+      const own = findEncodedKey(record, options)
+      const isWhole = wordsOfKey(key).length === wordsOfKey(wanted).length
+      if (own?.hasSchema === true) hint = `the topic ${own.hint}`
+      else if (isWhole && otherFieldsHint(record, keys) !== undefined)
+        hint = `to erase that one too, add --key ${shellQuoted(key.toString())}`
+      return hint !== undefined
+    },
+  })
+  if (found === undefined) return
+  throw new InvalidArgumentError(
+    `offset ${found.record.offset} of ${found.source.name} has the key in another form, and would stay, so nothing was changed`,
+    { hint: `${hint}; to erase only one form, select it with --offset or --key-regex` },
+  )
+}
+
+/** Selects the records whose keys may have a wanted key in any form. */
+function candidatesOf(options: FilterOptions, keys: readonly Wanted[]): RecordFilter {
+  const keyPattern = new RegExp(keys.map((key) => wordsOfKey(key)[0] ?? '').join('|'), 'i')
+  return new RecordFilter({ ...options, keys: undefined, keyPattern })
+}
+
+/** Whether the last value in a key is a text. Protobuf writes the length before a text, and Avro twice the length. */
+function endsWithValue(key: Buffer, text: Buffer): boolean {
+  const at = key.lastIndexOf(text)
+  if (at < 1) return false
+  const [before = 0, after] = [key[at - 1], key.toString('latin1', at + text.length)]
+  return after === ''
+    ? before === text.length || before === 2 * text.length
+    : /^(?:""|[:= ]\})\}*$/.test(String.fromCodePoint(before) + after)
 }
 
 async function sampleKeyForms(

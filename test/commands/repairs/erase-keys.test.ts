@@ -123,3 +123,47 @@ it.each([
   expect(await erase(dir, ...flags)).toEqual([0, expect.stringContaining('No record')])
   expect(await succeeds(Read, dir, '--count')).toBe(`${keys.length}\n`)
 })
+
+const UUID = '550e8400-e29b-41d4-a716-446655440000'
+const STRING = join(temporaryFolder(), 'string.avsc')
+writeFileSync(STRING, '"string"')
+
+it.each([
+  ['Avro', `${FRAME}48${hex(UUID)}`, ['--key-decoder=avro', `--key-schema=${STRING}`]],
+  ['JSON Schema', FRAME + hex(`"${UUID}"`), ['--key-decoder=json-schema']],
+  [
+    "Connect's JSON",
+    hex(`{"schema":{"type":"string"},"payload":"${UUID}"}`),
+    ['--key-decoder=connect'],
+  ],
+])('does not leave a key in %s because it also occurs as text', async (_, key, decoding) => {
+  const dir = await logOf([hex(UUID), hex('other'), key])
+  expect(await erase(dir, `--key=${UUID}`)).toEqual([
+    2,
+    expect.stringContaining(String(decoding[0]).replace('=', ' ')),
+  ])
+  expect(await erase(dir, `--key=${UUID}`, ...decoding)).toEqual([
+    0,
+    expect.stringContaining('2 records were erased'),
+  ])
+})
+
+it.each([
+  ['Avro', `${FRAME}0e${hex('contest')}`],
+  ["Connect's JSON", hex('{"schema":{"type":"string","name":"test"},"payload":"contest"}')],
+])('erases a stray text key among keys in %s', async (_, key) => {
+  expect(await erase(await logOf([key, hex('test')]), '--key=test')).toEqual([
+    0,
+    expect.stringContaining('1 record was erased'),
+  ])
+})
+
+it('leads from a text key to the same key with a field', async () => {
+  const dir = await logOf([hex('5'), hex('{"shop":1,"id":5}'), hex(connectKey(5))])
+  const flags = ['--key=5', '--key-decoder=connect']
+  expect(await erase(dir, ...flags)).toEqual([2, expect.stringContaining(`add --key '{"id":5}'`)])
+  expect(await erase(dir, ...flags, '--key={"id":5}')).toEqual([
+    0,
+    expect.stringContaining('2 records were erased'),
+  ])
+})
