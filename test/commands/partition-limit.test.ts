@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { parseFirstTopic } from '../../src/cli/flags/parse.ts'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
@@ -20,6 +21,13 @@ test('a command refuses more partitions than its limit, and names that', async (
   for (const { exitStatus, stderr } of runs)
     expect([exitStatus, stderr]).toEqual([2, expect.stringMatching(/\b10000\b/)])
   expect((await runCommand(PartitionOf, ['key', '--partitions=1000000000'])).exitStatus).toBe(0)
+})
+
+test('the broker, which names its limit, gets any count of serve --topic', async () => {
+  const { name, partitions } = parseFirstTopic('t:1000000000')
+  await expect(startBroker({ topics: { [name]: { partitions } } })).rejects.toMatchObject({
+    hint: expect.stringContaining('10000') as unknown,
+  })
 })
 
 test('a log with a large number in its name does not give its topic so many partitions', async () => {

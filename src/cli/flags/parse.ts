@@ -149,7 +149,7 @@ export function parseConfig(texts: readonly string[]): Record<string, string> {
   )
 }
 
-const FIRST_TOPIC = /^([^:]+)(?::(\d{1,6}))?$/
+const FIRST_TOPIC = /^([^:]+)(?::(\d+))?$/
 
 /** From `orders:3`, or `orders` for as many partitions as the broker gives a topic. Throws InvalidArgumentError. */
 export function parseFirstTopic(text: string): {
