@@ -431,6 +431,13 @@ describe('a field that the records have in another letter case', () => {
     await offsets(dir, keptByHint(where, said))
   })
 
+  test('is refused if it first occurs late in the log', async () => {
+    const dir = await partitionOf([...Array<unknown>(20_000).fill({ id: 1 }), ...SALES])
+    const run = await runCommand(Read, [dir, '--where=amount > 10'])
+    expect([run.exitStatus, run.stderr]).toEqual([2, expect.stringContaining('some have Amount')])
+    expect(await offsets(dir, 'price > 10')).toBe('')
+  })
+
   test('is accepted if the condition or the log has both spellings', async () => {
     expect(await offsets(await partitionOf(SALES), 'amount > 10 OR Amount > 10')).toBe('2')
     const dir = await partitionOf([...SALES, { amount: 20 }])

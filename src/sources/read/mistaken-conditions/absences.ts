@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { JsonField } from '../../../base/text/json-fields.ts'
 import { quoteNonFinite } from '../../../base/text/non-finite.ts'
+import { NO_FILTER } from '../filter.ts'
 import { isOrder } from '../where/condition-kinds.ts'
 import {
   ALWAYS,
@@ -11,7 +12,7 @@ import {
   selectsAbsence,
   type Term,
 } from '../where/condition-terms.ts'
-import { filterOf, type LookAhead } from './look-ahead.ts'
+import { filterOf, type LookAhead, type Search } from './look-ahead.ts'
 import type { Suspect } from './suspect.ts'
 
 const PLAIN_NAME = /^[\p{L}\p{N}_]+$/u
@@ -44,6 +45,20 @@ export async function findOtherCase(
     cause: `no record has the field ${path.text}, but some have ${meant}, and the letter case of a name counts`,
     remedy: [{ ...path, meant }],
   }
+}
+
+/** Whether a record has one of these fields in any letter case. Only the values that contain such a name are parsed. */
+export async function hasAnySpelling(terms: readonly Term[], search: Search): Promise<boolean> {
+  const paths = terms.map(({ comparison }) => comparison.path.names)
+  // JSON may have an escape in place of any other character.
+  const patterns = paths
+    .map((names) => names.findLast((name) => /\D/.test(name)) ?? '')
+    .map((name) => `"${name.replaceAll(/\W+/g, '[^"]+')}"`)
+  const valuePattern = new RegExp(patterns.join('|'), 'i')
+  const found = await search(filterOf([], false, { ...NO_FILTER, valuePattern }), {
+    accepts: ({ record }) => paths.some((names) => findSpelling(record.value, names)),
+  })
+  return found !== undefined
 }
 
 /** The names of the field that a path leads to in any letter case, as the value has them. */

@@ -170,7 +170,7 @@ function edited(conditions: readonly Condition[], suspects: readonly Suspect[]):
   })
 }
 
-function checkedTerms(conditions: readonly Condition[]): Term[] {
+export function checkedTerms(conditions: readonly Condition[]): Term[] {
   return conditions
     .flatMap(({ expression }) => termsOf(expression))
     .filter(({ comparison }) => !comparison.path.isOptional)

@@ -2,7 +2,8 @@ import type { Decoding } from '../decoding.ts'
 import type { RecordFilter } from '../filter.ts'
 import type { ReadEvent } from '../record-pass.ts'
 import { derivedSource, type RecordSource, type SourceSelection } from '../record-source.ts'
-import { noteMistakes, refuseMistakes } from './check.ts'
+import { hasAnySpelling } from './absences.ts'
+import { checkedTerms, noteMistakes, refuseMistakes } from './check.ts'
 import { lookAhead } from './look-ahead.ts'
 import { mismatchesOf } from './mismatches.ts'
 import { hasUnread, refuseUnparsed } from './unparsed.ts'
@@ -16,7 +17,8 @@ export interface CheckOptions {
 
 /**
  * The same sources, which throw InvalidArgumentError for a mistake in the conditions when the first of them is opened. A search for a
- * rare field is not done twice, so if only that search meets the field, and with another kind, its end throws.
+ * rare field is not done twice, so if only that search meets the field, and with another kind, its end throws. So it does
+ * if the field has occurred only in another letter case.
  *
  * @param decoded the stored partitions as the filter sees them
  * @param logs the same, without the bounds that the caller may have given each
@@ -49,18 +51,38 @@ export function checkedSources(
     if (follow === true) return noteMistakes(filter, records, (text) => onNote(text))
     if (hasUnread(await refuseMistakes(filter, records))) await checkValues()
   })
-  const checkEnd = async (): Promise<undefined> => {
+  // The passes that have ended are noted with their starts, because a resumed export searches less than the range.
+  const ended = new Map<number, SourceSelection['startAt']>()
+  const checkSpellings = once(async () => {
+    const missing = filter.findings?.missingPaths() ?? []
+    const terms = checkedTerms(filter.options.conditions).filter(({ comparison }) =>
+      missing.includes(comparison.path.text),
+    )
+    for (const [index, startAt] of terms.length === 0 ? [] : ended) {
+      const part = lookAhead(
+        decoded.slice(index, index + 1),
+        { ...whole, ...range, startAt },
+        signal,
+      )
+      if (await hasAnySpelling(terms, part.selected)) return checkKinds()
+    }
+    return undefined
+  })
+  const checkEnd = async (index: number, own: SourceSelection): Promise<undefined> => {
     if (hasUnread(filter.findings)) await checkValues()
     if (mismatchesOf(filter).length > 0) await checkKinds()
+    if (ended.set(index, own.startAt).size === sources.length) await checkSpellings()
   }
-  const checked = (event: ReadEvent | undefined): ReadEvent | undefined | Promise<undefined> =>
-    event !== undefined || follow === true ? event : checkEnd()
-  return sources.map((source) =>
+  return sources.map((source, index) =>
     derivedSource(source, {
       selectsLast: source.selectsLast,
       open: async (own) => {
         await checkFirst()
         const pass = await source.open(own)
+        const checked = (
+          event: ReadEvent | undefined,
+        ): ReadEvent | undefined | Promise<undefined> =>
+          event !== undefined || follow === true ? event : checkEnd(index, own)
         return {
           get isDone() {
             return pass.isDone

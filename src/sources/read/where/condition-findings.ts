@@ -137,6 +137,12 @@ export class ConditionFindings {
     this.known[UNPARSED] = 1
   }
 
+  /** The paths of the fields that no value has had, if any value was JSON. */
+  missingPaths(): string[] {
+    if (this.known[PARSED] === 0) return []
+    return this.#paths.filter((_, index) => this.known[FIELDS + index] === 0)
+  }
+
   /** Leaves out the note on missing fields, because records outside the search have borne out the conditions. */
   excuseMissing(): void {
     this.#noted.add('missing')
@@ -168,8 +174,8 @@ export class ConditionFindings {
   }
 
   #missingText(): string | undefined {
-    if (this.known[PARSED] === 0 || this.hasAllFields()) return undefined
-    const missing = this.#paths.filter((_, index) => this.known[FIELDS + index] === 0)
+    const missing = this.missingPaths()
+    if (missing.length === 0) return undefined
     return `no searched record has the field ${missing.join(' or ')}; a path of --where begins inside the value${this.exampleNames()}`
   }
 }
