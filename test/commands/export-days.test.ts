@@ -119,6 +119,23 @@ describe('the days of JSON without a schema', () => {
   })
 })
 
+test('a day has keys of bytes if a key at an end of the log is not UTF-8', async () => {
+  const dir = join(temporaryFolder(), 'orders-0')
+  await appendHex(dir, '000000000000007f:31', '0000000000000080:32')
+  const file = join(temporaryFolder(), 'day.parquet')
+  for (const values of ['decoded', 'utf8']) {
+    await runCommand(Export, [
+      dir,
+      `--value-as=${values}`,
+      '--until-offset=1',
+      '--force',
+      '-o',
+      file,
+    ])
+    expect(schemaOf(file).find(({ name }) => name === 'key')?.converted_type).toBeUndefined()
+  }
+})
+
 describe('a JSON Schema', () => {
   const [integer, number, string] = [{ type: 'integer' }, { type: 'number' }, { type: 'string' }]
   const object = (properties: object) => ({ type: 'object', properties })

@@ -3,6 +3,7 @@
  * those of all schemas that a topic's records may have: the one file, or the versions of its subject. Where only records name their
  * schemas, those at the two ends of the log stand in for the versions. Without schemas, the values at the ends do.
  */
+import { isUtf8 } from 'node:buffer'
 import { closeAfter } from '../../base/close-after.ts'
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
 import type { LogRecord } from '../../records/record.ts'
@@ -83,6 +84,11 @@ export async function findTypeOfEnds(
   })
   const type = types.reduce(withLaterType, NULL_TYPE)
   return type.kind === 'null' ? undefined : { type, isOfSchemas: false }
+}
+
+/** The type `bytes` if one of the first and last keys of a partition is not UTF-8, and else undefined. */
+export function findBinaryKeys(stored: readonly RecordSource[]): Promise<DeclaredType | undefined> {
+  return findTypeOfEnds(stored, () => (bytes) => (isUtf8(bytes) ? null : bytes), 'key')
 }
 
 /** Where two types do not agree, the later one counts. But a stray value, such as a test message, takes no fields away. */

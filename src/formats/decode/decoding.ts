@@ -4,6 +4,7 @@ import { readsSchemas } from '../../sources/read/key-schemas.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import {
   findDeclaredType,
+  findBinaryKeys,
   type FindDeclaredType,
   findTypeOfEnds,
   type PartDecoder,
@@ -190,7 +191,7 @@ async function decodingWith(
       (stored) =>
       async ({ met, needsOtherValues }) => {
         const [name, factory] = [options[`${met.part}Decoder`], decodersOf?.[met.part]]
-        if (!name || !factory) return undefined
+        if (!name || !factory) return met.part === 'key' ? findBinaryKeys(stored) : undefined
         const aside = async (): ReturnType<PartDecoder['aside']> =>
           factoryOf(options, findings.aside(), met.part, name)
         // Only values tell what plain JSON or a module gives.
