@@ -2,7 +2,6 @@ import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { RecordView, type ViewedRecord } from '../../sources/read/record-view.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 import { decodedBytesOf, findJsonRange, isNullAt, type JsonValue } from './json-text.ts'
-import { schemaIdJson } from './schema-ids.ts'
 
 type LoopPart = JsonValue | TypedValue | undefined
 
@@ -31,8 +30,11 @@ export class DecodedRecord implements ViewedRecord {
     view.record = this
   }
 
-  /** Puts the text of what a decoder has made of `bytes` in their place. */
-  replace(part: 'key' | 'value', bytes: Buffer, decoded: unknown, schemaId?: string): void {
+  /**
+   * Puts the text of what a decoder has made of `bytes` in their place.
+   * @param idJson the member of the record's JSON that names their schema or decoder
+   */
+  replace(part: 'key' | 'value', bytes: Buffer, decoded: unknown, idJson?: string): void {
     const { text, json } = decodedBytesOf(decoded, bytes)
     if (part === 'key') this.#keyJson = json
     else this.#valueJson = json
@@ -40,7 +42,6 @@ export class DecodedRecord implements ViewedRecord {
     this.decoded[part] = decoded
     if (decoded instanceof TypedValue && decoded.typeNames !== undefined)
       this.typesJson = `${this.typesJson ?? ''},"${part}Type":${decoded.typeNames}`
-    const idJson = schemaIdJson(part, schemaId)
     if (idJson !== undefined) this.typesJson = (this.typesJson ?? '') + idJson
     if (json !== 'text' && isNullAt(json, 0, json.length))
       this.typesJson = (this.typesJson ?? '') + NULL_MEMBERS[part]

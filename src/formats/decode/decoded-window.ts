@@ -42,11 +42,12 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     this.stored = stored
     this.isWhole = filter === undefined
     this.#decoder = decoder
-    const { key, value, headers } = decoder.decoders
+    const { key, value, headers, namesJson } = decoder.decoders
     const hasPlans = !headers && [key, value].every((each) => !each || each.findPlanUse)
     const loop = hasPlans ? findDecodeLoop() : undefined
-    this.#keys = loop && key?.findPlanUse && new PlanChoice('key', key.findPlanUse)
-    this.#values = loop && value?.findPlanUse && new PlanChoice('value', value.findPlanUse)
+    this.#keys = loop && key?.findPlanUse && new PlanChoice('key', key.findPlanUse, namesJson?.key)
+    this.#values =
+      loop && value?.findPlanUse && new PlanChoice('value', value.findPlanUse, namesJson?.value)
     this.#rows = loop && new DecodedRows(this.table, loop, this.#keys, this.#values)
   }
 

@@ -1,10 +1,11 @@
+import { basename } from 'node:path'
 import { findFile } from '../../base/platform/file-identity.ts'
 import type { Decoding, DecodingMessage } from '../../sources/read/decoding.ts'
 import { readsSchemas } from '../../sources/read/key-schemas.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import {
-  findDeclaredType,
   findBinaryKeys,
+  findDeclaredType,
   type FindDeclaredType,
   findTypeOfEnds,
   type PartDecoder,
@@ -114,13 +115,22 @@ async function decodersWith(
     if (factory !== undefined) headers.push([name, factory])
   }
   if (key === undefined && value === undefined && headers.length === 0) return undefined
+  const namesJson = { key: nameJsonOf(options, 'key'), value: nameJsonOf(options, 'value') }
   const decodersOf: DecodersOf = (source) => ({
+    namesJson,
     key: key?.(source),
     value: value?.(source),
     headers:
       headers.length === 0 ? undefined : new Map(headers.map(([name, of]) => [name, of(source)])),
   })
   return Object.assign(decodersOf, { key, value })
+}
+
+/** A row names a decoder that changes the bytes, so that an import does not take its text for them. */
+function nameJsonOf(options: DecodingOptions, part: Part): string | undefined {
+  const name = basename(options[`${part}Decoder`] ?? 'json').toLowerCase()
+  const keepsBytes = /^(?:json|string|uuid|(?:json.?)?schema)$/.test(name)
+  return keepsBytes ? undefined : `,"${part}Decoder":${JSON.stringify(name)}`
 }
 
 /** One flag decodes both parts with `debezium`, so a directory of schemas serves both too. */

@@ -13,7 +13,7 @@ export function keyIdentityOf({ key, record }: RecordView): Buffer {
     text = Buffer.from(jsonTextOf(withSortedFields(parseJsonLossless(text.toString()))))
   const types = record?.typesJson
   if (types?.startsWith(',"keyType":') !== true) return text
-  return Buffer.concat([text, Buffer.from(types.replace(/,"keySchemaId":[^,]*$/, ''))])
+  return Buffer.concat([text, Buffer.from(types.replace(/,"key(?:SchemaId|Decoder)":[^,]*$/, ''))])
 }
 
 function withSortedFields(value: unknown): unknown {

@@ -70,9 +70,14 @@ export class PlanChoice {
   #headerStart = 0
   #headerLength = -1
 
-  constructor(part: Part, findUse: FindPlanUse) {
+  /** @param nameJson names the decoder in the JSON of records that name no schema */
+  constructor(part: Part, findUse: FindPlanUse, nameJson?: string) {
     this.#part = part
-    this.#findUse = findUse
+    this.#findUse = (...found) => {
+      const use = findUse(...found)
+      if (use === undefined || nameJson === undefined) return use
+      return { ...use, plan: { ...use.plan, idJson: use.plan.idJson ?? nameJson } }
+    }
     this.#name = SCHEMA_HEADERS[part]
   }
 

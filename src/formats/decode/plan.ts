@@ -55,7 +55,7 @@ export interface Plan {
   readonly type?: ColumnType
   /** The JSON of `valueType` or `keyType`, which is the same for all its values. */
   readonly typeNames?: string | undefined
-  /** The member `keySchemaId` or `valueSchemaId` of the records that take this plan. */
+  /** The member that names the schema of the records that take this plan, or else their decoder. */
   readonly idJson?: string | undefined
 }
 

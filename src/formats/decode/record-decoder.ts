@@ -13,7 +13,7 @@ import type { DecompressionLimit } from './glue.ts'
 import { decodedBytesOf } from './json-text.ts'
 import type { FindPlanUse } from './plan.ts'
 import { NoSchemasError, SchemaRegistryError } from './registry-error.ts'
-import { namesSchema } from './schema-ids.ts'
+import { namesSchema, schemaIdJson } from './schema-ids.ts'
 
 /** What the function of a decoder module gets beside the bytes. */
 export interface DecoderContext {
@@ -37,6 +37,8 @@ export interface Decoders {
   readonly value?: Decoder | undefined
   /** By the names of the headers. */
   readonly headers?: ReadonlyMap<string, Decoder> | undefined
+  /** The members `keyDecoder` and `valueDecoder` for the JSON of a record that names no schema, each after a comma. */
+  readonly namesJson?: Readonly<Record<Part, string | undefined>> | undefined
 }
 
 type Part = DecoderContext['part']
@@ -142,14 +144,18 @@ export class RecordDecoder {
       const decoded = decode(bytes, context, this.#limit)
       if (isPromiseLike(decoded)) {
         return Promise.resolve(decoded)
-          .then((value) => record.replace(part, bytes, value, context.schemaId))
+          .then((value) => record.replace(part, bytes, value, this.#idJsonOf(context)))
           .catch((error: unknown) => this.#failed(record, part, error, namesSchema(bytes, context)))
       }
-      record.replace(part, bytes, decoded, context.schemaId)
+      record.replace(part, bytes, decoded, this.#idJsonOf(context))
     } catch (error) {
       this.#failed(record, part, error, namesSchema(bytes, context))
     }
     return undefined
+  }
+
+  #idJsonOf({ part, schemaId }: DecoderContext): string | undefined {
+    return schemaIdJson(part, schemaId) ?? this.decoders.namesJson?.[part]
   }
 
   async #decodeHeaders(record: DecodedRecord, before: Pending): Promise<void> {

@@ -20,7 +20,7 @@ export interface CsvOptions {
 /**
  * CSV as in RFC 4180, but with `\n` after each record: a null is an empty field, an empty text is `""`. `keyEncoding` and
  * `valueEncoding` are those of each record: bytes that are not UTF-8 are base64, whatever the other records have, and a text
- * that got an apostrophe before it is `escaped`. One that was decoded by the id of a schema is `decoded`. Headers are JSON, as in
+ * that got an apostrophe before it is `escaped`. One that was decoded from other bytes is `decoded`. Headers are JSON, as in
  * ndjson.
  */
 const ENCODING_COLUMNS = ['keyEncoding', 'valueEncoding']

@@ -1,7 +1,9 @@
 import type { RecordView } from '../../sources/read/record-view.ts'
 import type { Part } from './decoded-types.ts'
 
-/** Tells which parts of decoded records had the id of a schema. */
+const MEMBERS = { key: /,"key(?:SchemaId|Decoder)":/, value: /,"value(?:SchemaId|Decoder)":/ }
+
+/** Tells which parts of decoded records had the id of a schema, or name a decoder in its place. */
 export class NamedSchemas {
   /** The parts of which any record so far had one. */
   readonly parts = new Set<Part>()
@@ -15,7 +17,7 @@ export class NamedSchemas {
     if (members === this.#members) return
     this.#members = members
     for (const part of ['key', 'value'] as const) {
-      this.last[part] = members?.includes(`,"${part}SchemaId":`) === true
+      this.last[part] = MEMBERS[part].test(members ?? '')
       if (this.last[part]) this.parts.add(part)
     }
   }

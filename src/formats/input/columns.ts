@@ -24,7 +24,7 @@ const OF_KCAT = /^(?:tstype|broker|(?:key|value)_schema_id)$/
 const OF_KCL = /^(?:leader_epoch|delivery_count)$/
 /** The names that pandas gives an index without a name, in CSV and in Parquet. */
 const OF_INDEX = /^(?:__index_level_0__)?$/
-const OF_DECODED_ROWS = /^(?:(?:key|value)SchemaId|hasKey|isTombstone)$/
+const OF_DECODED_ROWS = /^(?:(?:key|value)(?:SchemaId|Decoder)|hasKey|isTombstone)$/
 const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp: 'ts' }
 
 /** What the user says about the columns of a table. Names match in any letter case. */
@@ -57,6 +57,9 @@ export interface Layout extends Readonly<Record<Field, number>> {
   /** The columns with the ids of the schemas that keys and values were decoded from. */
   readonly keySchemaId: number
   readonly valueSchemaId: number
+  /** The columns that name the decoders of those without an id. */
+  readonly keyDecoder: number
+  readonly valueDecoder: number
   /** The columns in which kcl has the keys and values that are not UTF-8. */
   readonly base64: readonly number[]
   /** The columns that tell a decoded `null` from a missing key or value. */
@@ -90,6 +93,8 @@ const WHOLE_ROW = {
   valueType: -1,
   keySchemaId: -1,
   valueSchemaId: -1,
+  keyDecoder: -1,
+  valueDecoder: -1,
   base64: [],
   hasKey: -1,
   isTombstone: -1,
@@ -229,6 +234,8 @@ export function layoutOf(
     valueType,
     keySchemaId: about('key', 'keySchemaId'),
     valueSchemaId: about('value', 'valueSchemaId'),
+    keyDecoder: about('key', 'keyDecoder'),
+    valueDecoder: about('value', 'valueDecoder'),
     hasKey: about('key', 'hasKey'),
     isTombstone: about('value', TOMBSTONE_COLUMN),
     isPrinted,

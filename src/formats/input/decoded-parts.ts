@@ -15,7 +15,7 @@ export function keepsBytes({ as, decoder = 'json', hasSchemaIds }: PartDescripti
 /**
  * The consumers of a topic cannot read the text of its decoded keys or values.
  *
- * @param decoder undefined if the row shows only that it had a schema
+ * @param decoder undefined if the row does not name it
  * @param hasFlags whether the command can choose columns
  */
 export function decodedError(
@@ -23,13 +23,14 @@ export function decodedError(
   decoder: string | undefined,
   hasFlags: boolean,
 ): InvalidArgumentError {
-  const how = decoder === undefined ? 'by a schema' : `with the decoder ${decoder}`
+  const how = decoder === undefined ? '' : ` with the decoder ${decoder}`
+  const keeps = `an export without --${part}-decoder keeps the bytes`
   const back = /^(?:avro|protobuf|(?:json.?)?schema|debezium)$/.test(decoder ?? 'avro')
-    ? `--${part}-subject NAME or --${part}-schema FILE encodes it again`
-    : `an export without --${part}-decoder keeps the bytes`
+    ? `${keeps}, --${part}-subject NAME or --${part}-schema FILE encodes it again`
+    : keeps
   const flag = `${hasFlags ? '' : '"kafkats import" with '}--${part}-column ${part}`
   return new InvalidArgumentError(
-    `the ${part} was decoded ${how}, so it would not get its original bytes`,
+    `the ${part} was decoded${how}, so it would not get its original bytes`,
     { hint: `${back}, and ${flag} takes it as text or JSON` },
   )
 }

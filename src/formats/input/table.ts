@@ -113,7 +113,9 @@ export class Table {
     this.#options = options
     this.#mayBeDecoded = (['key', 'value'] as const).filter(
       (part) =>
-        (options.decoders?.[part] !== undefined || this.#layout[`${part}SchemaId`] !== -1) &&
+        (options.decoders?.[part] !== undefined ||
+          this.#layout[`${part}SchemaId`] !== -1 ||
+          this.#layout[`${part}Decoder`] !== -1) &&
         !this.#takesDecoded(part) &&
         this.#layout[part] !== -1,
     )
@@ -368,7 +370,7 @@ export class Table {
   #refuseDecoded(row: Row): void {
     const { decoders, columns } = this.#options
     for (const part of this.#mayBeDecoded) {
-      const decoder = decoders?.[part]
+      const decoder = decoders?.[part] ?? this.#wordOf(row, this.#layout[`${part}Decoder`])
       const isDecoded =
         decoder === undefined
           ? row.kindOf(this.#layout[`${part}SchemaId`]) !== 'null'

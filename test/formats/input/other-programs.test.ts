@@ -65,7 +65,7 @@ describe.each([{}, undefined])('an export that another program has rewritten (%j
 
   test.each([
     ['"key":61,"value":"62","keyEncoding":"hex"', 'no text in hex'],
-    ['"key":null,"value":{"n":1},"valueSchemaId":7', 'decoded by a schema'],
+    ['"key":null,"value":{"n":1},"valueSchemaId":7', 'the value was decoded'],
     ['"key":{"type":"GroupMetadata","data":{}},"value":null', 'an internal topic'],
     ['"key":null,"value":{"type":"TopicRecord","version":0,"data":{}}', 'an internal topic'],
   ])('is refused with %s, which shows other bytes', async (fields, cause) => {
