@@ -12,11 +12,7 @@ interface Tally {
 }
 
 /** Returns a function that says why a topic does not have `count` records yet. Each call reads only the new ones. */
-export function countCheck(
-  target: TestTarget,
-  topic: string,
-  count: number,
-): () => string | undefined {
+function countCheck(target: TestTarget, topic: string, count: number): () => string | undefined {
   const tallies = new WeakMap<Log, Tally>()
   const countIn = (log: Log): number => {
     const { logStartOffset: startOffset, lastStableOffset } = log
@@ -46,36 +42,51 @@ export function countCheck(
 }
 
 /** See `TestFunctions.records`. */
-export async function readTopic(
+export function readTopic(
   target: TestTarget,
   topic: string,
-  timeoutMs: number | undefined,
+  { count, timeoutMs }: { readonly count: number; readonly timeoutMs: number | undefined },
 ): Promise<TopicRecord[]> {
-  // A commit is acknowledged before its markers are written, and a record with acks=1 before it is replicated.
-  await waitFor(
-    target,
-    (brokers) =>
-      brokers.some(({ transactions }) => transactions.isWritingMarkersTo(topic))
-        ? `a transaction that has ended still lacks markers in ${topic}`
-        : undefined,
-    timeoutMs,
-  )
-  await target.settled(timeoutMs)
-  const found: TopicRecord[] = []
-  for (const partition of partitionsOf(target, topic)) {
-    const leader = await waitFor(target, () => findLeader(target, topic, partition), timeoutMs)
-    const { log } = leader.partition
-    for (const { offset, timestamp, key, value, headers } of committedRecords(log)) {
-      found.push({
-        partition,
-        offset,
-        timestamp,
-        key: copyOf(key),
-        value: copyOf(value),
-        headers: byName(headers),
-      })
+  const steps = readInSteps(target, topic, count)
+  return waitFor<TopicRecord[]>(target, () => steps.next().value, timeoutMs)
+}
+
+/** Yields what the read waits for, so that one timeout bounds all of its waits. */
+function* readInSteps(
+  target: TestTarget,
+  topic: string,
+  count: number,
+): Generator<string, TopicRecord[], void> {
+  for (;;) {
+    if (count > 0) yield* until(countCheck(target, topic, count))
+    // A commit is acknowledged before its markers are written, and a record with acks=1 before it is replicated.
+    while (target.brokers().some(({ transactions }) => transactions.isWritingMarkersTo(topic)))
+      yield `a transaction that has ended still lacks markers in ${topic}`
+    yield* until(target.syncCheck())
+    const found: TopicRecord[] = []
+    for (const partition of partitionsOf(target, topic)) {
+      const { log } = (yield* until(() => findLeader(target, topic, partition))).partition
+      for (const { offset, timestamp, key, value, headers } of committedRecords(log)) {
+        found.push({
+          partition,
+          offset,
+          timestamp,
+          key: copyOf(key),
+          value: copyOf(value),
+          headers: byName(headers),
+        })
+      }
     }
+    // Compaction or a deletion may have removed records that were counted.
+    if (found.length >= count) return found
   }
+}
+
+function* until<Found extends object | undefined>(
+  find: () => Found | string,
+): Generator<string, Found, void> {
+  let found = find()
+  for (; typeof found === 'string'; found = find()) yield found
   return found
 }
 

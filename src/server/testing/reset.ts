@@ -66,10 +66,10 @@ export async function reset(target: TestTarget, options: ResetOptions): Promise<
   await atEachBroker(abortTransactions)
   const left = await waitFor<string[]>(target, () => restoreTopics(target, initialTopics, options))
   // Records can only be deleted below the high watermark.
-  await target.settled()
+  await waitFor(target, target.syncCheck())
   await deleteRecords(target, left)
   await atEachBroker(deleteEmptyGroups)
-  await target.settled()
+  await waitFor(target, target.syncCheck())
 }
 
 /** Configs are changed back in place, so that their topics keep their ids and offsets. */

@@ -24,8 +24,8 @@ export interface TestTarget {
   brokers(): readonly BrokerServices[]
   /** Says what these brokers have yet to apply of the metadata. */
   pendingMetadata(): string | undefined
-  /** Resolves when their replicas are in sync. */
-  settled(timeoutMs?: number): Promise<void>
+  /** Returns a function that says which of their replicas has not yet caught up with this moment. */
+  syncCheck(): () => string | undefined
   /** Removes all hooks, starts or reconnects every broker, and elects the preferred leaders. */
   removeFaults(): Promise<void>
 }
