@@ -371,3 +371,12 @@ describe('the directory', () => {
     expect([run.exitStatus, fs.readdirSync(log)]).toEqual([2, before])
   })
 })
+
+it('names --resume for a directory that gets Parquet without it', async () => {
+  const log = join(temporaryFolder(), 'orders-0')
+  await runCommand(Append, [log], { stdin: 'one' })
+  const { dir, resume } = nightly(log)
+  const run = await runCommand(Export, [log, '-o', `${dir}/`, '--format=parquet'])
+  expect([run.exitStatus, run.stderr]).toEqual([2, expect.stringContaining('--resume adds')])
+  expect(await resume()).toMatchObject(FINE)
+})

@@ -4,8 +4,7 @@ import type { ExportFileOptions } from '../export/destination.ts'
 import { formatOfName } from './format-names.ts'
 
 /**
- * The note that names the command which imports an export; undefined if that needs no flags, or if no import gives the records back. JSON does not say that it is
- * decoded.
+ * The note that names the command which imports an export; undefined if that needs no flags, or if no import gives the records back.
  *
  * @param path undefined for stdout
  */
