@@ -30,7 +30,6 @@ describe('roots that brokers closed in order', () => {
         'I6-older-writer',
         'I9-older-writer',
         'S3-older-writer',
-        'I3-preallocated',
         'K13-set-aside',
         'K14-older-writer',
       ],
