@@ -2,6 +2,7 @@
 import { basename } from 'node:path'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { ReadOnlyFile } from '../../sources/objects/read-only-mount.ts'
 import { resultOf } from '../../sources/operation.ts'
 import { knownBaseOffset } from '../../sources/read/damage.ts'
 import type { ReadEvent, SourceSelection } from '../../sources/read/record-pass.ts'
@@ -57,10 +58,7 @@ interface Unpacked {
 
 /** Throws StoreError if the temporary directory has no room. */
 export async function unpack(fs: FileSystem, path: string): Promise<Unpacked> {
-  const [{ LooseContents }, { ReadOnlyFile }] = await Promise.all([
-    import('../../sources/mount/loose-contents.ts'),
-    import('../../sources/objects/read-only-mount.ts'),
-  ])
+  const { LooseContents } = await import('../../sources/mount/loose-contents.ts')
   const contents = new LooseContents(
     (walk) => Promise.resolve(resultOf(walk)),
     undefined,
