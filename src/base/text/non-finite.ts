@@ -4,7 +4,7 @@ const WORD = /^(?:NaN|-?Infinity)/
 const MAX_WORD_BYTES = '-Infinity'.length
 const CAPITAL_I = 0x49
 const CAPITAL_N = 0x4e
-const QUOTE_BYTES = Buffer.of(QUOTE)
+const QUOTE_BYTES = Buffer.from('"')
 
 /**
  * Python and DuckDB write `NaN`, `Infinity` and `-Infinity` into JSON, which has no such numbers. This makes them the strings that

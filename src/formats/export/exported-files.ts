@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { findFile, ifReachable } from '../../base/platform/file-identity.ts'
 import { isSystemError, messageOf } from '../../base/platform/system-errors.ts'
 import { closeAfter } from '../../base/close-after.ts'
@@ -134,7 +135,7 @@ function findExported(path: string): ExportedFile | undefined {
 /** The library throws plain errors for a damaged file. */
 function throwUnlessDamage(error: unknown): void {
   throwIfMachineFailure(error)
-  if (isSystemError(error)) throw error
+  if (isSystemError(error)) throw error as unknown
 }
 
 function findRow(path: string, label: string, offset: bigint): Promise<ExportedRow | undefined> {
@@ -158,7 +159,7 @@ function findRow(path: string, label: string, offset: bigint): Promise<ExportedR
 
 function bytesOf(file: ParquetSource, position: number, length: number): Uint8Array<ArrayBuffer> {
   if (position < 0) throw new RangeError('the file is too short')
-  const bytes = new Uint8Array(length)
+  const bytes = unpooledBuffer(length)
   file.copy(bytes, position)
   return bytes
 }
