@@ -14,7 +14,7 @@ import { served } from '../support/server/served.ts'
 const DAY_MS = 86_400_000
 const NOW = Date.parse('2020-06-01T00:00:00Z')
 const ONE_DAY = { 'retention.ms': String(DAY_MS) }
-/** Of two partitions, `a` belongs in the first and `d` in the second. */
+/** The key `a` belongs in the first of two partitions, and `d` in the second. */
 type Row = `${'a' | 'd'} ${number}`
 
 async function stoppedBroker(config: Record<string, string>): Promise<string> {

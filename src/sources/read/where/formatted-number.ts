@@ -69,7 +69,7 @@ function withAsciiDigits(text: string): string {
   })
 }
 
-/** Of all units only a currency stands before its number. Another word there begins an id or a name, as in `Room 101`. */
+/** A currency is the only unit that stands before its number. Another word there begins an id or a name, as in `Room 101`. */
 function isBeforeAmount(text: string): boolean {
   const [whole, letters, symbol] = BEFORE.exec(text) ?? []
   return letters === undefined || symbol !== undefined ? whole !== undefined : isCurrency(letters)
