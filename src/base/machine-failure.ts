@@ -7,9 +7,11 @@ import {
   KafkatsError,
   ResourceUnavailableError,
   StorageIoError,
+  StoreError,
 } from './errors.ts'
 import {
   errorCodeOf,
+  isSystemError,
   messageOf,
   systemErrorHint,
   systemErrorReason,
@@ -27,6 +29,9 @@ const OTHER_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ERR_WORKER_INIT_FA
 /** JavaScript engines give a failed allocation no code. */
 const ALLOCATION_FAILED =
   /^(Array buffer allocation failed|Out of memory|WebAssembly\.[\w.]+\(\): (Out of memory|could not allocate|Unable to grow))/
+
+/** These codes prove that a path holds no regular file. Any other refusal of the system proves nothing about the file. */
+const ABSENT_CODES: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'EISDIR', 'ELOOP', 'ENAMETOOLONG']
 
 /** Causes may form a cycle. */
 const MAX_CAUSES = 8
@@ -49,6 +54,39 @@ export function isOfOneLog(error: unknown): error is KafkatsError {
 /** Whether kafkats has raised an error about the data or its file, so that a caller may report that and continue. */
 export function isDataError(error: unknown): error is KafkatsError {
   return error instanceof KafkatsError && !isMachineFailure(error)
+}
+
+/** Whether a disk or a store has failed to deliver a file that may well be intact, as with EIO or EACCES. */
+export function isFailedRead(error: unknown): error is StorageIoError | StoreError {
+  if (error instanceof StoreError) return true
+  if (!(error instanceof StorageIoError) || isMachineFailure(error)) return false
+  return isSystemError(error.cause) && !ABSENT_CODES.includes(error.cause.code)
+}
+
+/**
+ * Returns undefined if a file is absent or damaged, which is for `verify` to report. A failed read is thrown, because it says nothing
+ * about what the file holds.
+ */
+export function ifIntact<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch (error) {
+    if (isDataError(error) && !isFailedRead(error)) return undefined
+    throw error
+  }
+}
+
+/**
+ * Returns undefined also after a failed read. This is only right if no answer and no decision depends on the result: the read is a
+ * shortcut with a slower way behind it, or it only improves a hint or an estimate.
+ */
+export function bestEffort<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch (error) {
+    if (isDataError(error)) return undefined
+    throw error
+  }
 }
 
 /** Undefined if a file cannot be read. What is wrong with it is for `verify` to report. */
