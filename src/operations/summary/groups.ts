@@ -15,7 +15,7 @@ import { isChosen, type Source, type TopicChoice } from '../../sources/locate/so
 import { type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
 import { memoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { attempt } from '../../sources/attempt.ts'
@@ -276,7 +276,7 @@ class LogEnds {
           const { missing, logEndOffset } = found.sound ?? {}
           return {
             ...found,
-            absence: ifReadable(() => (missing ?? new MissingOffsets(listed)).atEnd(logEndOffset)),
+            absence: ifIntact(() => (missing ?? new MissingOffsets(listed)).atEnd(logEndOffset)),
           }
         },
         (found) => found.damage?.message,

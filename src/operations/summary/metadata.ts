@@ -6,8 +6,8 @@ import type { LogEnd } from '../../internal-topics/metadata/observed-log.ts'
 import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
-  damageOf,
   type FileSystem,
   META_PROPERTIES_NAME,
   readMetaProperties,
@@ -123,8 +123,7 @@ export function metadataOfRoot({ node, roots }: NodePaths): ClusterMetadata {
   const log = readMetadataLog(fs, dir, { withoutQuorumState: true })
   if (log === undefined) throw withoutMetadata(dir, fs)
   const path = join(dir, META_PROPERTIES_NAME)
-  const isReadable = fs.exists(path) && damageOf(fs, path, readMetaProperties) === undefined
-  const clusterId = isReadable ? readMetaProperties(fs, path).clusterId : undefined
+  const clusterId = ifIntact(() => readMetaProperties(fs, path))?.clusterId
   const end = { offset: log.endOffset, epoch: log.lastEpoch }
   const { state, newerRecords } = log
   return { clusterId: clusterId ?? null, leaderId: null, end, state, newerRecords }
@@ -133,8 +132,7 @@ export function metadataOfRoot({ node, roots }: NodePaths): ClusterMetadata {
 /** Says whose the root is, as far as it says so itself, and who has the metadata. */
 function withoutMetadata(dir: string, fs: FileSystem): InvalidArgumentError {
   const path = join(dir, META_PROPERTIES_NAME)
-  const isReadable = fs.exists(path) && damageOf(fs, path, readMetaProperties) === undefined
-  const { version, nodeId = '' } = isReadable ? readMetaProperties(fs, path) : {}
+  const { version, nodeId = '' } = ifIntact(() => readMetaProperties(fs, path)) ?? {}
   const [owner, hint] =
     version === undefined
       ? ['', ASK_CONTROLLERS]

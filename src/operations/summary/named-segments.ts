@@ -12,7 +12,6 @@ import {
 } from '../../sources/locate/live-partition.ts'
 import { HeldTopics, WHOLE_LOG } from '../../sources/locate/held-topics.ts'
 import type { Absence } from '../../sources/losses/absence.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
 import { MissingOffsets, type SegmentEnds } from '../../sources/losses/missing-offsets.ts'
 import {
   type FilePath,
@@ -23,6 +22,7 @@ import { attempt } from '../../sources/attempt.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
+import { readOrOmit } from '../../sources/omission.ts'
 
 /** A result for each partition, of the segments that a source names. */
 export interface SegmentSummaries<R> {
@@ -148,7 +148,7 @@ export async function sumEach<R>(
         return {
           ...summed,
           count: segments.length,
-          absences: (isWhole ? ifReadable(judge) : undefined) ?? [],
+          absences: (isWhole ? readOrOmit(source.omissions.add, judge) : undefined) ?? [],
         }
       }
       try {

@@ -11,7 +11,7 @@ import { searchTime, type TimeSearch } from '../../sources/scan/time-search.ts'
 import { readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { memoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { Source } from '../../sources/locate/source.ts'
 
 /** The record that a time leads to. */
@@ -109,7 +109,7 @@ export function offsetsInspector(
       .flatMap((log) => log.placed.map(({ file }) => [file.partition.dir, log.whole])),
   )
   const stableIn = memoized((log: PartitionPath) =>
-    ifReadable(() => inspectOffsets(log).result.lastStableOffset),
+    ifIntact(() => inspectOffsets(log).result.lastStableOffset),
   )
   return (partition) => {
     const found = inspectOffsets(partition, { timestamp })

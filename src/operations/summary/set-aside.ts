@@ -1,4 +1,4 @@
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import { isChosen, type Source } from '../../sources/locate/source.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
@@ -18,8 +18,8 @@ export function setAsideLogs(source: Source): SetAsideLog[] {
     .flatMap((each) => {
       const suffix = parsePartitionFolder(each.name)?.suffix
       if (suffix === undefined || !isChosen(source, each)) return []
-      // A broker may have removed it meanwhile.
-      const bytes = ifReadable(() => usedBytesOf(each))
+      // The sizes only go into a note, and a broker may have removed the directory meanwhile.
+      const bytes = bestEffort(() => usedBytesOf(each))
       return bytes === undefined ? [] : { path: each.shown, suffix, bytes }
     })
     .sort((a, b) => b.bytes - a.bytes)

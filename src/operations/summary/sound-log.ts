@@ -1,6 +1,6 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import {
@@ -42,7 +42,7 @@ interface SoundEnd {
 export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   const { fs, dir, node, keptStartOffset } = partition
   if (fs.mounts?.remotePartOf(dir) !== undefined) return undefined
-  const missing = ifReadable(() => new MissingOffsets(partition))
+  const missing = bestEffort(() => new MissingOffsets(partition))
   if (missing?.former.fs !== fs) return undefined
   const { root: state, bases, snapshots } = missing.former
   const [firstBase = -1n] = bases
@@ -59,7 +59,7 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   }
   let end: SoundEnd | undefined
   try {
-    end = ifReadable(() => {
+    end = bestEffort(() => {
       for (const base of bases) segments.push(LogSegment.open(context, base))
       const last = segments.at(-1)
       return last && soundEndOf(last)
@@ -78,7 +78,7 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
     if (newest !== logEndOffset && plainEnd < highWatermark) return false
     if (newest === undefined) return true
     const name = snapshotFileName(newest)
-    const producers = ifReadable(() => readSnapshotFile(fs, pathIn(dir, name)))
+    const producers = bestEffort(() => readSnapshotFile(fs, pathIn(dir, name)))
     return producers?.every((each) => each.currentTxnFirstOffset === -1n) === true
   }
   return {

@@ -1,6 +1,5 @@
 /** Finds in log directories the sizes that their brokers would report. */
 import { join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
@@ -145,7 +144,7 @@ function namedBrokersOf(
     namesText(roots.map(({ shown }) => shellQuoted(shown)))
   if (cluster === undefined) {
     const { roots, node } = source.node()
-    const isMirror = roots.some(({ dir }) => ifReadable(() => fs.exists(join(dir, MIRROR_NAME))))
+    const isMirror = roots.some(({ dir }) => fs.exists(join(dir, MIRROR_NAME)))
     const id = isMirror ? null : (node.nodeId ?? null)
     const others = roots.filter((root) => !hasId(root))
     if (isMirror)

@@ -19,10 +19,9 @@ import { openSoundLog } from './sound-log.ts'
 import { unlessDeleted, walkOnListing } from '../../sources/locate/live-partition.ts'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { addRate, newRate, type RateSums } from './stats-rate.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
 import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 import { reportAbsences } from '../../sources/losses/loss-report.ts'
-import { omissionOf, type Omissions } from '../../sources/omission.ts'
+import { omissionOf, type Omissions, readOrOmit } from '../../sources/omission.ts'
 import { notedNodeOf, survey } from '../../sources/locate/survey.ts'
 
 export interface TopicSummary {
@@ -249,7 +248,7 @@ function* sumsOf(
       else ends.set(segment.baseOffset, lastOffset + 1n)
       yield (bytes += segment.size)
     }
-    const isJudged = options.count && options.omissions !== undefined
+    const omissions = options.count ? options.omissions : undefined
     const judge = (): Absence[] => (log.missing ?? new MissingOffsets(partition)).within({}, ends)
     return {
       ...(known ?? { records: counted.records, span, rate }),
@@ -261,7 +260,7 @@ function* sumsOf(
       leaderEpoch: log.leaderEpochs.latestEpoch ?? -1,
       firstBase: segments[0]?.baseOffset,
       errors,
-      absences: (isJudged ? ifReadable(judge) : undefined) ?? [],
+      absences: (omissions && readOrOmit(omissions.add, judge)) ?? [],
     }
   } finally {
     log.close()

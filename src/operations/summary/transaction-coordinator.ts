@@ -1,8 +1,8 @@
-import { isDataError } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { livePartitions, needDataRoot } from '../../sources/locate/nodes.ts'
 import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
-import { type TransactionalId, transactionalIdsOf } from './transactional-ids.ts'
+import { transactionalIdsOf } from './transactional-ids.ts'
 import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 
@@ -16,7 +16,7 @@ export interface CoordinatorView {
 
 /**
  * Looks up producers in the partitions of `__transaction_state` that the node has. A producer that is in none of them may be
- * another broker's; undefined if the root has none that can be read.
+ * another broker's; undefined if the root has none that is intact.
  */
 export function coordinatorViews(
   fs: FileSystem,
@@ -24,7 +24,10 @@ export function coordinatorViews(
   open: readonly { readonly producerId: bigint }[],
 ): ReadonlyMap<bigint, CoordinatorView> | undefined {
   if (root === undefined || open.length === 0) return undefined
-  const read = coordinatorPartitions(fs, root, node).flatMap((each) => readableIds(each))
+  // The transactions can be listed without a coordinator's partition that is damaged.
+  const read = coordinatorPartitions(fs, root, node)
+    .map((each) => ifIntact(() => transactionalIdsOf(each)))
+    .filter((ids) => ids !== undefined)
   if (read.length === 0) return undefined
   const wanted = new Set(open.map(({ producerId }) => producerId))
   const views = new Map<bigint, CoordinatorView>()
@@ -49,14 +52,4 @@ function coordinatorPartitions(
     needDataRoot(resolvePath(dir, fs)),
   )
   return livePartitions({ roots }).filter((each) => each.topic === TRANSACTIONS_TOPIC)
-}
-
-/** Empty if the partition cannot be read: transactions can be listed without it. */
-function readableIds(partition: PartitionPath): (readonly TransactionalId[])[] {
-  try {
-    return [transactionalIdsOf(partition)]
-  } catch (error) {
-    if (!isDataError(error)) throw error
-    return []
-  }
 }

@@ -22,7 +22,7 @@ import { inspectLog } from '../../sources/locate/partition-log.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { join } from 'node:path'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { unlisted } from '../../sources/scan/partition-listing.ts'
 import { mayBePart } from '../../sources/read/committed-records.ts'
 
@@ -270,6 +270,6 @@ function producersAtLocalStart(
 ): ProducersAt | undefined {
   const start = remoteOffsetsOf(node, dir)?.localLogStartOffset
   if (start === undefined) return undefined
-  const producers = ifReadable(() => readSnapshotFile(fs, join(dir, snapshotFileName(start))))
+  const producers = ifIntact(() => readSnapshotFile(fs, join(dir, snapshotFileName(start))))
   return producers && { from: start, producers }
 }

@@ -4,7 +4,7 @@
  */
 import { closeAfter } from '../../base/close-after.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LEADER_EPOCH_CHECKPOINT_NAME, logFileName, OWN_CHECKPOINT_NAME } from '../files/names.ts'
@@ -29,7 +29,7 @@ export interface ConfirmedOffsets extends OwnOffsets {
 export function readConfirmedOffsets(fs: FileSystem, dir: string): ConfirmedOffsets {
   const path = pathIn(dir, OWN_CHECKPOINT_NAME)
   const read = (): Buffer | undefined =>
-    ifReadable(() => (fs.exists(path) ? fs.readFile(path, MAX_OWN_CHECKPOINT_BYTES) : undefined))
+    ifIntact(() => (fs.exists(path) ? fs.readFile(path, MAX_OWN_CHECKPOINT_BYTES) : undefined))
   for (;;) {
     const bytes = read()
     const stored = bytes && parseOwnCheckpoint(bytes)
@@ -57,7 +57,7 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
     logStartOffset: isStart ? stored.logStartOffset : undefined,
     cleanerOffset: upToEnd(cleanerOffset),
     compactedBelow: isUnnamed
-      ? lowest(compactedBelow, ifReadable(() => segmentBases(fs, dir).at(-1)) ?? 0n)
+      ? lowest(compactedBelow, ifIntact(() => segmentBases(fs, dir).at(-1)) ?? 0n)
       : upToEnd(compactedBelow),
   }
 }
@@ -70,7 +70,7 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
 function isStartWithoutBatch(fs: FileSystem, dir: string, start: bigint): boolean {
   const bases = segmentBases(fs, dir)
   if (bases.every((base) => base >= start)) return true
-  const epochs = ifReadable(() => LeaderEpochs.read(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
+  const epochs = ifIntact(() => LeaderEpochs.read(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
   return epochs?.entries[0]?.startOffset === start && bases.some((base) => base >= start)
 }
 
@@ -83,7 +83,7 @@ export function endPositionOf(
   dir: string,
   batch: BatchIdentity,
 ): number | undefined {
-  return ifReadable(() => {
+  return ifIntact(() => {
     const { segment, position: start, lastOffset, crc } = batch
     return closeAfter(fs.open(pathIn(dir, logFileName(segment)), 'read'), (file) => {
       using scanner = new BatchScanner(file, {

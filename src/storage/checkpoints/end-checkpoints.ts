@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
@@ -18,7 +18,7 @@ export const END_CHECKPOINT_NAMES = [
 /** The offset of a partition in a checkpoint. A missing or damaged file has none. */
 export function findCheckpointed(fs: FileSystem, path: string, folder: string): bigint | undefined {
   if (!isCheckpointedFolder(folder) || !fs.exists(path)) return undefined
-  return ifReadable(() => rereadOffsetCheckpoint(fs, path).get(checkpointedName(folder)))
+  return ifIntact(() => rereadOffsetCheckpoint(fs, path).get(checkpointedName(folder)))
 }
 
 /**

@@ -1,6 +1,6 @@
 /** A recovery point that can lie inside a segment. Kafka's always leads to a whole segment. */
 import { crc32c } from '../../base/bytes/checksum.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { acquireIoBuffer, releaseIoBuffer } from '../files/io-buffer.ts'
 import { offsetIndexFileName, timeIndexFileName } from '../files/names.ts'
@@ -27,7 +27,7 @@ export function identifyBatch(
 ): BatchIdentity | undefined {
   const first = segments.findLastIndex(({ baseOffset }) => baseOffset <= offset)
   for (const segment of segments.slice(Math.max(first, 0))) {
-    const batch = ifReadable(() => identifyIn(segment, offset))
+    const batch = ifIntact(() => identifyIn(segment, offset))
     if (batch !== undefined) return batch
   }
   return undefined
@@ -80,7 +80,7 @@ export function recoveringFrom(
     INDEXES.every(
       ({ nameOf, entryBytes }) => !endsInZeroSlot(fs, pathIn(dir, nameOf(base)), entryBytes),
     )
-  return ifReadable(() => {
+  return ifIntact(() => {
     if (!segmentBases(fs, dir).every((base) => base >= segment || isTrimmed(base))) return undefined
     if (indexes === undefined || indexes.crc !== checksumOfIndexes(fs, dir, segment, indexes))
       return { recoveryPoint }

@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { memoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
   checkpointedName,
@@ -34,11 +34,11 @@ export function isBlankCheckpoint(fs: FileSystem, path: string): boolean {
 export function readLogStarts(fs: FileSystem, root: string): Map<string, bigint> {
   const path = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
   if (!isBlankCheckpoint(fs, path)) {
-    const stored = ifReadable(() => readOffsetCheckpoint(fs, path))
+    const stored = ifIntact(() => readOffsetCheckpoint(fs, path))
     if (stored !== undefined) return stored
   }
   const salvaged = salvagedStarts(fs, root)
-  const names = (ifReadable(() => fs.list(root)) ?? []).filter(isCheckpointedFolder)
+  const names = (ifIntact(() => fs.list(root)) ?? []).filter(isCheckpointedFolder)
   const starts = new Map<string, bigint>()
   for (const name of names.map(checkpointedName)) {
     const start = salvaged.get(name)
@@ -55,7 +55,7 @@ export function salvagedStarts(fs: FileSystem, root: string): OffsetLookup {
   const lines = wholeLinesOf(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
   const get = memoized((name: string) => {
     const [dir, line] = [join(root, name), lines.get(name)]
-    const firstBase = line === undefined ? undefined : ifReadable(() => segmentBases(fs, dir)[0])
+    const firstBase = line === undefined ? undefined : ifIntact(() => segmentBases(fs, dir)[0])
     const isPossible = line !== undefined && firstBase !== undefined && line >= firstBase
     return isPossible ? line : findStartInEpochs(fs, dir)
   })
@@ -64,7 +64,7 @@ export function salvagedStarts(fs: FileSystem, root: string): OffsetLookup {
 
 /** The lines of a damaged offset checkpoint that are whole, by `topic-partition`. */
 export function wholeLinesOf(fs: FileSystem, path: string): Map<string, bigint> {
-  const bytes = fs.exists(path) ? ifReadable(() => readCheckpointBytes(fs, path)) : undefined
+  const bytes = fs.exists(path) ? ifIntact(() => readCheckpointBytes(fs, path)) : undefined
   const whole = new Map<string, bigint>()
   // What follows the last line end may be half a number.
   for (const line of bytes?.toString('latin1').split('\n').slice(2, -1) ?? []) {
@@ -81,7 +81,7 @@ export function wholeLinesOf(fs: FileSystem, path: string): Map<string, bigint> 
  * Kafka: LeaderEpochFileCache.truncateFromStartAsyncFlush
  */
 export function findStartInEpochs(fs: FileSystem, dir: string): bigint | undefined {
-  return ifReadable(() => {
+  return ifIntact(() => {
     const [first] = LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME)).entries
     if (first === undefined || first.startOffset === 0n) return undefined
     const base = segmentBases(fs, dir).findLast((each) => each < first.startOffset)
@@ -96,7 +96,7 @@ function epochBefore(fs: FileSystem, path: string, offset: bigint): number | und
   return closeAfter(fs.open(path, 'read'), (file) => {
     using scanner = new BatchScanner(file, { read: 'headers' })
     let epoch: number | undefined
-    ifReadable(() => {
+    ifIntact(() => {
       while (scanner.advance() && scanner.current().baseOffset < offset)
         epoch = scanner.current().partitionLeaderEpoch
     })

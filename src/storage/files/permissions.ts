@@ -1,7 +1,7 @@
 /** Who may use a new file or directory. The broker often runs as another user than the operator who repairs its log. */
 import * as fs from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { isSystemError } from '../../base/platform/system-errors.ts'
 import type { FileSystem } from './file-system.ts'
 import {
@@ -154,7 +154,7 @@ function originalsOf({ fs: source, dir }: Origin): string[] {
   let names: readonly string[] = []
   // A bucket has no modes, so it is not asked. A broker may have deleted the directory meanwhile, which the copy reports.
   ifAllowed(
-    () => (names = isRemote ? fs.readdirSync(dir) : (ifReadable(() => source.list(dir)) ?? [])),
+    () => (names = isRemote ? fs.readdirSync(dir) : (ifIntact(() => source.list(dir)) ?? [])),
   )
   const files = names
     .filter((name) => name.endsWith(LOG_SUFFIX))

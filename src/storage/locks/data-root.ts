@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { checkpointedName, parsePartitionFolder, PARTITION_METADATA_NAME } from '../files/names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
@@ -49,7 +49,7 @@ export function isDataRoot(fs: FileSystem, dir: string): boolean {
 export function belongsToRoot(fs: FileSystem, root: string, folder: string): boolean {
   return (
     parsePartitionFolder(folder) !== undefined ||
-    ifReadable(() => fs.exists(join(root, folder, PARTITION_METADATA_NAME))) === true
+    ifIntact(() => fs.exists(join(root, folder, PARTITION_METADATA_NAME))) === true
   )
 }
 

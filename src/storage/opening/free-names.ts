@@ -1,5 +1,5 @@
 import { basename, dirname, resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -61,16 +61,16 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
   }
 }
 
-/** The names of the logs in a directory that are not named like partitions. */
+/** The names of the logs in a directory that are not named like partitions. An unreadable entry such as `lost+found` is no log. */
 export function freeLogsIn(
   fs: FileSystem,
   dir: string,
-  names: readonly string[] = ifReadable(() => fs.list(dir)) ?? [],
+  names: readonly string[] = ifIntact(() => fs.list(dir)) ?? [],
 ): string[] {
   return names.filter(
     (name) =>
       parsePartitionFolder(name) === undefined &&
-      ifReadable(() => isLogFolder(fs, resolve(dir, name))) === true,
+      bestEffort(() => isLogFolder(fs, resolve(dir, name))) === true,
   )
 }
 

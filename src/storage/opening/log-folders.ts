@@ -10,7 +10,7 @@
 import { basename, join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { closeAfter } from '../../base/close-after.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
@@ -39,7 +39,7 @@ export function hasLeaderEpochs(fs: FileSystem, dir: string): boolean {
  */
 export function isSegmentFile(fs: FileSystem, dir: string, name: string): boolean {
   if (!isLogName(name)) return false
-  return /^-?\d{20}\./.test(name) || ifReadable(() => beginsWithBatch(fs, join(dir, name))) === true
+  return /^-?\d{20}\./.test(name) || ifIntact(() => beginsWithBatch(fs, join(dir, name))) === true
 }
 
 function beginsWithBatch(fs: FileSystem, path: string): boolean {
@@ -110,10 +110,10 @@ export function isPartitionByTwoFacts(
   hasSegment: (dir: string) => boolean,
 ): boolean {
   const isNamed = hasPartitionName(dir)
-  if (ifReadable(() => hasLeaderEpochs(fs, dir)) === true) return isNamed || hasSegment(dir)
+  if (ifIntact(() => hasLeaderEpochs(fs, dir)) === true) return isNamed || hasSegment(dir)
   return isNamed && (isDataRoot(fs, join(dir, '..')) || hasSegment(dir))
 }
 
 function namesIn(fs: FileSystem, dir: string): readonly string[] {
-  return ifReadable(() => fs.list(dir)) ?? []
+  return ifIntact(() => fs.list(dir)) ?? []
 }

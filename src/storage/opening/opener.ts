@@ -24,9 +24,10 @@ import type { FileSystem } from '../files/file-system.ts'
 import { makeDurableDirectory } from '../files/file-operations.ts'
 import { isShared } from '../files/hard-links.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
-import { damageOf, topicIdIn } from '../checkpoints/damaged-files.ts'
+import { topicIdIn } from '../checkpoints/damaged-files.ts'
 import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { parseLogConfig, type ConfigProperties, type LogConfig } from '../config/log-config.ts'
 import { freeNameRefusal } from './free-names.ts'
 import { holdsSegments } from './log-folders.ts'
@@ -322,11 +323,10 @@ function ensureOwnTxnIndex(fs: FileSystem, { file, logPath }: LogSegment, path: 
   })
 }
 
-/** The epochs of the checkpoint; of the batches if it cannot be read. */
+/** The epochs of the checkpoint; of the batches if it is damaged. */
 function readLeaderEpochs({ fs, dir }: SegmentContext, segments: LogSegments): LeaderEpochs {
-  const path = pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME)
-  const read = (): LeaderEpochs => LeaderEpochs.read(fs, path)
-  if (damageOf(fs, path, read) === undefined) return read()
+  const stored = ifIntact(() => LeaderEpochs.read(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
+  if (stored !== undefined) return stored
   const epochs = new LeaderEpochs()
   for (const segment of segments.all) {
     using scanner = segment.scanner({ read: 'headers' })

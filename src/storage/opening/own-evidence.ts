@@ -1,7 +1,7 @@
 /** What a log's own files show, for a program that has no toolkit to ask. */
 import { closeAfter } from '../../base/close-after.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -52,7 +52,7 @@ export function findLostOffsets(
 export function findUnreadableEnd({ dir, segments, logEndOffset }: CheckpointedLog): ProvenLoss[] {
   const segment = segments.findLast(({ size }) => size > 0)
   const lastOffset = logEndOffset - 1n
-  const found = ifReadable(() => segment?.translateOffset(lastOffset))
+  const found = ifIntact(() => segment?.translateOffset(lastOffset))
   if (segment === undefined || found === undefined) return []
   const { position, baseOffset: firstOffset } = found
   const last = eventAfter(segment.file, { position, nextOffset: firstOffset }, segment.size)

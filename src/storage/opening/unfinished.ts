@@ -4,7 +4,7 @@
  */
 import { basename, dirname, join, resolve } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { isPlain } from '../../base/text/options.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { isFolder } from '../files/file-operations.ts'
@@ -39,7 +39,7 @@ export interface UnfinishedWork {
 /** The lists in the `kafkats-unfinished` of a directory. */
 export function unfinishedIn(fs: FileSystem, dir: string): readonly UnfinishedWork[] {
   const holder = join(dir, UNFINISHED_NAME)
-  const names = ifReadable(() => (isFolder(fs, holder) ? fs.list(holder) : [])) ?? []
+  const names = ifIntact(() => (isFolder(fs, holder) ? fs.list(holder) : [])) ?? []
   return names.flatMap((name): UnfinishedWork[] => {
     const isAppend = APPEND_FOLDER.test(name)
     const path = join(holder, name, isAppend ? APPEND_LIST_NAME : '')
@@ -55,7 +55,7 @@ export function unfinishedIn(fs: FileSystem, dir: string): readonly UnfinishedWo
 
 /** A line that is torn or damaged names no partition, and neither does a list that has just been removed. */
 function readLines(fs: FileSystem, path: string): Readonly<Record<string, unknown>>[] {
-  const text = ifReadable(() => fs.readFile(path, MAX_LIST_BYTES).toString()) ?? ''
+  const text = ifIntact(() => fs.readFile(path, MAX_LIST_BYTES).toString()) ?? ''
   return text.split('\n').map((line) => {
     try {
       const list: unknown = JSON.parse(line)
@@ -82,9 +82,11 @@ export function unfinishedAmong(
   dir: string,
   names: readonly string[],
 ): readonly UnfinishedWork[] {
-  return names.flatMap((name) =>
-    parsePartitionFolder(name) === undefined ? [] : unfinishedIn(fs, join(dir, name)),
-  )
+  // A partition directory that cannot be entered fails only the commands that need its records.
+  const hasLists = (name: string): boolean =>
+    parsePartitionFolder(name) !== undefined &&
+    bestEffort(() => fs.exists(join(dir, name, UNFINISHED_NAME))) === true
+  return names.filter(hasLists).flatMap((name) => unfinishedIn(fs, join(dir, name)))
 }
 
 /** Tells the work that does not concern a reader, because that has chosen other topics. */
@@ -149,6 +151,6 @@ export function nameOfWork({ kind, command = 'import' }: UnfinishedWork): string
 export function keepingHint(fs: FileSystem, { kind, dir, path }: UnfinishedWork): string {
   const holder = join(dir, UNFINISHED_NAME)
   const own = kind === 'copy' ? path : dirname(path)
-  const isAlone = ifReadable(() => fs.list(holder).length) === 1
+  const isAlone = bestEffort(() => fs.list(holder).length) === 1
   return `to keep the records as they are, remove ${isAlone ? holder : own}`
 }

@@ -2,7 +2,7 @@
 import { lowest } from '../../base/collections/highest.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { LossNotAcceptedError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
@@ -61,7 +61,7 @@ export function* openWithConsent<L extends OpenLog>(
   if (acceptLoss && onLoss === undefined)
     return yield* load(dir, { ...options, permit: permitForAnyLoss() })
   if (!fs.exists(dir)) return yield* load(dir, { ...options, permit: permitWithoutCuts() })
-  if (ifReadable(() => isTakenAsItIs(fs, dir, options)) === true)
+  if (bestEffort(() => isTakenAsItIs(fs, dir, options)) === true)
     return yield* load(dir, { ...options, looksClosed: true, permit: permitWithoutCuts() })
   // The second opening knows the batches that the first has checked.
   const known = { ...options, verifiedLogs: options.verifiedLogs ?? new VerifiedLogs() }
@@ -120,7 +120,7 @@ function recoveryOfDamagedEnd(
   dir: string,
   { cleanShutdown, recoveryPoint }: LogOptions,
 ): Pick<LogOptions, 'cleanShutdown' | 'recoveryPoint'> {
-  const base = cleanShutdown === undefined ? ifReadable(() => findDamagedEnd(fs, dir)) : undefined
+  const base = cleanShutdown === undefined ? ifIntact(() => findDamagedEnd(fs, dir)) : undefined
   return base === undefined
     ? {}
     : { cleanShutdown: false, recoveryPoint: lowest(base, recoveryPoint) }

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { isDataError } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   readOffsetCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
@@ -9,7 +9,7 @@ import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
 import { CLEAN_SHUTDOWN_NAME, isDataRoot } from '../locks/data-root.ts'
 
-/** An unreadable checkpoint counts as empty, as for a broker: the logs hold what it held, only slower to find. */
+/** A missing or damaged checkpoint counts as empty, as for a broker. A failed read is thrown, because the offsets may prove a loss. */
 export function readRootCheckpoint(
   fs: FileSystem,
   root: string,
@@ -17,12 +17,7 @@ export function readRootCheckpoint(
 ): Map<string, bigint> {
   const path = join(root, name)
   if (!fs.exists(path)) return new Map()
-  try {
-    return readOffsetCheckpoint(fs, path)
-  } catch (error) {
-    if (!isDataError(error)) throw error
-    return new Map()
-  }
+  return ifIntact(() => readOffsetCheckpoint(fs, path)) ?? new Map()
 }
 
 /** Before the first change of a log in a locked root: a crash from here on must be one for the next opening. */

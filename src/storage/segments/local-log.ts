@@ -1,4 +1,4 @@
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import assert from 'node:assert'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { OpenFile } from '../files/file-system.ts'
@@ -165,7 +165,8 @@ export class LocalLog {
   truncateFullyAndStartAt(offset: bigint, formerStart: bigint): void {
     const { all } = this.segments
     const at = all.findLastIndex(({ baseOffset }) => baseOffset < formerStart)
-    const reaches = (ifReadable(() => all[at]?.readNextOffset()) ?? formerStart) >= formerStart
+    // The end only orders the deletions, and a bad sector must not keep a replica from discarding its segments.
+    const reaches = (bestEffort(() => all[at]?.readNextOffset()) ?? formerStart) >= formerStart
     const below = all.slice(0, Math.max(0, reaches ? at : at + 1))
     this.#deleteFromEnd([...all.slice(below.length), ...below.toReversed()])
     this.#addSegment(offset)

@@ -2,7 +2,7 @@ import { closeAfter } from '../../base/close-after.ts'
 import { firstAbove } from '../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
@@ -163,7 +163,7 @@ export class LossProof {
   /** Closing trims the time index of a segment, after it has added the largest timestamp. */
   #isWrittenSinceClosing(segment: bigint, timestamp: bigint): boolean {
     const path = pathIn(this.#dir, timeIndexFileName(segment))
-    const isOpen = ifReadable(() => endsInZeroSlot(this.#fs, path, TIME_INDEX_ENTRY_BYTES))
+    const isOpen = ifIntact(() => endsInZeroSlot(this.#fs, path, TIME_INDEX_ENTRY_BYTES))
     return isOpen === true || (this.#lastTime(segment)?.timestamp ?? timestamp) < timestamp
   }
 
@@ -210,10 +210,10 @@ export class LossProof {
   }
 }
 
-/** An index that cannot be read proves nothing. */
+/** An index that is missing or damaged proves nothing. */
 function readIndex<Index extends { close(): void }, Entry>(
   open: () => Index,
   read: (index: Index) => Entry,
 ): Entry | undefined {
-  return ifReadable(() => closeAfter(open(), read))
+  return ifIntact(() => closeAfter(open(), read))
 }

@@ -1,7 +1,7 @@
 /** What a segment ends with, found by walking the headers that follow the last entries of its indexes. */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { offsetAfter } from '../../records/batches.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
@@ -88,5 +88,5 @@ export function endBelow(segment: IndexedSegment | undefined, offset: bigint): b
     }
     return end
   }
-  return ifReadable(read) ?? offset
+  return ifIntact(read) ?? offset
 }

@@ -4,7 +4,7 @@ import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 import { closeAfter } from '../../base/close-after.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { isPlain } from '../../base/text/options.ts'
 import { END_CHECKPOINT_NAMES } from '../checkpoints/end-checkpoints.ts'
 import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
@@ -159,7 +159,7 @@ function hasOnlyOwn(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
     // The name of a new, empty segment may not have reached the disk.
     const isThere =
       bases.includes(end.segment) || (end.bytes === 0 && bases.every((base) => base < end.segment))
-    const start = ifReadable(() => readStoredStart(fs, end.dir)) ?? 0n
+    const start = ifIntact(() => readStoredStart(fs, end.dir)) ?? 0n
     if (!isThere || start > end.endOffset) return false
   }
   return bases.every((base) => {
@@ -198,7 +198,7 @@ export function lowerCheckpoints(
     LOG_START_OFFSET_CHECKPOINT_NAME,
   ]
   for (const path of names.map((name) => join(root, name))) {
-    const offsets = fs.exists(path) ? ifReadable(() => rereadOffsetCheckpoint(fs, path)) : undefined
+    const offsets = fs.exists(path) ? ifIntact(() => rereadOffsetCheckpoint(fs, path)) : undefined
     const changes = [...ends].filter(([name, end = -1n]) => (offsets?.get(name) ?? -1n) > end)
     if (changes.length > 0) setCheckpointedOffsets(fs, path, new Map(changes))
   }
@@ -221,10 +221,10 @@ function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): vo
   const isCut = size !== bytes || fs.exists(join(dir, PARTITION_LOCK_NAME))
   const isIndex = ({ kind, baseOffset }: PartitionFileName): boolean =>
     isCut && baseOffset === segment && (kind === 'offset-index' || kind === 'time-index')
+  const epochs = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
+  const last = ifIntact(() => LeaderEpochs.read(fs, epochs).entries.at(-1))
   for (const file of files) if (isLater(file) || isIndex(file)) fs.remove(file.path)
   fs.syncDirectory(dir)
-  const epochs = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
-  const last = ifReadable(() => LeaderEpochs.read(fs, epochs).entries.at(-1))
   if (last !== undefined && last.startOffset > endOffset)
     LeaderEpochs.open(fs, epochs).truncateFromEnd(endOffset + 1n)
   if (!fs.exists(path)) return
