@@ -16,7 +16,7 @@ import { removeAddressFiles, runServed } from '../cli/serve/run.ts'
 import { type ServeFlags, settingsOf } from '../cli/serve/settings.ts'
 import { keepHeapSmall } from '../cli/serve/heap.ts'
 import { accessCheckOf, startServed } from '../cli/serve/start.ts'
-import { ifReadable } from '../base/machine-failure.ts'
+import { ifIntact } from '../base/machine-failure.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { adoptedPaths } from '../sources/locate/adopted-paths.ts'
 import { requireDataRoot } from '../sources/locate/data-root.ts'
@@ -258,7 +258,7 @@ function servedOf(source: Source): ServedSource {
 
 /** The broker names the logs with free names. It also serves a directory that holds nothing else, which is no valid source. */
 function noteReadOnly(source: Source, { fs, dirs }: ServedSource): void {
-  if (ifReadable(() => source.named) === undefined) return
+  if (ifIntact(() => source.named) === undefined) return
   const except = dirs.flatMap((dir) => freeLogsIn(fs, dir).map((name) => join(dir, name)))
   source.notePassedOver({ except })
   survey(source, 'logs')

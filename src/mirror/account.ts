@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { CorruptBatchError, type KafkatsError } from '../base/errors.ts'
-import { ifReadable } from '../base/machine-failure.ts'
+import { bestEffort } from '../base/machine-failure.ts'
 import {
   type MirroredTopicState,
   type MirrorState,
@@ -109,7 +109,7 @@ export function takeLosses(
   if (first === undefined) return undefined
   for (const each of others) onNote(lossText(each))
   // If the file cannot be written, the next run reports the losses again.
-  if (signal?.aborted !== true) ifReadable(() => forgetLosses(root, 1 + others.length))
+  if (signal?.aborted !== true) bestEffort(() => forgetLosses(root, 1 + others.length))
   const hint = `${first.hint}; later runs do not fail for this`
   return new CorruptBatchError(first.message, { hint, kafkaError: undefined })
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { highest } from '../base/collections/highest.ts'
 import type { BatchFetcher } from '../client/batch-fetcher.ts'
-import { ifReadable } from '../base/machine-failure.ts'
+import { ifIntact } from '../base/machine-failure.ts'
 import { GAP_MARK_MODIFIED_MS } from '../internal-topics/placement/compaction.ts'
 import type { Batch } from '../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../records/layout.ts'
@@ -44,7 +44,7 @@ export class LostSegments {
     this.#dir = dir
     this.#gapStart = gapStart
     const path = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
-    this.#epochs = ifReadable(() => LeaderEpochs.read(fs, path).entries) ?? []
+    this.#epochs = ifIntact(() => LeaderEpochs.read(fs, path).entries) ?? []
   }
 
   /**

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ifReadable } from '../base/machine-failure.ts'
+import { ifIntact } from '../base/machine-failure.ts'
 import type { Batch } from '../records/batch.ts'
 import { batchesIn } from '../records/batches.ts'
 import type { Log } from '../storage/index.ts'
@@ -16,7 +16,7 @@ export function repeatsStart(log: Log, records: Buffer): boolean {
       isDeepStrictEqual(fetched, firstRecord(log.uncheckedBatches(), log.logStartOffset))
     )
   }
-  return ifReadable(isRepeated) === true
+  return ifIntact(isRepeated) === true
 }
 
 function firstRecord(batches: Iterable<Batch>, startOffset: bigint): unknown[] | undefined {

@@ -14,9 +14,9 @@ import {
   PartitionDeletedError,
   waitOnListing,
 } from '../../sources/locate/live-partition.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
 import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
+import { readOrOmit } from '../../sources/omission.ts'
 
 /** The result of one partition, or why it has none. */
 export type PartitionOutcome<R> = RowName & ({ readonly result: R } | { readonly error: ErrorJson })
@@ -90,7 +90,7 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
           partition,
           async (listed) => {
             const found = await inspect(listed)
-            const absent = ifReadable(() =>
+            const absent = readOrOmit(source.omissions.add, () =>
               absences(found.sound?.missing ?? new MissingOffsets(listed), found),
             )
             return { found, absent }

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { findFile, ifReachable } from '../../base/platform/file-identity.ts'
-import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { ifIntact, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { decodeText, readSmallFile, readTextFile } from '../../base/text/text-file.ts'
 import type { Schema } from '../../schema-types/schema.ts'
@@ -89,7 +89,7 @@ export function schemaFiles(path: string): string[] {
   for (const file of files) {
     // A pipe can be read only once.
     if (!file.endsWith('.proto') || findFile(file)?.isFile() !== true) continue
-    const text = ifReachable(() => ifReadable(() => readTextFile(file))) ?? ''
+    const text = ifReachable(() => ifIntact(() => readTextFile(file))) ?? ''
     for (const { found } of importsOf(file, text)) files.add(found)
   }
   return [...files]

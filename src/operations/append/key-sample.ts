@@ -1,4 +1,4 @@
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { HASH_NAMES, type HashName, partitionByHash } from './key-hashes.ts'
 
@@ -67,7 +67,7 @@ export class KeySample {
   add(partition: number, end: LogEnd, batch: Batch): boolean {
     const [keys, part] = [this.#keys[end], `${partition} ${end}`]
     let left = this.#counts.get(part) ?? this.recordsPerPartition
-    ifReadable(() => {
+    ifIntact(() => {
       if (batch.isControl || !batch.isValid()) return
       for (const { key, timestamp } of batch.records()) {
         // librdkafka spreads empty keys at random.

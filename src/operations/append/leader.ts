@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
@@ -114,7 +114,7 @@ export function ensureOpensAsLeader(
 
 /** Changes when another writer takes the directory or appends to it. Undefined if it has no log. */
 function stampOf(fs: FileSystem, dir: string): string | undefined {
-  const names = ifReadable(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
+  const names = ifIntact(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
   const last = offsetsOfFiles(names, LOG_SUFFIX).at(-1)
   if (last === undefined) return undefined
   const log = fs.stat(join(dir, logFileName(last)))

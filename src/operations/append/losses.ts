@@ -2,7 +2,7 @@
 import { basename, dirname, resolve } from 'node:path'
 import { lowest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { proofToKeep } from '../../sources/losses/kept-proof.ts'
@@ -40,7 +40,7 @@ export function appendLosses(
   const { fs, dir } = place
   if (!fs.exists(dir)) return ofMissingDirectory(place)
   const losses = new WriterLosses(place)
-  const damage = ifReadable(() => findDamageAtEnd(fs, dir))
+  const damage = ifIntact(() => findDamageAtEnd(fs, dir))
   const isAsked = ({ where }: Absence): boolean => !keepsProof || where === 'end'
   const needingConsent = (tried: TriedLog | undefined): LostOffsets[] => [
     ...losses.needingConsent(tried, isAsked),

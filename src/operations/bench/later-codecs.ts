@@ -1,4 +1,4 @@
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { extentOf } from '../../sources/locate/replica-extent.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -41,7 +41,7 @@ export function codecsFrom(
   }
   for (let i = 0n; i <= STRETCH_COUNT && next <= lastOffset; i++) {
     const start = from + ((lastOffset - from) * i) / STRETCH_COUNT
-    ifReadable(() => probe(start > next ? start : next))
+    ifIntact(() => probe(start > next ? start : next))
   }
   return codecs
 }

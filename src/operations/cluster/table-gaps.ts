@@ -1,4 +1,4 @@
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { OffsetRange } from '../../client/batch-fetcher.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
@@ -36,7 +36,7 @@ export class TableGaps {
     else if (this.#chosen === undefined) this.hasGap = true
     else if (this.#chosen.firstFrom(this.#nextOffset) <= lastOffset) {
       // Damage is reported by whoever reads the records.
-      ifReadable(() => {
+      ifIntact(() => {
         for (const { offset } of batch.records()) this.#skipTo(offset, offset + 1n)
       })
     }

@@ -1,6 +1,6 @@
 import { highest } from '../../base/collections/highest.ts'
 import { KafkatsError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { Cluster } from '../../client/cluster.ts'
 import {
   HIGH_WATERMARK,
@@ -76,7 +76,7 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
       hasBatch = true
       return sample.add(from.partition, end, batch)
     }
-    if (Buffer.isBuffer(records)) ifReadable(() => batchesIn(records).every(add))
+    if (Buffer.isBuffer(records)) ifIntact(() => batchesIn(records).every(add))
     return hasBatch || !fetched.mayBeCut
   }
   // Under a quota a broker gives only some partitions at once, whose keys may be too few to prove a hash.

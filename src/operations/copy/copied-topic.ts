@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
 import type { CopiedTopic } from '../append/partition-chooser.ts'
@@ -21,7 +21,8 @@ export function copiedTopicOf({
 /** The metadata log knows all partitions of a topic. Without one, those beside the sources count too. */
 function partitionCountOf(topic: string, sources: readonly RecordSource[]): number {
   const folder = sources[0]?.folder
-  const beside = folder && ifReadable(() => partitionFoldersIn(folder.fs, dirname(folder.dir)))
+  // A user may be allowed to read a partition, and not to list its log directory.
+  const beside = folder && bestEffort(() => partitionFoldersIn(folder.fs, dirname(folder.dir)))
   const known = [...sources, ...(beside ?? []).map((name) => parsePartitionFolder(name))]
   return known.reduce(
     (count, each) => (each?.topic === topic ? Math.max(count, each.partition + 1) : count),

@@ -1,5 +1,5 @@
 import { KafkatsError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { diskFileSystem, isFolder } from '../../storage/index.ts'
@@ -69,5 +69,5 @@ function needsTruncation(replicas: FollowerAndLeader): boolean {
 }
 
 function isOnDisk({ fs }: Source, dir: string): boolean {
-  return fs.mounts === undefined || ifReadable(() => isFolder(diskFileSystem, dir)) === true
+  return fs.mounts === undefined || bestEffort(() => isFolder(diskFileSystem, dir)) === true
 }

@@ -1,4 +1,4 @@
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { IndexType } from '../../sources/locate/segment-index.ts'
 import type { IndexRow } from './index-rows.ts'
@@ -39,7 +39,7 @@ export function mapIndexes({ logBytes, rows, headers }: MappedSegment, cells: nu
   const positionOf = (offset: bigint, indexed: number): number => {
     while (batch === undefined || batch.lastOffset < offset) {
       position += batch?.sizeInBytes ?? 0
-      batch = ifReadable(() => batches.next().value ?? undefined)
+      batch = ifIntact(() => batches.next().value ?? undefined)
       // After damage, only the offset index leads further.
       if (batch === undefined) return Math.max(position, indexed)
     }

@@ -1,5 +1,5 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import type { SourceSelection } from '../../sources/read/record-pass.ts'
@@ -95,7 +95,7 @@ export function overlaps(batch: Batch, range: FileRange): boolean {
     for (const { timestamp } of batch.records()) if (timestamp < endTimestamp) return true
     return false
   }
-  return ifReadable(beginsInside) ?? true
+  return ifIntact(beginsInside) ?? true
 }
 
 /** Whether the headers show a batch of a range that does not end within the first bytes of its file. */

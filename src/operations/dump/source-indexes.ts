@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import {
   findSegments,
@@ -29,6 +29,7 @@ import type { ListedPartition } from '../../sources/locate/live-partition.ts'
 import { usedSizeOf } from '../../sources/locate/used-sizes.ts'
 import { namedFormat, namedTarget } from './named-files.ts'
 import { survey } from '../../sources/locate/survey.ts'
+import { readOrOmit } from '../../sources/omission.ts'
 
 /** The indexes of one segment. Each call of a function reads the files again, entry by entry. */
 export interface IndexDump {
@@ -70,7 +71,7 @@ export function* dumpIndexes(
   const renderNamed = (dump: IndexDump): Iterable<Dumped> =>
     render(fs.mounts === undefined ? dump : namedDump(source, dump))
   function* ofPath(target: string | ResolvedPath): Generator<Dumped, void, void> {
-    const found = typeof target === 'string' ? ifReadable(() => resolvePath(target, fs)) : target
+    const found = typeof target === 'string' ? ifIntact(() => resolvePath(target, fs)) : target
     const path = typeof target === 'string' ? target : target.shown
     const partitions = found === undefined || found.kind === 'file' ? [] : partitionsAt(found)
     if (partitions.some(({ hasLog }) => hasLog)) {
@@ -86,7 +87,7 @@ export function* dumpIndexes(
     held.close()
   }
   // A path that cannot be resolved was reported above.
-  ifReadable(() => survey(source, 'logs'))
+  readOrOmit(source.omissions.add, () => survey(source, 'logs'))
 }
 
 /** A dump with the paths that the user named. */
@@ -145,9 +146,10 @@ export function indexDumpOf(
     check: check ? checkIndexes(fs, segment, indexes) : undefined,
     rows: () => indexRows(segmentEntries(fs, indexes)),
     map(cells) {
+      // The offset index only saves reading the batches.
       const hidden = types.includes('offset')
         ? []
-        : (ifReadable(() => segmentIndexes(fs, segment, ['offset'])) ?? [])
+        : (bestEffort(() => segmentIndexes(fs, segment, ['offset'])) ?? [])
       const mapped = {
         logBytes: usedBytes(),
         rows: () => indexRows(segmentEntries(fs, [...indexes, ...hidden])),

@@ -1,6 +1,5 @@
 import { dirname, resolve } from 'node:path'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
 import { dataRootOf, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
 import { type DumpTarget, dumpTargetsIn, needDumpTarget } from '../../sources/locate/file-target.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
@@ -30,6 +29,7 @@ import { RecordDecoder } from '../../formats/decode/record-decoder.ts'
 import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
 import { reportMissing } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
+import { readOrOmit } from '../../sources/omission.ts'
 
 export interface SourceDumpOptions extends Omit<
   FileDumpOptions,
@@ -179,8 +179,8 @@ export function* dumpSource(
   } else if (range !== undefined && count === 0 && !hasProblem)
     source.note('no batch is in this range')
   // A path that cannot be resolved was reported above.
-  const chosen = ifReadable(() => source.chosen)
-  if (chosen !== undefined) ifReadable(() => survey(source, 'files'))
+  const chosen = readOrOmit(source.omissions.add, () => source.chosen)
+  if (chosen !== undefined) readOrOmit(source.omissions.add, () => survey(source, 'files'))
   for (const found of chosen ?? [])
     for (const each of found.kind === 'file' ? [] : partitionsAt(found))
       reportMissing(source.omissions, each, (missing) =>

@@ -4,6 +4,7 @@ import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { type FileSystem, isLivePartitionFolder, topicIdIn } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { attempt } from '../../sources/attempt.ts'
 import { livePartitions, needDataRoot } from '../../sources/locate/nodes.ts'
 import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
@@ -42,7 +43,7 @@ export function readGroups(fs: FileSystem, rootDir: string): KnownGroups {
   const { replay, shareState } = resultOf(replayGroupTopics(partitions, errors))
   const groups = replay.groups()
   const positionsIn = ({ dir, topic, partition }: PartitionPath): GroupPosition[] => {
-    const topicId = attempt([], () => topicIdIn(fs, dir))
+    const topicId = bestEffort(() => topicIdIn(fs, dir))
     return groups.flatMap(({ groupId, type }) => {
       const isShareGroup = type === 'Share'
       const offset = isShareGroup

@@ -1,5 +1,5 @@
 import { countWhile } from '../../base/collections/count-while.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import { BatchScanner, type Log, type LogSegment } from '../../storage/index.ts'
 import { copyRecord } from './copies.ts'
@@ -23,7 +23,7 @@ export function findOrdinaryRecord(log: Log, offset: bigint): StoredRecord | und
       countWhile(segments.length, (n) => (segments[n] as LogSegment).baseOffset <= offset) - 1
     ]
   if (segment === undefined || offset < log.logStartOffset || offset > MAX_OFFSET) return undefined
-  return ifReadable(() => {
+  return bestEffort(() => {
     const slot = segment.offsetIndex.findScattered(offset - 1n)
     return inNextEntry(log, segment, slot, offset) ?? walkFromEntry(log, segment, slot, offset)
   })

@@ -16,7 +16,7 @@ import type { LogSettings } from './arguments.ts'
 import { asksForCompaction, type Cleanup } from './cleanup.ts'
 import { watchPartition } from './poll.ts'
 import type { LogWriter } from './writer.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 
 /** The files of one read. Its passes share those that the first one has held, so close it. */
 export interface LogFiles extends Pick<RecordSource, 'isBeingWritten'> {
@@ -59,7 +59,7 @@ export class StoredLog {
   /** The log start that a deletion has stored. Unlike {@link logStartOffset}, it needs no listing. */
   get deletedBelow(): bigint {
     return (
-      this.writer?.log.logStartOffset ?? ifReadable(() => readStoredStart(this.#fs, this.dir)) ?? 0n
+      this.writer?.log.logStartOffset ?? ifIntact(() => readStoredStart(this.#fs, this.dir)) ?? 0n
     )
   }
 

@@ -1,6 +1,6 @@
 /** What a crash leaves of a healthy log, and what a broker changes in it when it starts again. */
 import { basename, join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   endsInZeroSlot,
   type FileChange,
@@ -57,7 +57,7 @@ const firstRecovered = weaklyMemoized((context: RoutineContext): bigint | undefi
   const { bases } = segmentsOf(context)
   const active = bases.at(-1)
   if (active === undefined || !hasPreallocatedIndex(context, active)) return undefined
-  const root = ifReadable(() => readRootState(before, dir))
+  const root = ifIntact(() => readRootState(before, dir))
   if (root === undefined) return active
   const { cleanShutdown, recoveryPoint = 0n } = root
   return cleanShutdown ? undefined : (bases.findLast((base) => base <= recoveryPoint) ?? bases[0])
@@ -68,7 +68,7 @@ function hasPreallocatedIndex({ dir, before }: RoutineContext, base: bigint): bo
     const path = join(dir, name)
     // The first entry of an index may be all zeros.
     const hasSlots = (before.stat(path)?.size ?? 0) > entryBytes
-    return hasSlots && ifReadable(() => endsInZeroSlot(before, path, entryBytes)) === true
+    return hasSlots && ifIntact(() => endsInZeroSlot(before, path, entryBytes)) === true
   }
   return (
     isPreallocated(timeIndexFileName(base), TIME_INDEX_ENTRY_BYTES) ||

@@ -1,7 +1,7 @@
 /** Keeps what a repair is about to take from a partition. */
 import { basename, dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
 import {
   BackupFileSystem,
@@ -63,7 +63,7 @@ export function beginBackup(
     createdDirectory: createsDirectory === true || undefined,
     now,
     checkpoints: checkpointedBefore(fs, target, changes),
-    logStartOffset: ifReadable(() => logStartOf(fs, target.dir)),
+    logStartOffset: ifIntact(() => logStartOf(fs, target.dir)),
   })
   try {
     keeping.keepAhead(changes, reasons(target, findings, command))

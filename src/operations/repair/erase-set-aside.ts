@@ -1,5 +1,5 @@
 import { basename, join, resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
 import { earlierTopics } from '../../internal-topics/placement/mirror-directory.ts'
 import { type PartitionPath, resolvePath } from '../../sources/locate/resolve-path.ts'
@@ -19,12 +19,13 @@ export function earlierPartitions(source: Source, byOffset: boolean): PartitionP
   const { fs, topics } = source
   return source.chosen.flatMap((root) => {
     if (root.kind !== 'data-root' || topics === undefined) return []
-    const ids = new Set(root.partitions.map(({ dir }) => topicIdIn(fs, dir)))
+    const chosen = byOffset ? root.partitions.filter(({ topic }) => topics.has(topic)) : []
+    const ids = new Set(chosen.map(({ dir }) => topicIdIn(fs, dir)))
     return topics
-      .chosenOf(ifReadable(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
+      .chosenOf(ifIntact(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
       .flatMap((topic) => earlierTopics(fs, root.dir, topic))
       .flatMap(
-        (dir) => ifReadable(() => partitionsAt(resolvePath(join(root.shown, dir), fs))) ?? [],
+        (dir) => ifIntact(() => partitionsAt(resolvePath(join(root.shown, dir), fs))) ?? [],
       )
       .filter((each) => source.chooses(each) && (!byOffset || ids.has(topicIdIn(fs, each.dir))))
   })
@@ -59,7 +60,7 @@ export function setAsideWithoutPartition(
 /** The directories of a partition in those copies, also in an unfinished one. The first partition stands for those that the topic lacks now. */
 function earlierFolders({ fs, shown, root = '', topic, partition }: PartitionPath): string[] {
   const listed = (dir: string): string[] =>
-    (ifReadable(() => fs.list(join(root, dir))) ?? []).sort().map((name) => join(dir, name))
+    (ifIntact(() => fs.list(join(root, dir))) ?? []).sort().map((name) => join(dir, name))
   return listed(join(REPLACED_TOPICS_FOLDER, topic))
     .flatMap(listed)
     .filter((dir) => {
@@ -92,7 +93,7 @@ export function setAsideFolders(target: PartitionPath): string[] {
     )
   }
   const strays = [...roots].flatMap(([dir, path]) =>
-    (ifReadable(() => node.foldersIn(dir)) ?? []).filter(isSetAside).map((it) => join(path, it)),
+    (ifIntact(() => node.foldersIn(dir)) ?? []).filter(isSetAside).map((it) => join(path, it)),
   )
   return [...strays, ...earlierFolders(target)]
 }

@@ -1,6 +1,6 @@
 /** Measures what takes up the space in a partition directory. */
 import { join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { backupsIn } from '../../sources/locate/backup-manifests.ts'
 import { type PartitionPath, rootStateOf } from '../../sources/locate/resolve-path.ts'
 import { usedBytesOf, usedSizeOf } from '../../sources/locate/used-sizes.ts'
@@ -21,7 +21,7 @@ export function excessOf(partition: PartitionPath, settings: ConfigProperties): 
 
 /** The size of the files that a broker or a killed command has renamed, and not yet removed. */
 export function deletedBytesOf({ fs, dir }: PartitionPath): number {
-  const names = ifReadable(() => fs.list(dir)) ?? []
+  const names = bestEffort(() => fs.list(dir)) ?? []
   return names
     .filter((name) => name.endsWith(DELETED_SUFFIX))
     .reduce((sum, name) => sum + (fs.stat(join(dir, name))?.size ?? 0), 0)
@@ -29,7 +29,7 @@ export function deletedBytesOf({ fs, dir }: PartitionPath): number {
 
 /** The size of the segments that the backups of repairs keep in the directory. */
 export function backupBytesOf({ fs, dir }: PartitionPath): number {
-  return (ifReadable(() => backupsIn(fs, dir)) ?? [])
+  return (bestEffort(() => backupsIn(fs, dir)) ?? [])
     .flatMap(({ manifest }) => manifest.files)
     .filter(({ kept }) => kept?.includes(LOG_SUFFIX) === true)
     .reduce((sum, { bytes }) => sum + bytes, 0)

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { type FileSystem, readSnapshotFile, snapshotFileName } from '../../storage/index.ts'
 import {
   type ProducersAt,
@@ -33,7 +33,8 @@ export function transactionsLeftOpen(
   const open = ongoingIn(producers).sort((a, b) => Number(a.firstOffset - b.firstOffset))
   if (open.length === 0) return []
   const start = { from: logEndOffset, producers }
-  const remainder = ifReadable(() => readRemainder(before, target, start))
+  // The part that is cut off may have a bad sector. The outcomes are then reported as unknown.
+  const remainder = bestEffort(() => readRemainder(before, target, start))
   return open.flatMap(({ producerId, producerEpoch, firstOffset }) => {
     if (isIntact && remainder !== undefined && !remainder.outcomes.has(producerId)) return []
     const outcome = remainder?.outcomes.get(producerId) ?? null

@@ -1,6 +1,6 @@
 /** Plans partitions ahead of `recover` or `reindex`. It only reads. */
 import { parentPort } from 'node:worker_threads'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { type AheadOrder, workAhead } from '../../base/platform/work-ahead.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { Source } from '../../sources/locate/source.ts'
@@ -31,7 +31,8 @@ function nodesOf({ paths, metadataRecords }: WorkerJob): Map<string, NodeLayout>
 const port = parentPort
 port?.once('message', (order: AheadOrder<WorkerJob>) => {
   const { job } = order
-  const nodes = ifReadable(() => nodesOf(job))
+  // The command makes the plans itself if this worker gives up.
+  const nodes = bestEffort(() => nodesOf(job))
   if (nodes === undefined) return
   const task =
     job.kind === 'recover'

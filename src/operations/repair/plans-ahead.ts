@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { allowedThreads, THREAD_JOBS } from '../../base/platform/thread-budget.ts'
 import { type Task, WorkAhead } from '../../base/platform/work-ahead.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
@@ -91,7 +91,7 @@ function worthWorkers(targets: readonly PartitionPath[]): number {
   let worth = targets.length / WORK_PER_WORKER.partitions
   for (const target of targets) {
     if (worth >= THREAD_JOBS.plan.maxWorkers) break
-    worth += (ifReadable(() => logBytesOf(target)) ?? 0) / WORK_PER_WORKER.bytes
+    worth += (bestEffort(() => logBytesOf(target)) ?? 0) / WORK_PER_WORKER.bytes
   }
   return Math.floor(worth)
 }

@@ -11,7 +11,7 @@ import {
   TXN_INDEX_SUFFIX,
   type VerifiedLogs,
 } from '../../storage/index.ts'
-import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { ifIntact, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { type Absence, absenceText, findOwnHint, lossError } from '../../sources/losses/absence.ts'
 import type { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { WriterLosses } from '../../sources/losses/writer-losses.ts'
@@ -109,7 +109,7 @@ function trustedDamage(
   { filesChanged }: RepairResult,
 ): RepairFinding[] {
   const { fs, dir, shown } = log
-  const broken = ifReadable(() => missing?.brokenSegments()) ?? []
+  const broken = ifIntact(() => missing?.brokenSegments()) ?? []
   return broken.flatMap((base) => {
     const file = shownPath(log, join(dir, logFileName(base)))
     if (base >= uncheckedBelow || filesChanged.some((each) => each.file === file)) return []
@@ -126,7 +126,7 @@ function refuseGzippedEnd(
   log: Parameters<typeof lossError>[0],
   missing: MissingOffsets | undefined,
 ): void {
-  const absence = ifReadable(() => {
+  const absence = ifIntact(() => {
     if (missing?.former.names.some((name) => name.endsWith('.gz')) !== true) return undefined
     return missing.atEnd(missing.former.bases.length > 0 ? undefined : 0n)
   })

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   type FileSystem,
   readRootState,
@@ -65,7 +65,7 @@ export function withUnmendedDamage(
 function hasTransactions(fs: FileSystem, dir: string): boolean {
   const names = fs.list(dir)
   const hasMarker = (name: string): boolean =>
-    ifReadable(() => readSnapshotFile(fs, join(dir, name)))?.some(
+    ifIntact(() => readSnapshotFile(fs, join(dir, name)))?.some(
       ({ coordinatorEpoch }) => coordinatorEpoch >= 0,
     ) === true
   return (

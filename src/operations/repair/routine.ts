@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   DEFAULT_PRODUCER_ID_EXPIRATION_MS,
   DELETED_SUFFIX,
@@ -60,7 +60,7 @@ function isStraySnapshot(path: string, context: RoutineContext): boolean {
 /** A replay finds producers again that the broker had forgotten when it took the snapshot. */
 function differsInExpiredProducers(path: string, { before, after, now }: RoutineContext): boolean {
   const [old, rebuilt] = [before, after].map((fs) =>
-    readable(() => readSnapshotFile(fs, path))
+    ifIntact(() => readSnapshotFile(fs, path))
       ?.filter(
         ({ currentTxnFirstOffset, timestamp }) =>
           currentTxnFirstOffset >= 0n || now - timestamp < DEFAULT_PRODUCER_ID_EXPIRATION_MS,
@@ -98,17 +98,7 @@ export interface RoutineContext {
   readonly now: bigint
 }
 
-/** Undefined if the file cannot be read. */
+/** Undefined if the file is damaged. */
 export function epochsIn(fs: FileSystem, path: string): readonly EpochEntry[] | undefined {
-  return readable(() => LeaderEpochs.read(fs, path).entries)
-}
-
-/** Undefined if the file cannot be read. */
-function readable<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch (error) {
-    if (isDataError(error)) return undefined
-    throw error
-  }
+  return ifIntact(() => LeaderEpochs.read(fs, path).entries)
 }

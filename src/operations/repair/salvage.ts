@@ -2,7 +2,7 @@ import { statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
-import { ifReadable, isDataError } from '../../base/machine-failure.ts'
+import { ifIntact, isDataError } from '../../base/machine-failure.ts'
 import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
@@ -385,7 +385,7 @@ class Salvage {
       if (gap.last < this.#logStartOffset) this.#forgetDeleted()
     }
     // A dry run has no engine to refuse a marker that cannot be read.
-    ifReadable(() => this.#outcomes.observe(batch ?? found))
+    ifIntact(() => this.#outcomes.observe(batch ?? found))
     this.#isBroken = false
     this.#endUnproven(baseOffset)
     this.#lostBefore = { ranges: this.#lost.length, unproven: this.#unproven }
@@ -401,7 +401,7 @@ class Salvage {
     if (batch.lastOffset < start) return undefined
     if (batch.baseOffset >= start) return batch
     // Records that cannot be decoded cannot be taken out, and the engine refuses the whole batch.
-    return ifReadable(() => batchFrom(batch, start)) ?? batch
+    return ifIntact(() => batchFrom(batch, start)) ?? batch
   }
 
   /** The bytes since the last valid batch had only deleted records, so they are no loss. */

@@ -26,7 +26,7 @@ import { BesideWriter } from '../verify/writer-steps.ts'
 import { isBesideWriter } from './beside-writer.ts'
 import { followsAnyCrash, isWholeAfterCrash } from './after-crash.ts'
 import { type RoutineContext, segmentsOf } from './routine.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { offsetsOf } from '../../sources/locate/former-log.ts'
 import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
@@ -99,7 +99,7 @@ function isOld(fs: FileSystem, dir: string): boolean {
   const visit = ({ magic }: Batch): void => void (lastMagic = magic)
   // The active segment may be empty.
   for (const base of segmentBases(fs, dir).toReversed()) {
-    ifReadable(() => endOfSegmentAt(readingContext(fs, dir), base, { read: 'headers', visit }))
+    ifIntact(() => endOfSegmentAt(readingContext(fs, dir), base, { read: 'headers', visit }))
     if (lastMagic !== undefined) break
   }
   return isBeforeProducers(fs, dir, { snapshots }, lastMagic)

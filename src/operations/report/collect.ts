@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { needLog, type PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
@@ -141,7 +141,8 @@ function watching(
   const watch = (path: string): WatchedLog | undefined => {
     const partition = byPath.get(resolve(path))
     if (partition === undefined) return undefined
-    const log = ifReadable(() => new WatchedLog(partition, { isDrawn: largest.has(partition) }))
+    // A log that is not watched is read again, and its error is reported then.
+    const log = bestEffort(() => new WatchedLog(partition, { isDrawn: largest.has(partition) }))
     if (log !== undefined) watched.set(partition.dir, log)
     return log
   }

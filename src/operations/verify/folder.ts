@@ -1,5 +1,5 @@
 import { basename, join, resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import {
   BACKUP_FOLDER_PREFIX,
@@ -168,7 +168,7 @@ export function listPartition(
   const kept =
     swaps.size === 0
       ? undefined
-      : ifReadable(() => new Set(SwapView.over(fileSystem, dir).list(dir)))
+      : ifIntact(() => new Set(SwapView.over(fileSystem, dir).list(dir)))
   const isReplaced = (name: string): boolean => present.has(name) && kept?.has(name) === false
   const segments = [...logs]
     .filter((baseOffset) => !isReplaced(logFileName(baseOffset)))

@@ -8,7 +8,7 @@ import {
 } from '../../sources/losses/absence.ts'
 import type { LogPlace } from '../../sources/locate/former-log.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { needsConsent } from '../../sources/losses/writer-losses.ts'
 import { consentHintOfRecover, parsePartitionFolder } from '../../storage/index.ts'
 import type { PartitionReport } from './partition.ts'
@@ -37,7 +37,7 @@ export function insteadAfterLoss(log: LogPlace, report: PartitionReport): Instea
       isEndKnown ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,
     ].some((each) => each !== undefined && needsConsent(each, missing.former))
   }
-  if (isTooDeep || ifReadable(isLost) !== true) return instead
+  if (isTooDeep || bestEffort(isLost) !== true) return instead
   const cure = consentHintOfRecover({ dir: log.dir, records: 0 })
   const keep = (own: Cure | undefined): Cure =>
     own === undefined || own.by === 'recover' ? cure : own
@@ -56,7 +56,7 @@ export function reportLosses(
   // Without checkpoints there is nothing to add to the finding on a damaged last batch.
   const isEndReported = log.node === undefined && isEndDamaged && report.tailBytes === 0
   // A broker may have deleted the partition since it was walked.
-  const absences = ifReadable(() => {
+  const absences = ifIntact(() => {
     const missing = new MissingOffsets(log)
     const start = missing.atStart()
     return [

@@ -1,7 +1,7 @@
 import { realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
   BACKUP_FOLDER_PREFIX,
   BACKUP_MANIFEST_NAME,
@@ -45,7 +45,7 @@ function wholeDirectories(
 ): ReadonlyMap<string, readonly string[]> {
   return new Map(
     [...Map.groupBy(paths, dirname)].filter(([dir, entries]) =>
-      ifReadable(() => areAllEntries(fs, dir, entries)),
+      bestEffort(() => areAllEntries(fs, dir, entries)),
     ),
   )
 }
@@ -67,7 +67,7 @@ export function pathNotes(fs: FileSystem, checked: readonly string[]): readonly 
 /** A repair's backup has only some files of a partition, which contradict each other. Undefined for any other path. */
 function logsOfBackup(fs: FileSystem, dir: string): readonly string[] | undefined {
   if (!basename(resolve(dir)).startsWith(BACKUP_FOLDER_PREFIX)) return undefined
-  const names = ifReadable(() => fs.list(dir)) ?? []
+  const names = ifIntact(() => fs.list(dir)) ?? []
   if (!names.includes(BACKUP_MANIFEST_NAME)) return undefined
   const logs = names.filter((name) => name.endsWith(LOG_SUFFIX))
   if (logs.length > 0) return logs.map((name) => join(dir, name))
@@ -90,6 +90,6 @@ function areAllEntries(fs: FileSystem, dir: string, paths: readonly string[]): b
 
 /** Undefined for any other path. Buckets and archives have no links. */
 function realLogDirectory(fs: FileSystem, path: string): string | undefined {
-  if (ifReadable(() => isDataRoot(fs, resolve(path))) !== true) return undefined
+  if (bestEffort(() => isDataRoot(fs, resolve(path))) !== true) return undefined
   return fs.mounts === undefined ? realpathSync(path) : resolve(path)
 }

@@ -53,6 +53,7 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
 import { type MetadataMode, stoppedBy } from '../../internal-topics/placement/zookeeper.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
@@ -416,7 +417,7 @@ export class RootFiles implements PlacedRoot {
       return false
     const ids = this.folders
       .filter((name) => isLivePartitionFolder(name) && name !== METADATA_FOLDER)
-      .flatMap((name) => topicIdIn(this.#fileSystem, join(this.dir, name)) ?? [])
+      .flatMap((name) => bestEffort(() => topicIdIn(this.#fileSystem, join(this.dir, name))) ?? [])
     if (ids.length < 2 || ids.some((id) => metadata.state.topics.has(id))) return false
     this.#reporter.report(
       'K27-foreign-metadata',
@@ -445,7 +446,7 @@ export class RootFiles implements PlacedRoot {
       if (
         isStrayIn(metadata) &&
         isStrayIn(this.#currentMetadata) &&
-        topicIdIn(this.#fileSystem, dir) === topicId
+        bestEffort(() => topicIdIn(this.#fileSystem, dir)) === topicId
       )
         checkStray(metadata, { dir, topicId }, this.meta?.nodeId, this.#reporter)
       return

@@ -1,11 +1,10 @@
 import { dirname, join, resolve, sep } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, isFailedRead } from '../../base/machine-failure.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
 import {
   type FileSystem,
   isDataRoot,
-  isPermissionDenied,
   META_PROPERTIES_NAME,
   offsetOfFileName,
   type OpenFile,
@@ -166,6 +165,18 @@ function ofDeletedPartition(found: UnprovenFinding): UnprovenFinding[] {
   return [{ finding: withCure(found.finding, cure), cure }]
 }
 
+/** Several checks may need the same file, and each of them fails if it cannot be read. */
+function withoutRepeatedUnreadable(onFinding: FindingSink): FindingSink {
+  const reported = new Set<string>()
+  return (finding, cure) => {
+    if (finding.code === 'N5-unreadable') {
+      if (reported.has(resolve(finding.file))) return
+      reported.add(resolve(finding.file))
+    }
+    onFinding(finding, cure)
+  }
+}
+
 /** A partition that was checked, where it was then. */
 interface Walked extends PartitionOutcome {
   readonly partition: PartitionPath
@@ -187,17 +198,17 @@ class VerifyRun {
   readonly #around = memoized((root: string | undefined) => this.#rootOf(root, this.#reporter))
   /** The same around named `.log` files, which the findings of a log directory do not concern. */
   readonly #aroundFile = memoized((root: string | undefined) =>
-    ifReadable(() => this.#rootOf(root, new FindingReporter(() => undefined))),
+    bestEffort(() => this.#rootOf(root, new FindingReporter(() => undefined))),
   )
   /** The metadata logs of a newer Kafka that have been reported. */
   readonly #newerLogs = new Set<string>()
   #doneBytes = 0
 
   constructor(options: VerifyOptions, nodes: readonly (readonly string[])[]) {
-    this.#options = options
+    this.#options = { ...options, onFinding: withoutRepeatedUnreadable(options.onFinding) }
     this.#nodes = nodes
     this.#logs = metadataLogs(options.fileSystem)
-    this.#reporter = new FindingReporter(options.onFinding)
+    this.#reporter = new FindingReporter(this.#options.onFinding)
   }
 
   get totals(): VerifyTotals {
@@ -240,7 +251,7 @@ class VerifyRun {
           this.#walk({ ...partition, shown: path, root: undefined }, () => root),
         ))?.report
       } catch (error) {
-        if (!isPermissionDenied(error)) throw error
+        if (!isFailedRead(error)) throw error
         reportUnreadable(this.#reporter, path, error)
       }
       if (report === undefined) continue
@@ -327,10 +338,14 @@ class VerifyRun {
     if (report.isEndDamaged) this.#options.onDamagedEnd?.(dir)
     this.#doneBytes += report.logBytes
     this.#compareTopicId(dir, report)
-    reportLosses({ fs, dir, node }, report, this.#reporter)
-    const above = findEpochAboveMetadata({ fs, dir, node }, report.lastEpoch)
-    if (above !== undefined)
-      this.#reporter.report('E6-epoch-above-metadata', { file: dir }, above.message, above.hint)
+    try {
+      reportLosses({ fs, dir, node }, report, this.#reporter)
+      const above = findEpochAboveMetadata({ fs, dir, node }, report.lastEpoch)
+      if (above !== undefined)
+        this.#reporter.report('E6-epoch-above-metadata', { file: dir }, above.message, above.hint)
+    } catch (error) {
+      reportUnreadable(this.#reporter, dir, error)
+    }
     return { ...walked, report }
   }
 

@@ -38,7 +38,7 @@ import { renewOffsets } from './offsets.ts'
 import { CHECKPOINTS, type Source, type SourceOptions, sourcesOf } from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { keepRegistered } from '../../internal-topics/placement/keep-registered.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { ensureWholeNode } from '../start/whole-node.ts'
@@ -263,7 +263,8 @@ export function* adoptInSteps(
     if (image === undefined && !(error instanceof PartitionLockedError))
       removeNew(root, namesBefore)
     else if (isPlaced)
-      ifReadable(() => keepRegistered(diskFileSystem, resolve(root), [...tried.keys()]))
+      // The caller is to see the first failure, also if this cleanup fails.
+      bestEffort(() => keepRegistered(diskFileSystem, resolve(root), [...tried.keys()]))
     throw error
   }
 }

@@ -2,7 +2,7 @@ import { linkSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { closeAfter } from '../../base/close-after.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   asideName,
   diskFileSystem,
@@ -66,7 +66,7 @@ export function* copyFiles(
   // Earlier epochs, as tiered storage keeps them, would look like those of a lost segment.
   const [firstBase = 0n] = segmentBases(SwapView.over(fs, aside), aside)
   const epochs = join(aside, LEADER_EPOCH_CHECKPOINT_NAME)
-  const [first] = ifReadable(() => LeaderEpochs.read(fs, epochs).entries) ?? []
+  const [first] = ifIntact(() => LeaderEpochs.read(fs, epochs).entries) ?? []
   if (first !== undefined && first.startOffset < firstBase)
     LeaderEpochs.open(fs, epochs).truncateFromStart(firstBase)
   writePartitionMetadata(fs, join(aside, PARTITION_METADATA_NAME), {

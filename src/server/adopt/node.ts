@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { readBootstrap } from '../../internal-topics/metadata/bootstrap.ts'
 import {
   levelOfRelease,
@@ -57,7 +57,7 @@ export function sourceLevel(root: string, sources: readonly Source[]): number | 
     roots,
     ([dir, { fs, from }]) =>
       from.image?.features.get(METADATA_VERSION_FEATURE) ??
-      ifReadable(() => readBootstrap(fs, dir))?.level ??
+      ifIntact(() => readBootstrap(fs, dir))?.level ??
       [],
   )
     .flat()

@@ -1,5 +1,5 @@
 import type { Steps } from '../../base/concurrency/steps.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { renewalRecords } from '../../internal-topics/groups/renewal.ts'
 import { GroupReplay } from '../../internal-topics/groups/replay.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
@@ -23,7 +23,7 @@ export function* renewOffsets(
 ): Steps<void> {
   const replay = new GroupReplay()
   // The user has accepted any damage by now, and a coordinator checks no checksums either.
-  const isRead = ifReadable(() => {
+  const isRead = ifIntact(() => {
     for (const batch of log.uncheckedBatches()) replay.add(log.partition, batch)
     return true
   })

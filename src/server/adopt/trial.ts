@@ -19,7 +19,7 @@ import {
 } from '../../storage/index.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
-import { ifReadable, isDataError } from '../../base/machine-failure.ts'
+import { ifIntact, isDataError } from '../../base/machine-failure.ts'
 import { isPartOfLog } from './copy-partition.ts'
 import type { Source } from './source.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
@@ -123,7 +123,7 @@ function tryLog(
       logStartOffset: log.logStartOffset,
       logEndOffset: log.logEndOffset,
       // Damage is reported when the copy is checked.
-      lacksKeys: needsKeys && ifReadable(() => hasKeylessRecord(log)) === true,
+      lacksKeys: needsKeys && ifIntact(() => hasKeylessRecord(log)) === true,
     }
   } finally {
     log.abandon()

@@ -2,7 +2,7 @@
 import { dirname, join } from 'node:path'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { LossNotAcceptedError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -35,7 +35,7 @@ export function* findDamage(
     const scanner = new BatchScanner(file, { read: 'buffered', end: Math.min(size, file.size()) })
     let next = baseOffset > logStartOffset ? baseOffset : logStartOffset
     try {
-      const isIntact = ifReadable(() => {
+      const isIntact = ifIntact(() => {
         for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
           // Consumers begin after the batches that were deleted.
           if (batch.lastOffset < logStartOffset) continue

@@ -4,6 +4,7 @@ import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import { randomUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import {
   type BrokerLogs,
+  corruptionOf,
   damageOf,
   diskFileSystem,
   type FileSystem,
@@ -153,7 +154,7 @@ function ensureTopicName(root: string, name: string, partitions: number): void {
 
 function topicIdOf(fs: FileSystem, dir: string): string | undefined {
   const path = join(dir, PARTITION_METADATA_NAME)
-  const damage = damageOf(fs, path, readPartitionMetadata)
+  const damage = corruptionOf(fs, path, readPartitionMetadata)
   if (damage === undefined) {
     return fs.exists(path) ? readPartitionMetadata(fs, path).topicId : undefined
   }

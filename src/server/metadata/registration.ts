@@ -1,5 +1,5 @@
 /** Enters logs that come from elsewhere into the metadata of a single node. */
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
   type ConfigProperties,
@@ -57,5 +57,5 @@ export function registrationOf(
 
 /** −1 for none. A leader with a lower epoch drops that of the last batch from the checkpoint. */
 export function latestEpochIn(log: Log): number {
-  return Math.max(log.leaderEpochs.latestEpoch ?? -1, ifReadable(() => lastBatchEpoch(log)) ?? -1)
+  return Math.max(log.leaderEpochs.latestEpoch ?? -1, ifIntact(() => lastBatchEpoch(log)) ?? -1)
 }

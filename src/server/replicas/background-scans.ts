@@ -1,5 +1,5 @@
-import { CorruptObjectError, KafkatsError, StoreError } from '../../base/errors.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { CorruptObjectError, KafkatsError } from '../../base/errors.ts'
+import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
 import { type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
@@ -114,7 +114,7 @@ export function* loadProducers(log: Log): Steps<void> {
  * Loads the producers of logs in a bucket or an archive before any client is served. A replay cannot be broken off to wait for a
  * request, and one that a request has ended would leave a wrong last stable offset.
  *
- * @throws StoreError, CorruptObjectError
+ * @throws StoreError, StorageIoError, CorruptObjectError
  */
 export function loadMountedProducers(logs: Iterable<{ readonly log: Log }>): void {
   for (const { log } of logs) {
@@ -122,7 +122,7 @@ export function loadMountedProducers(logs: Iterable<{ readonly log: Log }>): voi
       runToCompletion(log.loadProducerState())
     } catch (error) {
       // A fetch meets the damage of a batch itself.
-      if (!isDataError(error) || error instanceof StoreError || error instanceof CorruptObjectError)
+      if (!isDataError(error) || isFailedRead(error) || error instanceof CorruptObjectError)
         throw error
     }
   }

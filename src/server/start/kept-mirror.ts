@@ -2,7 +2,7 @@ import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { GroupReplay } from '../../internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
 import type { BrokerLogs, ConfigProperties, FileSystem } from '../../storage/index.ts'
 
@@ -43,7 +43,7 @@ export function mirroredGroups(
   image: MetadataImage,
   hasTopic: MirroredContent['hasTopic'],
 ): MirroredContent['hasGroup'] {
-  const ids = ifReadable(() => {
+  const ids = bestEffort(() => {
     const replay = new GroupReplay()
     for (const partition of image.topics.get(OFFSETS_TOPIC)?.partitions.keys() ?? []) {
       const log = logs.logs.get(`${OFFSETS_TOPIC}-${partition}`)?.log

@@ -7,7 +7,7 @@ import {
 } from '../../base/errors.ts'
 import {
   ChangeRefused,
-  damageOf,
+  corruptionOf,
   diskFileSystem,
   ensureNoBroker,
   type FileChange,
@@ -237,7 +237,7 @@ function withoutLosses(
  */
 function ensureLogStarts(root: string, disk: BeforeLockFileSystem): void {
   const file = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
-  const damage = damageOf(disk, file, readOffsetCheckpoint)
+  const damage = corruptionOf(disk, file, readOffsetCheckpoint)
   if (damage === undefined) return
   throw new CorruptCheckpointError(
     `${LOG_START_OFFSET_CHECKPOINT_NAME} cannot be read, and records that were deleted would come back: ${damage}`,

@@ -1,5 +1,5 @@
 /** What the logs of a directory had lost before a single node starts on it. No other replica could give it back. */
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import type { LogManager, PlannedLoss } from '../../storage/index.ts'
 import { LostOffsets } from '../replicas/lost-offsets.ts'
@@ -26,7 +26,7 @@ export async function priorLosses(
   node: NodeLayout,
   acceptLoss: boolean,
 ): Promise<PriorLosses | undefined> {
-  if (!ifReadable(() => node.fs.list(root))?.length) return undefined
+  if (!ifIntact(() => node.fs.list(root))?.length) return undefined
   const { findUnserved, giveUpLost, plannedLossesOf, unservedNote } =
     await import('../../sources/losses/root-losses.ts')
   const { notes, absences } = findUnserved(root, node, acceptLoss)

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
 import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { performance } from '../../base/platform/timers.ts'
 import {
   type BrokerLogs,
@@ -133,7 +133,7 @@ async function startOnce(
   const state =
     readable.error === undefined
       ? readable.found?.state
-      : ifReadable(() => readDamagedMetadata(fs, node.metadataDir ?? options.dir))
+      : ifIntact(() => readDamagedMetadata(fs, node.metadataDir ?? options.dir))
   checkNodeAccess(options, { configs: found?.brokerConfigs, aclCount: state?.accessControl.size })
   for (const { host = DEFAULT_HOST, port = DEFAULT_PORT } of listeners)
     await ensureFree({ host, port })

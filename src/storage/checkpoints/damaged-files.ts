@@ -1,5 +1,5 @@
 import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
-import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { ifIntact, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
@@ -62,13 +62,10 @@ function failureOf(
   }
 }
 
-/** The id in the `partition.metadata` of a partition directory; undefined if that is missing or cannot be read. */
+/** The id in the `partition.metadata` of a partition directory; undefined if that is missing or damaged. A failed read is thrown. */
 export function topicIdIn(fs: FileSystem, dir: string): string | undefined {
-  let topicId: string | undefined
-  failureOf(fs, pathIn(dir, PARTITION_METADATA_NAME), (...file) => {
-    topicId = readPartitionMetadata(...file).topicId
-  })
-  return topicId
+  const path = pathIn(dir, PARTITION_METADATA_NAME)
+  return ifIntact(() => (fs.exists(path) ? readPartitionMetadata(fs, path).topicId : undefined))
 }
 
 /** What a partition's `leader-epoch-checkpoint` and `partition.metadata` say, as far as they are there and can be read. */

@@ -8,6 +8,7 @@ import { pathIn } from '../files/path-in.ts'
 import { parseLogConfig } from '../config/log-config.ts'
 import type { DeletedFolders } from './deleted-folders.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import type { LogManagerOptions, ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 import type { OpenLogs } from './open-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
@@ -120,7 +121,8 @@ export class LogOpener {
     this.#parts.waiting.delete(name)
     const dir = pathIn(this.#parts.root, name)
     const topicId =
-      log?.topicId ?? (isOutOfSpace(error) ? topicIdIn(this.#parts.fs, dir) : undefined)
+      log?.topicId ??
+      (isOutOfSpace(error) ? bestEffort(() => topicIdIn(this.#parts.fs, dir)) : undefined)
     this.#parts.offline.set(name, { topic, partition, topicId, dir, error })
     log?.abandon()
   }

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../../base/machine-failure.ts'
 import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
 import type { PartitionState } from '../../../internal-topics/metadata/partition-state.ts'
 import { isrMembership } from '../../../sources/locate/isr.ts'
@@ -38,7 +38,8 @@ export function partitionOutlook(plan: RevivalPlan): PartitionOutlook {
       path: { fs, dir, shown, partition },
       nodeId,
     } = replica
-    const topicId = topicIdIn(fs, dir)
+    // One unreadable partition must not block the revival. It is listed among the strays.
+    const topicId = bestEffort(() => topicIdIn(fs, dir))
     const topic = topics.get(topicId ?? '')
     const state = topic?.partitions.get(partition)
     if (state === undefined) {
@@ -84,6 +85,6 @@ function formerTopicIds({ choice, best }: RevivalPlan): ReadonlySet<string> {
   )
   return new Set([
     ...states.flatMap(({ topics, removedTopics }) => [...topics.keys(), ...removedTopics.keys()]),
-    ...(ifReadable(() => [...topicsCreated(best, 0n)]) ?? []),
+    ...(ifIntact(() => [...topicsCreated(best, 0n)]) ?? []),
   ])
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../../base/errors.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { ifIntact } from '../../../base/machine-failure.ts'
 import {
   METADATA_FOLDER,
   type MetadataLog,
@@ -223,7 +223,7 @@ function voterAt({ dir, shown, node: { fs } }: DataRootPath, log: MetadataLog): 
       { file: shown, hint: FORMAT_HINT },
     )
   }
-  const own = ifReadable(() => readMetadataLog(fs, dir, { withoutQuorumState: true }))
+  const own = ifIntact(() => readMetadataLog(fs, dir, { withoutQuorumState: true }))
   const voters = [log, own].flatMap((each) => (each === undefined ? [] : quorumOf(each).voters))
   const known = voters.find((each) => isSame(each, { id, directoryId }))
   if (known !== undefined) return { ...known, directoryId }
@@ -250,6 +250,6 @@ function isSame(a: QuorumVoter, b: Omit<QuorumVoter, 'listeners'>): boolean {
 
 /** Failed elections raise the epoch in `quorum-state` without leaving a record. */
 function highestEpoch({ lastEpoch, path: { fs, dir } }: MetadataCopy): number {
-  const state = ifReadable(() => readQuorumState(fs, join(dir, QUORUM_STATE_NAME)))
+  const state = ifIntact(() => readQuorumState(fs, join(dir, QUORUM_STATE_NAME)))
   return Math.max(lastEpoch, state?.leaderEpoch ?? 0)
 }

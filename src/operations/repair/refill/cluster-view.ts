@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { bestEffort } from '../../../base/machine-failure.ts'
 import type { ClusterPaths } from '../../../sources/locate/cluster-paths.ts'
 import { type IsrMembership, isrMembership } from '../../../sources/locate/isr.ts'
 import { checkpointedEnd, lostPartitions } from '../../../sources/losses/lost-partitions.ts'
@@ -27,7 +27,7 @@ export class ClusterView {
     // A user may be allowed to read a partition, and not to list its log directory.
     this.#roots = new Source(
       from.fs,
-      roots.filter((root) => ifReadable(() => from.fs.list(root))),
+      roots.filter((root) => bestEffort(() => from.fs.list(root))),
     )
     const { layouts } = this.#roots
     for (const { root = '', node } of [source, from].flatMap(({ named }) =>

@@ -2,7 +2,7 @@ import { closeAfter } from '../../../base/close-after.ts'
 import { positionAmong } from '../../../base/collections/count-while.ts'
 import { highest, lowest } from '../../../base/collections/highest.ts'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { ifIntact } from '../../../base/machine-failure.ts'
 import { targetCompaction } from '../compacted.ts'
 import type { OffsetRange } from '../offset-set.ts'
 import { Coverage } from './coverage.ts'
@@ -155,7 +155,7 @@ export class HoleFiller {
     const keepsValues =
       this.#keepsValues.get(key) ??
       (endOffset >= highest(own, its) &&
-        ifReadable(() =>
+        ifIntact(() =>
           keepsLatestValues({ log, other, holes: this.#holes, endOffset, cleanedTo }),
         ) === true)
     this.#keepsValues.set(key, keepsValues)

@@ -1,6 +1,6 @@
 /** Lists the places of a log that a repair may have to fill. */
 import { highest } from '../../../base/collections/highest.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { ifIntact } from '../../../base/machine-failure.ts'
 import { LOG_SUFFIX } from '../../../storage/index.ts'
 import type { Absence } from '../../../sources/losses/absence.ts'
 import { type FormerLog, offsetsOf } from '../../../sources/locate/former-log.ts'
@@ -82,7 +82,7 @@ function gapAtStart({ log, former, survey }: Examined, start: Absence | undefine
 /** The base offsets of the segments that `erase` has rewritten, as far as its backups still exist. */
 export function erasedBases({ fs, dir }: Replica): readonly bigint[] {
   const files = backupFoldersOf(fs, dir)
-    .map(({ path }) => ifReadable(() => readManifest(fs, path)))
+    .map(({ path }) => ifIntact(() => readManifest(fs, path)))
     .flatMap((backup) => (backup?.command === 'erase' ? backup.files : []))
   return offsetsOf(
     files.map(({ file }) => file),

@@ -1,5 +1,5 @@
 import { countWhile, lastUpTo } from '../../../base/collections/count-while.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { ifIntact } from '../../../base/machine-failure.ts'
 import type { Batch } from '../../../records/batch.ts'
 import { readEndTransactionMarker } from '../../../records/control-record.ts'
 import { OverlayFileSystem } from '../../../storage/index.ts'
@@ -81,7 +81,7 @@ function insertionsInto(
     const { view } = found
     outcomes.lostBefore(found).forEach(insert)
     // Recovery reports a marker that cannot be read.
-    ifReadable(() => {
+    ifIntact(() => {
       outcomes.observe(view)
       if (view.isControl) coordinatorEpochs.set(view.producerId, coordinatorEpochOf(view))
     })

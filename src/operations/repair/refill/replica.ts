@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path'
 import { closeAfter } from '../../../base/close-after.ts'
 import { countWhile } from '../../../base/collections/count-while.ts'
-import { ifReadable } from '../../../base/machine-failure.ts'
+import { ifIntact } from '../../../base/machine-failure.ts'
 import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import { isPlaceholder } from '../../../records/placeholder.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'
@@ -190,7 +190,7 @@ export class Replica implements RepairTarget {
     const { sizeInBytes: size, count, lastOffset } = view
     // A compressed message of magic 0 or 1 has to be decompressed for its first offset.
     const baseOffset =
-      count === undefined ? (ifReadable(() => view.baseOffset) ?? lastOffset) : view.baseOffset
+      count === undefined ? (ifIntact(() => view.baseOffset) ?? lastOffset) : view.baseOffset
     const lacksRecords = count !== undefined && count <= Number(lastOffset - baseOffset)
     return {
       kind: 'batch',
