@@ -11,7 +11,6 @@ import {
 } from './errors.ts'
 import {
   errorCodeOf,
-  isSystemError,
   messageOf,
   systemErrorHint,
   systemErrorReason,
@@ -58,9 +57,13 @@ export function isDataError(error: unknown): error is KafkatsError {
 
 /** Whether a disk or a store has failed to deliver a file that may well be intact, as with EIO or EACCES. */
 export function isFailedRead(error: unknown): error is StorageIoError | StoreError {
+  if (!isDataError(error)) return false
   if (error instanceof StoreError) return true
-  if (!(error instanceof StorageIoError) || isMachineFailure(error)) return false
-  return isSystemError(error.cause) && !ABSENT_CODES.includes(error.cause.code)
+  if (!(error instanceof StorageIoError)) return false
+  if (error.cause instanceof KafkatsError) return isFailedRead(error.cause)
+  // Without a code, kafkats has itself found that the path holds no regular file, or another file than before.
+  const code = errorCodeOf(error.cause)
+  return code !== undefined && !ABSENT_CODES.includes(code)
 }
 
 /**

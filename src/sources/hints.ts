@@ -9,7 +9,7 @@ import {
   isFolder,
   parsePartitionFolder,
 } from '../storage/index.ts'
-import { ifReadable } from '../base/machine-failure.ts'
+import { bestEffort } from '../base/machine-failure.ts'
 import { devNull } from 'node:os'
 import { hasWindowsShell } from '../base/platform/user.ts'
 import {
@@ -77,12 +77,12 @@ export const repairCommand: RepairCommandText = (name, dir, ...flags) => {
 
 function isBelowStaleLock(dir: string): boolean {
   const fs = diskFileSystem
-  return ifReadable(() => hasStaleLock(fs, dataRootOf(fs, dir) ?? dir)) === true
+  return bestEffort(() => hasStaleLock(fs, dataRootOf(fs, dir) ?? dir)) === true
 }
 
 /** A copy of a partition may have any name. */
 function isDirectory(path: string): boolean {
-  return ifReadable(() => isFolder(diskFileSystem, path)) === true
+  return bestEffort(() => isFolder(diskFileSystem, path)) === true
 }
 
 /** The command that writes the marker of a transaction, without its `--commit` or `--abort`. */

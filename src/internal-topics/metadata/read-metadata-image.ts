@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
 import {
   damageOf,
   diskFileSystem,
@@ -55,7 +55,7 @@ export function readMetadata(
   return foundIn(log, fs.exists(path) ? readMetaProperties(fs, path) : undefined)
 }
 
-/** The same for those who never write: what is damaged is left out. */
+/** The same for those who never write: what is damaged is left out. A failed read is thrown. */
 export function readReadableMetadata(
   root: string,
   fs: FileSystem,
@@ -71,7 +71,7 @@ export function readReadableMetadata(
     const log = known ?? readMetadataLog(fs, root, { withoutQuorumState: true })
     return { found: foundIn(log, properties), notes, error: undefined }
   } catch (error) {
-    if (!isDataError(error)) throw error
+    if (!isDataError(error) || isFailedRead(error)) throw error
     return { found: undefined, notes, error }
   }
 }

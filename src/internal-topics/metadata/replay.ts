@@ -1,6 +1,6 @@
 import { HASHED_CHARS } from '../../base/collections/safe-key.ts'
 import { CorruptBatchError, KafkatsError } from '../../base/errors.ts'
-import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { ifIntact, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { metadataRecordName, readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -187,7 +187,7 @@ export class MetadataReplay {
 }
 
 function mayBeOfType(types: RegExp, value: Buffer | null): boolean {
-  const name = value === null ? undefined : ifReadable(() => metadataRecordName(value))
+  const name = value === null ? undefined : ifIntact(() => metadataRecordName(value))
   return name === undefined || types.test(name)
 }
 

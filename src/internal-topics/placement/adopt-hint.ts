@@ -1,5 +1,5 @@
 /** The `adopt` commands that hints advise. They name the source's release, because its Kafka does not start on a newer format. */
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { readDamagedMetadata } from '../metadata/damaged-log.ts'
 import { readBootstrap } from '../metadata/bootstrap.ts'
@@ -29,8 +29,8 @@ export function adoptNodeCommand(fs: FileSystem, roots: readonly string[]): stri
 
 function releaseAt(fs: FileSystem, root: string): string | undefined {
   return (
-    releaseOf(ifReadable(() => readDamagedMetadata(fs, root))) ??
-    releaseOfLevel(ifReadable(() => readBootstrap(fs, root))?.level) ??
+    releaseOf(bestEffort(() => readDamagedMetadata(fs, root))) ??
+    releaseOfLevel(bestEffort(() => readBootstrap(fs, root))?.level) ??
     (isDataRoot(fs, root) && metadataModeOf(fs, root) !== 'kraft' ? LAST_WITH_ZOOKEEPER : undefined)
   )
 }

@@ -4,7 +4,7 @@ import {
   type FileSystem,
   MAX_CHECKPOINT_BYTES,
 } from '../../storage/index.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 
 /**
@@ -68,6 +68,6 @@ function commonCompaction(topic: string, facts: CleanupFacts): Compaction | unde
 /** The topics in the `cleaner-offset-checkpoint` of a log directory. The intact lines of a damaged file count too. */
 export function cleanedTopics(fs: FileSystem, root: string): ReadonlySet<string> {
   const path = join(root, CLEANER_OFFSET_CHECKPOINT_NAME)
-  const text = ifReadable(() => fs.readFile(path, MAX_CHECKPOINT_BYTES).toString()) ?? ''
+  const text = ifIntact(() => fs.readFile(path, MAX_CHECKPOINT_BYTES).toString()) ?? ''
   return new Set(text.match(/^\S+(?=[ \t]+\d+[ \t]+\d)/gm))
 }

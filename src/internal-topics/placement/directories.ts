@@ -1,5 +1,5 @@
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
   type FileSystem,
   isFolder,
@@ -14,7 +14,7 @@ import { editDistance } from '../../base/text/edit-distance.ts'
 export interface LogDirectory {
   /** As it was named; absolute if it was found beside a named one. */
   readonly path: string
-  /** Undefined if `meta.properties` is missing or cannot be read. */
+  /** Undefined if `meta.properties` is missing or damaged. */
   readonly meta: MetaProperties | undefined
 }
 
@@ -23,7 +23,7 @@ const SEARCHED_LEVELS = 3
 
 export function logDirectoryAt(fs: FileSystem, path: string): LogDirectory {
   const file = join(path, META_PROPERTIES_NAME)
-  const meta = ifReadable(() => (fs.exists(file) ? readMetaProperties(fs, file) : undefined))
+  const meta = ifIntact(() => (fs.exists(file) ? readMetaProperties(fs, file) : undefined))
   return { path, meta }
 }
 
@@ -56,7 +56,8 @@ export function directoriesNear(fs: FileSystem, named: readonly LogDirectory[]):
     for (const paths of similarPaths(fs, resolve(own.path))) {
       const distance = ({ path }: LogDirectory): number => editDistance(path, resolve(own.path))
       const others = paths
-        .map((path) => logDirectoryAt(fs, path))
+        // Most neighbours are not Kafka's, and may belong to other users.
+        .flatMap((path) => bestEffort(() => logDirectoryAt(fs, path)) ?? [])
         .filter((other) => other.meta?.directoryId !== undefined && mayBeOfOneNode(own, other))
         .filter(({ meta }) => !known.has(meta?.directoryId))
       for (const other of others.sort((a, b) => distance(a) - distance(b))) {
@@ -77,7 +78,7 @@ function* similarPaths(fs: FileSystem, path: string): Generator<readonly string[
   for (let level = 0; level < SEARCHED_LEVELS && dirname(varied) !== varied; level++) {
     const parent = dirname(varied)
     const rest = relative(varied, path)
-    const names = ifReadable(() => fs.list(parent)) ?? []
+    const names = bestEffort(() => fs.list(parent)) ?? []
     const own = basename(varied)
     const others = names.filter(
       (name) => name !== own && (level === 0 || stemOf(name) === stemOf(own)),

@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { CorruptCheckpointError } from '../../base/errors.ts'
 import {
   belongsToRoot,
   checkpointedName,
@@ -16,15 +15,15 @@ import {
   type RootState,
   salvagedStarts,
 } from '../../storage/index.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact, isFailedRead } from '../../base/machine-failure.ts'
 
 /** Stands for a checkpoint that is missing, empty or damaged. */
 const NO_OFFSETS: OffsetLookup = new Map<string, bigint>()
 
 /**
  * The files of a log directory that all its partitions share. A checkpoint has a line for each partition, so a view reads it once,
- * when it is first asked. One that cannot be read counts as empty, as it does for a broker, but log starts are
- * salvaged.
+ * when it is first asked. A damaged one counts as empty, as it does for a broker, but log starts are salvaged. A failed read is
+ * thrown only when an offset of that checkpoint is taken, so that it fails no answer that does without the file.
  */
 export class DirectoryView {
   readonly #fs: FileSystem
@@ -59,19 +58,35 @@ export class DirectoryView {
   stateOf(folder: string): RootState | undefined {
     if (!this.isDataRoot || !belongsToRoot(this.#fs, this.#root, folder)) return undefined
     const name = checkpointedName(folder)
+    const recoveryPoints = this.checkpoint(RECOVERY_POINT_CHECKPOINT_NAME)
+    const highWatermarks = this.checkpoint(REPLICATION_OFFSET_CHECKPOINT_NAME)
     return {
       root: this.#root,
-      recoveryPoint: this.checkpoint(RECOVERY_POINT_CHECKPOINT_NAME).get(name),
+      get recoveryPoint() {
+        return recoveryPoints.get(name)
+      },
       logStartOffset: this.#logStarts().get(name),
-      highWatermark: this.checkpoint(REPLICATION_OFFSET_CHECKPOINT_NAME).get(name),
+      get highWatermark() {
+        return highWatermarks.get(name)
+      },
       cleanShutdown: (this.#wasClosed ??= this.#fs.exists(join(this.#root, CLEAN_SHUTDOWN_NAME))),
     }
   }
 
   checkpoint(name: string): OffsetLookup {
-    const offsets = this.#checkpoints.get(name) ?? this.#read(join(this.#root, name))
-    if (offsets !== undefined) this.#checkpoints.set(name, offsets)
-    return offsets ?? NO_OFFSETS
+    try {
+      const offsets = this.#checkpoints.get(name) ?? this.#read(join(this.#root, name))
+      this.#checkpoints.set(name, offsets)
+      return offsets
+    } catch (error) {
+      if (!isFailedRead(error)) throw error
+      // The failure is not remembered, because the disk may deliver the file the next time.
+      return {
+        get: () => {
+          throw error
+        },
+      }
+    }
   }
 
   #logStarts(): OffsetLookup {
@@ -80,14 +95,13 @@ export class DirectoryView {
     return (this.#salvaged.starts ??= salvagedStarts(this.#fs, this.#root))
   }
 
-  /** Undefined if the disk has refused the read, which it may not do the next time. */
-  #read(path: string): OffsetLookup | undefined {
+  #read(path: string): OffsetLookup {
     const stat = this.#fs.stat(path)
     if (stat === undefined) return NO_OFFSETS
     const known = this.#parsed.get(path)
     if (known !== undefined && this.#isSameFile(known.stat, stat)) return known.offsets
-    const offsets = ifReadable(() => offsetsIn(this.#fs, path))
-    if (offsets !== undefined) this.#parsed.set(path, { stat, offsets })
+    const offsets = ifIntact(() => offsetsIn(this.#fs, path)) ?? NO_OFFSETS
+    this.#parsed.set(path, { stat, offsets })
     return offsets
   }
 
@@ -99,10 +113,5 @@ export class DirectoryView {
 }
 
 function offsetsIn(fs: FileSystem, path: string): OffsetLookup {
-  try {
-    return isBlankCheckpoint(fs, path) ? NO_OFFSETS : rereadOffsetCheckpoint(fs, path)
-  } catch (error) {
-    if (error instanceof CorruptCheckpointError) return NO_OFFSETS
-    throw error
-  }
+  return isBlankCheckpoint(fs, path) ? NO_OFFSETS : rereadOffsetCheckpoint(fs, path)
 }

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { isUnfinished, readMirrorState } from './mirror-state.ts'
 import { namesText } from './notes.ts'
 import {
@@ -44,7 +44,7 @@ export function setAsideIn(
   isWanted: TopicFilter,
   takesEarlier: boolean,
 ): SetAsideRecords[] {
-  if (ifReadable(() => fs.exists(join(root.dir, MIRROR_NAME))) !== true) return []
+  if (!fs.exists(join(root.dir, MIRROR_NAME))) return []
   const earlier = takesEarlier ? [] : replacedTopicsIn(fs, root, isWanted)
   return [...earlier, ...straysIn(fs, root, isWanted)]
 }
@@ -62,7 +62,7 @@ export function replacedTopicsIn(
   root: Omit<NamedRoot, 'partitions'>,
   isWanted: TopicFilter = () => true,
 ): SetAsideRecords[] {
-  return (ifReadable(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
+  return (ifIntact(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
     .filter(isWanted)
     .flatMap((name) => {
       const times = earlierTopics(fs, root.dir, name)
@@ -82,7 +82,7 @@ export function replacedTopicsIn(
 /** The log directories of the earlier topics of a name, relative to the mirror, the oldest first. */
 export function earlierTopics(fs: FileSystem, root: string, name: string): string[] {
   const parent = join(REPLACED_TOPICS_FOLDER, name)
-  return (ifReadable(() => fs.list(join(root, parent))) ?? [])
+  return (ifIntact(() => fs.list(join(root, parent))) ?? [])
     .filter((time) => time !== UNFINISHED_TOPIC)
     .map((time) => join(parent, time))
     .sort()
@@ -128,7 +128,7 @@ function straysIn(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): SetAs
   )
   return [...Map.groupBy(strays, (each) => each.topic)].flatMap(([name, own]) => {
     const byId = Map.groupBy(own, (each) =>
-      ifReadable(() => topicIdIn(fs, join(root.dir, each.name))),
+      ifIntact(() => topicIdIn(fs, join(root.dir, each.name))),
     )
     const sets = [...byId.values()].flatMap((same) => {
       const byPartition = Map.groupBy(same, ({ partition }) => partition)

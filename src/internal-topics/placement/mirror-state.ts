@@ -5,7 +5,7 @@ import {
   MIRROR_STATE_NAME,
   REPLACED_TOPICS_FOLDER,
 } from '../../storage/index.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { namesText } from './notes.ts'
 
 /** What a mirror lacks of one topic. Times are milliseconds since 1970. */
@@ -77,9 +77,9 @@ export const UNKNOWN_STATE: MirrorState = {
 
 const MAX_FILE_BYTES = 256 * 1024 * 1024
 
-/** The unchecked fields of one of a mirror's JSON files; undefined if it is missing or cannot be read. */
+/** The unchecked fields of one of a mirror's JSON files; undefined if it is missing or damaged. */
 export function readMirrorFile(fs: FileSystem, path: string): Record<string, unknown> | undefined {
-  const text = ifReadable(() => fs.readFile(path, MAX_FILE_BYTES).toString())
+  const text = ifIntact(() => fs.readFile(path, MAX_FILE_BYTES).toString())
   try {
     return (JSON.parse(text ?? 'null') as Record<string, unknown> | null) ?? undefined
   } catch (error) {
@@ -90,8 +90,7 @@ export function readMirrorFile(fs: FileSystem, path: string): Record<string, unk
 
 /** Undefined unless the log directory is a mirror, or a topic that one has set aside. A damaged file tells nothing. */
 export function readMirrorState(fs: FileSystem, root: string): MirrorState | undefined {
-  const isMirror = ifReadable(() => fs.exists(join(root, MIRROR_NAME))) === true
-  if (!isMirror && !isReplacedTopic(root)) return undefined
+  if (!fs.exists(join(root, MIRROR_NAME)) && !isReplacedTopic(root)) return undefined
   const found = readMirrorFile(fs, join(root, MIRROR_STATE_NAME))
   return isState(found) ? { ...found, topics: found.topics.map(withParsedOffsets) } : UNKNOWN_STATE
 }

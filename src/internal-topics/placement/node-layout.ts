@@ -20,7 +20,7 @@ import { lastInSync, type PartitionState } from '../metadata/partition-state.ts'
 import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState, TopicState } from '../metadata/state.ts'
 import { cleanedTopics, type Compaction, compactionOf } from './compaction.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
   directoriesNear,
   partitionFoldersIn,
@@ -68,7 +68,7 @@ const NO_METADATA: ReadableMetadata = { found: undefined, notes: [], error: unde
  * directory is often only a part of what there is: a node may have several (JBOD), of which only one holds the metadata log, other
  * brokers have other partitions, and older segments may be in remote storage (see `tiering.ts`).
  *
- * Everything is read when it is first asked for, and only once. Files that cannot be read count as absent.
+ * Everything is read when it is first asked for, and only once. Damaged files count as absent, and a failed read is thrown.
  */
 export class NodeLayout {
   readonly fs: FileSystem
@@ -90,9 +90,8 @@ export class NodeLayout {
   readonly #nearby = once(() => this.#partitionsIn(this.#near()))
 
   readonly #metadataDir = once(() => {
-    const hasLog = ({ path }: LogDirectory): boolean =>
-      ifReadable(() => this.fs.exists(join(path, METADATA_FOLDER))) === true
-    return (this.#named().find(hasLog) ?? this.#near().find(hasLog))?.path
+    const hasLog = (path: string): boolean => this.fs.exists(join(path, METADATA_FOLDER))
+    return this.#paths.find(hasLog) ?? this.#near().find(({ path }) => hasLog(path))?.path
   })
 
   readonly #metadata = once(() => {
@@ -126,7 +125,7 @@ export class NodeLayout {
     if (this.metadata.error === undefined) return this
     return new NodeLayout(this.#paths, {
       fs,
-      stateOf: (dir) => ifReadable(() => readDamagedMetadata(fs, dir)),
+      stateOf: (dir) => ifIntact(() => readDamagedMetadata(fs, dir)),
     })
   })
 
@@ -153,11 +152,11 @@ export class NodeLayout {
   )
 
   /**
-   * What dead writers have left of their locks in a log directory; undefined if it cannot be listed.
+   * What dead writers have left of their locks in a log directory; undefined leaves the search to each lock.
    * @internal
    */
   readonly lockLeftoversIn = memoized((root: string): readonly string[] | undefined =>
-    ifReadable(() => lockLeftoversIn(this.fs, root)),
+    bestEffort(() => lockLeftoversIn(this.fs, root)),
   )
 
   readonly sideFilesOf = memoized((partitionDir: string) => readSideFiles(this.fs, partitionDir))
@@ -414,7 +413,7 @@ export class NodeLayout {
   }
 
   #list(dir: string): readonly string[] {
-    return ifReadable(() => this.foldersIn(dir)) ?? []
+    return ifIntact(() => this.foldersIn(dir)) ?? []
   }
 }
 

@@ -8,7 +8,7 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 import type { ConfigValues } from '../metadata/image.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import type { NodeLayout } from './node-layout.ts'
 
 /** The two starts of a partition with tiered storage (KIP-405). The offsets from the first up to the second are only in remote storage. */
@@ -51,7 +51,8 @@ export function remoteOffsetsOf(
   const starts = startsOf(node, dir, firstBase)
   if (starts === undefined) return undefined
   const { checkpoint, firstEpochStart } = starts
-  if ((checkpoint ?? firstEpochStart ?? 0n) >= firstBase) return undefined
+  // If the leader epochs cannot be read, the metadata log decides.
+  if ((checkpoint ?? bestEffort(firstEpochStart) ?? 0n) >= firstBase) return undefined
   return decide(node, starts)
 }
 
@@ -60,12 +61,12 @@ interface Starts {
   /** From `log-start-offset-checkpoint`. Kafka always writes it for a tiered partition, for others only if it is above the first base. */
   readonly checkpoint: bigint | undefined
   /** From `leader-epoch-checkpoint`, which reaches back to the log start. */
-  readonly firstEpochStart: bigint | undefined
+  readonly firstEpochStart: () => bigint | undefined
   readonly firstBase: bigint
 }
 
 function firstBaseOf({ fs }: NodeLayout, dir: string): bigint {
-  return ifReadable(() => segmentBases(fs, resolve(dir)))?.[0] ?? 0n
+  return ifIntact(() => segmentBases(fs, resolve(dir)))?.[0] ?? 0n
 }
 
 function startsOf(node: NodeLayout, dir: string, firstBase: bigint): Starts | undefined {
@@ -73,9 +74,7 @@ function startsOf(node: NodeLayout, dir: string, firstBase: bigint): Starts | un
   const name = basename(path)
   const folder = parsePartitionFolder(name)
   if (folder === undefined || folder.suffix !== undefined) return undefined
-  const epochs = ifReadable(() =>
-    LeaderEpochs.read(node.fs, join(path, LEADER_EPOCH_CHECKPOINT_NAME)),
-  )
+  const epochs = join(path, LEADER_EPOCH_CHECKPOINT_NAME)
   const checkpoints = node
     .viewOf(dirname(path))
     .renewed(node.fs)
@@ -83,7 +82,8 @@ function startsOf(node: NodeLayout, dir: string, firstBase: bigint): Starts | un
   return {
     topic: folder.topic,
     checkpoint: checkpoints.get(checkpointedName(name)),
-    firstEpochStart: epochs?.entries[0]?.startOffset,
+    firstEpochStart: () =>
+      ifIntact(() => LeaderEpochs.read(node.fs, epochs))?.entries[0]?.startOffset,
     firstBase,
   }
 }
@@ -93,9 +93,9 @@ function decide(node: NodeLayout, starts: Starts): Tiering | undefined {
   const { topic, checkpoint, firstEpochStart, firstBase } = starts
   const configs = node.configsOf(topic)
   // After a crash the checkpoint of an ordinary partition may be stale, but retention has cut its leader epochs at once.
-  const isSuggested =
-    checkpoint !== undefined && checkpoint < firstBase && (firstEpochStart ?? firstBase) < firstBase
-  if (configs === undefined ? !isSuggested : !isTiered(configs)) return undefined
+  const isSuggested = (): boolean =>
+    (checkpoint ?? firstBase) < firstBase && (firstEpochStart() ?? firstBase) < firstBase
+  if (configs === undefined ? !isSuggested() : !isTiered(configs)) return undefined
   return tieringAt(checkpoint, firstBase, configs !== undefined)
 }
 

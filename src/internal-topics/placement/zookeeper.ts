@@ -12,7 +12,7 @@ import {
 import { readDamagedMetadata } from '../metadata/damaged-log.ts'
 import type { ReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState } from '../metadata/state.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { directoriesNear, logDirectoryAt, partitionFoldersIn } from './directories.ts'
 import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../metadata/log.ts'
 
@@ -60,7 +60,7 @@ export function metadataModeOf(
       .find(hasLog)
   const known =
     state ??
-    (withLog === undefined ? undefined : ifReadable(() => readDamagedMetadata(fs, withLog)))
+    (withLog === undefined ? undefined : ifIntact(() => readDamagedMetadata(fs, withLog)))
   const brokers = [...(known?.brokers.values() ?? [])].filter(
     ({ brokerId }) => brokerId === (own.meta?.nodeId ?? brokerId),
   )
@@ -79,7 +79,7 @@ export function isOfZooKeeper(fs: FileSystem, root: string, state?: MetadataStat
 /** Even a damaged `meta.properties` may show who wrote it, because the two versions have other names for the node's id. */
 function formattedFor(fs: FileSystem, root: string): MetadataMode | undefined {
   if (!has(fs, root, META_PROPERTIES_NAME)) return undefined
-  const properties = ifReadable(() => readProperties(fs, join(root, META_PROPERTIES_NAME)))
+  const properties = ifIntact(() => readProperties(fs, join(root, META_PROPERTIES_NAME)))
   if (properties === undefined) return undefined
   const version = properties.get('version')
   if (version !== '1' && properties.has('broker.id')) return 'zookeeper'
@@ -88,7 +88,7 @@ function formattedFor(fs: FileSystem, root: string): MetadataMode | undefined {
 
 /** A broker with ZooKeeper writes the broker epoch -1 into the marker of a clean stop. Older releases of both kinds leave it empty. */
 export function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefined {
-  const marker = ifReadable(() => fs.readFile(join(root, CLEAN_SHUTDOWN_NAME), MAX_MARKER_BYTES))
+  const marker = ifIntact(() => fs.readFile(join(root, CLEAN_SHUTDOWN_NAME), MAX_MARKER_BYTES))
   const epoch = /"brokerEpoch":(-?\d+)/.exec(marker?.toString() ?? '')?.[1]
   if (epoch === undefined) return undefined
   return epoch === '-1' ? 'zookeeper' : 'kraft'
@@ -97,7 +97,7 @@ export function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefine
 /** KRaft gives every partition a topic id. */
 function lacksTopicIds(fs: FileSystem, root: string): boolean {
   const names =
-    ifReadable(() => partitionFoldersIn(fs, root))
+    ifIntact(() => partitionFoldersIn(fs, root))
       ?.filter(isCheckpointedFolder)
       .slice(0, SAMPLED_PARTITIONS) ?? []
   return (
@@ -106,7 +106,7 @@ function lacksTopicIds(fs: FileSystem, root: string): boolean {
 }
 
 function has(fs: FileSystem, root: string, name: string): boolean {
-  return ifReadable(() => fs.exists(join(root, name))) === true
+  return fs.exists(join(root, name))
 }
 
 /**
@@ -123,7 +123,7 @@ export function unlessRolledBack(
   const topicConfigs = new Map<string, ReadonlyMap<string, string>>()
   let later: string | undefined
   for (const root of roots.filter((each) => isOfZooKeeper(fs, each, state))) {
-    for (const name of ifReadable(() => partitionFoldersIn(fs, root))?.filter(
+    for (const name of ifIntact(() => partitionFoldersIn(fs, root))?.filter(
       isCheckpointedFolder,
     ) ?? []) {
       const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { basename, dirname, join, resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import {
   dataRootOf,
   diskFileSystem,
@@ -109,18 +109,19 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
     return held
   }
 
+  /** A directory that cannot be examined is shown as it is on the disk, so whoever needs it meets the same failure. */
   #hold(dir: string): HeldFolder | undefined {
     const disk = this.#disk
-    if (ifReadable(() => isDataRoot(disk, dir)) === true) {
-      const isLive = ifReadable(() => hasLiveWriter(disk, dir, dir)) === true
+    if (bestEffort(() => isDataRoot(disk, dir)) === true) {
+      const isLive = bestEffort(() => hasLiveWriter(disk, dir, dir)) === true
       this.#roots.set(dir, isLive ? holdRoot(disk, dir) : undefined)
       return this.#roots.get(dir)
     }
     // The checkpoints are held first, so that they name no offset beyond the end of a log.
-    const root = ifReadable(() => dataRootOf(disk, dir))
+    const root = bestEffort(() => dataRootOf(disk, dir))
     const liveRoot = root !== undefined && this.#held(root) !== undefined ? root : undefined
     const held =
-      ifReadable(() => isLogInUse(disk, dir, liveRoot)) === true
+      bestEffort(() => isLogInUse(disk, dir, liveRoot)) === true
         ? holdPartition(disk, dir, (count) => this.#makeRoom(count))
         : undefined
     if (held === undefined) this.#others.add(dir)

@@ -1,6 +1,6 @@
 /** Which files a dry run sees of a directory that is being written: those of the log, without the steps that the writer has begun. */
 import { join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   DELETED_SUFFIX,
@@ -48,7 +48,7 @@ export function holdRoot(disk: FileSystem, dir: string): HeldFolder {
 }
 
 /**
- * Undefined if the directory cannot be listed.
+ * Undefined if the directory is gone.
  * @param makeRoom is told how many files are about to be held
  */
 export function holdPartition(
@@ -57,7 +57,7 @@ export function holdPartition(
   makeRoom: (fileCount: number) => void,
 ): HeldFolder | undefined {
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-    const listing = ifReadable(() => listingOf(disk, dir))
+    const listing = ifIntact(() => listingOf(disk, dir))
     if (listing === undefined) return undefined
     const names = lastingAmong(listing.files)
     makeRoom(names.length)
@@ -110,7 +110,7 @@ function belongTogether(
   stats: ReadonlyMap<string, FileStat>,
 ): boolean {
   const active = offsetsOfFiles([...stats.keys()], LOG_SUFFIX).at(-1)
-  return lastingAmong(ifReadable(() => listingOf(disk, dir).files) ?? []).every((name) => {
+  return lastingAmong(ifIntact(() => listingOf(disk, dir).files) ?? []).every((name) => {
     const base = offsetOfFileName(name)
     if (base === undefined || (active !== undefined && base >= active)) return true
     return stats.has(name) && disk.stat(join(dir, name))?.inode === stats.get(name)?.inode
@@ -129,7 +129,7 @@ function withoutSwaps(
   listed: readonly string[],
 ): Map<string, ShownFile> {
   const swaps = finishedSwaps(listed)
-  const range = ifReadable(() => offsetsOfSwaps(readingContext(held, dir), swaps))
+  const range = ifIntact(() => offsetsOfSwaps(readingContext(held, dir), swaps))
   const isReplaced = (name: string): boolean => {
     const base = offsetOfFileName(name)
     if (range === undefined || base === undefined) return false

@@ -1,5 +1,5 @@
 import { closeAfter } from '../../base/close-after.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   eventAfter,
   type FileSystem,
@@ -15,7 +15,7 @@ import { believedHeaders } from '../scan/believed-headers.ts'
  * @param maxSize what the file had when it was held
  */
 export function writtenSizeOf(fs: FileSystem, path: string, maxSize: number): number {
-  return ifReadable(() => findEnd(fs, path, maxSize)) ?? maxSize
+  return ifIntact(() => findEnd(fs, path, maxSize)) ?? maxSize
 }
 
 function findEnd(fs: FileSystem, path: string, maxSize: number): number {

@@ -11,7 +11,7 @@ import type { ClusterLayout } from '../../internal-topics/placement/cluster-layo
 import { lossError } from '../losses/absence.ts'
 import { lostLogs } from '../losses/loss-report.ts'
 import type { LogAbsence } from '../losses/root-losses.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { MissingOffsets } from '../losses/missing-offsets.ts'
 import { intactBatches } from './intact-batches.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -83,7 +83,7 @@ function absencesIn(source: Source, isAdopted: (dir: string) => boolean): LogAbs
     .flatMap(partitionsAt)
     .filter(({ shown, hasLog, topic }) => isAdopted(shown) && hasLog && topic !== METADATA_TOPIC)
     .flatMap((path) =>
-      (ifReadable(() => new MissingOffsets(path).within()) ?? []).map((absence) => ({
+      (ifIntact(() => new MissingOffsets(path).within()) ?? []).map((absence) => ({
         path,
         absence,
       })),

@@ -1,7 +1,7 @@
 /** Finds the backups of repairs, and reads their manifests. */
 import { basename, dirname, join, resolve } from 'node:path'
 import { InvalidInputError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   BACKUP_FOLDER_PREFIX,
   BACKUP_MANIFEST_NAME,
@@ -57,7 +57,7 @@ function foldersIn(fs: FileSystem, parent: string): string[] {
 
 function toRestore(fs: FileSystem, folders: readonly string[]): Backup[] {
   return folders.flatMap((backupDir) => {
-    const manifest = ifReadable(() => readManifest(fs, backupDir))
+    const manifest = ifIntact(() => readManifest(fs, backupDir))
     if (manifest === undefined || fs.exists(join(backupDir, RESTORED_NAME))) return []
     return { backupDir, manifest }
   })

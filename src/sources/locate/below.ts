@@ -1,6 +1,6 @@
 import { basename, join, relative, sep } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
   BACKUP_FOLDER_PREFIX,
@@ -53,7 +53,7 @@ export function refuseRedpanda(path: string, names: readonly string[]): void {
 /** What to tell somebody who writes partitions into Redpanda's data directory; undefined elsewhere. */
 export function redpandaNote(root: string, fs: FileSystem = diskFileSystem): string | undefined {
   const hasSegment = (dir: string, depth: number): boolean => {
-    const names = ifReadable(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
+    const names = bestEffort(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
     if (depth === 0) return names.some(isRedpandaName)
     return names.slice(0, SAMPLED_NAMES).some((name) => hasSegment(join(dir, name), depth - 1))
   }
@@ -81,7 +81,7 @@ export function refuseVolume(fs: FileSystem, dir: string, shown: string): void {
   const current = all.filter((path) => !isInSnapshotOrTrash(shown, path))
   const below = current.length > 0 ? current : all
   const isLog = (path: string): boolean => isLogFolder(fs, join(dir, relative(shown, path)))
-  throw new VolumeError(shown, below, { areLogs: ifReadable(() => below.every(isLog)) === true })
+  throw new VolumeError(shown, below, { areLogs: bestEffort(() => below.every(isLog)) === true })
 }
 
 /** A directory has log directories further down. */
@@ -102,10 +102,13 @@ export class VolumeError extends NotAPartitionError {
 /** Whether a directory has log directories or logs further down, other than the backups of repairs. */
 export function holdsLogsBelow(fs: FileSystem, dir: string): boolean {
   const isBackup = (name: string): boolean => name.startsWith(BACKUP_FOLDER_PREFIX)
-  return (ifReadable(() => logDirectoriesBelow(fs, dir, dir, isBackup)) ?? []).length > 0
+  return (ifIntact(() => logDirectoriesBelow(fs, dir, dir, isBackup)) ?? []).length > 0
 }
 
-/** The paths, from `shown` on, of the directories that have a broker's files or a directory with segments. Only links to a log directory are followed. */
+/**
+ * The paths, from `shown` on, of the directories that have a broker's files or a directory with segments.
+ * Only links to a log directory are followed, and what cannot be read, such as `lost+found`, is skipped.
+ */
 function logDirectoriesBelow(
   fs: FileSystem,
   dir: string,
@@ -116,14 +119,14 @@ function logDirectoriesBelow(
   const queue = [{ below: '', depth: 0 }]
   for (const { below, depth } of queue) {
     const path = join(dir, below)
-    const names = ifReadable(() => fs.list(path)) ?? []
+    const names = bestEffort(() => fs.list(path)) ?? []
     refuseRedpanda(shown, names)
-    if (depth > 0 && ifReadable(() => isDataRoot(fs, path)) === true) found.add(join(shown, below))
+    if (depth > 0 && bestEffort(() => isDataRoot(fs, path)) === true) found.add(join(shown, below))
     else if (depth > 0 && names.some((name) => parseFileName(name)?.kind === 'log')) {
       found.add(join(shown, below, depth > 1 ? '..' : ''))
     } else if (depth <= MAX_DEPTH) {
       for (const name of names.slice(0, MAX_DIRECTORIES - queue.length)) {
-        if (!isLeftOut(name) && ifReadable(() => isSearched(fs, join(path, name))) === true)
+        if (!isLeftOut(name) && bestEffort(() => isSearched(fs, join(path, name))) === true)
           queue.push({ below: join(below, name), depth: depth + 1 })
       }
     }

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { type FileSystem, logFileName, segmentBases, topicIdIn } from '../../storage/index.ts'
@@ -52,7 +52,7 @@ function byClusterId(
   const ambiguous = [...Map.groupBy(roots, idOf).values()].flatMap((group) => {
     const quorums = group
       .map(({ dir }) => join(dir, METADATA_FOLDER, QUORUM_STATE_NAME))
-      .map((path) => ifReadable(() => readQuorumState(fs, path))?.voters ?? [])
+      .map((path) => ifIntact(() => readQuorumState(fs, path))?.voters ?? [])
       .filter((voters) => voters.length > 0)
     return quorums.some((a) => quorums.some((b) => !a.some((id) => b.includes(id)))) ? group : []
   })
@@ -67,7 +67,7 @@ function areOfSeveralNodes(roots: readonly DataRootPath[]): boolean {
 function marksOf(root: DataRootPath): readonly string[] {
   return currentPartitions(root)
     .filter(({ topic }) => topic !== METADATA_TOPIC)
-    .flatMap((each) => topicIdIn(each.fs, each.dir) ?? ifReadable(() => firstBatchesOf(each)) ?? [])
+    .flatMap((each) => topicIdIn(each.fs, each.dir) ?? ifIntact(() => firstBatchesOf(each)) ?? [])
 }
 
 function firstBatchesOf({ fs, dir, name }: PartitionPath): readonly string[] {
@@ -94,7 +94,7 @@ export function resolvePaths(
       return resolveOne(path, fs, nodes)
     } catch (error) {
       if (!(error instanceof VolumeError)) throw error
-      const below = ifReadable(() => error.below.map((each) => resolvePath(each, fs, nodes)))
+      const below = ifIntact(() => error.below.map((each) => resolvePath(each, fs, nodes)))
       if (below === undefined) throw error
       volumes.set(error, below)
       return below

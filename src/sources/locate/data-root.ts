@@ -9,7 +9,7 @@ import {
 } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
 import { refuseVolume } from './below.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 
 /**
  * Throws InvalidArgumentError for a path that cannot be a log directory: a file, a volume with log directories further down, or the
@@ -28,8 +28,9 @@ export function requireDataRoot(dir: string, fs: FileSystem, isAdopting = false)
   }
   if (stat === undefined) return
   const names = fs.list(dir)
+  // An entry that cannot be read, such as `lost+found`, does not make a log directory.
   const isRoot =
-    isDataRoot(fs, dir) || names.some((name) => ifReadable(() => holdsLog(fs, join(dir, name))))
+    isDataRoot(fs, dir) || names.some((name) => bestEffort(() => holdsLog(fs, join(dir, name))))
   if (!holdsLog(fs, dir) && !isLogFolder(fs, dir)) {
     if (!isRoot && !(isAdopting && names.includes(UNFINISHED_NAME)))
       refuseVolume(fs, resolve(dir), dir)

@@ -1,6 +1,6 @@
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import {
   diskFileSystem,
   type FileSystem,
@@ -58,11 +58,11 @@ export function refuseTopicInLog(
   let dir = resolve(root)
   while (!fs.exists(dir) && dir !== dirname(dir)) dir = dirname(dir)
   if (!isFolder(fs, dir) || isDataRoot(fs, dir)) return
-  const names = ifReadable(() => fs.list(dir)) ?? []
   const isPartition = isPartitionName(dir) && isNamedPartition(fs, dir)
-  if (!isPartition && ifReadable(() => isLogFolder(fs, dir)) !== true) return
+  // A user may be allowed to write to a directory without listing it, and that proves no log.
+  if (!isPartition && bestEffort(() => isLogFolder(fs, dir)) !== true) return
   const isRoot = dir === resolve(root)
-  if (isRoot && names.some((name) => parsePartitionFolder(name)?.topic === topic)) return
+  if (isRoot && fs.list(dir).some((name) => parsePartitionFolder(name)?.topic === topic)) return
   if (!isRoot && !hasWriterFiles(fs, dir)) return
   throw new InvalidArgumentError(
     `${root} is ${isRoot ? 'a partition' : `inside the partition ${dir}`}, and cannot hold the topic ${topic}`,

@@ -1,7 +1,7 @@
 /** Makes the omissions for records that a read needs of a bucket, or of files that it passes over. */
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { REMOTE_HINT, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
@@ -160,7 +160,7 @@ function startsBefore(
   timestamp: bigint | undefined,
 ): boolean {
   if (timestamp === undefined) return true
-  const first = ifReadable(() => searchTime(readOnlyContext(fs, dir), 0n, { startOffset }).found)
+  const first = ifIntact(() => searchTime(readOnlyContext(fs, dir), 0n, { startOffset }).found)
   return first === undefined || timestamp < first.timestamp
 }
 

@@ -2,7 +2,7 @@
 import { extname } from 'node:path'
 import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { isSnapshotHeader } from '../../internal-topics/metadata/kraft-control.ts'
 import { LOG_OVERHEAD_BYTES, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
@@ -93,7 +93,7 @@ export function findSuffix(name: string, file: OpenFile, head: Buffer): Suffix |
   using walk = walkFromAnyOffset(file, 'checked')
   const first = walk.next()
   if (first?.kind === 'batch')
-    return ifReadable(() => isSnapshotHeader(first.batch)) === true ? '.checkpoint' : '.log'
+    return ifIntact(() => isSnapshotHeader(first.batch)) === true ? '.checkpoint' : '.log'
   if (suffix !== undefined) return suffix
   if (first?.kind === 'unreadable' && first.next === 'batch') return '.log'
   // A batch at offset 0 begins with zeros, up to the last byte of its size.

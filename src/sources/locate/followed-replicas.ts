@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { topicIdIn } from '../../storage/index.ts'
 import type { ClusterPaths } from './cluster-paths.ts'
@@ -88,9 +88,10 @@ export class FollowedReplicas {
   ): Record<'own' | 'best' | 'newer', SeenReplica | undefined> {
     if (read.topicId !== this.#topicId) this.#formerIds = new Set(this.#seenIds)
     this.#topicId = read.topicId
+    // A replica that cannot be read now is compared again the next time.
     const all = this.#cluster
       .placesOf(this.#name)
-      .flatMap((path) => ifReadable(() => this.#replicaAt(path)) ?? [])
+      .flatMap((path) => bestEffort(() => this.#replicaAt(path)) ?? [])
     const isSame = ({ topicId }: SeenReplica): boolean =>
       topicId === undefined || topicId === (read.topicId ?? topicId)
     const own = all.find((each) => each.path.dir === read.dir && isSame(each))

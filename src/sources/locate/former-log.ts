@@ -1,7 +1,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
   checkpointedName,
@@ -76,10 +76,6 @@ export class FormerLog {
   readonly root: RootState | undefined
   /** Offsets below it were deleted on purpose. */
   readonly logStartOffset: bigint
-  /** The cleaner's checkpoint. */
-  readonly cleanedTo: bigint | undefined
-  /** The cleaner may have removed offsets below it. Unlike a checkpoint, it says nothing of those above. */
-  readonly compactedBelow: bigint
   /** The base offsets of the segments that are there, rising. */
   readonly bases: readonly bigint[]
   /** The base offsets of segments that have an offset index and no log, rising. */
@@ -88,7 +84,10 @@ export class FormerLog {
   readonly snapshots: readonly bigint[]
   /** The base offsets of the logs that a cleaner is writing, is putting in place, or has replaced. Retention deletes logs too. */
   readonly cleanerLogs: Readonly<Record<'cleaned' | 'swapped' | 'deleted', readonly bigint[]>>
+  readonly #cleanedTo: () => bigint | undefined
   readonly #readCleanedTo: () => bigint | undefined
+  /** The partition's own files show that the cleaner has reached this offset. */
+  readonly #markedBelow: bigint
   #epochs: readonly EpochEntry[] | undefined
   #largestBytes: number | undefined
   #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
@@ -113,13 +112,15 @@ export class FormerLog {
     this.names = names
     this.bases = offsetsOf(names, LOG_SUFFIX)
     const claimed = log.isCleaned === true ? this.bases.at(-1) : undefined
-    const cleanedToIn = (checkpoints: typeof view): bigint | undefined =>
-      checkpoints.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME).get(checkpointedName(name))
-    this.cleanedTo = this.root === undefined ? claimed : cleanedToIn(view)
-    this.#readCleanedTo = () => cleanedToIn(node.currentViewOf(root, current))
+    const cleanedToIn = (checkpoints: typeof view): (() => bigint | undefined) => {
+      const offsets = checkpoints.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME)
+      return () => offsets.get(checkpointedName(name))
+    }
+    this.#cleanedTo = this.root === undefined ? () => claimed : cleanedToIn(view)
+    this.#readCleanedTo = () => cleanedToIn(node.currentViewOf(root, current))()
     const stored = storedOffsetsOf(current, dir, this.root)
     const marks = listed.flatMap((each) => offsetOfPassMark(each) ?? [])
-    this.compactedBelow = highest(0n, this.cleanedTo, stored.compactedBelow, ...marks)
+    this.#markedBelow = highest(0n, stored.compactedBelow, ...marks)
     const deleted = offsetsOf(names, DELETED_SUFFIX)
     const known = new Set([...this.bases, ...deleted])
     const [firstBase = 0n] = this.bases
@@ -133,6 +134,16 @@ export class FormerLog {
       swapped: offsetsOf(listed, LOG_SUFFIX + SWAP_SUFFIX),
       deleted: offsetsOf(listed, LOG_SUFFIX + DELETED_SUFFIX),
     }
+  }
+
+  /** The cleaner's checkpoint. A failed read of it is thrown only here, because a log without gaps does not need it. */
+  get cleanedTo(): bigint | undefined {
+    return this.#cleanedTo()
+  }
+
+  /** The cleaner may have removed offsets below it. Unlike a checkpoint, it says nothing of those above. */
+  get compactedBelow(): bigint {
+    return highest(this.#markedBelow, this.cleanedTo)
   }
 
   /** Whether the cleaner's checkpoint has reached an offset by now. A pass may have ended since the node's checkpoints were read. */
@@ -189,11 +200,11 @@ export function offsetsOf(names: readonly string[], suffix: string): bigint[] {
     .sort((a, b) => (a < b ? -1 : 1))
 }
 
-/** An index that cannot be read proves nothing, and gives no entries. */
+/** An index that is absent or damaged proves nothing, and gives no entries. */
 function withIndex<E>(open: () => Index<E>, read: (index: Index<E>) => E[]): E[] {
-  const index = ifReadable(open)
+  const index = ifIntact(open)
   try {
-    return (index && ifReadable(() => read(index))) ?? []
+    return (index && ifIntact(() => read(index))) ?? []
   } finally {
     index?.close()
   }

@@ -1,7 +1,7 @@
 /** Tells the logs of a directory that are not named like partitions from the spare copies of its other logs. */
 import { join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import type { NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import type { Batch } from '../../records/batch.ts'
 import { type FileSystem, freeLogsIn, offsetOfFileName } from '../../storage/index.ts'
@@ -64,12 +64,13 @@ export function withoutSpares(
 ): readonly PartitionPath[] {
   if (logs.length === 0) return []
   const all = [...originals, ...logs]
-  const firstOf = memoized((log: PartitionPath) => ifReadable(() => findFirst(log)))
-  const lastOf = memoized((log: PartitionPath) => ifReadable(() => findLast(log)))
+  // A log that cannot be read is not proven to be a copy, so it stays and its reader reports it.
+  const firstOf = memoized((log: PartitionPath) => bestEffort(() => findFirst(log)))
+  const lastOf = memoized((log: PartitionPath) => bestEffort(() => findLast(log)))
   const byStart = Map.groupBy(all, (log) => firstOf(log)?.crc)
   const isCopy = (log: PartitionPath, of: PartitionPath): boolean => {
     const isShared = (mark: Mark | undefined): boolean =>
-      mark !== undefined && ifReadable(() => findBatch(of, mark.lastOffset))?.crc === mark.crc
+      mark !== undefined && bestEffort(() => findBatch(of, mark.lastOffset))?.crc === mark.crc
     if (!log.name.includes(of.name)) return isShared(firstOf(log)) && isShared(lastOf(log))
     const { topicId } = sideFilesOf(log)
     const isOfTopic = topicId !== undefined && topicId === sideFilesOf(of).topicId

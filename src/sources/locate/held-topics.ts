@@ -1,5 +1,5 @@
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
 import type { Omission, Reporting } from '../omission.ts'
 import { roomForFiles } from '../scan/held-files.ts'
@@ -147,9 +147,10 @@ export class HeldTopics {
   /** Whether the answer has records of a topic, so that it is not whole without a partition that a broker has deleted. */
   isMissed(partition: PartitionPath): boolean {
     const topic = this.#entries.get(partition)?.topic
+    // A partition that cannot be listed is reported in its own turn.
     const isInAnswer = ({ state, live }: Entry): boolean =>
       state !== 'new' ||
-      (live.path.dir !== partition.dir && ifReadable(() => live.listed) !== undefined)
+      (live.path.dir !== partition.dir && bestEffort(() => live.listed) !== undefined)
     return topic !== undefined && (topic.hasRest ??= topic.entries.some(isInAnswer))
   }
 

@@ -2,7 +2,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { countUpTo } from '../../base/collections/count-while.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
   type FileSystem,
@@ -174,7 +174,7 @@ export class JoinedLog {
   /** The offsets between the files that may have records. */
   gaps(): OffsetSpan[] {
     const { placed, whole } = this
-    const beside = (ifReadable(() => this.#fs.list(this.shown)) ?? [])
+    const beside = (ifIntact(() => this.#fs.list(this.shown)) ?? [])
       .filter((name) => name.includes(LOG_SUFFIX))
       .flatMap((name) => offsetOfFileName(name) ?? [])
       .sort((a, b) => Number(a - b))
@@ -227,7 +227,7 @@ function looseOf({
 
 /** Whoever reads the file reports why it cannot be read. */
 function endOf({ partition: { fs, dir }, segment }: SegmentFile): bigint {
-  const end = ifReadable(() =>
+  const end = bestEffort(() =>
     endOfSegmentAt(readingContext(fs, dir), segment, { read: 'headers' }),
   )
   return highest(segment, end?.nextOffset)

@@ -64,6 +64,7 @@ function requestedStart({ firstBase, logStartOffset }: ReplicaLog): bigint {
 
 /** The checkpoints begin before the first segment if earlier ones are lost, or are in tiered storage. */
 function recordedStart({ path, logStartOffset }: ReplicaLog): bigint {
+  if (logStartOffset === 0n) return 0n
   const [first] = knownEpochs(path.fs, path.dir)
   const start = highest(0n, rootStateOf(path)?.logStartOffset, first?.startOffset)
   return lowest(start, logStartOffset)

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { NotAPartitionError, StorageIoError } from '../../base/errors.ts'
-import { ifReadable, isDataError } from '../../base/machine-failure.ts'
+import { ifIntact, isDataError } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import {
   logDirectoryAt,
@@ -293,7 +293,7 @@ export function untilNoneMoves(
   resolveAll: () => readonly ResolvedPath[],
 ): readonly ResolvedPath[] {
   const hasChanged = ({ dir, node }: DataRootPath): boolean =>
-    String(ifReadable(() => partitionFoldersIn(fs, dir))) !== String(node.foldersIn(dir))
+    String(ifIntact(() => partitionFoldersIn(fs, dir))) !== String(node.foldersIn(dir))
   for (let attempt = 1; ; attempt++) {
     const all = resolveAll()
     const roots = all.filter((found) => found.kind === 'data-root')

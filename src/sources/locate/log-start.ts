@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import {
   OWN_CHECKPOINT_NAME,
   readConfirmedOffsets,
@@ -31,7 +31,13 @@ export function offsetsOf(partition: PartitionPath, checkpoints?: 'last-read'): 
   const held = heldOffsetsOf(partition)
   if (held !== undefined) return held
   const root = rootStateOf(partition, checkpoints)
-  return { logStartOffset: storedStartOf(partition, root), highWatermark: root?.highWatermark }
+  return {
+    logStartOffset: storedStartOf(partition, root),
+    // Most readers do without the high watermark, and so without its checkpoint.
+    get highWatermark() {
+      return root?.highWatermark
+    },
+  }
 }
 
 function heldOffsetsOf({ fs }: PartitionPath): StoredOffsets | undefined {
@@ -40,7 +46,7 @@ function heldOffsetsOf({ fs }: PartitionPath): StoredOffsets | undefined {
 
 /**
  * Says that deleted records may be back, because the log start in a partition's own checkpoint does
- * not count. If that file cannot be read, the first leader epoch still shows where the log began.
+ * not count. If that file is damaged, the first leader epoch still shows where the log began.
  *
  * @param isExpected a missing file counts too. Most partitions are Kafka's, and never had one.
  */
@@ -49,7 +55,7 @@ export function lostStartNote(
   isExpected = false,
 ): string | undefined {
   const { fs, dir, node, shown = dir } = log
-  return ifReadable(() => {
+  return bestEffort(() => {
     const isThere = fs.exists(join(dir, OWN_CHECKPOINT_NAME))
     if (!isThere && (!isExpected || node !== undefined)) return undefined
     const { stored } = readConfirmedOffsets(fs, dir)

@@ -5,7 +5,7 @@ import { NewerMetadataError } from '../../internal-topics/metadata/newer-records
 import { readPiecedLog } from '../../internal-topics/metadata/pieced-log.ts'
 import { readReadableMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import type { ChosenMetadata } from '../../internal-topics/placement/cluster-layout.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, isFailedRead } from '../../base/machine-failure.ts'
 import { unlessRolledBack } from '../../internal-topics/placement/zookeeper.ts'
 import { topicIdIn } from '../../storage/index.ts'
 import { MetadataCopy, newestFirst } from './metadata-copy.ts'
@@ -84,7 +84,8 @@ export class MetadataChoice {
     if (best?.contents.error === undefined || this.log !== undefined) return undefined
     const older = this.copies.find(({ contents }) => contents.log !== undefined)
     if (older === undefined) return undefined
-    if (best.contents.error instanceof NewerMetadataError) return best.contents.error
+    const { error } = best.contents
+    if (error instanceof NewerMetadataError || isFailedRead(error)) return error
     const { message, file, position, offset } = best.contents.error
     return new CorruptBatchError(`the newest metadata cannot be read: ${message}`, {
       file,
@@ -107,7 +108,8 @@ export class MetadataChoice {
     if (error === undefined) return notes
     const outcome =
       this.log === undefined ? 'no older copy is taken' : 'other files hold the same records'
-    const state = error instanceof NewerMetadataError ? 'cannot be read' : 'is damaged'
+    const isDamaged = !(error instanceof NewerMetadataError || isFailedRead(error))
+    const state = isDamaged ? 'is damaged' : 'cannot be read'
     return [...notes, `the newest metadata, in ${shown}, ${state} (${error.message}); ${outcome}`]
   }
 
@@ -139,8 +141,9 @@ export class MetadataChoice {
       related.flatMap((copy) => copy.snapshots),
       [({ offset }) => offset],
     )
+    // Any files will do whose records reach the end of the best copy.
     for (const snapshot of [...snapshots, undefined]) {
-      const log = ifReadable(() => readPiecedLog(fs, [dir, ...dirs], snapshot, best.endOffset))
+      const log = bestEffort(() => readPiecedLog(fs, [dir, ...dirs], snapshot, best.endOffset))
       if (log !== undefined)
         return log.endOffset > 0n && log.endOffset >= best.endOffset ? log : undefined
     }

@@ -1,7 +1,7 @@
 import { basename, dirname } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
-import { ifReadable, isDataError } from '../../base/machine-failure.ts'
+import { ifIntact, isDataError } from '../../base/machine-failure.ts'
 import { type MetadataLog, readMetadataLog } from '../../internal-topics/metadata/log.ts'
 import { type SnapshotFile, snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
@@ -38,7 +38,7 @@ export class MetadataCopy {
     const { logStartOffset, logEndOffset, lastEpoch } = extentOf(path)
     this.path = path
     this.meta = logDirectoryAt(fs, dirname(dir)).meta
-    this.snapshots = ifReadable(() => snapshotsIn(fs, dir)) ?? []
+    this.snapshots = ifIntact(() => snapshotsIn(fs, dir)) ?? []
     this.logStartOffset = logStartOffset
     this.logEndOffset = logEndOffset
     const { epoch = 0, offset } = this.snapshots.at(-1) ?? {}
@@ -75,7 +75,7 @@ export class MetadataCopy {
 
   /** Undefined if no intact batch holds the offset. */
   findBatch(offset: bigint): { crc: number; epoch: number; timestamp: bigint } | undefined {
-    return ifReadable(() => {
+    return ifIntact(() => {
       for (const { baseOffset, crc, partitionLeaderEpoch, maxTimestamp } of this.batchesFrom(
         offset,
       ))

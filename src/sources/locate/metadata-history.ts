@@ -1,5 +1,5 @@
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import type { MetadataCopy } from './metadata-copy.ts'
 
@@ -40,7 +40,7 @@ export function findConflict(
     const differ = `their records differ from offset ${offset} on`
     const epoch = older.findBatch(offset)?.epoch
     if (epoch === newer.findBatch(offset)?.epoch) return `${differ}, in the same epoch ${epoch}`
-    const created = ifReadable(() => [...topicsCreated(older, offset)]) ?? []
+    const created = ifIntact(() => [...topicsCreated(older, offset)]) ?? []
     // No topic is created before the first records of a log are committed.
     const wasCommitted = committed > offset || created.some((id) => offset === 0n || isOnDisk(id))
     return wasCommitted ? `${differ}, although the older ones were committed` : undefined

@@ -1,5 +1,5 @@
 import { basename, dirname, join, sep } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -86,7 +86,7 @@ function wordsOf(fs: FileSystem, found: readonly PassedOver[]): string[] {
     const [dir, ending] = [dirname(pattern), endingOf(pattern)]
     const isOnDisk = fs.mounts?.archiveOf?.(dir) === undefined && !fs.mounts?.isOverNetwork(dir)
     const isExact = (): boolean =>
-      ifReadable(() => fs.list(dir))?.filter((name) => name.endsWith(ending)).length === own.length
+      bestEffort(() => fs.list(dir))?.filter((name) => name.endsWith(ending)).length === own.length
     const isPlain =
       /^[.\w]+$/.test(ending) && own.every(({ path }) => !basename(path).startsWith('.'))
     return own.length > 1 && isPlain && isOnDisk && !hasWindowsShell() && isExact()

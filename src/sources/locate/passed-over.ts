@@ -1,6 +1,6 @@
 /** The one place that finds what looks like a log in a named directory, and is not read with it. */
 import { basename, dirname, join, resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import {
   BACKUP_MANIFEST_NAME,
   type FileSystem,
@@ -124,7 +124,7 @@ export class PassedOverSearch {
   /** Searches a directory of which a command reads only a part, or nothing. */
   addFolder(dir: string, depth = 0): void {
     const fs = this.#fs
-    const names = ifReadable(() => fs.list(dir))
+    const names = bestEffort(() => fs.list(dir))
     if (names === undefined && depth <= 1 && fs.exists(dir)) this.#add(dir, 'unreadable')
     if (names === undefined || names.includes(BACKUP_MANIFEST_NAME)) return
     if (!this.#above.has(resolve(dir)) && this.#holdsLogs(dir, names)) return this.#add(dir, 'logs')
@@ -140,12 +140,12 @@ export class PassedOverSearch {
     for (const name of names) {
       const path = join(dir, name)
       if (isSideFile(name) || this.#isTaken(path)) continue
-      const found = ifReadable(() => follow(fs, path))
+      const found = bestEffort(() => follow(fs, path))
       // A link to a disk that is not mounted leads nowhere, unlike an entry that a broker has just deleted.
       if (
         found === undefined &&
         isLivePartitionFolder(name) &&
-        ifReadable(() => fs.stat(path))?.isSymbolicLink === true
+        bestEffort(() => fs.stat(path))?.isSymbolicLink === true
       )
         this.#add(path, 'unreadable')
       if (found === undefined || this.#taken.has(found.absolute)) continue
@@ -159,11 +159,11 @@ export class PassedOverSearch {
   #addFile(path: string, real: string, around: PartitionPath | undefined): void {
     const name = basename(path)
     const place = { name, isInPartition: around !== undefined }
-    const looked = ifReadable(() => ({ likeness: findLikeness(this.#fs, real, place) }))
+    const looked = bestEffort(() => ({ likeness: findLikeness(this.#fs, real, place) }))
     if (looked === undefined && isNamedLikeSegment(name)) this.#add(path, 'unreadable', { around })
     const likeness = looked?.likeness
     if (likeness === undefined) return
-    if (around !== undefined && ifReadable(() => isCopyOfSegment(around, name, likeness))) return
+    if (around !== undefined && bestEffort(() => isCopyOfSegment(around, name, likeness))) return
     this.#add(path, likeness.kind, {
       around,
       packer: likeness.kind === 'packed' ? likeness.packer : undefined,
@@ -191,7 +191,7 @@ export class PassedOverSearch {
       names.filter(isLivePartitionFolder).some((name) =>
         holdsSegments(
           join(dir, name),
-          ifReadable(() => fs.list(join(dir, name))),
+          bestEffort(() => fs.list(join(dir, name))),
         ),
       )
     )

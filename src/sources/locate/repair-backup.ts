@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import {
   BACKUP_MANIFEST_NAME,
   compareBackups,
@@ -16,7 +16,7 @@ interface Place {
 
 /** The backup of a repair has only the files that the repair changed, so what it lacks is still in its partition. */
 export function isRepairBackup({ fs, dir }: Place): boolean {
-  return ifReadable(() => fs.exists(join(dir, BACKUP_MANIFEST_NAME))) === true
+  return fs.exists(join(dir, BACKUP_MANIFEST_NAME))
 }
 
 /** The name that a file of a repair's backup had in its partition. The end of a truncated file is kept as `NAME.from-POSITION`. */
@@ -26,8 +26,8 @@ export function originalNameOf(name: string): string {
 
 /** The name of the file with the end of a truncated segment; undefined unless the directory is a repair's backup that has one. */
 export function findCutSegment({ fs, dir }: Place): string | undefined {
-  if (!isRepairBackup({ fs, dir })) return undefined
-  const names = ifReadable(() => fs.list(dir)) ?? []
+  // Whoever resolves the path reports that it cannot be read.
+  const names = bestEffort(() => (isRepairBackup({ fs, dir }) ? fs.list(dir) : [])) ?? []
   return names.find(
     (name) => !name.endsWith(LOG_SUFFIX) && originalNameOf(name).endsWith(LOG_SUFFIX),
   )
@@ -39,7 +39,7 @@ export function interruptionHint({
   dir,
   shown,
 }: Place & { readonly shown: string }): string | undefined {
-  const backups = ifReadable(() => backupsOf(fs, dir)) ?? []
+  const backups = bestEffort(() => backupsOf(fs, dir)) ?? []
   const last = backups.sort((a, b) => compareBackups(a.backupDir, b.backupDir)).at(-1)
   if (last === undefined || !isUnfinished(fs, last.backupDir)) return undefined
   const backup = shownBackup({ dir, shown }, last.backupDir)

@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { highest } from '../../base/collections/highest.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import {
   logFileName,
@@ -47,7 +47,7 @@ interface Tail {
   readonly end: ReplicaExtent['end']
 }
 
-const NO_EXTENT: ReplicaExtent = {
+export const NO_EXTENT: ReplicaExtent = {
   logStartOffset: 0n,
   firstBase: 0n,
   logEndOffset: 0n,
@@ -62,20 +62,18 @@ const NO_EXTENT: ReplicaExtent = {
 type Depth = LogWalkOptions['read']
 
 /**
- * Reads the last batches of a replica. A log that cannot be opened counts as empty and damaged.
+ * Reads the last batches of a replica. A log that is gone counts as empty and damaged. A failed read is thrown.
  * @param read `headers` checks no checksum, and reads only the end of a segment that is not closed
  */
 export function extentOf(partition: PartitionPath, read: Depth = 'checked'): ReplicaExtent {
-  try {
-    return onListing(
+  const extent = ifIntact(() =>
+    onListing(
       partition,
       (listed) => readExtent(listed, read),
       ({ end }) => (end === 'clean' ? undefined : end),
-    )
-  } catch (error) {
-    if (isDataError(error)) return NO_EXTENT
-    throw error
-  }
+    ),
+  )
+  return extent ?? NO_EXTENT
 }
 
 function readExtent(partition: PartitionPath, read: Depth): ReplicaExtent {

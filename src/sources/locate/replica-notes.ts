@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { topicIdIn } from '../../storage/index.ts'
 import { areLevel, lacksOffsets, type PartitionReplicas, type Replica } from './replicas.ts'
@@ -92,7 +92,7 @@ function erasureNotes(all: readonly PartitionReplicas[], node: ClusterLayout): s
       smaller.push(
         ...alike.filter(
           (each) =>
-            each.bytes < best.bytes && ifReadable(() => lacksOffsets(each, [best])) !== true,
+            each.bytes < best.bytes && bestEffort(() => lacksOffsets(each, [best])) !== true,
         ),
       )
       larger.push(...alike.filter(({ bytes }) => bytes > best.bytes))

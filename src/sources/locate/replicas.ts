@@ -1,15 +1,16 @@
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { segmentBases, topicIdIn, type TopicPartition } from '../../storage/index.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import type { TopicState } from '../../internal-topics/metadata/state.ts'
 import { type IsrMembership, isrMembership } from './isr.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
 import { startAfterDeletions } from './known-deletions.ts'
 import { MissingOffsets } from '../losses/missing-offsets.ts'
-import { extentOf, type ReplicaExtent } from './replica-extent.ts'
+import { extentOf, NO_EXTENT, type ReplicaExtent } from './replica-extent.ts'
 import type { PartitionPath } from './resolve-path.ts'
 import { onListing } from './live-partition.ts'
+import { type Omission, readOrOmit } from '../omission.ts'
 
 /** A partition directory of a node. */
 export interface PlacedPartition {
@@ -28,6 +29,8 @@ export interface Replica extends PlacedPartition, ReplicaExtent {
   readonly keptStartOffset: bigint
   /** It would be the best, but lacks offsets before its last segment. */
   readonly isPassedOver?: true
+  /** The failed read that has hidden its extent. The replica is ranked as empty, although it may have the most records. */
+  readonly omission?: Omission | undefined
 }
 
 export interface PartitionReplicas extends TopicPartition {
@@ -65,12 +68,14 @@ export function rankReplicas(
 ): readonly PartitionReplicas[] {
   const found = placed
     .toSorted((a, b) => (a.path.dir < b.path.dir ? -1 : 1))
-    .map(({ path, brokerId }) => ({
-      path,
-      brokerId,
-      topicId: topicIdIn(path.fs, path.dir),
-      ...extentOf(path),
-    }))
+    .map(({ path, brokerId }): Found => {
+      let omission: Omission | undefined
+      const read = readOrOmit(
+        (failed) => (omission = failed),
+        () => ({ topicId: topicIdIn(path.fs, path.dir), ...extentOf(path) }),
+      )
+      return { path, brokerId, ...(read ?? { topicId: undefined, ...NO_EXTENT, omission }) }
+    })
   const id = currentTopicId(found, known?.topicId)
   const all = found.map((each) => ({ ...each, isOfOtherTopic: (each.topicId ?? id) !== id }))
   const states = (id ?? known?.topicId) === known?.topicId ? known?.partitions : undefined
@@ -112,8 +117,8 @@ function inOrder(replicas: readonly Replica[]): readonly Replica[] {
   if (first === undefined || first.path.topic === METADATA_TOPIC) return all
   const rivals = all.filter((each) => areLevel(each, first) && each.end !== 'damaged')
   if (first.end === 'damaged' || rivals.every(({ bytes }) => bytes === first.bytes)) return all
-  // The search reads the end of every segment, so it stops at the first intact replica.
-  const intact = rivals.find((each) => ifReadable(() => lacksOffsets(each, rivals)) === false)
+  // The search reads the end of every segment, so it stops at the first replica that is proven to be intact.
+  const intact = rivals.find((each) => bestEffort(() => lacksOffsets(each, rivals)) === false)
   if (intact === undefined) return all
   const at = all.indexOf(intact)
   const passed = all.slice(0, at).map((each): Replica => ({ ...each, isPassedOver: true }))

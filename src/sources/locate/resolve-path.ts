@@ -195,7 +195,7 @@ export function currentPartitions({ partitions }: DataRootPath): readonly Partit
 }
 
 /**
- * What the log directory knows of a partition. A checkpoint that cannot be read counts as missing.
+ * What the log directory knows of a partition. A damaged checkpoint counts as missing, and the offset of an unreadable one throws.
  * @param checkpoints `last-read` does not look whether they have changed, for a summary of thousands of partitions
  */
 export function rootStateOf(
@@ -206,7 +206,9 @@ export function rootStateOf(
   const view =
     checkpoints === 'current' ? node?.currentViewOf(root, unlisted(fs)) : node?.viewOf(root)
   const state = view?.stateOf(name)
-  return state && { ...state, logStartOffset: keptStartOffset ?? state.logStartOffset }
+  return state && keptStartOffset !== undefined
+    ? { ...state, logStartOffset: keptStartOffset }
+    : state
 }
 
 /** Bytes of the logs that a partition had when it was first listed, and that are still there. */

@@ -37,7 +37,7 @@ import {
   repeatNotes,
 } from './replica-notes.ts'
 import { type PartitionReplicas, takenPath } from './replicas.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { untilNoneMoves } from './live-partition.ts'
 import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
 import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './joined-log.ts'
@@ -227,7 +227,7 @@ export class Source implements TopicChoice {
    */
   get logTargets(): readonly (string | ResolvedPath)[] {
     if (this.topics !== undefined) return this.chosenTargets
-    if (!this.#hasCluster()) return ifReadable(() => this.named) ?? this.paths
+    if (!this.#hasCluster()) return bestEffort(() => this.named) ?? this.paths
     return this.named.filter((found) => found.kind !== 'data-root' || withLogs(found).length > 0)
   }
 
@@ -557,7 +557,7 @@ export class Source implements TopicChoice {
 
   /** Those who work on files report a bad path themselves, and continue with the others. */
   #hasCluster(): boolean {
-    return ifReadable(() => this.clusters.length > 0) === true
+    return bestEffort(() => this.clusters.length > 0) === true
   }
 
   #refuseStranger(): void {
@@ -573,7 +573,10 @@ export class Source implements TopicChoice {
   #replicasIn(cluster: ClusterPaths): readonly PartitionReplicas[] {
     const topics = this.topics?.chosenOf(cluster.topicNames)
     const all = topics?.flatMap((topic) => cluster.replicas(topic)) ?? cluster.replicas()
-    return all.filter(this.chooses)
+    const chosen = all.filter(this.chooses)
+    for (const { replicas } of chosen)
+      for (const { omission } of replicas) if (omission !== undefined) this.omissions.add(omission)
+    return chosen
   }
 
   #bestIn(cluster: ClusterPaths): readonly PartitionPath[] {

@@ -14,7 +14,7 @@ import {
 import type { AbsentPartition, NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { absenceNotes, gapNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
 import { isLogInUse, type TopicPartition } from '../../storage/index.ts'
-import type { Omission } from '../omission.ts'
+import { type Omission, readOrOmit } from '../omission.ts'
 import { damageNotes } from './damage-notes.ts'
 import {
   elsewhere,
@@ -36,6 +36,7 @@ import type { NodePaths } from './nodes.ts'
 import type { TakingCommand } from './passed-over-note.ts'
 import type { PartitionPath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 
 /** Absent partitions that a command cannot do without. */
 export interface Need {
@@ -95,7 +96,7 @@ const setAside: Finder = ({ fs, named, topics }, survey) =>
   named.flatMap((found) => {
     if (found.kind !== 'data-root') return []
     const isWanted = (topic: string): boolean => topics?.has(topic) ?? true
-    const all = setAsideIn(fs, found, isWanted, survey.takesEarlier === true)
+    const all = bestEffort(() => setAsideIn(fs, found, isWanted, survey.takesEarlier === true)) ?? []
     const inFull = all.slice(0, survey.copiesInFull).map(({ text }) => text)
     return [...inFull, ...setAsideNotes(found.shown, all.slice(inFull.length))]
   })
@@ -141,9 +142,10 @@ const remoteOffsets: Finder = (source, survey) => {
 
 /** The log directories inside a mirror. */
 const replacedTopics: Finder = ({ fs, paths }) =>
-  paths.flatMap((shown) =>
-    setAsideNotes(shown, replacedTopicsIn(fs, { dir: resolve(shown), shown })),
-  )
+  paths.flatMap((shown) => {
+    const replaced = bestEffort(() => replacedTopicsIn(fs, { dir: resolve(shown), shown }))
+    return setAsideNotes(shown, replaced ?? [])
+  })
 
 /** What mirrors have recorded of the records that they lack, for a command whose answer is about the files. */
 const mirrorFacts: Finder = (source) => mirrorGapNotes(source.wholePartitions())
@@ -242,16 +244,16 @@ export function survey(source: Source, name: keyof typeof USES, options: SurveyO
   }: Use = USES[name]
   const isExcused = source.omissions.isExcused('elsewhere')
   const asked = { ...options, copiesInFull, isWhole: isWhole && !isExcused }
-  const unread = needsAllFiles && !isExcused ? unreadIn(source, options) : []
+  const { add } = source.omissions
+  const unread =
+    needsAllFiles && !isExcused ? (readOrOmit(add, () => unreadIn(source, options)) ?? []) : []
   const except = [...unread.map(({ path }) => path), ...(options.taken ?? []).map(({ dir }) => dir)]
   source.notePassedOver({ command, except })
-  unreadOmissions(source, unread, { ...options, needsPartitionNames }, command).forEach(
-    source.omissions.add,
-  )
+  unreadOmissions(source, unread, { ...options, needsPartitionNames }, command).forEach(add)
   for (const find of finders)
-    for (const found of find(source, asked))
+    for (const found of readOrOmit(add, () => find(source, asked)) ?? [])
       if (typeof found === 'string') source.note(found)
-      else source.omissions.add(found)
+      else add(found)
 }
 
 /** The node of a source, after the notes on what its metadata lacks. */

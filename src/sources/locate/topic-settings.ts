@@ -1,5 +1,5 @@
 import { basename, resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import {
   defaultText,
@@ -87,5 +87,5 @@ function isUnderstood({ name, value }: KnownConfig): boolean {
 }
 
 function parsed(config: ConfigProperties): LogConfig | undefined {
-  return ifReadable(() => parseLogConfig(config))
+  return ifIntact(() => parseLogConfig(config))
 }

@@ -1,10 +1,11 @@
 /** Decides whether what a directory passes over has records that its logs lack. Anything else is a spare copy, and gets a note. */
 import { basename, join, resolve, sep } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   type FileSystem,
   hasWriterFiles,
+  isInEmptyFolder,
   isLogFolder,
   logFileName,
   offsetOfFileName,
@@ -48,13 +49,13 @@ export function findUnreadOffsets({
     storedStartOf(around) ?? 0n,
     isPacked ? 0n : knownEpochs(fs, dir)[0]?.startOffset,
   )
-  const last = kind === 'segment' ? ifReadable(() => findLastBase(fs, path)) : undefined
+  const last = kind === 'segment' ? ifIntact(() => findLastBase(fs, path)) : undefined
   const from = [first, last ?? first].find(
-    (offset) => offset >= start && ifReadable(() => findBatch(around, offset)) === undefined,
+    (offset) => offset >= start && ifIntact(() => findBatch(around, offset)) === undefined,
   )
   if (from === undefined) return undefined
   const to = logNames.map((each) => offsetOfFileName(each) ?? 0n).find((each) => each > from)
-  const absence = ifReadable(() => {
+  const absence = ifIntact(() => {
     const missing = new MissingOffsets(around)
     return to === undefined ? missing.atEnd() : missing.before(to)
   })
@@ -102,11 +103,11 @@ export function unreadLogsIn(
   roots: readonly DataRootPath[],
 ): readonly PartitionPath[] {
   const dir = resolve(path)
-  const below = (ifReadable(() => fs.list(dir)) ?? []).filter(
-    (name) => parsePartitionFolder(name)?.suffix === undefined,
+  const below = (ifIntact(() => fs.list(dir)) ?? []).filter(
+    (name) => parsePartitionFolder(name)?.suffix === undefined && !isInEmptyFolder(name),
   )
   const logs = ['', ...below]
-    .filter((name) => ifReadable(() => isLogFolder(fs, join(dir, name))))
+    .filter((name) => ifIntact(() => isLogFolder(fs, join(dir, name))))
     .map((name): PartitionPath => partitionPath(fs, join(dir, name), join(path, name)))
     .filter((log) => logBytesOf(log) > 0)
   return withoutSpares(

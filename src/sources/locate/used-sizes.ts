@@ -2,7 +2,7 @@
  * The sizes of logs as Kafka reports them. With `preallocate`, the file of an active segment has its
  * full length from the start, and its unused space is a hole that takes nothing on the disk.
  */
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
   type FileSystem,
   isZero,
@@ -39,7 +39,10 @@ export function usedSizesOf(log: LogPlace, names: readonly string[]): number[] {
     .reverse()
   const size = sizes.get(active) ?? 0
   if (size > 0) {
-    const configs = (log.node ?? nodeAround(fs, dir))?.effectiveConfigsOf(topicOf(log))
+    // Without the configs, a round size shows a preallocated segment.
+    const configs = bestEffort(() =>
+      (log.node ?? nodeAround(fs, dir))?.effectiveConfigsOf(topicOf(log)),
+    )
     if (isPreallocatedSize(size, configs, () => sizes.get(before) ?? 0))
       sizes.set(active, findZerosStart(log, active) ?? size)
   }
@@ -60,15 +63,16 @@ function fileSizeOf({ fs, dir }: LogPlace, name: string): number {
 function findZerosStart({ fs, dir }: LogPlace, name: string): number | undefined {
   const base = offsetOfFileName(name)
   if (base === undefined) return undefined
-  return ifReadable(() => {
+  return ifIntact(() => {
     const segment = LogSegment.open(
       { ...readingContext(fs, dir), usesUntrimmedIndexes: true },
       base,
     )
     try {
-      const { file, size, offsetIndex: index } = segment
+      const { file, size } = segment
       if (!isZero(file, Math.max(0, size - MIN_UNUSED_BYTES), size)) return undefined
       const end = endOfBatches(fs, segment)
+      const index = segment.offsetIndex
       // Zeros where a trimmed index names a batch have replaced that batch.
       const indexed = index.entries === 0 ? 0 : index.entry(index.entries - 1).position
       return indexed > 0 && indexed >= end ? undefined : end

@@ -2,7 +2,7 @@
 import { basename, join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
   type ConfigProperties,
   type EndFacts,
@@ -68,7 +68,10 @@ export function findLaterEnd(
   const closedAt = highest(end, snapshot, byBoth)
   const wasClosedHere = closedAt === end && snapshot === end && (end > segment || cleanShutdown)
   if (wasClosedHere && !isDamaged && !isCommitted) return undefined
-  const indexed = former.indexedBeyond(lostBase ?? segment, end)
+  const findIndexed = (): bigint | undefined => former.indexedBeyond(lostBase ?? segment, end)
+  // An index that cannot be read fails the answer only if another file suggests that the log was longer.
+  const isInDoubt = isDamaged || highest(closedAt, byOne) > end
+  const indexed = isInDoubt ? findIndexed() : bestEffort(findIndexed)
   const isShown = isDamaged || indexed !== undefined
   const epochStart = isDamaged ? former.epochs.at(-1)?.startOffset : undefined
   const to = highest(closedAt, indexed, epochStart, isShown || isCommitted ? byOne : undefined)
@@ -108,6 +111,6 @@ function looksCut(
 
 /** Whether a snapshot has a producer whose last batch reaches an offset. */
 export function hasProducerFrom({ fs, dir }: FormerLog, snapshot: bigint, offset: bigint): boolean {
-  const producers = ifReadable(() => readSnapshotFile(fs, join(dir, snapshotFileName(snapshot))))
+  const producers = ifIntact(() => readSnapshotFile(fs, join(dir, snapshotFileName(snapshot))))
   return producers?.some(({ lastOffset }) => lastOffset >= offset) === true
 }

@@ -1,7 +1,7 @@
 /** Finds the segments that somebody has gzipped in place, whose offsets no replica has to supply. */
 import { sep } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { type FileSystem, logFileName, parseFileName } from '../../storage/index.ts'
 
@@ -16,7 +16,7 @@ export function findGzipped(
   { from, to }: { readonly from: bigint; readonly to: bigint },
 ): string | undefined {
   // Nothing in a bucket or an archive can be unpacked in place.
-  const names = fs.mounts === undefined ? (ifReadable(() => fs.list(dir)) ?? []) : []
+  const names = fs.mounts === undefined ? (ifIntact(() => fs.list(dir)) ?? []) : []
   const [first, ...others] = names.filter((name) => name.endsWith(GZIP_SUFFIX))
   if (first === undefined) return undefined
   const present = new Set(names)

@@ -1,6 +1,6 @@
 /** Opening a log removes the indexes and snapshots that have no segment. Those that prove a loss can be kept. */
 import { firstAbove } from '../../base/collections/count-while.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { LogPlace } from '../locate/former-log.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 
@@ -15,7 +15,7 @@ export function proofToKeep(
   { fs, dir, node, isCleaned }: LogPlace,
   known?: MissingOffsets,
 ): readonly bigint[] | undefined {
-  return ifReadable(() => {
+  return ifIntact(() => {
     const missing =
       (isCleaned === true ? undefined : known) ?? new MissingOffsets({ fs, dir, node })
     const { bases, lostBases, snapshots } = missing.former

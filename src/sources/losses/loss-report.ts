@@ -1,6 +1,6 @@
 import { highest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   type Absence,
   absenceNote,
@@ -19,7 +19,7 @@ import {
   type ResolvedPath,
 } from '../locate/resolve-path.ts'
 import { onListing } from '../locate/live-partition.ts'
-import { omissionOf, type Omissions } from '../omission.ts'
+import { omissionOf, type Omissions, readOrOmit } from '../omission.ts'
 
 type Named = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
 
@@ -36,8 +36,7 @@ export function reportMissing(
       (absences) =>
         absences.flatMap((each) => reportedPart(each)).map((each) => absenceText(each))[0],
     )
-  // Whoever reads the directory reports that it cannot be listed.
-  reportAbsences(omissions, partition, ifReadable(judge) ?? [])
+  reportAbsences(omissions, partition, readOrOmit(omissions.add, judge) ?? [])
 }
 
 /** Offsets that are proven to be lost are an omission, and those that are only possibly lost get a note. */
@@ -101,7 +100,7 @@ function emptiedWithoutMetadata(root: DataRootPath, isWanted: PartitionFilter): 
   return currentPartitions(root)
     .filter((path) => isWanted(path) && !path.hasLog && root.node.metadata.found === undefined)
     .flatMap((path) => {
-      const absence = ifReadable(() => new MissingOffsets(path).atEnd(0n))
+      const absence = ifIntact(() => new MissingOffsets(path).atEnd(0n))
       return absence?.fate === 'lost' ? { path, absence } : []
     })
 }

@@ -1,6 +1,6 @@
 import { basename, join, resolve } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { isOfZooKeeper, stoppedBy } from '../../internal-topics/placement/zookeeper.ts'
@@ -108,7 +108,7 @@ function lostWithZooKeeper({ roots, node }: NodePaths, isWanted: PartitionFilter
   return roots.flatMap((root) => {
     if (!isOfZooKeeper(fs, root.dir)) return []
     const points = join(root.dir, RECOVERY_POINT_CHECKPOINT_NAME)
-    const listed = [...(ifReadable(() => readOffsetCheckpoint(fs, points))?.keys() ?? [])]
+    const listed = [...(ifIntact(() => readOffsetCheckpoint(fs, points))?.keys() ?? [])]
     const mayBeOlder = stoppedBy(fs, root.dir) === undefined
     if (listed.length === 1 && currentPartitions(root).length === 0 && mayBeOlder) return []
     return listed

@@ -2,7 +2,7 @@
 import { dirname, join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { memoized, weaklyMemoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { isRepartitionTopic } from '../../internal-topics/internal-topics.ts'
 import { isPlaceholder } from '../../records/placeholder.ts'
 import {
@@ -114,8 +114,8 @@ export class OmittedOffsets extends MissingOffsets {
         else if (!isLater) runs.push({ from: baseOffset, to: lastOffset + 1n })
       }
     }
-    // Whoever reads the records reports what keeps this walk from them.
-    ifReadable(walk)
+    // Whoever reads the records reports the damage that keeps this walk from them.
+    ifIntact(walk)
     const gap = { where: 'between', fate: 'lost', evidence: 'mirror' } as const
     return runs.flatMap((run) => reportedPart({ ...run, ...gap }, { from: this.#startOffset }))
   }
@@ -171,7 +171,7 @@ export function stillLostIn(
 ): (topic: string, lost: LostOffsets) => boolean {
   return (topic, { partition, firstOffset, lastOffset }) => {
     const path = join(root, partitionFolderName(topic, partition), logFileName(firstOffset))
-    const isBack = ifReadable(() => {
+    const isBack = ifIntact(() => {
       for (const batch of fs.exists(path) ? believedHeaders(fs, path) : [])
         return batch.baseOffset <= lastOffset && !isPlaceholder(batch)
       return false

@@ -1,7 +1,7 @@
 /** What the survey of a source finds in its mirrors. */
 import { highest } from '../../base/collections/highest.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   gapText,
   isPastKeeping,
@@ -100,7 +100,7 @@ export function gapOmissions(
   return partitions
     .filter((path) => path.hasLog && mirrorAround(path) !== undefined)
     .flatMap((path) =>
-      (ifReadable(() => new OmittedOffsets(path).within({ from, to, endTimestamp })) ?? [])
+      (ifIntact(() => new OmittedOffsets(path).within({ from, to, endTimestamp })) ?? [])
         .filter(({ evidence }) => evidence === 'mirror')
         .map((absence) => {
           const details = { file: path.shown, kafkaError: undefined, hint: otherwise || undefined }

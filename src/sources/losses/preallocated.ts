@@ -1,7 +1,7 @@
 /** The one place that tells the unused space of a preallocated segment from zeros that are damage. */
 import { basename, join, resolve } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
@@ -25,7 +25,7 @@ export interface UnusedSpace {
 export function findUnusedSpace(log: LogPlace, error: KafkatsError): UnusedSpace | undefined {
   if (!(error instanceof ZerosError)) return undefined
   const { file = '', position = 0 } = error
-  return ifReadable(() => {
+  return ifIntact(() => {
     if (!isPreallocated(log, basename(file))) return undefined
     const dir = resolve(log.dir)
     if (isLogInUse(log.fs, dir, dataRootOf(log.fs, dir))) return { note: undefined }

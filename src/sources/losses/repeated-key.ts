@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { txnIndexFileName } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import type { FormerLog } from '../locate/former-log.ts'
@@ -21,7 +21,7 @@ interface KeyedRecord {
  */
 export function findCleanerLimit(former: FormerLog): bigint | undefined {
   const firstDirty = highest(former.logStartOffset, former.cleanedTo)
-  return ifReadable(() => {
+  return ifIntact(() => {
     const [clean, dirty] = [new Set<string>(), new Set<string>()]
     for (const { key, offset } of keyedRecords(former, former.logStartOffset)) {
       if (offset >= firstDirty) break

@@ -5,7 +5,7 @@ import { countUpTo } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { type KafkatsError, LossNotAcceptedError } from '../../base/errors.ts'
 import { advice } from '../../base/text/advice.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   diskFileSystem,
   ensureLossAccepted,
@@ -28,6 +28,7 @@ import { PassedOverSearch } from '../locate/passed-over.ts'
 import { passedOverNotes } from '../locate/passed-over-note.ts'
 import { type PartitionPath, partitionPath, shownOn } from '../locate/resolve-path.ts'
 import { partitionsAt, Source } from '../locate/source.ts'
+import { type Omission, readOrOmit } from '../omission.ts'
 
 /** The proven losses of the topics in a log directory, for a writer that is about to load it and so remove their evidence. */
 export function lossesInRoot(
@@ -39,7 +40,7 @@ export function lossesInRoot(
     .flatMap(partitionsAt)
     .filter(({ topic, hasLog }) => topic !== METADATA_TOPIC && hasLog)
     .flatMap((path) =>
-      (ifReadable(() => new MissingOffsets(path).within()) ?? []).map((absence) => ({
+      (ifIntact(() => new MissingOffsets(path).within()) ?? []).map((absence) => ({
         path,
         absence,
       })),
@@ -66,6 +67,8 @@ export interface Unserved {
   readonly notes: readonly string[]
   /** The lost and possibly lost offsets that it would give to new records, or whose proof it would remove. */
   readonly absences: readonly LogAbsence[]
+  /** The failed reads that have kept partitions from being judged, by partition directory. Loading those might remove the proof of a loss. */
+  readonly unjudged: ReadonlyMap<string, Omission>
 }
 
 /**
@@ -78,7 +81,7 @@ export function findUnserved(
   isThorough = false,
 ): Unserved {
   const { fs } = node
-  const names = ifReadable(() => fs.list(root)) ?? []
+  const names = ifIntact(() => fs.list(root)) ?? []
   // The broker names these.
   const freeLogs = freeLogsIn(fs, root, names).map((name) => resolve(root, name))
   const search = new PassedOverSearch(fs, [resolve(root), ...freeLogs])
@@ -86,9 +89,11 @@ export function findUnserved(
     root,
     names.filter((name) => parsePartitionFolder(name) === undefined),
   )
+  const unjudged = new Map<string, Omission>()
   const absences = names.filter(isLivePartitionFolder).flatMap((folder) => {
     const dir = join(root, folder)
-    const found = ifReadable(() => {
+    const onOmission = (omission: Omission): void => void unjudged.set(folder, omission)
+    const found = readOrOmit(onOmission, () => {
       const missing = new MissingOffsets({ fs, dir, node })
       const path = partitionPath(fs, resolve(dir), dir, node, missing.former)
       search.addResolved(path)
@@ -100,7 +105,7 @@ export function findUnserved(
     !isDataRoot(fs, root) || node.absentPartitions().length === 0
       ? []
       : lostLogs(new Source(fs, [root]), () => true).filter(({ path }) => !fs.exists(path.dir))
-  return { notes: passedOverNotes(fs, search.found), absences: [...absences, ...gone] }
+  return { notes: passedOverNotes(fs, search.found), absences: [...absences, ...gone], unjudged }
 }
 
 function hiddenByLoading(missing: MissingOffsets, isThorough: boolean): readonly Absence[] {
@@ -125,7 +130,7 @@ export function lossesNeedingConsent(
   const missing = new MissingOffsets({ fs, dir, node })
   const hint = '--accept-loss lets consumers pass them'
   return (range) =>
-    (ifReadable(() => missing.within(range)) ?? [])
+    (ifIntact(() => missing.within(range)) ?? [])
       .filter((absence) => needsConsent(absence, missing.former))
       .map((absence) => ({
         ...absence,

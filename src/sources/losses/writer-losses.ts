@@ -1,6 +1,6 @@
 import { basename, join, resolve } from 'node:path'
 import { firstAbove, lastUpTo } from '../../base/collections/count-while.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { GAP_MARK_MODIFIED_MS } from '../../internal-topics/placement/compaction.ts'
 import {
@@ -30,7 +30,7 @@ import { MissingOffsets } from './missing-offsets.ts'
 
 /**
  * What a log lacks, as a writer must know it before it opens the log, because opening removes the
- * indexes and snapshots that prove a loss. A directory that is missing or cannot be read lacks nothing.
+ * indexes and snapshots that prove a loss. A directory that is missing lacks nothing.
  */
 export class WriterLosses {
   readonly missing: MissingOffsets | undefined
@@ -47,11 +47,11 @@ export class WriterLosses {
     this.#dir = resolve(log.dir)
     this.#shown = log.shown ?? log.dir
     this.#config = config
-    const missing = ifReadable(() => new MissingOffsets(log, { config }))
+    const missing = ifIntact(() => new MissingOffsets(log, { config }))
     const find = (): Absence[] | undefined =>
       missing?.former.bases.length === 0 ? reportedPart(missing.atEnd(0n)) : missing?.within()
     this.missing = missing
-    this.absences = ifReadable(find) ?? []
+    this.absences = ifIntact(find) ?? []
     this.proven = this.absences.filter(
       (each) => missing !== undefined && needsConsent(each, missing.former),
     )
@@ -69,8 +69,8 @@ export class WriterLosses {
   ): LostOffsets[] {
     // The headers do not show damage that no valid record follows, so only the trial has found it.
     const isCut = tried?.records === 0 && tried.cuts.length > 0
-    const inner = isCut ? (ifReadable(() => this.#lossesBetween(tried)) ?? []) : []
-    const end = isCut ? ifReadable(() => this.#findLossAfter(tried.logEndOffset)) : undefined
+    const inner = isCut ? (ifIntact(() => this.#lossesBetween(tried)) ?? []) : []
+    const end = isCut ? ifIntact(() => this.#findLossAfter(tried.logEndOffset)) : undefined
     const before = [...this.proven, ...inner]
     const all = end ? [...before.filter(({ to }) => to <= end.from), end] : before
     return all.filter(isAsked).map((each) => lostOffsetsOf(each, this.#shown))

@@ -1,7 +1,7 @@
 /** Finds the base offset of a segment whose files were renamed. */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
   OFFSET_INDEX_ENTRY_BYTES,
@@ -77,7 +77,7 @@ function firstBatches(log: OpenFile): Record<'baseOffset' | 'lastOffset', bigint
     const { lastOffset } = batch
     // A legacy wrapper has its first offset inside.
     const baseOffset =
-      ifReadable(() => (kind === 'batch' ? walk.whole(batch) : batch).baseOffset) ?? lastOffset
+      ifIntact(() => (kind === 'batch' ? walk.whole(batch) : batch).baseOffset) ?? lastOffset
     if (baseOffset >= 0n) found.push({ baseOffset, lastOffset })
   }
   return found

@@ -1,6 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { CorruptObjectError, type KafkatsError, StorageIoError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { parseSnapshotName } from '../../internal-topics/metadata/snapshot-files.ts'
 import {
   kraftSnapshotFileName,
@@ -103,7 +103,8 @@ export class LooseFiles {
     if (file === undefined) return 'other'
     if (isNamedAsSegment(path)) return 'log'
     const peek = (length: number): Buffer => this.#contents.peek(this.#stores.fs, file, length)
-    const hasBatch = ifReadable(() => findFirstOffset(peek)) !== undefined
+    // A file that cannot be read counts by its name, and mounting it then reports the failure.
+    const hasBatch = bestEffort(() => findFirstOffset(peek)) !== undefined
     return hasBatch ? 'log' : suffix === undefined ? 'other' : 'named'
   }
 
@@ -162,7 +163,7 @@ export class LooseFiles {
   /** The regular file that a path is, or is a link to. */
   #fileAt(path: string): string | undefined {
     const { fs } = this.#stores
-    const found = ifReadable(() => follow(fs, path))
+    const found = ifIntact(() => follow(fs, path))
     return found?.isFile === true ? found.absolute : undefined
   }
 
@@ -293,10 +294,10 @@ export class LooseFiles {
             timeIndex: suffix === '.timeindex' ? head : undefined,
           })
         : offsetInName(basename(log)) === offset
-    const logs = (ifReadable(() => fs.list(dirname(path))) ?? [])
+    const logs = (bestEffort(() => fs.list(dirname(path))) ?? [])
       .filter((name) => name.endsWith('.log'))
       .map((name) => join(dirname(path), name))
-      .filter((log) => ifReadable(() => fs.stat(log)?.isFile === true && fits(log)))
+      .filter((log) => bestEffort(() => fs.stat(log)?.isFile === true && fits(log)))
     return logs.length === 1 ? logs[0] : undefined
   }
 }

@@ -1,7 +1,7 @@
 /** Reads a directory or an archive whose segments are all gzipped or renamed, and a repair's backup with a cut segment. */
 import { basename, dirname, join, resolve } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
@@ -52,7 +52,7 @@ export async function mountFolder(
   if (findCutSegment({ fs, dir }) !== undefined) return joined.add(dir, filesOfBackup(dir, context))
   const names = looseNamesIn(fs, dir)
   if (names === undefined) return undefined
-  const folders = names.filter((name) => ifReadable(() => isFolder(fs, join(dir, name))))
+  const folders = names.filter((name) => bestEffort(() => isFolder(fs, join(dir, name))))
   const partitions = folders.filter(isLivePartitionFolder)
   if (partitions.some((name) => looseNamesIn(fs, join(dir, name)) === undefined)) return undefined
   const found = new Map<string, readonly LooseFile[]>()
@@ -82,7 +82,8 @@ function filesOfBackup(dir: string, { loose, fileSystem }: FolderContext): reado
 
 /** Undefined where files count only by their names: beside an ordinary segment, and wherever a broker or a repair goes by them. */
 function looseNamesIn(fs: FileSystem, dir: string): readonly string[] | undefined {
-  return ifReadable(() => {
+  // Whoever resolves the path reports that it cannot be read.
+  return bestEffort(() => {
     if (!isFolder(fs, dir) || isDataRoot(fs, dir) || isRepairBackup({ fs, dir })) return undefined
     if (isLivePartitionFolder(basename(resolve(dir))) && dataRootOf(fs, dir) !== undefined)
       return undefined

@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { InvalidArgumentError, NotAPartitionError } from '../../base/errors.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import {
   dataRootOf,
   type FileSystem,
@@ -47,7 +47,10 @@ export function isFileOnDisk(path: string): boolean {
   }
 }
 
-/** Whether a path is a log directory, a partition directory or one of their files, and so surely no part of tiered storage. */
+/**
+ * Whether a path is a log directory, a partition directory or one of their files, and so surely no part of tiered storage.
+ * An unreadable path counts too, so that its reader reports it.
+ */
 export function isOrdinary(path: string, fs: FileSystem): boolean {
   const absolute = resolve(path)
   const isOrdinaryDirectory = (): boolean => {
@@ -60,7 +63,7 @@ export function isOrdinary(path: string, fs: FileSystem): boolean {
   const isOrdinaryFile = (): boolean =>
     fs.exists(absolute) && parseObjectName(basename(absolute))?.segmentId === undefined
   return (
-    ifReadable(() => (isFolder(fs, absolute) ? isOrdinaryDirectory() : isOrdinaryFile())) ?? true
+    bestEffort(() => (isFolder(fs, absolute) ? isOrdinaryDirectory() : isOrdinaryFile())) ?? true
   )
 }
 
@@ -71,7 +74,7 @@ export function lacksSegments(path: string, fs: FileSystem): boolean {
     !isDataRoot(fs, path) &&
     dataRootOf(fs, path) === undefined &&
     !holdsLog(fs, path)
-  return ifReadable(lacks) === true
+  return bestEffort(lacks) === true
 }
 
 /** Throws InvalidArgumentError for a path in a bucket or an archive that would be written to, or read as a plain file. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import {
@@ -60,7 +60,8 @@ export class TieredPartitions {
     const folder = parsePartitionFolder(name)
     if (folder === undefined || folder.suffix !== undefined || isKafkasOwn(folder.topic))
       return undefined
-    const bases = isFolder(fs, dir) ? (ifReadable(() => segmentBases(fs, dir)) ?? []) : []
+    // A directory that cannot be listed stays as it is on the disk, where its reader reports it.
+    const bases = isFolder(fs, dir) ? (bestEffort(() => segmentBases(fs, dir)) ?? []) : []
     const [firstBaseOffset] = bases
     if (firstBaseOffset === undefined) return undefined
     const topicId = topicIdIn(fs, dir)
@@ -69,7 +70,7 @@ export class TieredPartitions {
         ? (bucket.partitionsByName(folder.topic).get(name) ?? [])
         : bucket.partitionsOfId(topicId).filter(({ partition }) => partition === folder.partition)
     if (stored.length === 0 && remoteOffsetsOf(this.node, dir) === undefined) return undefined
-    const epochs = ifReadable(() => LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
+    const epochs = ifIntact(() => LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
     const source = {
       name,
       bucket: bucket.name,

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { countUpTo } from '../../base/collections/count-while.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   type ProducerSnapshotEntry,
   readSnapshotFile,
@@ -86,7 +86,7 @@ export class TransactionEvidence {
   #producersAt(offset: bigint): Producers | undefined {
     if (!this.#snapshots.has(offset)) {
       const { fs, dir } = this.#former
-      const entries = ifReadable(() => readSnapshotFile(fs, join(dir, snapshotFileName(offset))))
+      const entries = ifIntact(() => readSnapshotFile(fs, join(dir, snapshotFileName(offset))))
       this.#snapshots.set(offset, entries && new Map(entries.map((it) => [it.producerId, it])))
     }
     return this.#snapshots.get(offset)

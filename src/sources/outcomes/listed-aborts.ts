@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countUpTo, countWhile, positionAmong } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   ABORTED_TXN_BYTES,
   type AbortedTxn,
@@ -151,7 +151,7 @@ export class ListedAborts {
       walked.endsInDamage = event.kind !== 'batch'
       if (event.kind !== 'batch') continue
       walked.endOffset = event.claim.lastOffset + 1n
-      const ended = ifReadable(() => open.observe(event.batch))
+      const ended = ifIntact(() => open.observe(event.batch))
       if (ended?.outcome === 'abort' && this.next(ended)?.lastOffset !== ended.lastOffset)
         walked.hasUnlistedAbort = true
     }
@@ -163,7 +163,7 @@ export class ListedAborts {
   #read(base: bigint): AbortedTxn[] | undefined {
     const { fs, dir, bases } = this.#former
     const path = join(dir, txnIndexFileName(base))
-    const index = ifReadable(() => fs.readFile(path, MAX_TXN_INDEX_BYTES))
+    const index = ifIntact(() => fs.readFile(path, MAX_TXN_INDEX_BYTES))
     if (index === undefined || index.length % ABORTED_TXN_BYTES !== 0) return undefined
     const bytes = new DataView(index.buffer, index.byteOffset, index.length)
     const entries = Array.from({ length: index.length / ABORTED_TXN_BYTES }, (_, n) =>

@@ -1,7 +1,7 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
 import { type OngoingTransaction, OpenTransactions, outcomeOf } from '../scan/open-transactions.ts'
@@ -82,7 +82,7 @@ export class MarkerSearch {
       if (event.kind === 'damage') isDamaged = true
       if (event.kind !== 'batch' || event.batch.lastOffset < start) continue
       const { batch } = event
-      if (batch.isControl && ifReadable(() => [outcomeOf(batch)]) === undefined) {
+      if (batch.isControl && ifIntact(() => [outcomeOf(batch)]) === undefined) {
         isDamaged = true
         continue
       }

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { isLivePartitionFolder, parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
 import { type PartitionPath, partitionPath } from '../locate/resolve-path.ts'
@@ -29,7 +29,7 @@ export function addedFolders(source: Source, read: readonly RecordSource[]): Top
   let listedAtMs = performance.now()
 
   const addedIn = (root: (typeof roots)[number]): RecordSource[] =>
-    (ifReadable(() => fs.list(root.dir)) ?? []).filter(isLivePartitionFolder).flatMap((name) => {
+    (ifIntact(() => fs.list(root.dir)) ?? []).filter(isLivePartitionFolder).flatMap((name) => {
       const dir = join(root.dir, name)
       const folder = parsePartitionFolder(name)
       if (known.has(keyOf({ dir, name })) || folder === undefined || !source.chooses(folder))

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { countWhile } from '../../base/collections/count-while.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { logFileName, LogSegment, type SegmentContext } from '../../storage/index.ts'
 
 /** Reading fewer bytes than these saves less than another attempt costs. */
@@ -61,7 +61,7 @@ function offsetsInFirstBytes(log: ListedLog, offset: bigint): bigint {
 function indexedOffset(context: SegmentContext, base: bigint, offset: bigint): bigint {
   const segment = LogSegment.open(context, base)
   try {
-    const found = ifReadable(() => segment.offsetIndex.lookup(offset, true).offset) ?? base
+    const found = bestEffort(() => segment.offsetIndex.lookup(offset, true).offset) ?? base
     return found > base && found <= offset ? found : base
   } finally {
     segment.closeHandles()

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
@@ -133,7 +133,7 @@ function areUnrelated(a: Batch, b: Batch): boolean {
 function isKept(batch: SeenBatch, partition: ListedPartition): boolean {
   if (isThere(batch, partition)) return true
   const isEarlier = batch.segment < (partition.fs.logNames.at(-1) ?? '')
-  return isEarlier && ifReadable(() => isReplaced(batch, partition)) !== true
+  return isEarlier && ifIntact(() => isReplaced(batch, partition)) !== true
 }
 
 /** Whether the offsets of a batch now belong to one that the cleaner cannot have made of it. */
@@ -159,7 +159,7 @@ function isReplaced(
 
 function isThere({ segment, position, header }: SeenBatch, { fs, dir }: ListedPartition): boolean {
   if (!fs.logNames.includes(segment)) return false
-  const file = ifReadable(() => fs.current.open(join(dir, segment), 'read'))
+  const file = ifIntact(() => fs.current.open(join(dir, segment), 'read'))
   if (file === undefined) return false
   try {
     const bytes = zeroedBuffer(header.length)

@@ -1,5 +1,5 @@
 /** Finds the records of Kafka's internal topics in a log whose name does not tell its topic. */
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { decodeInternalRecord } from '../../internal-topics/internal-records.ts'
 import { INTERNAL_DECODERS, type InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -28,7 +28,7 @@ export function findDecoders({
     }
     return true
   }
-  ifReadable(() => {
+  bestEffort(() => {
     const options = { read: 'whole', startOffset: segment ?? 0n } as const
     for (const event of new PartitionWalk(readOnlyContext(fs, dir), options))
       if (event.kind !== 'batch' || !sample(event.batch) || ++batches === SAMPLED_BATCHES) break

@@ -1,5 +1,5 @@
 /** What the first bytes of a file show without a walk. */
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { batchesIn } from '../../records/batches.ts'
 import {
   HEADER_SIZE_UP_TO_MAGIC,
@@ -12,7 +12,7 @@ import {
 /** How many batches with a right checksum the bytes begin with. */
 export function countIntactBatches(head: Buffer): number {
   let count = 0
-  ifReadable(() => {
+  ifIntact(() => {
     for (const batch of batchesIn(head)) {
       if (!batch.isValid()) return
       count++

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { countWhile, firstAbove, positionAmong } from '../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
@@ -94,7 +94,8 @@ export class HeaderCheck {
       bases,
       logs: bases.map((base) => join(dir, logFileName(base))),
       snapshots: offsetsOfFiles(names, SNAPSHOT_SUFFIX),
-      epochs: knownEpochs(fs, dir),
+      // The neighbouring batches show a false header too, as they must in a log without this file.
+      epochs: bestEffort(() => knownEpochs(fs, dir)) ?? [],
     })
   }
 
@@ -263,15 +264,10 @@ function doubt({ baseOffset, lastOffset }: BatchClaim, neighbour: string): Offse
   return { kind: 'doubt', text: `offsets ${baseOffset} to ${lastOffset} overlap ${neighbour}` }
 }
 
-/** The offsets that the names of files with a suffix have, in order. */
-/** What `leader-epoch-checkpoint` lists; nothing if it cannot be read. */
+/** What `leader-epoch-checkpoint` lists; nothing if it is absent or damaged. A failed read is thrown. */
 export function knownEpochs(fs: FileSystem, dir: string): readonly EpochEntry[] {
-  try {
-    return LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME)).entries
-  } catch (error) {
-    if (!isDataError(error)) throw error
-    return []
-  }
+  const path = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
+  return ifIntact(() => LeaderEpochs.read(fs, path).entries) ?? []
 }
 
 /** Reads the fields of a header that no checksum covers. */

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
 import {
@@ -55,7 +55,7 @@ export class HeldFiles extends ForwardingFileSystem {
     const taken = [...wanted].slice(0, roomForFiles())
     HOLDING.add(this)
     try {
-      for (const path of taken.toReversed()) ifReadable(() => this.#add(path))
+      for (const path of taken.toReversed()) bestEffort(() => this.#add(path))
     } catch (error) {
       if (!isOutOfDescriptors(error)) throw error
       this.release()

@@ -18,7 +18,7 @@ import {
   PARTITION_METADATA_NAME,
   type RootState,
 } from '../../storage/index.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { HeldFiles } from './held-files.ts'
 
 /** The files that make up the log. A broker removes its other files, and replaces its checkpoints, without changing any record. */
@@ -107,7 +107,7 @@ export class PartitionListing extends ForwardingFileSystem {
     const unseen = this.logNames.filter((name) => !this.#seen.has(name))
     if (this.mounts !== undefined || unseen.length === 0) return
     for (const name of unseen) this.#seenLogs.set(name, this.stat(join(this.dir, name)))
-    const names = ifReadable(() => this.current.list(this.dir)) ?? []
+    const names = ifIntact(() => this.current.list(this.dir)) ?? []
     if (!areSame(names, this.names) && !areSame(logNamesIn(names), this.logNames)) this.outdate()
   }
 
@@ -186,7 +186,7 @@ export class PartitionListing extends ForwardingFileSystem {
   /** Whether anything differs from what the readers have seen, even by an append. It lists the directory again. */
   hasChanged(): boolean {
     if (this.hasChangedAmong([...this.#seen.keys()])) return true
-    return !areSame(ifReadable(() => namesIn(this.current, this.dir)) ?? [], this.names)
+    return !areSame(ifIntact(() => namesIn(this.current, this.dir)) ?? [], this.names)
   }
 
   /** {@link hasChanged} for some files only. */

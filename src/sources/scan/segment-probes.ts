@@ -1,7 +1,7 @@
 /** Looks at the first or the last batches of a segment, for those who do not walk it. */
 import { join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { isPlaceholder } from '../../records/placeholder.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
 import { believedHeaders } from './believed-headers.ts'
@@ -17,7 +17,7 @@ export interface ProbedEnd {
 /** By the version of a directory. Without an index, each probe reads a whole segment. */
 const KNOWN_ENDS = new WeakMap<object, (base: bigint) => ProbedEnd | undefined>()
 
-/** Undefined if the segment cannot be read, or is damaged after its last index entry. */
+/** Undefined if the segment is gone, or is damaged after its last index entry. */
 export function segmentEndOf(fs: FileSystem, dir: string, base: bigint): ProbedEnd | undefined {
   const version = fs.versionOf?.(dir)
   if (version === undefined) return probeEnd(fs, dir, base)
@@ -27,7 +27,7 @@ export function segmentEndOf(fs: FileSystem, dir: string, base: bigint): ProbedE
 }
 
 function probeEnd(fs: FileSystem, dir: string, base: bigint): ProbedEnd | undefined {
-  const end = ifReadable(() => endOfSegmentAt(readingContext(fs, dir), base, { read: 'headers' }))
+  const end = ifIntact(() => endOfSegmentAt(readingContext(fs, dir), base, { read: 'headers' }))
   if (end === undefined || end.early?.kind === 'damage') return undefined
   return { nextOffset: end.nextOffset, isClean: end.early === undefined }
 }
@@ -39,7 +39,7 @@ export function wholeEndOf(
   base: bigint,
 ): ReturnType<typeof segmentEndOf> {
   let endPosition = 0
-  const end = ifReadable(() =>
+  const end = ifIntact(() =>
     endOfSegmentAt(readingContext(fs, dir), base, {
       read: 'headers',
       visit: (batch, position) => (endPosition = position + batch.sizeInBytes),
@@ -52,7 +52,7 @@ export function wholeEndOf(
 /** Whether the last batch of a segment is a marker that a repair has put in the place of a lost one. */
 export function endsWithAddedMarker(fs: FileSystem, dir: string, base: bigint): boolean {
   let isAdded = false
-  ifReadable(() =>
+  ifIntact(() =>
     endOfSegmentAt(readingContext(fs, dir), base, {
       read: 'headers',
       visit: (batch) => (isAdded = batch.isControl && isPlaceholder(batch)),
@@ -74,5 +74,5 @@ export function isRewrittenSegment(fs: FileSystem, dir: string, base: bigint): b
     }
     return false
   }
-  return base >= 0n && ifReadable(probe) === true
+  return base >= 0n && ifIntact(probe) === true
 }

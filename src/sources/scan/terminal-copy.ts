@@ -1,6 +1,6 @@
 /** Recognizes bytes that have passed through a terminal, which puts a CR before each LF. */
 import { closeAfter } from '../../base/close-after.ts'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { countIntactBatches } from './first-batches.ts'
@@ -33,7 +33,7 @@ export function findTerminalNote(
 
 /** {@link findTerminalNote} for a `.log` file in which damage was found. */
 export function findTerminalNoteOfLog(fs: FileSystem, path: string): string | undefined {
-  return ifReadable(() =>
+  return bestEffort(() =>
     closeAfter(fs.open(path, 'read'), (file) => {
       const head = zeroedBuffer(Math.min(file.size(), SAMPLE_BYTES))
       file.read(head, 0, head.length, 0)

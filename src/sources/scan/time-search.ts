@@ -2,7 +2,7 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import { ifReadable, isDataError } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact, isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
   type LogSegment,
@@ -37,7 +37,8 @@ export function searchTime(
     doubtsBelow: MAX_INT64,
     startIn: (segment) => {
       const isOlder = (mounts?.maxTimestampOf(segment.logPath) ?? timestamp) < timestamp
-      return isOlder ? MAX_INT64 : olderBelow(segment, timestamp)
+      if (isOlder) return MAX_INT64
+      return bestEffort(() => olderBelow(segment, timestamp)) ?? segment.baseOffset
     },
   })
   let damage: TimeSearch['damage']
@@ -72,7 +73,7 @@ function isOlderBatch(batch: Batch | undefined, timestamp: bigint): boolean {
     for (const record of batch.records()) largest = highest(largest, record.timestamp)
     return batch.count !== undefined && batch.magic > 1 && largest === batch.maxTimestamp
   }
-  return ifReadable(isOlder) === true
+  return ifIntact(isOlder) === true
 }
 
 /**

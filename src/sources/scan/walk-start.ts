@@ -1,7 +1,7 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, UnsupportedCompressionError } from '../../base/errors.ts'
-import { ifReadable, throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { ifIntact, isFailedRead, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
   findNextBatch,
@@ -51,6 +51,7 @@ export function findWalkStart(segment: LogSegment, search: StartSearch): WalkSta
     if (error instanceof CorruptBatchError || error instanceof UnsupportedCompressionError) {
       return { position: 0 }
     }
+    if (isFailedRead(error) && error.file?.endsWith('.index') === true) return { position: 0 }
     throw error
   }
 }
@@ -90,7 +91,7 @@ function startByHeaders(
   // The batch before is no measure if it overlaps its own predecessor, and it may have had the sought offset.
   if (!isInOrder) {
     // A compressed message of format 0 or 1 has its first offset inside.
-    const firstOffset = ifReadable(() => walk.whole(walk.batch).baseOffset) ?? baseOffset
+    const firstOffset = ifIntact(() => walk.whole(walk.batch).baseOffset) ?? baseOffset
     return firstOffset <= sought ? { position } : undefined
   }
   // After a gap the walk would fetch many headers. The index or the next header is enough.

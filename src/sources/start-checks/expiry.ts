@@ -1,4 +1,4 @@
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
@@ -22,7 +22,7 @@ export function retentionByTime(configs: TopicConfigs): LogConfig | undefined {
     const { value } = configs.get(name)
     return value === undefined ? [] : [[name, value] as const]
   })
-  const config = ifReadable(() => parseLogConfig(Object.fromEntries(known)))
+  const config = ifIntact(() => parseLogConfig(Object.fromEntries(known)))
   return config?.delete === true && config.retentionMs >= 0n ? config : undefined
 }
 

@@ -1,6 +1,6 @@
 /** Compares the leader epoch of a log with that of its partition in the metadata. */
 import { basename, join, resolve } from 'node:path'
-import { ifReadable } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   METADATA_FOLDER,
   type MetadataLog,
@@ -31,7 +31,7 @@ export function findEpochAboveMetadata(
     voters = [],
     state,
     newerRecords,
-  } = (layout && ifReadable(() => currentMetadata(layout))) ?? {}
+  } = (layout && ifIntact(() => currentMetadata(layout))) ?? {}
   // A record that was left out may have raised the epoch.
   if (newerRecords?.hasUnknownType === true && isOfNewerKafka(layout)) return undefined
   const named = layout instanceof ClusterLayout ? layout.nodeIds : [layout?.nodeId]
@@ -56,6 +56,6 @@ function currentMetadata(layout: NodeLayout): MetadataLog | undefined {
   if (metadataDir === undefined) return undefined
   const files = fingerprint(fs, join(metadataDir, METADATA_FOLDER))
   if (READ.get(layout)?.files !== files)
-    READ.set(layout, { files, log: ifReadable(() => readMetadataLog(fs, metadataDir)) })
+    READ.set(layout, { files, log: ifIntact(() => readMetadataLog(fs, metadataDir)) })
   return READ.get(layout)?.log
 }
