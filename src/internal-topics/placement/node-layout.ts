@@ -20,7 +20,7 @@ import { lastInSync, type PartitionState } from '../metadata/partition-state.ts'
 import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
 import type { MetadataState, TopicState } from '../metadata/state.ts'
 import { cleanedTopics, type Compaction, compactionOf } from './compaction.ts'
-import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact, isFailedRead } from '../../base/machine-failure.ts'
 import {
   directoriesNear,
   partitionFoldersIn,
@@ -425,7 +425,17 @@ export function nodeLookup(fs: FileSystem): NodeLookup {
   return memoized((root) => new NodeLayout([root], { fs }))
 }
 
+/** A failed read is remembered and thrown again, so that thousands of partitions do not each read the metadata log up to it. */
 function once<T>(compute: () => T): () => T {
   let computed: { readonly value: T } | undefined
-  return () => (computed ??= { value: compute() }).value
+  let failure: Error | undefined
+  return () => {
+    if (failure !== undefined) throw failure
+    try {
+      return (computed ??= { value: compute() }).value
+    } catch (error) {
+      if (isFailedRead(error)) failure = error
+      throw error
+    }
+  }
 }

@@ -29,10 +29,13 @@ export async function priorLosses(
   if (!ifIntact(() => node.fs.list(root))?.length) return undefined
   const { findUnserved, giveUpLost, plannedLossesOf, unservedNote } =
     await import('../../sources/losses/root-losses.ts')
-  const { notes, absences } = findUnserved(root, node, acceptLoss)
+  const { notes, absences, requireJudged } = findUnserved(root, node, acceptLoss)
   if (acceptLoss) giveUpLost(root, absences)
-  const needingConsent = (unserved: ReadonlySet<string>): PlannedLoss[] =>
-    acceptLoss ? [] : plannedLossesOf(absences.filter(({ path }) => !unserved.has(path.name)))
+  const needingConsent = (unserved: ReadonlySet<string>): PlannedLoss[] => {
+    if (acceptLoss) return []
+    requireJudged((name) => !unserved.has(name))
+    return plannedLossesOf(absences.filter(({ path }) => !unserved.has(path.name)))
+  }
   const names = new Set(absences.map(({ path }) => path.name))
   const atEnds = absences.filter(({ absence }) => absence.where === 'end')
   const ends = new Map(atEnds.map(({ path, absence }) => [path.name, absence.to]))

@@ -28,7 +28,7 @@ import { PassedOverSearch } from '../locate/passed-over.ts'
 import { passedOverNotes } from '../locate/passed-over-note.ts'
 import { type PartitionPath, partitionPath, shownOn } from '../locate/resolve-path.ts'
 import { partitionsAt, Source } from '../locate/source.ts'
-import { type Omission, readOrOmit } from '../omission.ts'
+import { type Omission, readOrOmit, refuse } from '../omission.ts'
 
 /** The proven losses of the topics in a log directory, for a writer that is about to load it and so remove their evidence. */
 export function lossesInRoot(
@@ -67,8 +67,8 @@ export interface Unserved {
   readonly notes: readonly string[]
   /** The lost and possibly lost offsets that it would give to new records, or whose proof it would remove. */
   readonly absences: readonly LogAbsence[]
-  /** The failed reads that have kept partitions from being judged, by partition directory. Loading those might remove the proof of a loss. */
-  readonly unjudged: ReadonlyMap<string, Omission>
+  /** Throws a failed read that hides what a partition lacks, because loading that partition might remove the proof of a loss. */
+  readonly requireJudged: (isLoaded: (folder: string) => boolean) => void
 }
 
 /**
@@ -105,7 +105,13 @@ export function findUnserved(
     !isDataRoot(fs, root) || node.absentPartitions().length === 0
       ? []
       : lostLogs(new Source(fs, [root]), () => true).filter(({ path }) => !fs.exists(path.dir))
-  return { notes: passedOverNotes(fs, search.found), absences: [...absences, ...gone], unjudged }
+  return {
+    notes: passedOverNotes(fs, search.found),
+    absences: [...absences, ...gone],
+    requireJudged: (isLoaded) => {
+      for (const [folder, omission] of unjudged) if (isLoaded(folder)) refuse(omission)
+    },
+  }
 }
 
 function hiddenByLoading(missing: MissingOffsets, isThorough: boolean): readonly Absence[] {
