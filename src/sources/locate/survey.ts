@@ -96,7 +96,8 @@ const setAside: Finder = ({ fs, named, topics }, survey) =>
   named.flatMap((found) => {
     if (found.kind !== 'data-root') return []
     const isWanted = (topic: string): boolean => topics?.has(topic) ?? true
-    const all = bestEffort(() => setAsideIn(fs, found, isWanted, survey.takesEarlier === true)) ?? []
+    const { takesEarlier = false } = survey
+    const all = bestEffort(() => setAsideIn(fs, found, isWanted, takesEarlier)) ?? []
     const inFull = all.slice(0, survey.copiesInFull).map(({ text }) => text)
     return [...inFull, ...setAsideNotes(found.shown, all.slice(inFull.length))]
   })

@@ -128,6 +128,18 @@ export function checkClusterFiles(
   root: Pick<PlacedRoot, 'dir' | 'meta' | 'metadata'>,
   reporter: FindingReporter,
 ): void {
+  try {
+    checkUntilFailedRead(fs, root, reporter)
+  } catch (error) {
+    if (!reportDenied(reporter, root.dir, error)) throw error
+  }
+}
+
+function checkUntilFailedRead(
+  fs: FileSystem,
+  root: Pick<PlacedRoot, 'dir' | 'meta' | 'metadata'>,
+  reporter: FindingReporter,
+): void {
   const { dir } = root
   if (root.metadata === undefined && isOfZooKeeper(fs, dir)) return
   const metadata = join(dir, METADATA_FOLDER)

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { CorruptSnapshotError, KafkatsError } from '../../base/errors.ts'
-import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { isFailedRead, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { KnownTopics } from '../../internal-topics/folder-name.ts'
 import { isHeldBySnapshot, walkMetadataFile } from '../../internal-topics/metadata/file.ts'
 import {
@@ -17,7 +17,6 @@ import type { Batch } from '../../records/batch.ts'
 import {
   damageOf,
   type FileSystem,
-  isPermissionDenied,
   KRAFT_SNAPSHOT_SUFFIX,
   logFileName,
   osErrorCode,
@@ -100,12 +99,12 @@ export function loadMetadata(fs: FileSystem, root: string): LoadedMetadata | und
   }
 }
 
-/** {@link loadMetadata}; undefined also if this user may not read the log, which is reported with its partition. */
+/** {@link loadMetadata}; undefined also after a failed read, which the check of that file reports. */
 export function readableMetadata(fs: FileSystem, root: string): LoadedMetadata | undefined {
   try {
     return loadMetadata(fs, root)
   } catch (error) {
-    if (isPermissionDenied(error)) return undefined
+    if (isFailedRead(error)) return undefined
     throw error
   }
 }
@@ -175,8 +174,8 @@ function replayLog(
     return { gap, failure: undefined, isCut }
   } catch (error) {
     throwIfMachineFailure(error)
-    if (isPermissionDenied(error)) throw error
-    // What cannot be read is reported with its partition.
+    if (isFailedRead(error)) throw error
+    // A path that holds no file is reported with its partition.
     if (osErrorCode(error) !== undefined) return { gap, failure: undefined, isCut }
     if (error instanceof KafkatsError) return { gap, failure: error, isCut }
     throw error
