@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { shortList } from '../../base/text/short-list.ts'
 import { type InputName, placeText } from '../../records/input-place.ts'
 import { type Headers, type InputRows, type InputTable, VALUE } from '../../records/input-table.ts'
 
@@ -122,6 +123,5 @@ export function quoted(text: string): string {
 
 /** Names for a message: of many only the first ones. */
 export function listed(names: readonly string[]): string {
-  const list = names.slice(0, MAX_LISTED).map(quoted).join(', ')
-  return names.length > MAX_LISTED ? `${list} and ${names.length - MAX_LISTED} more` : list
+  return shortList(names.map(quoted), MAX_LISTED)
 }

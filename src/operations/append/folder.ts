@@ -1,6 +1,7 @@
 import { basename, join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { InvalidArgumentError, InvalidTxnStateError, KafkatsError } from '../../base/errors.ts'
+import { shortList } from '../../base/text/short-list.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import {
   type AppendTotals,
@@ -310,13 +311,10 @@ function refuseWithoutTransaction(log: Log, { id, end }: AppendProducer): void {
     ({ currentTxnFirstOffset: offset }) => offset !== undefined,
   )
   if (open.some(({ producerId }) => producerId === id)) return
-  const list = open
-    .slice(0, MAX_LISTED)
-    .map(
-      ({ producerId, producerEpoch, currentTxnFirstOffset: offset }) =>
-        `--producer-id ${producerId} --producer-epoch ${producerEpoch} (from offset ${offset})`,
-    )
-  if (open.length > MAX_LISTED) list.push(`${open.length - MAX_LISTED} more`)
+  const list = open.map(
+    ({ producerId, producerEpoch, currentTxnFirstOffset: offset }) =>
+      `--producer-id ${producerId} --producer-epoch ${producerEpoch} (from offset ${offset})`,
+  )
   throw new InvalidTxnStateError(
     `producer ${id} has no open transaction to ${end === 'COMMIT' ? 'commit' : 'abort'}`,
     {
@@ -324,7 +322,7 @@ function refuseWithoutTransaction(log: Log, { id, end }: AppendProducer): void {
       hint:
         list.length === 0
           ? 'no transaction is open in this partition'
-          : `transactions are open for ${list.join(', ')}`,
+          : `transactions are open for ${shortList(list, MAX_LISTED, (count) => `, ${count} more`)}`,
     },
   )
 }

@@ -1,4 +1,5 @@
 import { basename, dirname, join } from 'node:path'
+import { shortList } from '../../base/text/short-list.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
   backupsElsewhere,
@@ -74,12 +75,11 @@ const MAX_NAMED_KEYS = 20
 
 export function revivedKeyNotes(keys: readonly Buffer[]): string[] {
   if (keys.length === 0) return []
-  const names = keys
-    .slice(0, MAX_NAMED_KEYS)
-    .map((key) => (isUtf8(key) ? JSON.stringify(key.toString()) : `0x${key.toString('hex')}`))
-  const more = keys.length > names.length ? ` and ${keys.length - names.length} more` : ''
+  const names = keys.map((key) =>
+    isUtf8(key) ? JSON.stringify(key.toString()) : `0x${key.toString('hex')}`,
+  )
   return [
-    `the topic is compacted, and an older value becomes current again for the ${keys.length === 1 ? 'key' : 'keys'} ${names.join(', ')}${more}; --key alone erases all records of a key`,
+    `the topic is compacted, and an older value becomes current again for the ${keys.length === 1 ? 'key' : 'keys'} ${shortList(names, MAX_NAMED_KEYS)}; --key alone erases all records of a key`,
   ]
 }
 

@@ -1,4 +1,5 @@
 // These two packages draw SVG without a DOM, so a report needs no script.
+import { shortList } from '../../base/text/short-list.ts'
 import { scaleLinear, scaleUtc } from 'd3-scale'
 import { area, curveStepAfter } from 'd3-shape'
 import type { DamageMark, IndexDensity, SegmentBlock } from '../../operations/report/partition.ts'
@@ -169,9 +170,8 @@ const MAX_PLACES_NAMED = 3
 export function damageLegend(findings: readonly Finding[]): Html | undefined {
   const places = [...new Set(findings.map(placeText))]
   if (places.length === 0) return undefined
-  const more = places.length - MAX_PLACES_NAMED
-  const rest = more > 0 ? `; and ${plural(more, 'more place')}` : ''
-  return markup`<p class="legend bad"><i class="damage"></i>Damage: ${places.slice(0, MAX_PLACES_NAMED).join('; ')}${rest}.</p>`
+  const rest = (count: number): string => `; and ${plural(count, 'more place')}`
+  return markup`<p class="legend bad"><i class="damage"></i>Damage: ${shortList(places, MAX_PLACES_NAMED, rest, '; ')}.</p>`
 }
 
 function placeText({ file, position, offset }: Finding): string {

@@ -38,6 +38,7 @@ import {
 } from './replica-notes.ts'
 import { type PartitionReplicas, takenPath } from './replicas.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
+import { shortList } from '../../base/text/short-list.ts'
 import { untilNoneMoves } from './live-partition.ts'
 import { isDeletedSegment, undeletedLog } from './deleted-segment.ts'
 import { type JoinedFiles, JoinedLog, joinFiles, type SegmentFile } from './joined-log.ts'
@@ -738,10 +739,9 @@ function requireTopic(
     })
   }
   const topics = [...new Set(found.map((each) => each.topic))]
-  const listed = topics.slice(0, MAX_LISTED).join(', ')
-  const more = topics.length > MAX_LISTED ? `, and ${topics.length - MAX_LISTED} more` : ''
+  const listed = shortList(topics, MAX_LISTED, (count) => `, and ${count} more`)
   throw new InvalidArgumentError(`${where} has no records of the topic ${topic}`, {
-    hint: topics.length === 0 ? 'it holds no partition with a log' : `there are ${listed}${more}`,
+    hint: topics.length === 0 ? 'it holds no partition with a log' : `there are ${listed}`,
   })
 }
 

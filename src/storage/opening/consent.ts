@@ -3,6 +3,7 @@ import { basename } from 'node:path'
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
+import { shortList } from '../../base/text/short-list.ts'
 import { Permit } from './permit.ts'
 import type { PlannedLoss, TrialResult } from './trial.ts'
 
@@ -93,9 +94,8 @@ function removedText(plannedLosses: readonly PlannedLoss[]): string[] {
     .filter(({ records, startBeyondEnd }) => records > 0 && startBeyondEnd === undefined)
     .map(({ dir, records }) => `${records} of ${basename(dir)}`)
   if (parts.length === 0) return []
-  const shown = parts.slice(0, MAX_NAMED)
-  if (parts.length > MAX_NAMED) shown.push(`others of ${parts.length - MAX_NAMED} partitions`)
-  return [`recovery would remove valid records that follow damage: ${shown.join(', ')}`]
+  const shown = shortList(parts, MAX_NAMED, (count) => `, others of ${count} partitions`)
+  return [`recovery would remove valid records that follow damage: ${shown}`]
 }
 
 function emptiedText(plannedLosses: readonly PlannedLoss[]): string[] {
@@ -113,19 +113,18 @@ function keptText(plannedLosses: readonly PlannedLoss[]): string[] {
     .filter((each) => each.takesKeptRecords)
     .map(({ dir }) => basename(dir))
   if (names.length === 0) return []
-  const shown = names.slice(0, MAX_NAMED)
-  if (names.length > MAX_NAMED) shown.push(`${names.length - MAX_NAMED} more`)
+  const shown = shortList(names, MAX_NAMED, (count) => `, ${count} more`)
   return [
-    `the cluster's configs would remove records of ${shown.join(', ')}, of which this mirror may have the only copy`,
+    `the cluster's configs would remove records of ${shown}, of which this mirror may have the only copy`,
   ]
 }
 
 function lostText(plannedLosses: readonly PlannedLoss[]): string[] {
   const all = plannedLosses.flatMap(({ lost = [] }) => lost)
   if (all.length === 0) return []
-  const shown = all.slice(0, MAX_NAMED).map(({ message }) => message)
-  if (all.length > MAX_NAMED) shown.push(`${all.length - MAX_NAMED} more ranges are lost`)
+  const messages = all.map(({ message }) => message)
+  const shown = shortList(messages, MAX_NAMED, (count) => `; ${count} more ranges are lost`, '; ')
   const count = all.reduce((sum, each) => sum + each.lastOffset - each.firstOffset + 1n, 0n)
   const records = count === 1n ? 'a record' : `up to ${count} records`
-  return [...shown, `continuing would hide the loss of ${records}`]
+  return [shown, `continuing would hide the loss of ${records}`]
 }

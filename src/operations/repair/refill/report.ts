@@ -1,6 +1,7 @@
 /** What a refill tells its user. */
 import { join } from 'node:path'
 import { InvalidInputError, LossNotAcceptedError } from '../../../base/errors.ts'
+import { shortList } from '../../../base/text/short-list.ts'
 import { logFileName } from '../../../storage/index.ts'
 import { type OffsetRange, OffsetSet } from '../offset-set.ts'
 import type { RefilledRange, RepairFinding, RepairTarget } from '../result.ts'
@@ -114,12 +115,9 @@ function shortfalls({ lacking, falseEpochs }: RefillPlan): string[] {
 }
 
 function offsetsText(ranges: readonly OffsetRange[]): string {
-  const named = ranges
-    .slice(0, MAX_NAMED)
-    .map(({ firstOffset: first, lastOffset: last }) =>
-      first === last ? `${first}` : `${first} to ${last}`,
-    )
-    .join(', ')
-  const more = ranges.length > MAX_NAMED ? ` and ${ranges.length - MAX_NAMED} more ranges` : ''
-  return `${named.includes(' ') ? 'offsets' : 'offset'} ${named}${more}`
+  const texts = ranges.map(({ firstOffset: first, lastOffset: last }) =>
+    first === last ? `${first}` : `${first} to ${last}`,
+  )
+  const named = shortList(texts, MAX_NAMED, (count) => ` and ${count} more ranges`)
+  return `${named.includes(' ') ? 'offsets' : 'offset'} ${named}`
 }
