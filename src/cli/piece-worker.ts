@@ -1,16 +1,14 @@
 /** The entry of a thread that makes pieces for `read` and `export`. */
-import { parentPort, threadId } from 'node:worker_threads'
+import { parentPort } from 'node:worker_threads'
+import { serveTasks } from '../base/platform/work-ahead.ts'
 import { PIECE_MAKERS } from '../render/printed-pieces.ts'
-import { claim, markSent, type OrderMessage } from '../sources/read/pieces/job.ts'
+import type { OrderMessage } from '../sources/read/pieces/job.ts'
 import { PieceMaker } from '../sources/read/pieces/maker.ts'
 
 const maker = new PieceMaker(PIECE_MAKERS)
-let done = Promise.resolve()
 
-parentPort?.on('message', (order: OrderMessage) => {
-  done = done.then(async () => {
-    if (!claim(order, threadId)) return
-    parentPort?.postMessage([order.id, await maker.make(order)])
-    markSent(order)
-  })
-})
+// The number of orders bounds the memory, so a result need not tell its size.
+serveTasks(parentPort, (order: OrderMessage) => async () => ({
+  result: await maker.make(order),
+  bytes: 0,
+}))

@@ -1,6 +1,6 @@
 import { yieldEvery } from '../base/concurrency/yield-every.ts'
 import type { KafkatsError } from '../base/errors.ts'
-import type { WorkAhead } from '../base/platform/work-ahead.ts'
+import type { TaskList } from '../base/platform/work-ahead.ts'
 
 /** How far an operation has come, in bytes of logs. */
 export interface Progress {
@@ -62,7 +62,7 @@ export async function walkToEnd<T>(
 }
 
 /** Lets a walk wait for its workers, and adds what they have done ahead of it to its progress. */
-export function besideWorkers(options: WalkOptions, ahead: WorkAhead<unknown>): WalkOptions {
+export function besideWorkers(options: WalkOptions, ahead: TaskList<unknown>): WalkOptions {
   let doneBytes = 0
   return {
     ...options,

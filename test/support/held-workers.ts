@@ -1,23 +1,26 @@
 import { EventEmitter } from 'node:events'
 import { createRequire } from 'node:module'
+import type { MessagePort } from 'node:worker_threads'
 import { onTestFinished } from 'vitest'
-import type { AheadOrder } from '../../src/base/platform/work-ahead.ts'
+import type { Answer } from '../../src/base/platform/work-ahead.ts'
 import { replaceProperty } from './run-command.ts'
 
 const threads = createRequire(import.meta.url)('node:worker_threads') as object
 
-/** A worker of `WorkAhead` that does nothing by itself. The test emits its messages and its exit. */
-export interface HeldWorker<J> extends EventEmitter {
-  readonly order: AheadOrder<J>
+/** A worker of `WorkAhead` that does nothing by itself. The test sends its answers and emits its exit. */
+export interface HeldWorker extends EventEmitter {
+  /** Sends news of a task of the first list. */
+  answer(index: number, news: Answer<unknown>[2]): void
 }
 
-/** Replaces the workers until the test ends. Each one is added to the list when it gets its order. */
-export function heldWorkers<J>(onOrder?: () => void): HeldWorker<J>[] {
-  const held: HeldWorker<J>[] = []
+/** Replaces the workers until the test ends. Each one is added to the list when it is started. */
+export function heldWorkers(onStart?: () => void): HeldWorker[] {
+  const held: HeldWorker[] = []
   class Worker extends EventEmitter {
-    postMessage(order: AheadOrder<J>): void {
-      held.push(Object.assign(this, { order }))
-      onOrder?.()
+    postMessage(port: MessagePort): void {
+      const answer: HeldWorker['answer'] = (index, news) => port.postMessage([1, index, news])
+      held.push(Object.assign(this, { answer }))
+      onStart?.()
     }
     terminate(): void {
       this.emit('exit', 1)

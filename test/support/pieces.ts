@@ -1,7 +1,8 @@
 import { vi } from 'vitest'
+import { runTasks } from '../../src/base/platform/work-ahead.ts'
 import { PIECE_MAKERS } from '../../src/render/printed-pieces.ts'
 import { pieceSize } from '../../src/sources/read/pieces/cut.ts'
-import { claim } from '../../src/sources/read/pieces/job.ts'
+import type { PieceResult } from '../../src/sources/read/pieces/job.ts'
 import { PieceMaker } from '../../src/sources/read/pieces/maker.ts'
 import { type Order, PiecePool } from '../../src/sources/read/pieces/pool.ts'
 import { PartitionWalk } from '../../src/sources/scan/partition-walk.ts'
@@ -11,6 +12,16 @@ import { PartitionWalk } from '../../src/sources/scan/partition-walk.ts'
  * and this one makes all that workers would be asked for. `command`: it reads every piece in its own pass.
  */
 export type PieceMode = 'workers' | 'ahead' | 'command'
+
+/** Does an order in this thread as a worker does, unless it is claimed already. The claim is made at once. */
+export function asWorker(
+  { task }: Order,
+  make: () => Promise<PieceResult | undefined>,
+): Promise<void> {
+  return runTasks(task.order, async () => ({ result: await make(), bytes: 0 }), {
+    postMessage: (answer) => task.accept(answer),
+  })
+}
 
 /** Runs work with tiny pieces, and adds how many bytes its passes have left to them. */
 export async function withPieces<T>(
@@ -22,14 +33,14 @@ export async function withPieces<T>(
   const skip = vi.spyOn(PartitionWalk.prototype, 'skip')
   const maker = new PieceMaker(PIECE_MAKERS)
   let made = Promise.resolve()
-  const make = ({ message, settle }: Order): void => {
-    if (claim(message, 1)) made = made.then(() => maker.make(message)).then(settle)
+  const make = (order: Order): void => {
+    made = made.then(() => asWorker(order, () => maker.make(order.message)))
   }
   const spies = [
     skip,
     vi.spyOn(pool, 'resultOf').mockImplementation((order, later) => {
       if (mode === 'ahead') [order, ...later].forEach(make)
-      return made.then(() => order.result)
+      return made.then(() => order.task.take(0))
     }),
     ...(mode === 'workers' ? [] : [vi.spyOn(pool, 'growFor').mockReturnValue()]),
     ...(mode === 'ahead' ? [vi.spyOn(pool, 'capacity', 'get').mockReturnValue(4)] : []),

@@ -8,3 +8,10 @@ export function useWorkerCode(code: string): void {
   locate.mockReturnValue(new URL(`data:text/javascript,${encodeURIComponent(program)}`))
   onTestFinished(() => locate.mockRestore())
 }
+
+/** Until the test ends, workers of `WorkAhead` run this code for each list. It has the `order` and the `channel` for answers. */
+export function useOrderCode(code: string): void {
+  useWorkerCode(
+    `port.once('message', (channel) => channel.on('message', (order) => { if (order) { ${code} } }))`,
+  )
+}

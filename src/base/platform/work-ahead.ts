@@ -1,16 +1,29 @@
 /**
- * Lets workers map the numbers below a count to results, and hands the results out in order. A task
- * only reads, and gives the same result in any thread. So the caller does whatever no worker has
- * done, and a worker that fails costs only time.
+ * Lets worker threads work ahead of a command's one ordered pass.
+ *
+ * The pass submits lists of numbered tasks, and takes their results in rising order. A task only
+ * reads, and gives the same result in any thread. The pass does whatever no worker has done, so a
+ * worker that fails or cannot start costs only time, and no result depends on the threads.
+ *
+ * - Every worker gets every list, and goes through the lists in the order of their submission.
+ * - A thread claims the next task of a list on the list's board, which is shared memory. So no task
+ *   runs in two workers, and none has to wait for the pass to hand it out.
+ * - A worker sends each result as a message. The pass can receive it without its event loop,
+ *   because the recovery of a log is synchronous.
+ * - Workers pause while the results that wait for the pass exceed the limits of their list.
+ * - Nobody knows which task a dead worker had. So after a death the pass waits for no result, but
+ *   still takes those that have arrived.
+ * - Closing terminates the workers, also in the middle of a task.
  */
-import type { MessagePort } from 'node:worker_threads'
+import type * as Threads from 'node:worker_threads'
 import { OptionalWorkers } from './optional-workers.ts'
+import { nodeRequire } from './packaged-files.ts'
 import type { ThreadJob } from './thread-budget.ts'
 import { nextTurn } from './timers.ts'
 
 /** A result that can be sent to another thread, and about how much memory it takes. */
 export interface Done<R> {
-  /** Undefined if the caller has to do the work in its turn, as after an error that it must report. */
+  /** Undefined if the pass has to do the work in its turn, as after an error that it must report. */
   readonly result: R | undefined
   readonly bytes: number
 }
@@ -18,18 +31,24 @@ export interface Done<R> {
 /** @param onProgress takes the bytes of logs that a long task has passed */
 export type Task<R> = (index: number, onProgress?: (doneBytes: number) => void) => Done<R>
 
+/** A task that only workers run may be asynchronous. */
+type WorkerTask<R> = (...args: Parameters<Task<R>>) => Done<R> | Promise<Done<R>>
+
 /** When workers pause, so that their results do not fill the memory. */
 export interface AheadLimits {
-  /** No thread begins a task ahead of the caller while the results that wait for it take more. */
+  /** No thread begins a task ahead of the pass while the results that wait for it take more. */
   readonly waitingBytes: number
-  /** No worker begins a task while the caller's thread is too busy to receive so many results. */
+  /** No worker begins a task while the pass is too busy to receive so many results. */
   readonly unreceivedCount: number
 }
 
 const LIMITS: AheadLimits = { waitingBytes: 16 * 1024 * 1024, unreceivedCount: Infinity }
+/** A synchronous pass does at most so many later tasks while a worker has the one that it needs. */
+const MAX_LATER_TASKS = 8
 
-/** What a worker gets. */
+/** What a worker gets of a list. */
 export interface AheadOrder<J> {
+  readonly id: number
   /** Plain data, from which the worker makes the task. */
   readonly job: J
   readonly count: number
@@ -38,77 +57,185 @@ export interface AheadOrder<J> {
 }
 
 /** What a worker sends about a task: its progress, and at last its result. */
-type Answer<R> = readonly [index: number, news: number | Done<R>]
+export type Answer<R> = readonly [listId: number, index: number, news: number | Done<R>]
 
 /**
- * The places of the board: the first task that nobody has begun, the one that the caller needs, the
- * KiB of waiting results, and how many of them are still on their way.
+ * The words of a board.
+ *
+ *   NEXT         the task after the last one that was claimed
+ *   NEEDED       the task that the pass is at; it has taken or skipped all earlier ones
+ *   WAITING_KIB  the size of the results that the pass has yet to take
+ *   UNRECEIVED   how many of those results are still on their way
+ *   RUNNING      how many workers are in a task, or about to claim one
+ *   CHANGES      rises whenever a paused worker may be able to go on
  */
-const [NEXT, NEEDED, WAITING_KIB, UNRECEIVED] = [0, 1, 2, 3]
+const [NEXT, NEEDED, WAITING_KIB, UNRECEIVED, RUNNING, CHANGES, BOARD_WORDS] = [0, 1, 2, 3, 4, 5, 6]
 
-export interface WorkAheadOptions extends Pick<AheadOrder<unknown>, 'job' | 'count'> {
-  readonly kind: ThreadJob
-  /** It must be within what `allowedThreads` gives. */
-  readonly workerCount: number
-  readonly limits?: AheadLimits
+/** Most commands start no thread, and need not load the module. */
+const threads = (): typeof Threads => nodeRequire('node:worker_threads') as typeof Threads
+
+/** The workers of one pass. The owner awaits {@link close}. */
+export class WorkAhead {
+  readonly #workers: OptionalWorkers
+  /** Each worker has a channel, because the messages of a `Worker` arrive only as events. */
+  readonly #ports: Threads.MessagePort[] = []
+  /** The lists with tasks that the pass has yet to take, by their ids. */
+  readonly #lists = new Map<number, TaskList<unknown>>()
+  #lastId = 0
+  #hasLostWorker = false
+
+  constructor(kind: ThreadJob) {
+    this.#workers = new OptionalWorkers(kind)
+  }
+
+  get workerCount(): number {
+    return this.#workers.running.length
+  }
+
+  /**
+   * Starts more workers, which get the lists that are submitted afterwards.
+   * @param count must be within what `allowedThreads` gives
+   */
+  start(count: number): void {
+    for (const worker of this.#workers.start(count)) {
+      const { port1, port2 } = new (threads().MessageChannel)()
+      this.#ports.push(port1)
+      port1.on('message', (answer: Answer<unknown>) => this.#deliver(answer))
+      worker.on('exit', (code) => {
+        this.#hasLostWorker ||= code !== 0
+        for (const list of this.#lists.values()) list.wake()
+      })
+      worker.postMessage(port2, [port2])
+    }
+  }
+
+  /** Offers the tasks below `count` to the workers, which make them from `job`. */
+  submit<R>(job: unknown, count: number, limits: Partial<AheadLimits> = {}): TaskList<R> {
+    const id = ++this.#lastId
+    const board = new Int32Array(new SharedArrayBuffer(BOARD_WORDS * Int32Array.BYTES_PER_ELEMENT))
+    const order = { id, job, count, limits: { ...LIMITS, ...limits }, board }
+    const list = new TaskList<R>(order, {
+      mayAnswer: () => !this.#hasLostWorker && this.workerCount > 0,
+      receive: () => this.#receive(),
+      onEnd: () => this.#lists.delete(id),
+    })
+    if (count === 0) return list
+    this.#lists.set(id, list)
+    for (const port of this.#ports) port.postMessage(order)
+    return list
+  }
+
+  /** Tells the workers that no list follows, so that each frees its memory when it runs out of tasks. */
+  end(): void {
+    for (const port of this.#ports) port.postMessage(null)
+  }
+
+  close(): Promise<void> {
+    for (const list of this.#lists.values()) list.close()
+    for (const port of this.#ports.splice(0)) port.close()
+    return this.#workers.stop()
+  }
+
+  /** Receives at most one message of each worker, and returns whether there was any. */
+  #receive(): boolean {
+    const received = this.#ports.flatMap((port) => threads().receiveMessageOnPort(port) ?? [])
+    for (const { message } of received) this.#deliver(message as Answer<unknown>)
+    return received.length > 0
+  }
+
+  #deliver(answer: Answer<unknown>): void {
+    this.#lists.get(answer[0])?.accept(answer)
+  }
 }
 
-/** The caller asks for rising indexes, with {@link take} or {@link waitFor}, and awaits {@link close}. */
-export class WorkAhead<R> {
-  /** A task that was begun may then never end. */
-  hasLostWorker = false
-  /** The bytes of logs that workers have passed in the tasks which the caller has yet to take. */
+/** What a list needs of its {@link WorkAhead}. */
+interface ListOwner {
+  /** Whether a result that has not arrived is worth waiting for. */
+  mayAnswer(): boolean
+  receive(): boolean
+  onEnd(): void
+}
+
+/**
+ * The tasks of one job. Asking for a result skips all earlier tasks, as a pass must if a broker has
+ * changed their partition. The result of a task that was taken or skipped is undefined.
+ */
+export class TaskList<R> {
+  readonly order: AheadOrder<unknown>
+  /** The bytes of logs that workers have passed in the tasks which the pass has yet to take. */
   doneBytes = 0
-  readonly #order: AheadOrder<unknown>
-  readonly #workers: OptionalWorkers
+  readonly #owner: ListOwner
   readonly #done = new Map<number, Done<R>>()
   readonly #progress = new Map<number, number>()
   #news: PromiseWithResolvers<void> | undefined
 
-  constructor({ kind, workerCount, job, count, limits = LIMITS }: WorkAheadOptions) {
-    const board = new Int32Array(new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT))
-    this.#order = { job, count, limits, board }
-    this.#workers = new OptionalWorkers(kind)
-    for (const worker of this.#workers.start(workerCount)) {
-      worker.on('message', (answer: Answer<R>) => {
-        this.#keep(answer)
-        if (typeof answer[1] !== 'number') {
-          Atomics.sub(board, UNRECEIVED, 1)
-          Atomics.notify(board, UNRECEIVED)
-        }
-        this.#news?.resolve()
-      })
-      worker.on('exit', (code) => {
-        this.hasLostWorker ||= code !== 0
-        this.#news?.resolve()
-      })
-      worker.postMessage(this.#order)
-    }
+  constructor(order: AheadOrder<unknown>, owner: ListOwner) {
+    this.order = order
+    this.#owner = owner
   }
 
-  /** The result of a short task. While a worker has it, the caller's thread does later tasks. */
-  async take(index: number, task: Task<R>): Promise<R | undefined> {
+  /** Whether no task has been claimed or skipped. */
+  get isUntouched(): boolean {
+    return firstFree(this.order) === 0
+  }
+
+  /** Whether a worker may be in a task. If this is false after {@link close}, none will begin one. */
+  get isRunning(): boolean {
+    return Atomics.load(this.order.board, RUNNING) > 0
+  }
+
+  hasResult(index: number): boolean {
+    while (!this.#done.has(index) && this.#owner.receive());
+    return this.#done.has(index)
+  }
+
+  /** Keeps a task from the workers, and skips it. Returns false if a thread has claimed it. */
+  withdraw(index: number): boolean {
+    const { board } = this.order
+    const next = Atomics.load(board, NEXT)
+    if (next > index || Atomics.compareExchange(board, NEXT, next, index + 1) !== next) return false
+    this.#advanceTo(index + 1)
+    return true
+  }
+
+  /**
+   * Resolves to the result of a task.
+   * @param task lets this thread do the task, or later ones while a worker has it
+   */
+  async take(index: number, task?: Task<R>): Promise<R | undefined> {
     this.#advanceTo(index)
-    while (!this.#done.has(index)) {
-      // The results of workers arrive as events.
-      if (this.#workers.running.length > 0) await nextTurn()
-      if (this.#done.has(index)) break
-      const own = claim(this.#order) ?? (this.#mayAnswer() ? undefined : index)
-      if (own === undefined) await this.#expectNews()
-      else this.#keep([own, counted(this.#order, task(own))])
+    while (this.#lacks(index)) {
+      if (task !== undefined && this.#help(task)) {
+        // Signals and the deaths of workers arrive as events.
+        if (this.#lacks(index)) await nextTurn()
+      } else if (this.#owner.mayAnswer()) await this.#expectNews()
+      else if (task === undefined) break
+      else this.#keep(index, counted(this.order, task(index)))
     }
     return this.#remove(index)
   }
 
   /**
-   * The result of a long task, for a walk that must stay free to show progress and to be
+   * Returns the result of a short task to a synchronous pass. Such a pass would not hear that a
+   * worker has died, so it never waits: it does a few later tasks, and then gives the result up.
+   */
+  takeNow(index: number, task: Task<R>): R | undefined {
+    this.#advanceTo(index)
+    if (this.withdraw(index)) return undefined
+    let laterCount = 0
+    while (this.#lacks(index) && laterCount < MAX_LATER_TASKS && this.#help(task)) laterCount++
+    return this.#remove(index)
+  }
+
+  /**
+   * Returns the result of a long task to a walk that must stay free to show progress and to be
    * interrupted. It yields 0 until a worker is done, and the walk awaits {@link ready} each time.
    * @param index undefined for work that is no task
    */
   *waitFor(index: number | undefined): Generator<number, R | undefined, void> {
-    if (index === undefined || index < Atomics.load(this.#order.board, NEEDED)) return undefined
+    if (index === undefined) return undefined
     this.#advanceTo(index)
-    while (!this.#done.has(index) && this.#mayAnswer()) {
+    while (this.#lacks(index) && this.#owner.mayAnswer()) {
       void this.#expectNews()
       yield 0
     }
@@ -120,24 +247,53 @@ export class WorkAhead<R> {
     return this.#news?.promise
   }
 
-  close(): Promise<void> {
-    return this.#workers.stop()
+  /** Skips all remaining tasks. */
+  close(): void {
+    this.#advanceTo(this.order.count)
+    this.wake()
   }
 
-  #mayAnswer(): boolean {
-    return !this.hasLostWorker && this.#workers.running.length > 0
+  /** Takes a worker's message from the {@link WorkAhead}. */
+  accept([, index, news]: Answer<R>): void {
+    this.#keep(index, news)
+    if (typeof news !== 'number') {
+      Atomics.sub(this.order.board, UNRECEIVED, 1)
+      this.#wakeWorkers()
+    }
+    this.wake()
+  }
+
+  /** Lets a pass that waits look again. */
+  wake(): void {
+    this.#news?.resolve()
+    this.#news = undefined
+  }
+
+  get #needed(): number {
+    return Atomics.load(this.order.board, NEEDED)
+  }
+
+  #lacks(index: number): boolean {
+    return index >= this.#needed && !this.hasResult(index)
   }
 
   #expectNews(): Promise<void> {
-    return (this.#news = Promise.withResolvers()).promise
+    return (this.#news ??= Promise.withResolvers()).promise
   }
 
-  #keep([index, news]: Answer<R>): void {
+  /** Does the next free task in this thread, and returns whether there was one. */
+  #help(task: Task<R>): boolean {
+    const index = claim(this.order)
+    if (index !== undefined) this.#keep(index, counted(this.order, task(index)))
+    return index !== undefined
+  }
+
+  #keep(index: number, news: number | Done<R>): void {
     if (typeof news === 'number') {
       this.doneBytes += news - (this.#progress.get(index) ?? 0)
       this.#progress.set(index, news)
     } else this.#done.set(index, news)
-    if (index < Atomics.load(this.#order.board, NEEDED)) this.#forget(index)
+    if (index < this.#needed) this.#forget(index)
   }
 
   #remove(index: number): R | undefined {
@@ -146,63 +302,91 @@ export class WorkAhead<R> {
     return done?.result
   }
 
-  /** Gives up the tasks below an index. A caller skips some if a broker has changed their partition. */
   #advanceTo(index: number): void {
-    const { board } = this.#order
-    for (let each = Atomics.load(board, NEEDED); each < index; each++) {
-      Atomics.compareExchange(board, NEXT, each, each + 1)
-      this.#forget(each)
-    }
-    Atomics.store(board, NEEDED, index)
-    Atomics.notify(board, NEEDED)
+    const needed = this.#needed
+    if (index <= needed) return
+    for (let each = needed; each < index; each++) this.#forget(each)
+    Atomics.store(this.order.board, NEEDED, index)
+    this.#wakeWorkers()
+    if (index >= this.order.count) this.#owner.onEnd()
   }
 
   #forget(index: number): void {
-    Atomics.sub(this.#order.board, WAITING_KIB, kibOf(this.#done.get(index)))
+    Atomics.sub(this.order.board, WAITING_KIB, kibOf(this.#done.get(index)))
     this.#done.delete(index)
     this.doneBytes -= this.#progress.get(index) ?? 0
     this.#progress.delete(index)
   }
+
+  #wakeWorkers(): void {
+    Atomics.add(this.order.board, CHANGES, 1)
+    Atomics.notify(this.order.board, CHANGES)
+  }
 }
 
-/** What a worker does with its order. It returns when every task is begun. */
-export function workAhead<R>(
-  order: AheadOrder<unknown>,
-  task: Task<R>,
-  port: Pick<MessagePort, 'postMessage'>,
+/**
+ * Makes this thread a worker of a {@link WorkAhead}.
+ * @param taskOf returns undefined to leave a whole list to the other threads
+ */
+export function serveTasks<J>(
+  parent: Threads.MessagePort | null,
+  taskOf: (job: J) => WorkerTask<unknown> | undefined | Promise<WorkerTask<unknown>>,
 ): void {
-  const { count, limits, board } = order
-  const run = (index: number): Done<R> => {
+  parent?.once('message', (port: Threads.MessagePort) => {
+    let done = Promise.resolve()
+    port.on('message', (order: AheadOrder<J> | null) => {
+      done = done.then(async () => {
+        if (order === null) return port.close()
+        const task = await taskOf(order.job)
+        if (task !== undefined) await runTasks(order, task, port)
+      })
+    })
+  })
+}
+
+/** Does a worker's share of a list, and resolves when no task is free. */
+export async function runTasks<R>(
+  order: AheadOrder<unknown>,
+  task: WorkerTask<R>,
+  port: { postMessage(answer: Answer<R>): void },
+): Promise<void> {
+  const { id, count, limits, board } = order
+  const run = async (index: number): Promise<Answer<R>> => {
     try {
-      return task(index, (doneBytes) => port.postMessage([index, doneBytes] satisfies Answer<R>))
+      const done = await task(index, (doneBytes) => port.postMessage([id, index, doneBytes]))
+      return [id, index, counted(order, done)]
     } catch {
-      // The caller meets the same error in its turn, and reports it.
-      return { result: undefined, bytes: 0 }
+      // The pass meets the same error in its turn, and reports it.
+      return [id, index, { result: undefined, bytes: 0 }]
     }
   }
-  while (Atomics.load(board, NEXT) < count) {
-    const unreceived = Atomics.load(board, UNRECEIVED)
-    if (unreceived >= limits.unreceivedCount) {
-      Atomics.wait(board, UNRECEIVED, unreceived)
-      continue
-    }
-    const needed = Atomics.load(board, NEEDED)
-    const index = claim(order)
-    if (index !== undefined) {
-      const done = counted(order, run(index))
+  while (firstFree(order) < count) {
+    const changes = Atomics.load(board, CHANGES)
+    // The worker counts as running before it claims, so that a pass which closes the list sees it.
+    Atomics.add(board, RUNNING, 1)
+    const mayClaim = Atomics.load(board, UNRECEIVED) < limits.unreceivedCount
+    const index = mayClaim ? claim(order) : undefined
+    const answer = index === undefined ? undefined : await run(index)
+    Atomics.sub(board, RUNNING, 1)
+    if (answer !== undefined) {
       Atomics.add(board, UNRECEIVED, 1)
-      port.postMessage([index, done] satisfies Answer<R>)
-    } else if (Atomics.load(board, NEXT) < count) Atomics.wait(board, NEEDED, needed)
+      port.postMessage(answer)
+    } else if (firstFree(order) < count) Atomics.wait(board, CHANGES, changes)
   }
 }
 
-/** Takes the next task that nobody has begun; undefined if there is none, or it must wait. */
+function firstFree({ board }: AheadOrder<unknown>): number {
+  return Math.max(Atomics.load(board, NEXT), Atomics.load(board, NEEDED))
+}
+
+/** Claims the first free task. Returns undefined if there is none, or if it has to wait for room. */
 function claim({ board, count, limits }: AheadOrder<unknown>): number | undefined {
   for (;;) {
-    const next = Atomics.load(board, NEXT)
+    const [next, needed] = [Atomics.load(board, NEXT), Atomics.load(board, NEEDED)]
+    const index = Math.max(next, needed)
     const isFull = Atomics.load(board, WAITING_KIB) > limits.waitingBytes / 1024
-    if (next >= count || (isFull && next > Atomics.load(board, NEEDED))) return undefined
-    if (Atomics.compareExchange(board, NEXT, next, next + 1) === next) return next
+    if (index >= count || (isFull && index > needed)) return undefined
+    if (Atomics.compareExchange(board, NEXT, next, index + 1) === next) return index
   }
 }
 

@@ -1,7 +1,7 @@
 /** Plans partitions ahead of `recover` or `reindex`. It only reads. */
 import { parentPort } from 'node:worker_threads'
 import { bestEffort } from '../../base/machine-failure.ts'
-import { type AheadOrder, workAhead } from '../../base/platform/work-ahead.ts'
+import { serveTasks } from '../../base/platform/work-ahead.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { Source } from '../../sources/locate/source.ts'
 import { diskFileSystem as fs } from '../../storage/index.ts'
@@ -28,15 +28,11 @@ function nodesOf({ paths, metadataRecords }: WorkerJob): Map<string, NodeLayout>
   return isSame ? nodes : undefined
 }
 
-const port = parentPort
-port?.once('message', (order: AheadOrder<WorkerJob>) => {
-  const { job } = order
+serveTasks(parentPort, (job: WorkerJob) => {
   // The command makes the plans itself if this worker gives up.
   const nodes = bestEffort(() => nodesOf(job))
-  if (nodes === undefined) return
-  const task =
-    job.kind === 'recover'
-      ? sidePlanner(RECOVERY, job, { fs, nodes })
-      : sidePlanner(REINDEXING, job, { fs, nodes })
-  workAhead(order, task, port)
+  if (nodes === undefined) return undefined
+  return job.kind === 'recover'
+    ? sidePlanner(RECOVERY, job, { fs, nodes })
+    : sidePlanner(REINDEXING, job, { fs, nodes })
 })

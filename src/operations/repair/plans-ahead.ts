@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { allowedThreads, THREAD_JOBS } from '../../base/platform/thread-budget.ts'
-import { type Task, WorkAhead } from '../../base/platform/work-ahead.ts'
+import { type Task, type TaskList, WorkAhead } from '../../base/platform/work-ahead.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import { logBytesOf, type PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -33,8 +33,9 @@ export interface WorkerJob extends SideJob {
 }
 
 /** Plans the partitions of a command in all threads, ahead of their turns. The owner awaits {@link close}. */
-export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan> {
+export class PlansAhead<O extends RepairOptions> extends WorkAhead {
   readonly #planner: Task<SidePlan>
+  readonly #tasks: TaskList<SidePlan>
 
   constructor(
     kind: SideRepairKind<O>,
@@ -42,6 +43,7 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan> {
     targets: readonly PartitionPath[],
     options: O,
   ) {
+    super('plan')
     const { fs, threads } = options
     const nodes = new Map(
       targets.flatMap(({ root, node }) => (root && node ? [[root, node] as const] : [])),
@@ -75,15 +77,15 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead<SidePlan> {
     const wanted = hasWorkers
       ? Math.min(count - 1, threads ?? worthWorkers(plannable.filter((each) => each !== undefined)))
       : 0
-    const workerCount = wanted < 1 ? 0 : Math.min(wanted, allowedThreads('plan', threads) - 1)
-    const planner = sidePlanner(kind, job, { fs, nodes })
-    super({ kind: 'plan', job, count, workerCount })
-    this.#planner = planner
+    this.#planner = sidePlanner(kind, job, { fs, nodes })
+    if (wanted > 0) this.start(Math.min(wanted, allowedThreads('plan', threads) - 1))
+    this.#tasks = this.submit(job, count)
+    this.end()
   }
 
   /** For each partition in turn. Undefined if it needs a whole repair. */
   planAt(index: number): Promise<SidePlan | undefined> {
-    return this.take(index, this.#planner)
+    return this.#tasks.take(index, this.#planner)
   }
 }
 

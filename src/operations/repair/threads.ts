@@ -4,7 +4,6 @@ import { WorkAhead } from '../../base/platform/work-ahead.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
   CLEANED_SUFFIX,
-  diskFileSystem,
   type FileSystem,
   LOG_SUFFIX,
   logFileName,
@@ -14,17 +13,12 @@ import {
   VerifiedLogs,
   SWAP_SUFFIX,
 } from '../../storage/index.ts'
-import type { VerifyPlan } from '../verify/plan.ts'
-import { ChunkWorker, LogChunks } from '../../sources/parallel/chunk-walk.ts'
 import {
   CHUNK_BYTES,
-  ChunkBoard,
+  ChunksAhead,
   planChunks,
   THREADS_FROM_BYTES,
 } from '../../sources/parallel/chunks.ts'
-
-/** After this long the walk no longer waits for a thread to finish a chunk. */
-const PATIENCE_MS = 10_000
 
 export interface RepairThreadsOptions {
   /** That of the repair. The workers read the disk, which is below it. */
@@ -54,17 +48,19 @@ interface PlannedLog {
  */
 export class RepairThreads {
   readonly verifiedLogs: VerifiedLogs
-  readonly #boards: readonly ChunkBoard[]
-  readonly #workers: WorkAhead<never>
-  readonly #helpers: ChunkWorker[] = []
-  /** Paths of the logs whose chunks were asked for: there is only one walk over them. */
-  readonly #walked = new Set<string>()
+  readonly #workers = new WorkAhead('repair')
+  readonly #logs: readonly PlannedLog[]
+  readonly #chunks: ChunksAhead | undefined
 
-  private constructor(boards: readonly ChunkBoard[], workerCount: number) {
-    this.#boards = boards
-    const job: VerifyPlan = { partitions: [], chunks: boards.map(({ plan }) => plan) }
-    this.#workers = new WorkAhead({ kind: 'repair', job, count: 0, workerCount })
+  private constructor(logs: readonly PlannedLog[], workerCount: number, chunkBytes: number) {
     this.verifiedLogs = new VerifiedLogs((path, size) => this.#ahead(path, size))
+    // Segments without an index are recovered while they are loaded, the others after that.
+    this.#logs = logs.toSorted((a, b) => Number(a.hasIndex) - Number(b.hasIndex))
+    if (workerCount === 0) return
+    const plan = planChunks(this.#logs, { deep: false, chunkBytes })
+    this.#workers.start(workerCount)
+    this.#chunks = new ChunksAhead(this.#workers, plan)
+    this.#workers.end()
   }
 
   /** Without threads if they would not pay. */
@@ -74,30 +70,16 @@ export class RepairThreads {
     const isAlone = options.threads === 1 || options.fs.dryRun?.hasWriter(dir) === true
     const logs = isAlone ? [] : logsToWalk(dir, options)
     const threads = areLarge(logs, options) ? allowedThreads('repair', options.threads) : 1
-    if (threads === 1) return new RepairThreads([], 0)
-    // Segments without an index are recovered while they are loaded, the others after that.
-    const boards = [logs.filter((log) => !log.hasIndex), logs.filter((log) => log.hasIndex)]
-      .filter((each) => each.length > 0)
-      .map((each) => new ChunkBoard(planChunks(each, { deep: false, chunkBytes })))
-    return new RepairThreads(boards, threads - 1)
+    return new RepairThreads(logs, threads - 1, chunkBytes)
   }
 
   #ahead(path: string, size: number): VerifiedHeaders | undefined {
-    for (const board of this.#boards) {
-      const log = board.plan.logs.find((each) => each.path === path && each.size === size)
-      if (log === undefined) continue
-      if (this.#walked.has(path)) return undefined
-      this.#walked.add(path)
-      const helper = new ChunkWorker(diskFileSystem, board)
-      this.#helpers.push(helper)
-      return new PatientHeaders(new LogChunks(board, helper, log))
-    }
-    return undefined
+    const isPlanned = (log: PlannedLog): boolean => log.path === path && log.size === size
+    const known = this.#chunks && this.#logs.some(isPlanned) && this.#chunks.batches(path)
+    return known ? { headerAt: (position) => ifWholeHeader(known.headerAt(position)) } : undefined
   }
 
   close(): void {
-    for (const helper of this.#helpers) helper.close()
-    for (const board of this.#boards) board.consume(board.plan.chunks)
     void this.#workers.close()
   }
 }
@@ -137,33 +119,8 @@ function logsToWalk(
     .filter(({ baseOffset, hasIndex }) => !hasIndex || baseOffset >= first)
 }
 
-/** Waits for chunks that are being worked on. */
-class PatientHeaders implements VerifiedHeaders {
-  readonly #chunks: LogChunks
-  #hasGivenUp = false
-
-  constructor(chunks: LogChunks) {
-    this.#chunks = chunks
-  }
-
-  headerAt(position: number): Buffer | undefined {
-    if (this.#hasGivenUp) return undefined
-    let header = this.#chunks.headerAt(position)
-    if (header === 'pending') {
-      const until = performance.now() + PATIENCE_MS
-      while (header === 'pending' && performance.now() < until) {
-        header = this.#chunks.headerAt(position)
-      }
-      if (header === 'pending') {
-        this.#hasGivenUp = true
-        return undefined
-      }
-    }
-    return header !== undefined && isWholeHeader(header) ? header : undefined
-  }
-}
-
 /** Older formats are left to the walk, which checks more than their checksums. */
-function isWholeHeader(header: Buffer): boolean {
-  return header[MAGIC_POSITION] === MAGIC_VALUE_V2 && header.length >= RECORD_BATCH_OVERHEAD
+function ifWholeHeader(header: Buffer | undefined): Buffer | undefined {
+  if (header?.[MAGIC_POSITION] !== MAGIC_VALUE_V2) return undefined
+  return header.length >= RECORD_BATCH_OVERHEAD ? header : undefined
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { type Task, WorkAhead } from '../../base/platform/work-ahead.ts'
+import { type Task, type TaskList, WorkAhead } from '../../base/platform/work-ahead.ts'
 import { resultOf } from '../../sources/operation.ts'
 import { unlisted } from '../../sources/scan/partition-listing.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
@@ -18,21 +18,25 @@ export interface StatsJob {
 }
 
 /** Workers that sum up single logs ahead of the command. The owner awaits {@link close}. */
-export class SumsAhead extends WorkAhead<StatsState> {
+export class SumsAhead extends WorkAhead {
+  readonly tasks: TaskList<StatsState>
   readonly #indexes: ReadonlyMap<string, number>
 
   constructor(job: StatsJob, threads: number) {
+    super('stats')
     const count = job.logs.length
     const workerCount = Math.min(threads, count)
     // With small logs the command's thread is the slowest, and results would only pile up for it.
     const limits = { waitingBytes: MAX_WAITING_BYTES, unreceivedCount: workerCount }
-    super({ kind: 'stats', job, count, workerCount, limits })
+    this.start(workerCount)
+    this.tasks = this.submit(job, count, limits)
+    this.end()
     this.#indexes = new Map(job.logs.map((log, index) => [log, index]))
   }
 
   /** Yields while a worker has the log. Returns undefined if the command has to read it itself. */
   *sumsOf(fs: FileSystem, log: string): Generator<number, StatsState | undefined, void> {
-    const state = yield* this.waitFor(this.#indexes.get(log))
+    const state = yield* this.tasks.waitFor(this.#indexes.get(log))
     // A worker opens the log by its name, which may be that of another file by now.
     return fs.stat(log)?.inode === unlisted(fs).stat(log)?.inode ? state : undefined
   }

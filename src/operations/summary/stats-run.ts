@@ -36,7 +36,7 @@ export async function statsOf(
   const logs = [...new Set(all.named.flatMap(({ segments }) => segments.map(({ log }) => log)))]
   const ahead = threads > 1 ? new SumsAhead({ logs, countsKeys }, threads) : undefined
   try {
-    const walkOptions = ahead === undefined ? options : besideWorkers(options, ahead)
+    const walkOptions = ahead === undefined ? options : besideWorkers(options, ahead.tasks)
     const { results, ...rest } = await sumEach(source, all, walkOptions, (fs, segments, planned) =>
       sumPartition(fs, segments, new StatsSums(countsKeys), planned && ahead),
     )

@@ -126,13 +126,13 @@ export interface LogTotals {
 
 /**
  * Reads a `.log` from its first byte to its last, checks every batch, and continues after damage. Yields the position
- * reached, every 8 MiB and while `ahead` is not as far as the walk.
+ * reached, every 8 MiB.
  */
 export function* checkLog(options: LogCheckOptions): Generator<number, LogTotals, void> {
   using check = new LogCheck(options)
   let yieldAt = YIELD_EVERY_BYTES
-  for (let step = check.step(); step !== false; step = check.step()) {
-    if (step === true && check.position < yieldAt) continue
+  while (check.step()) {
+    if (check.position < yieldAt) continue
     yield check.position
     yieldAt = check.position + YIELD_EVERY_BYTES
   }
@@ -198,11 +198,10 @@ class LogCheck {
     }
   }
 
-  /** Takes the next batch, or the bytes in its place; false at the end, `pending` while another thread is at it. */
-  step(): boolean | 'pending' {
+  /** Takes the next batch, or the bytes in its place; false at the end. */
+  step(): boolean {
     const { position } = this.#walk
     const header = this.#options.ahead?.headerAt(position)
-    if (header === 'pending') return header
     if (header !== undefined && this.#takeOver(header, position)) return true
     const event = this.#walk.next()
     if (event === undefined) return false

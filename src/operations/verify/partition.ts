@@ -96,13 +96,11 @@ export interface PartitionReport {
 export interface SegmentsAhead {
   /** Undefined if nothing is known of a log. */
   batches(log: string): BatchesAhead | undefined
-  /** The walk has gone past all logs that it was asked about. */
-  done(): void
 }
 
 /**
  * Checks a partition directory: the log batch by batch, and everything else against it. Findings come as they are found.
- * Yields the bytes of the log that are done, every 8 MiB, after each segment, and while `ahead` is after.
+ * Yields the bytes of the log that are done, every 8 MiB and after each segment.
  */
 export function* verifyPartition(
   fileSystem: FileSystem,
@@ -271,7 +269,6 @@ class PartitionVerification {
       this.#checkModified(files.log)
       yield sums.bytes
     }
-    ahead?.done()
     if (isIntact) watcher?.complete()
     // If the last segment could not be read, the log end is unknown, and so is what lies beyond it.
     const isBefore = isBeforeProducers(

@@ -38,7 +38,7 @@ export interface PlanOptions {
 /** The work that other threads can take off a walk, both in its order. */
 export interface VerifyPlan {
   readonly partitions: readonly PartitionTask[]
-  readonly chunks: readonly ChunkPlan[]
+  readonly chunks: ChunkPlan
 }
 
 /**
@@ -69,6 +69,7 @@ export function planUnits(
   const share = all.reduce((sum, { bytes }) => sum + bytes, 0) / threads
   const isLarge = ({ bytes, isFile }: PlannedPartition): boolean =>
     isFile || bytes > share || threads === 1
+  const largeLogs = all.filter(isLarge).flatMap(({ logs }) => logs)
   return {
     partitions: all
       .filter((each) => !isLarge(each))
@@ -78,7 +79,7 @@ export function planUnits(
         isOfNewerKafka: root !== undefined && filesOf(root).newerKafka !== undefined,
         root: inRoot(root, name, logs),
       })),
-    chunks: all.filter(isLarge).map(({ logs }) => planChunks(logs, { deep, chunkBytes })),
+    chunks: planChunks(largeLogs, { deep, chunkBytes }),
   }
 }
 

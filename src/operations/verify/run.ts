@@ -522,7 +522,6 @@ class VerifyRun {
       headers.close()
       file.close()
     }
-    ahead?.done()
     reporter.flush()
   }
 

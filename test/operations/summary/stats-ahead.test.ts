@@ -1,9 +1,10 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { workAhead } from '../../../src/base/platform/work-ahead.ts'
+import { type Answer, runTasks } from '../../../src/base/platform/work-ahead.ts'
 import Stats from '../../../src/commands/stats.ts'
-import { logSummer, type StatsJob, SumsAhead } from '../../../src/operations/summary/stats-ahead.ts'
+import { logSummer, SumsAhead } from '../../../src/operations/summary/stats-ahead.ts'
+import type { StatsState } from '../../../src/operations/summary/stats.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -55,11 +56,9 @@ test.each(['intact', 'damaged'])(
     expect(await stats(2)).toEqual(alone)
 
     const sum = logSummer({ logs, countsKeys: true })
-    const answers = logs.map((_, index) => [index, sum(index)])
+    const answers = logs.map((_, index) => sum(index))
     let end = (): void => undefined
-    const busy: HeldWorker<StatsJob>[] = heldWorkers(
-      () => busy.length === logs.length && setImmediate(end),
-    )
+    const busy: HeldWorker[] = heldWorkers(() => busy.length === logs.length && setImmediate(end))
     for (const order of ORDERS) {
       for (const dying of ['none', ...order]) {
         let hasEnded = false
@@ -67,7 +66,7 @@ test.each(['intact', 'damaged'])(
           for (const n of order) {
             const worker = busy[Number(n)]
             if (n === dying) worker?.emit('exit', 1)
-            else worker?.emit('message', answers[Number(n)])
+            else worker?.answer(Number(n), answers[Number(n)] ?? expect.fail())
           }
           busy.length = 0
           hasEnded = true
@@ -80,7 +79,7 @@ test.each(['intact', 'damaged'])(
 )
 
 test('workers stop while the command is busy, or about a million keys wait for a slow log', async () => {
-  const held = heldWorkers<StatsJob>()
+  heldWorkers()
   const [log = ''] = skewedPartition().logs
   const job = { logs: Array<string>(1000).fill(log), countsKeys: true }
   const ahead = new SumsAhead(job, 1)
@@ -88,15 +87,14 @@ test('workers stop while the command is busy, or about a million keys wait for a
   onTestFinished(() => wait.mockRestore())
   // The log has 2,101 keys, and its frequent keys count again.
   const done = logSummer(job)(0)
-  const worker = held[0] ?? expect.fail()
-  const postMessage = vi.fn<(answer: unknown) => void>()
-  const work = (): void => workAhead(worker.order, () => done, { postMessage })
-  expect(work).toThrow('waits')
+  const postMessage = vi.fn<(answer: Answer<StatsState>) => void>()
+  const work = (): Promise<void> => runTasks(ahead.tasks.order, () => done, { postMessage })
+  await expect(work()).rejects.toThrow('waits')
   expect(postMessage).toHaveBeenCalledOnce()
 
-  worker.emit('message', postMessage.mock.lastCall?.[0])
-  postMessage.mockImplementation((answer) => void worker.emit('message', answer))
-  expect(work).toThrow('waits')
+  ahead.tasks.accept(postMessage.mock.lastCall?.[0] ?? expect.fail())
+  postMessage.mockImplementation((answer) => ahead.tasks.accept(answer))
+  await expect(work()).rejects.toThrow('waits')
   expect(postMessage.mock.calls.length).toBeGreaterThan(200)
   expect(postMessage.mock.calls.length).toBeLessThan(480)
   await ahead.close()

@@ -1,12 +1,16 @@
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { runTasks, WorkAhead } from '../../../src/base/platform/work-ahead.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { ChunkWorker, LogChunks } from '../../../src/sources/parallel/chunk-walk.ts'
-import { ChunkBoard, planChunks } from '../../../src/sources/parallel/chunks.ts'
+import {
+  type BatchesAhead,
+  chunkChecker,
+  ChunksAhead,
+  planChunks,
+} from '../../../src/sources/parallel/chunks.ts'
 import { verifyInThreads } from '../../../src/operations/verify/threads.ts'
 import type { VerifyTotals } from '../../../src/operations/verify/run.ts'
-import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { DAMAGES, FIXTURES } from '../../support/fixtures.ts'
 import { part } from '../../support/part.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -104,39 +108,44 @@ describe('a log in chunks', () => {
 })
 
 describe('the chunks of a log', () => {
-  const board = (log: string, chunkBytes: number): ChunkBoard =>
-    new ChunkBoard(
-      planChunks([{ path: log, baseOffset: 0n, size: readFileSync(log).length }], {
-        deep: false,
-        chunkBytes,
-      }),
+  /** Lets this thread work as a worker does, until it has to wait for the walk. */
+  async function workedAhead(log: string) {
+    const logs = [{ path: log, baseOffset: 0n, size: readFileSync(log).length }]
+    const plan = planChunks(logs, { deep: false, chunkBytes: 20_000 })
+    const workers = new WorkAhead('verify')
+    const submit = vi.spyOn(workers, 'submit')
+    const ahead = new ChunksAhead(workers, plan)
+    const [tasks = expect.fail()] = submit.mock.results.flatMap((it) =>
+      it.type === 'return' ? it.value : [],
     )
+    const wait = vi.spyOn(Atomics, 'wait').mockImplementation(() => expect.unreachable('waits'))
+    onTestFinished(() => wait.mockRestore())
+    const check = vi.fn(chunkChecker(plan))
+    const work = (): Promise<void> =>
+      expect(
+        runTasks(tasks.order, check, { postMessage: (answer) => tasks.accept(answer) }),
+      ).rejects.toThrow('waits')
+    await work()
+    const known: BatchesAhead = ahead.batches(log) ?? expect.fail()
+    return { ahead, known, work, checked: () => check.mock.calls.map(([chunk]) => chunk) }
+  }
 
-  it('are done once each, and no further ahead than there is space', () => {
-    const { log } = longLog()
-    const chunks = board(log, 20_000)
-    const claimed: number[] = []
-    for (let chunk = chunks.claim(); typeof chunk === 'number'; chunk = chunks.claim()) {
-      claimed.push(chunk)
-    }
-    expect(claimed).toEqual(claimed.map((_, i) => i))
-    expect(chunks.claim()).toBe('full')
-    expect(claimed.length).toBeLessThan(chunks.plan.chunks)
-    chunks.consume(1)
-    expect(chunks.claim()).toBe(claimed.length)
-    chunks.consume(chunks.plan.chunks)
-    expect(chunks.claim()).toBeUndefined()
+  it('are done once each, and no further ahead than there is space', async () => {
+    const { known, work, checked } = await workedAhead(longLog().log)
+    expect(checked()).toEqual([...Array(25).keys()])
+    known.headerAt(0)
+    await work()
+    expect(checked()).toEqual([...Array(26).keys()])
   })
 
-  it('return the header of every batch of a valid log', () => {
+  it('are not given to a second walk, which may follow a change of the log', async () => {
     const { log } = longLog()
-    const chunks = board(log, 20_000)
-    const helper = new ChunkWorker(diskFileSystem, chunks)
-    const known = new LogChunks(chunks, helper, chunks.plan.logs[0] ?? expect.fail())
-    for (let chunk = chunks.claim(); typeof chunk === 'number'; chunk = chunks.claim()) {
-      helper.run(chunk)
-    }
-    helper.close()
+    expect((await workedAhead(log)).ahead.batches(log)).toBeUndefined()
+  })
+
+  it('return the header of every batch of a valid log', async () => {
+    const { log } = longLog()
+    const { known } = await workedAhead(log)
     const bytes = readFileSync(log)
     let told = 0
     for (let at = 0; at < 300_000; at += bytes.readInt32BE(at + 8) + 12) {
@@ -149,15 +158,10 @@ describe('the chunks of a log', () => {
     expect(known.headerAt(bytes.length)).toBeUndefined()
   })
 
-  it('return nothing for invalid batches, nor for places where none begins', () => {
+  it('return nothing for invalid batches, nor for places where none begins', async () => {
     const { log } = longLog()
     flip(log, 21_000)
-    const chunks = board(log, 20_000)
-    const helper = new ChunkWorker(diskFileSystem, chunks)
-    const known = new LogChunks(chunks, helper, chunks.plan.logs[0] ?? expect.fail())
-    helper.run(Number(chunks.claim()))
-    helper.run(Number(chunks.claim()))
-    helper.close()
+    const { known } = await workedAhead(log)
     const bytes = readFileSync(log)
     let at = 0
     let next = 0

@@ -1,17 +1,15 @@
 import { once } from 'node:events'
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { Worker } from 'node:worker_threads'
+import { MessagePort, Worker } from 'node:worker_threads'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { OptionalWorkers } from '../../../src/base/platform/optional-workers.ts'
-import { type AheadOrder, WorkAhead } from '../../../src/base/platform/work-ahead.ts'
+import { type AheadOrder, TaskList } from '../../../src/base/platform/work-ahead.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
-import { ChunkBoard } from '../../../src/sources/parallel/chunks.ts'
 import { checkChunk } from '../../../src/sources/parallel/prefix.ts'
 import { verifyInThreads } from '../../../src/operations/verify/threads.ts'
-import type { VerifyPlan } from '../../../src/operations/verify/plan.ts'
 import type { VerifyTotals } from '../../../src/operations/verify/run.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { DAMAGES, FIXTURES } from '../../support/fixtures.ts'
@@ -20,7 +18,7 @@ import { runCommand } from '../../support/run-command.ts'
 import { writeNumberedLog } from '../../support/folders/numbered-log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
-import { useWorkerCode } from '../../support/worker-code.ts'
+import { useOrderCode, useWorkerCode } from '../../support/worker-code.ts'
 
 const BROKER = join(FIXTURES, 'broker-4.1.0')
 
@@ -140,7 +138,7 @@ describe('with threads', () => {
     const root = temporaryFolder()
     for (const name of ['t-2', 't-9', 't-10'])
       writeNumberedLog(join(root, name), [[{ at: 0, times: [1, 2] }]])
-    const waitFor = vi.spyOn(WorkAhead.prototype, 'waitFor')
+    const waitFor = vi.spyOn(TaskList.prototype, 'waitFor')
     onTestFinished(() => waitFor.mockRestore())
     await expectSame([root])
     expect(waitFor.mock.calls).toEqual([[0], [1], [2]])
@@ -234,11 +232,10 @@ describe('a thread that ends early', () => {
 
   it('leaves its chunk to the walk', async () => {
     const dir = join(BROKER, 'orders-none-0')
-    const post = vi.spyOn(Worker.prototype, 'postMessage')
+    const post = vi.spyOn(MessagePort.prototype, 'postMessage')
     onTestFinished(() => post.mockRestore())
-    post.mockImplementation(({ job }: AheadOrder<VerifyPlan>) => {
-      for (const plan of job.chunks) new ChunkBoard(plan).claim()
-    })
+    // The first chunk is claimed before the walk begins.
+    post.mockImplementation((order: AheadOrder<unknown> | null) => order?.board.fill(1, 0, 1))
     useWorkerCode('process.exit(1)')
     const { findings, totals } = await verifiedInThreads([dir])
     expect(post).toHaveBeenCalled()
@@ -257,16 +254,16 @@ describe('a thread that ends early', () => {
   })
 
   it('does not matter if it reports that it failed: the walk does the work itself', async () => {
-    useWorkerCode(`port.on('message', ({ count }) => {
-      for (let index = 0; index < count; index++) port.postMessage([index, { bytes: 0 }])
-    })`)
+    useOrderCode(
+      'for (let n = 0; n < order.count; n++) channel.postMessage([order.id, n, { bytes: 0 }])',
+    )
     const { findings, totals } = await verifiedInThreads([BROKER])
     expect({ findings, totals }).toEqual(verified([BROKER]))
   })
 })
 
 it('ends when no more is wanted, though a thread would run for ever', async () => {
-  useWorkerCode("port.on('message', () => { port.postMessage([1, 77]); for (;;); })")
+  useOrderCode('channel.postMessage([order.id, 1, 77]); for (;;);')
   const stop = new AbortController()
   const totals = verifyInThreads(
     [BROKER],

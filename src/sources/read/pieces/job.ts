@@ -39,15 +39,12 @@ export interface SharedJob {
   readonly bytes: Uint8Array
 }
 
-/** Every worker gets each order, and the first that is free claims it. */
+/** What a worker needs to make one piece. */
 export interface OrderMessage {
-  readonly id: number
   readonly job: SharedJob
   readonly piece: Piece
   /** That of `pieceSize` in the command's thread. */
   readonly pieceBytes: number
-  /** Who makes the piece, and whether its result is sent. {@link stateOf} reads it. */
-  readonly state: Int32Array
   /** The output goes here. Memory that changes its thread would make V8 collect garbage after every few pieces. */
   readonly memory: SharedArrayBuffer | undefined
 }
@@ -58,48 +55,6 @@ export interface PieceResult {
   readonly outputBytes: number
   readonly records: number
   readonly facts?: unknown
-}
-
-/** The fields of {@link OrderMessage.state}. */
-const [OWNER, IS_SENT] = [0, 1]
-/** The owners that are not workers. A worker has its thread id. */
-const [NOBODY, COMMAND] = [0, -1]
-
-/**
- *   waiting    no thread has claimed the order
- *   withdrawn  the command has taken it back, and reads the piece itself
- *   begun      a worker is making the piece
- *   sent       that worker has sent its result
- */
-export type OrderState = 'waiting' | 'withdrawn' | 'begun' | 'sent'
-
-export function newOrderState(): Int32Array {
-  return new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT))
-}
-
-export function stateOf({ state }: OrderMessage): OrderState {
-  const owner = Atomics.load(state, OWNER)
-  if (owner === NOBODY) return 'waiting'
-  if (owner === COMMAND) return 'withdrawn'
-  return Atomics.load(state, IS_SENT) === 1 ? 'sent' : 'begun'
-}
-
-/** Returns false if another thread has claimed the order. */
-export function claim({ state }: OrderMessage, threadId: number): boolean {
-  return Atomics.compareExchange(state, OWNER, NOBODY, threadId) === NOBODY
-}
-
-/** {@link claim} for the command. */
-export function withdraw(order: OrderMessage): boolean {
-  return claim(order, COMMAND)
-}
-
-export function isClaimedBy({ state }: OrderMessage, threadId: number): boolean {
-  return Atomics.load(state, OWNER) === threadId
-}
-
-export function markSent({ state }: OrderMessage): void {
-  Atomics.store(state, IS_SENT, 1)
 }
 
 /** Ends the work on a piece, which the command then reads itself. */

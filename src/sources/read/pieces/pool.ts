@@ -1,30 +1,16 @@
 import type * as V8 from 'node:v8'
-import type { Worker } from 'node:worker_threads'
-import { OptionalWorkers } from '../../../base/platform/optional-workers.ts'
 import { nodeRequire } from '../../../base/platform/packaged-files.ts'
 import { allowedThreads } from '../../../base/platform/thread-budget.ts'
+import { type TaskList, WorkAhead } from '../../../base/platform/work-ahead.ts'
 import { codecPool } from '../../../records/codec-pool.ts'
 import { type MadePiece, pieceSize } from './cut.ts'
-import {
-  isClaimedBy,
-  newOrderState,
-  type OrderMessage,
-  type OrderState,
-  type Piece,
-  type PieceJob,
-  type PieceResult,
-  type SharedJob,
-  stateOf,
-  withdraw,
-} from './job.ts'
+import type { OrderMessage, Piece, PieceJob, PieceResult, SharedJob } from './job.ts'
 import { usefulWorkers } from './job-size.ts'
 
 /** A piece with more output is given up. Untouched pages cost nothing. */
 const MAX_OUTPUT_BYTES = 20 * 1024 * 1024
 /** The output of each order waits in memory for its turn. */
 const ORDERS_PER_THREAD = { piece: 3, parquet: 2 } as const
-/** How many later pieces the command keeps for itself, by the state of the one that it needs. */
-const KEPT_PIECES = { begun: 2, withdrawn: 1, sent: 0, waiting: 0 } as const
 
 /** The memory of closed pools. V8 does not count shared memory, and so may collect it only after many more exports. */
 const leftMemory: WeakRef<SharedArrayBuffer>[] = []
@@ -32,9 +18,10 @@ const leftMemory: WeakRef<SharedArrayBuffer>[] = []
 /** A piece that the threads were asked for. */
 export interface Order {
   readonly message: OrderMessage
-  /** Undefined if the piece was given up. */
-  readonly result: Promise<PieceResult | undefined>
-  readonly settle: (result: PieceResult | undefined) => void
+  /** Each piece is a list of one task, because the command may give up its orders in any order. */
+  readonly task: TaskList<PieceResult>
+  /** The command needs neither the result nor the memory any more. */
+  isReleased: boolean
 }
 
 export interface PiecePoolOptions {
@@ -44,14 +31,14 @@ export interface PiecePoolOptions {
   readonly isParquet?: boolean | undefined
 }
 
-/** The workers that make pieces. Close it. */
+/** Decides how many workers make pieces and which pieces the command keeps, and lends out the memory for their output. Close it. */
 export class PiecePool {
   readonly #threads: number | undefined
   readonly #job: 'parquet' | 'piece'
-  readonly #workers: OptionalWorkers
-  readonly #unsettled = new Map<number, Order>()
+  readonly #workers: WorkAhead
   readonly #allMemory: SharedArrayBuffer[] = []
-  readonly #spareMemory: SharedArrayBuffer[] = []
+  /** The memory of released orders, which is free as soon as no worker is in their task. */
+  readonly #released: { readonly memory: SharedArrayBuffer; readonly task: Order['task'] }[] = []
   /** How many workers the job could use when it was last asked, whether or not they started. */
   #wantedCount = 0
   #lastId = 0
@@ -60,13 +47,13 @@ export class PiecePool {
   constructor({ threads, isParquet = false }: PiecePoolOptions) {
     this.#threads = threads
     this.#job = isParquet ? 'parquet' : 'piece'
-    this.#workers = new OptionalWorkers(this.#job)
+    this.#workers = new WorkAhead(this.#job)
   }
 
   /** How many orders keep all threads busy; 0 without a worker. */
   get capacity(): number {
-    const { length } = this.#workers.running
-    return length === 0 ? 0 : ORDERS_PER_THREAD[this.#job] * (length + 1)
+    const { workerCount } = this.#workers
+    return workerCount === 0 ? 0 : ORDERS_PER_THREAD[this.#job] * (workerCount + 1)
   }
 
   /** Starts the workers that a job with so many bytes of records lacks. */
@@ -77,20 +64,8 @@ export class PiecePool {
     const room = (): number => allowedThreads(this.#job, threads) - 1
     // The threads of the codecs start sooner, and may have taken the whole budget.
     if (this.#wantedCount === 0 && room() === 0) endCodecThreads()
-    const count = Math.min(wanted - this.#wantedCount, room())
+    this.#workers.start(Math.min(wanted - this.#wantedCount, room()))
     this.#wantedCount = wanted
-    for (const worker of this.#workers.start(count)) this.#listenTo(worker)
-  }
-
-  #listenTo(worker: Worker): void {
-    const { threadId } = worker
-    worker.on('message', ([id, result]: [number, PieceResult | undefined]) => {
-      this.#unsettled.get(id)?.settle(result)
-    })
-    worker.on('exit', () => {
-      for (const order of this.#unsettled.values())
-        if (isClaimedBy(order.message, threadId)) order.settle(undefined)
-    })
   }
 
   share(job: PieceJob): SharedJob {
@@ -103,28 +78,10 @@ export class PiecePool {
 
   /** Release what it returns. */
   order(job: SharedJob, piece: Piece): Order {
-    const id = ++this.#lastId
     const hasOutput = job.kind === 'print' || job.kind === 'export'
-    const message: OrderMessage = {
-      id,
-      job,
-      piece,
-      pieceBytes: pieceSize.bytes,
-      state: newOrderState(),
-      memory: hasOutput ? (this.#spareMemory.pop() ?? this.#addMemory()) : undefined,
-    }
-    let resolve: Order['settle']
-    const order: Order = {
-      message,
-      result: new Promise((it) => (resolve = it)),
-      settle: (result) => {
-        this.#unsettled.delete(id)
-        resolve(result)
-      },
-    }
-    this.#unsettled.set(id, order)
-    for (const worker of this.#workers.running) worker.postMessage(message)
-    return order
+    const memory = hasOutput ? this.#freeMemory() : undefined
+    const message = { job, piece, pieceBytes: pieceSize.bytes, memory }
+    return { message, task: this.#workers.submit(message, 1), isReleased: false }
   }
 
   /**
@@ -133,45 +90,40 @@ export class PiecePool {
    * A command that is not behind the workers also keeps a later piece for itself. The pieces before that one are begun already, so
    * they are done by the time that it has read its own. If it still has to wait, it keeps a second one.
    */
-  resultOf(order: Order, later: readonly Order[]): Order['result'] | undefined {
+  resultOf(order: Order, later: readonly Order[]): Promise<PieceResult | undefined> | undefined {
     this.#withdraw(order)
-    const state = stateOf(order.message)
-    const laterThatAre = (wanted: OrderState): Order[] =>
-      later.filter(({ message }) => stateOf(message) === wanted)
-    if (laterThatAre('withdrawn').length < KEPT_PIECES[state]) {
-      const [first, second] = laterThatAre('waiting')
+    const keptCount = order.isReleased ? 1 : order.task.hasResult(0) ? 0 : 2
+    if (later.filter(({ isReleased }) => isReleased).length < keptCount) {
+      const [first, second] = later.filter(({ task }) => task.isUntouched)
       if (first && second) this.#withdraw(first)
     }
-    return state === 'withdrawn' ? undefined : order.result
+    return order.isReleased ? undefined : order.task.take(0)
   }
 
-  /** Its memory is used again as soon as no thread writes to it. */
   release(order: Order): void {
-    this.#withdraw(order)
-    if (stateOf(order.message) === 'withdrawn') return
-    if (this.#unsettled.has(order.message.id)) void order.result.then(() => this.#spare(order))
-    else this.#spare(order)
+    if (order.isReleased) return
+    order.isReleased = true
+    const { task, message } = order
+    task.close()
+    if (message.memory !== undefined) this.#released.push({ memory: message.memory, task })
   }
 
   #withdraw(order: Order): void {
-    if (!withdraw(order.message)) return
-    order.settle(undefined)
-    this.#spare(order)
+    if (order.task.withdraw(0)) this.release(order)
   }
 
-  #addMemory(): SharedArrayBuffer {
+  #freeMemory(): SharedArrayBuffer {
+    const index = this.#released.findLastIndex(({ task }) => !task.isRunning)
+    const [free] = index < 0 ? [] : this.#released.splice(index, 1)
+    if (free !== undefined) return free.memory
     const memory = leftMemory.pop()?.deref() ?? new SharedArrayBuffer(MAX_OUTPUT_BYTES)
     this.#allMemory.push(memory)
     return memory
   }
 
-  #spare({ message: { memory } }: Order): void {
-    if (memory !== undefined) this.#spareMemory.push(memory)
-  }
-
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#workers.stop()
+    await this.#workers.close()
     for (const memory of this.#allMemory.splice(0)) leftMemory.push(new WeakRef(memory))
   }
 }

@@ -11,15 +11,15 @@ import { PartialFile } from '../../../../src/formats/output/partial-file.ts'
 import { exportRecords } from '../../../../src/operations/index.ts'
 import { PIECE_MAKERS } from '../../../../src/render/printed-pieces.ts'
 import { pieceSize } from '../../../../src/sources/read/pieces/cut.ts'
-import { claim } from '../../../../src/sources/read/pieces/job.ts'
 import { PieceMaker } from '../../../../src/sources/read/pieces/maker.ts'
 import { type Order, PiecePool } from '../../../../src/sources/read/pieces/pool.ts'
 import { atEndOfTest } from '../../../support/cleanup.ts'
 import { seededTopic } from '../../../support/folders/seeded-topic.ts'
 import { temporaryFolder } from '../../../support/folders/temporary.ts'
-import { withPieces } from '../../../support/pieces.ts'
+import { asWorker, withPieces } from '../../../support/pieces.ts'
 import { runLine } from '../../../support/readers.ts'
 import { runCommand } from '../../../support/run-command.ts'
+import { useOrderCode, useWorkerCode } from '../../../support/worker-code.ts'
 
 const root = seededTopic(1)
 const PIECE_BYTES = 16_000
@@ -30,20 +30,11 @@ afterEach(() => {
   pieceSize.bytes = bytes
 })
 
-function useWorker(code: string): void {
-  const text = `import { parentPort, threadId } from 'node:worker_threads'; ${code}`
-  vi.spyOn(workerFiles, 'locate').mockReturnValue(
-    new URL(`data:text/javascript,${encodeURIComponent(text)}`),
-  )
-}
-
 test.each(['process.exit(1)', 'throw new Error()'])(
   'a worker that ends by %s in a piece leaves it to the command',
   async (end) => {
     const expected = await runCommand(Read, [root])
-    useWorker(
-      `parentPort.on('message', ({ state }) => { Atomics.store(state, 0, threadId); ${end} })`,
-    )
+    useOrderCode(`Atomics.store(order.board, 0, 1); ${end}`)
     const { result } = await withPieces(PIECE_BYTES, 'workers', () =>
       runCommand(Read, [root, '--threads', '2']),
     )
@@ -53,7 +44,7 @@ test.each(['process.exit(1)', 'throw new Error()'])(
 
 test('a worker that never starts is not waited for', async () => {
   const expected = await runCommand(Read, [root])
-  useWorker('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)')
+  useWorkerCode('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)')
   pieceSize.bytes = PIECE_BYTES
   expect(await runCommand(Read, [root, '--threads', '3'])).toEqual(expected)
 })
@@ -66,10 +57,14 @@ test('the command and its workers share the pieces in any way', async () => {
   // The command would be done before its worker has started.
   vi.spyOn(Output.prototype, 'flush').mockImplementationOnce(async function (this: Output) {
     await this.flush()
-    made = await Promise.all(order.mock.results.map(({ value }) => (value as Order).result))
+    const tasks = order.mock.results.flatMap(({ value }) => {
+      const { task, isReleased } = value as Order
+      return isReleased ? [] : task
+    })
+    await vi.waitUntil(() => (made = tasks.filter((it) => it.hasResult(0))).length > 0, 30_000)
   })
   expect(await runCommand(Read, [root, '--threads', '2'])).toEqual(expected)
-  expect(made.filter(Boolean).length).toBeGreaterThan(0)
+  expect(made.length).toBeGreaterThan(0)
 })
 
 test.each(['read --until-offset 300', 'read --value-decoder json', 'read'])(
@@ -79,19 +74,26 @@ test.each(['read --until-offset 300', 'read --value-decoder json', 'read'])(
     const expected = await runLine(line)
     const maker = new PieceMaker(PIECE_MAKERS)
     atEndOfTest(() => maker.close())
-    const begun = new Set<Order>()
+    /** Each order that a worker has claimed, with what lets that worker finish it. */
+    const begun = new Map<Order, () => Promise<void>>()
     let lateCount = 0
+    const begin = (order: Order): void => {
+      const gate = Promise.withResolvers<void>()
+      const done = asWorker(order, () => gate.promise.then(() => maker.make(order.message)))
+      begun.set(order, () => Promise.resolve(gate.resolve()).then(() => done))
+    }
     const finish = async (order: Order): Promise<void> => {
-      if (begun.delete(order)) order.settle(await maker.make(order.message))
+      await begun.get(order)?.()
+      begun.delete(order)
     }
     const { result } = await withPieces(PIECE_BYTES, 'ahead', () => {
       vi.spyOn(PiecePool.prototype, 'resultOf').mockImplementation(async (order, later) => {
         const wanted = [order, ...later]
-        const late = [...begun].filter((each) => !wanted.includes(each))
-        for (const each of wanted) if (claim(each.message, 1)) begun.add(each)
+        const late = [...begun.keys()].filter((each) => !wanted.includes(each))
+        for (const each of wanted) if (each.task.isUntouched) begin(each)
         for (const each of [...(late.length > 0 ? wanted : [order]), ...late]) await finish(each)
         lateCount += late.length
-        return order.result
+        return order.task.take(0)
       })
       return runLine(line)
     })
