@@ -79,9 +79,8 @@ describe.each([undefined, 1])('with cleanupIntervalMs %s', (cleanupIntervalMs) =
       expect(await isCompacted(log)).toBe(false)
       if (way === 'return') await reads[0]?.return?.()
       if (way === 'abort') controller.abort()
-      if (way === 'collection') reads.pop()
-      const collect = way === 'collection' ? collectGarbage : nextTurn
-      await expect.poll(() => collect().then(() => isCompacted(log))).toBe(true)
+      if (way === 'collection') await collected(new WeakRef(reads.pop() ?? expect.fail()))
+      await expect.poll(() => isCompacted(log)).toBe(true)
     },
   )
 
@@ -119,6 +118,12 @@ async function collectGarbage() {
   setFlagsFromString('--expose-gc')
   ;(runInNewContext('gc') as () => void)()
   await nextTurn()
+}
+
+/** Collects garbage only until the object is gone, because each collection of the heap is slow. */
+async function collected(dropped: WeakRef<object>) {
+  do await nextTurn().then(collectGarbage)
+  while (dropped.deref() !== undefined)
 }
 
 it('a dropped iterator still answers the call that waits', async () => {

@@ -17,7 +17,7 @@ import {
   readOffsetCheckpoint,
   writeOffsetCheckpoint,
 } from '../../../src/storage/index.ts'
-import { copyFixture } from '../../support/fixtures.ts'
+import { partOfRoot } from '../../support/folders/part-of-root.ts'
 import { verified } from '../../support/verified.ts'
 
 const FIRST = '00000000000000000000'
@@ -31,7 +31,7 @@ const errorsOf = (root: string): string[] =>
     .map(({ code, message }) => `${code}: ${message}`)
 
 it('a wrong index that hides records of a closed log is an error', () => {
-  const root = copyFixture('broker-4.1.0')
+  const root = partOfRoot('keyed-0', 'orders-none-0')
   expect(errorsOf(root)).toEqual([])
   const dir = join(root, 'orders-none-0')
   copyFileSync(join(dir, `${FIRST}.index`), join(dir, `${LAST}.index`))
@@ -39,7 +39,7 @@ it('a wrong index that hides records of a closed log is an error', () => {
 })
 
 it('a closed log that ends too early has lost records, even if it ends after a batch', () => {
-  const root = copyFixture('broker-4.1.0')
+  const root = partOfRoot('keyed-0', 'orders-none-0')
   truncateSync(join(root, 'orders-none-0', `${LAST}.log`), 14_233)
   expect(errorsOf(root)).toEqual([
     // The last entry of its index lies beyond the end.
@@ -49,7 +49,7 @@ it('a closed log that ends too early has lost records, even if it ends after a b
 })
 
 it('a log that a broker cut inside a batch and closed has lost nothing', () => {
-  const root = copyFixture('broker-4.1.0')
+  const root = partOfRoot('keyed-0', 'orders-none-0')
   const dir = join(root, 'cut-0')
   mkdirSync(dir)
   const log = Log.open(dir)
@@ -75,7 +75,7 @@ it('a log that a broker cut inside a batch and closed has lost nothing', () => {
 })
 
 it('high watermarks that no broker will read keep none from starting', () => {
-  const root = copyFixture('broker-4.1.0')
+  const root = partOfRoot('keyed-0')
   const codes = (): string[] =>
     verified([root]).findings.flatMap(({ code }) => (code.startsWith('K6') ? [code] : []))
   writeFileSync(join(root, 'replication-offset-checkpoint'), '0\n1\naa\n')
@@ -101,7 +101,7 @@ it.each([
   ['is padded with zeros', Buffer.alloc(24)],
   ['ends with a wrong entry', Buffer.from('0000000000000001'.padEnd(24, '0'), 'hex')],
 ])('retention that deletes young records because a time index %s is an error', (_how, bytes) => {
-  const dir = join(copyFixture('broker-4.1.0'), 'young-0')
+  const dir = join(partOfRoot('keyed-0', 'orders-none-0'), 'young-0')
   writeYoung(dir)
   expect(errorsOf(dir)).toEqual([])
   appendFileSync(join(dir, `${FIRST}.timeindex`), bytes)
@@ -124,7 +124,7 @@ it.each([
 it.each(['.log', '', 'index'])(
   'a closed log without its files *%s has lost its records',
   (suffix) => {
-    const root = copyFixture('broker-4.1.0')
+    const root = partOfRoot('keyed-0', 'orders-none-0')
     const dir = join(root, 'keyed-0')
     for (const name of readdirSync(dir)) if (name.endsWith(suffix)) rmSync(join(dir, name))
     if (suffix === 'index') truncateSync(join(dir, `${FIRST}.log`), 0)
@@ -133,7 +133,7 @@ it.each(['.log', '', 'index'])(
 )
 
 it('retention takes nothing from a partition that was deleted', () => {
-  const dir = join(copyFixture('broker-4.1.0'), `young-0.${'0'.repeat(32)}-delete`)
+  const dir = join(partOfRoot('keyed-0', 'orders-none-0'), `young-0.${'0'.repeat(32)}-delete`)
   writeYoung(dir)
   appendFileSync(join(dir, `${FIRST}.timeindex`), Buffer.alloc(24))
   expect(errorsOf(dir)).toEqual([])

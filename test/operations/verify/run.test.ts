@@ -547,7 +547,9 @@ describe('compressed records', () => {
     const dir = copyFixture('broker-4.1.0/orders-gzip-0')
     edit(dir, LOG_0, (log) => {
       const header = Buffer.from(log.subarray(0, 61))
-      const stream = compress('gzip', Buffer.alloc(200 * 1024 * 1024))
+      // The members of a gzip stream are decompressed one after the other.
+      const mebibyte = compress('gzip', Buffer.alloc(1024 * 1024))
+      const stream = Buffer.concat(Array<Buffer>(200).fill(mebibyte))
       header.writeInt32BE(49 + stream.length, 8)
       const batch = Buffer.concat([header, stream])
       batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)

@@ -11,11 +11,11 @@ import {
   ForwardingFileSystem,
   Log,
 } from '../../../src/storage/index.ts'
-import { copyFixture } from '../../support/fixtures.ts'
+import { partOfRoot } from '../../support/folders/part-of-root.ts'
 import { cellOf } from '../../support/segment-losses.ts'
 
 const NOW = 1_800_000_000_000n
-const partition = (): string => join(copyFixture('broker-4.1.0'), 'orders-none-0')
+const partition = (): string => join(partOfRoot('orders-none-0'), 'orders-none-0')
 const fatesOf = (dir: string, config = {}, fs = diskFileSystem): string[] =>
   new MissingOffsets({ fs, dir }, { config }).within().map(({ fate }) => fate)
 

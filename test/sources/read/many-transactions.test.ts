@@ -1,8 +1,14 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import Read from '../../../src/commands/read.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
+import {
+  ATTRIBUTES_POSITION,
+  CRC_POSITION,
+  PRODUCER_ID_POSITION,
+} from '../../../src/records/layout.ts'
 import { RecordReader } from '../../../src/sources/read/record-reader.ts'
 import { diskFileSystem, logFileName } from '../../../src/storage/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
@@ -11,12 +17,29 @@ import { SEED } from '../../support/part.ts'
 import { runBin } from '../../support/run-bin.ts'
 import { runCommand } from '../../support/run-command.ts'
 
-const FIELDS = { producerEpoch: 0, partitionLeaderEpoch: 0 }
+const FIELDS = { producerId: 0n, producerEpoch: 0, partitionLeaderEpoch: 0, baseOffset: 0n }
+
+function recordBatch(): Buffer {
+  const builder = new BatchBuilder({ ...FIELDS, baseSequence: 0, isTransactional: true })
+  builder.append(1n, { key: null, value: null })
+  return builder.build() ?? expect.fail('no batch')
+}
+
+const markerBatch = (type: 'COMMIT' | 'ABORT'): Buffer =>
+  buildEndTransactionMarker({ type, coordinatorEpoch: 0 }, { ...FIELDS, timestamp: 1n })
+
+/** Segments get copies of these batches, because building half a million takes seconds. */
+const BATCHES = {
+  RECORD: recordBatch(),
+  COMMIT: markerBatch('COMMIT'),
+  ABORT: markerBatch('ABORT'),
+}
 
 /** Writes the `.log` files of a partition, and nothing beside them. */
 class Segments {
   readonly dir = join(temporaryFolder(), 'orders-0')
-  #batches: Buffer[] = []
+  #bytes = Buffer.alloc(1024)
+  #size = 0
   #base: bigint
   #next: bigint
 
@@ -26,25 +49,29 @@ class Segments {
   }
 
   record(producerId: bigint): bigint {
-    const baseOffset = this.#next++
-    const options = { ...FIELDS, producerId, baseOffset, baseSequence: 0, isTransactional: true }
-    const builder = new BatchBuilder(options)
-    builder.append(1n, { key: null, value: null })
-    this.#batches.push(Buffer.from(builder.build() ?? expect.fail('no batch')))
-    return baseOffset
+    return this.#add(BATCHES.RECORD, producerId)
   }
 
   marker(producerId: bigint, type: 'COMMIT' | 'ABORT'): void {
-    const fields = { ...FIELDS, producerId, baseOffset: this.#next++, timestamp: 1n }
-    this.#batches.push(
-      Buffer.from(buildEndTransactionMarker({ type, coordinatorEpoch: 0 }, fields)),
-    )
+    this.#add(BATCHES[type], producerId)
+  }
+
+  #add(template: Buffer, producerId: bigint): bigint {
+    const end = this.#size + template.length
+    if (end > this.#bytes.length) this.#bytes = Buffer.concat([this.#bytes], 2 * end)
+    const batch = this.#bytes.subarray(this.#size, end)
+    batch.set(template)
+    batch.writeBigInt64BE(this.#next)
+    batch.writeBigInt64BE(producerId, PRODUCER_ID_POSITION)
+    batch.writeUInt32BE(crc32c(batch.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
+    this.#size = end
+    return this.#next++
   }
 
   /** @param gap so many offsets are missing before the next segment */
   roll(gap = 0n): this {
-    writeFileSync(join(this.dir, logFileName(this.#base)), Buffer.concat(this.#batches))
-    this.#batches = []
+    writeFileSync(join(this.dir, logFileName(this.#base)), this.#bytes.subarray(0, this.#size))
+    this.#size = 0
     this.#base = this.#next += gap
     return this
   }

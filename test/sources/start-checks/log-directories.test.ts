@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
 import Reindex from '../../../src/commands/reindex.ts'
-import { copyFixture } from '../../support/fixtures.ts'
+import { partOfRoot } from '../../support/folders/part-of-root.ts'
 import { appendCopies } from '../../support/folders/metadata-topic.ts'
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { verified } from '../../support/verified.ts'
@@ -16,7 +16,7 @@ let first: string
 let second: string
 let original: string
 beforeEach(() => {
-  first = copyFixture('broker-4.1.0')
+  first = partOfRoot('keyed-0', 'payments-0')
   second = `${first}-b`
   mkdirSync(second)
   renameSync(join(first, 'payments-0'), join(second, 'payments-0'))
@@ -74,7 +74,7 @@ it('log directories that disagree about the cluster get the id of one of them', 
 })
 
 it('log directories with the same partition are of two nodes, and keep their ids apart', async () => {
-  const copy = copyFixture('broker-4.1.0')
+  const copy = partOfRoot('keyed-0', 'payments-0')
   rmSync(join(copy, META))
   writeFileSync(join(first, META), original.replace(CLUSTER, OTHER_CLUSTER))
   expect((await runCommand(Reindex, [copy, first])).exitStatus).toBe(0)

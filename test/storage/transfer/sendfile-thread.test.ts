@@ -16,9 +16,9 @@ afterEach(async () => {
   for (const close of toClose.splice(0).reverse()) await close()
 })
 
-function openFile(): number {
+function openFile(size = 100): number {
   const path = join(temporaryFolder(), 'file')
-  writeFileSync(path, Buffer.alloc(100))
+  writeFileSync(path, Buffer.alloc(size))
   const fd = openSync(path, 'r')
   toClose.push(() => {
     closeSync(fd)
@@ -74,8 +74,9 @@ it('ends in the middle of its work, while it sleeps for a reader', async () => {
   const thread = SendfileThread.start()
   await thread?.ready
   const { socket, peer } = await socketPair()
-  const fd = openFile()
-  const parts = Array.from({ length: 400_000 }, () => ({ fd, position: 0, length: 100 }))
+  // Forty megabytes are more than the buffers of a socket hold.
+  const fd = openFile(100_000)
+  const parts = Array.from({ length: 400 }, () => ({ fd, position: 0, length: 100_000 }))
   const job = thread?.send(fdOf(socket), parts)
   await once(peer, 'readable')
   await thread?.close()

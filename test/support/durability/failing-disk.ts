@@ -86,13 +86,16 @@ function diskAfter(events: readonly Event[]): Disk {
       const { data, size } = contentOf(node)
       const stored = storedAt(inode)
       if (event.kind === 'failure') {
-        lost.set(
-          inode,
-          Uint8Array.from(data, (byte, at) => Number(byte !== (stored[at] ?? 0))),
-        )
+        const differs = new Uint8Array(data.length).fill(1)
+        // Plain loops take a fraction of the time of callbacks, and files have megabytes.
+        for (let at = 0; at < data.length; at++)
+          if (data[at] === (at < stored.length ? stored[at] : 0)) differs[at] = 0
+        lost.set(inode, differs)
         continue
       }
-      lost.get(inode)?.forEach((isLost, at) => void (isLost && (data[at] = stored[at] ?? 0)))
+      const marks = lost.get(inode) ?? EMPTY.data
+      for (let at = marks.indexOf(1); at !== -1; at = marks.indexOf(1, at + 1))
+        data[at] = stored[at] ?? 0
       disk.set(inode, { data, size })
     }
   }
