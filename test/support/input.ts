@@ -44,7 +44,7 @@ export async function readText(
   format: Exclude<ImportFormat, 'parquet'>,
   options: Partial<TextOptions> & { readonly chunkBytes?: number } = {},
 ): Promise<{ readonly records: KeptRecord[]; readonly notes: string[] }> {
-  const bytes = Buffer.from(text)
+  const bytes = typeof text === 'string' ? Buffer.from(text) : text
   const { chunkBytes = 65_536 } = options
   const chunks = Array.from({ length: Math.ceil(bytes.length / chunkBytes) }, (_, index) =>
     bytes.subarray(index * chunkBytes, (index + 1) * chunkBytes),

@@ -36,6 +36,9 @@ const HARMS: readonly (readonly [Change, Change, Change, segments?: readonly num
   [empty, empty, keep, [0, 1, 2]],
 ]
 
+/** The numbers of the table's columns. */
+export const COLUMNS = [...HARMS.keys()]
+
 /** The names of a partition's segments without their suffix. */
 export function stemsIn(dir: string): string[] {
   return readdirSync(dir)
@@ -47,10 +50,16 @@ export function stemsIn(dir: string): string[] {
  * Two letters for each harm, for `verify` and for `read`: `L` if it reports a loss or damage, `?`
  * if it calls offsets possibly lost, `.` if it says neither, and `-` if no partition is left.
  */
-export async function verdictsOn(dir: string, stem: string, build: Operations): Promise<string> {
+export async function verdictsOn(
+  dir: string,
+  stem: string,
+  build: Operations,
+  columns = COLUMNS,
+): Promise<string> {
   const stems = stemsIn(dir)
   const cells: string[] = []
-  for (const [ofLog, ofIndex, ofSnapshot, segments = [0]] of HARMS) {
+  const harms = HARMS.filter((_, column) => columns.includes(column))
+  for (const [ofLog, ofIndex, ofSnapshot, segments = [0]] of harms) {
     const harmed = segments.map((step) => stems[stems.indexOf(stem) + step])
     const saved = readdirSync(dir)
       .filter((name) => harmed.includes(name.split('.')[0]))

@@ -2,11 +2,12 @@ import { describe, expect, test } from 'vitest'
 import type { TextOptions } from '../../../src/formats/input/formats.ts'
 import { MAX_COLUMNS, MAX_NAMES_BYTES, MAX_ROW_BYTES } from '../../../src/formats/input/limits.ts'
 import { readText } from '../../support/input.ts'
+import { EXHAUSTIVE } from '../../support/part.ts'
 
 /** The records as `key=value`, and all notes in one text. */
 async function read(
   text: string | Buffer,
-  options: Partial<TextOptions> = {},
+  options: Partial<TextOptions> & { readonly chunkBytes?: number } = {},
 ): Promise<{ readonly rows: string[]; readonly notes: string }> {
   const { records, notes } = await readText(text, 'csv', options)
   return {
@@ -181,10 +182,12 @@ test.each([
 test('a first row and any other have a limit', async () => {
   const long = (start: string, bytes: number): Buffer =>
     Buffer.alloc(bytes + 100, 'x').fill(start, 0, start.length)
-  await expect(read(long('x', MAX_NAMES_BYTES), { csv: { delimiter: ',' } })).rejects.toThrow(
+  // A row that arrives in one chunk is scanned only once.
+  const options = { csv: { delimiter: ',' }, ...(!EXHAUSTIVE && { chunkBytes: 2 * MAX_ROW_BYTES }) }
+  await expect(read(long('x', MAX_NAMES_BYTES), options)).rejects.toThrow(
     'line 1: it has more than 16 MiB',
   )
-  await expect(read(long('value\n1\n2\n"', MAX_ROW_BYTES))).rejects.toThrow(
+  await expect(read(long('value\n1\n2\n"', MAX_ROW_BYTES), EXHAUSTIVE ? {} : options)).rejects.toThrow(
     'line 4: it has more than 128 MiB',
   )
 })

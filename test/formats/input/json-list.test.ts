@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { readText } from '../../support/input.ts'
+import { part } from '../../support/part.ts'
 
 async function objectsIn(text: string, chunkBytes = 65_536): Promise<unknown[]> {
   const { records } = await readText(text, 'json', { columns: { isWholeRow: true }, chunkBytes })
@@ -7,6 +8,7 @@ async function objectsIn(text: string, chunkBytes = 65_536): Promise<unknown[]> 
 }
 
 const OBJECTS = [{ a: '}"{\\', 'b"': [1, { c: null }] }, {}, { ä: ']},\n{', d: { e: {} } }]
+const SIZES = Array.from({ length: 39 }, (_, n) => n + 2)
 
 describe('a list', () => {
   test.each([
@@ -19,7 +21,7 @@ describe('a list', () => {
       4,
     ],
   ])('%s is cut into its objects, wherever its pieces end', async (_, text, lastLine) => {
-    for (let size = 1; size <= 40; size++) {
+    for (const size of [1, ...part(SIZES, 5)]) {
       expect(await objectsIn(text, size), `pieces of ${size}`).toEqual(OBJECTS)
       await expect(objectsIn(`${text}?`, size)).rejects.toThrow(`line ${lastLine}: `)
     }

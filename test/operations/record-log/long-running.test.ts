@@ -56,7 +56,7 @@ describe('get', () => {
       const { log } = await opened(join(copyFixture('broker-4.1.0'), name))
       const records = new Map((await all(log.read())).map((each) => [Number(each.offset), each]))
       const offsets = Array.from({ length: Number(log.logEndOffset) + 2 }, (_, n) => n - 1)
-      for (const offset of [...part(offsets, 37), ...part([...records.keys()], 7)])
+      for (const offset of [...part(offsets, 37), ...part([...records.keys()], 19)])
         expect(await log.get(offset), `${offset}`).toEqual(records.get(offset))
     },
   )

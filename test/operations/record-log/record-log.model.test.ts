@@ -2,10 +2,11 @@ import { expect, it } from 'vitest'
 import { COMPRESSION_TYPES } from '../../../src/records/compression.ts'
 import { type ReadLogOptions, type RecordLog, type StoredRecord } from '../../../src/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
-import { runs, SEED } from '../../support/part.ts'
+import { part, runs, SEED } from '../../support/part.ts'
 import { all, errorsOf, killedCopy, newDir, opened, valuesOf } from './opened.ts'
 
 const SEEDS = Array.from({ length: runs(5) }, (_, n) => SEED + n)
+const SEEDS_OF_SLOW_MODELS = part(SEEDS.slice(0, runs(2)), 2)
 
 function dice(seed: number) {
   const random = seededRandom(seed)
@@ -22,7 +23,7 @@ async function replicaOf(log: RecordLog) {
   return values.slice(0, Number(log.logEndOffset))
 }
 
-it.each(SEEDS)('a log agrees with an array, seed %d', async (seed) => {
+it.each(part(SEEDS, 3))('a log agrees with an array, seed %d', async (seed) => {
   const below = dice(seed)
   const dir = newDir()
   const model: { value: string; timestamp: number; beginsCall: boolean }[] = []
@@ -99,7 +100,7 @@ it.each(SEEDS)('a log agrees with an array, seed %d', async (seed) => {
   expect(errorsOf(dir)).toEqual([])
 })
 
-it.each(SEEDS)('a compacted log agrees with a map, seed %d', async (seed) => {
+it.each(part(SEEDS, 3))('a compacted log agrees with a map, seed %d', async (seed) => {
   const below = dice(seed)
   const dir = newDir()
   const config = { 'cleanup.policy': 'compact', 'segment.bytes': 200 + below(400) }
@@ -123,7 +124,7 @@ it.each(SEEDS)('a compacted log agrees with a map, seed %d', async (seed) => {
 })
 
 it.each(
-  SEEDS.slice(0, runs(2)).flatMap((seed) => [[seed, undefined] as const, [seed, 1] as const]),
+  SEEDS_OF_SLOW_MODELS.flatMap((seed) => [[seed, undefined] as const, [seed, 1] as const]),
 )(
   'the reads of a compacted log keep their end and their keys while it is appended to, seed %d, timer %s',
   async (seed, cleanupIntervalMs) => {
@@ -191,7 +192,7 @@ it.each(
   },
 )
 
-it.each(SEEDS.slice(0, runs(2)))(
+it.each(SEEDS_OF_SLOW_MODELS)(
   'a queue agrees with an array, beside the timer and across kills, seed %d',
   async (seed) => {
     const below = dice(seed)

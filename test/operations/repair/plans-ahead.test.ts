@@ -28,6 +28,7 @@ import {
 import { appendRecord, durable, filesOf, repairOptions } from '../../support/folders/repair-disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { logsOf, nth } from '../../support/folders/written-replicas.ts'
+import { partOfRow } from '../../support/part.ts'
 
 const HIGH_WATERMARKS = join(ROOT, REPLICATION_OFFSET_CHECKPOINT_NAME)
 
@@ -307,7 +308,7 @@ describe.each(KINDS)('%s of two log directories on the disk', (_, kind) => {
     return { found: { results, contents }, ownCount: repair.mock.calls.length }
   }
 
-  test.each([false, true])(
+  test.each(partOfRow(Number(kind === RECOVERY), [false, true], 2))(
     'gives the same with one thread and with four, with dryRun %s',
     { timeout: 120_000 },
     async (dryRun) => {

@@ -16,6 +16,7 @@ import {
   ROOT,
 } from '../../support/folders/dozen-partitions.ts'
 import { durable, repairOptions } from '../../support/folders/repair-disk.ts'
+import { partOfRow } from '../../support/part.ts'
 
 type Kind = typeof RECOVERY
 
@@ -51,14 +52,15 @@ function record(fs: FaultFileSystem): string[] {
 }
 
 const ALL_DAMAGES = Object.fromEntries(Object.values(DAMAGES).map((each, i) => [2 + 2 * i, each]))
+const OPTIONS = [{}, { backup: false }, { recoveryPoint: 0n }, { dryRun: true }]
 
 describe.each<[string, Kind]>([
   ['recover', RECOVERY],
   ['reindex', REINDEXING],
 ])('%s under one lock', (_, kind) => {
   test.each(
-    [killedDozen, closedDozen].flatMap((diskOf) =>
-      [{}, { backup: false }, { recoveryPoint: 0n }, { dryRun: true }].map(
+    [killedDozen, closedDozen].flatMap((diskOf, row) =>
+      partOfRow(row + Number(kind === RECOVERY), OPTIONS, 2).map(
         (own) => [diskOf.name, own, diskOf] as const,
       ),
     ),

@@ -9,12 +9,11 @@ import Stats from '../../../src/commands/stats.ts'
 import Topics from '../../../src/commands/topics.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
+import { part } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 
-const ROOTS = [
-  ...['broker-4.1.0', 'cleaner-mid', 'crash', 'legacy', 'share-groups'],
-  ...readdirSync(join(FIXTURES, 'releases')).map((name) => `releases/${name}`),
-]
+const RELEASES = readdirSync(join(FIXTURES, 'releases')).map((name) => `releases/${name}`)
+const ROOTS = ['broker-4.1.0', 'cleaner-mid', 'crash', 'legacy', 'share-groups', ...part(RELEASES, 3)]
 
 type Counts = Readonly<Record<string, number>>
 

@@ -10,6 +10,7 @@ import { inspectOffsets, offsetsOf } from '../../../src/operations/summary/offse
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { sizedLog } from '../../support/folders/sized-log.ts'
+import { partOfRow } from '../../support/part.ts'
 
 const partitionsAt = (path: string) => new Source(diskFileSystem, [path]).partitions()
 
@@ -44,7 +45,8 @@ it.each([false, true])(
         const flipped = [1, 0x80].map((bit) =>
           bytes.map((byte, n) => (n === at ? byte ^ bit : byte)),
         )
-        for (const changed of [...flipped, bytes.subarray(0, at)]) {
+        const harmed = [...flipped, bytes.subarray(0, at)]
+        for (const changed of partOfRow(at + Number(isTransactional), harmed, 2)) {
           writeFileSync(join(dir, name), changed)
           for (const each of partitionsAt(dir)) verdicts.add(expectAsEngine(each, `${name} ${at}`))
         }

@@ -10,6 +10,7 @@ import { Log } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { type HeldWorker, heldWorkers } from '../../support/held-workers.ts'
 import { useHost } from '../../support/host.ts'
+import { partOfRow } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 /** Three segments with too many keys to count exactly, each with another skew. */
@@ -59,8 +60,8 @@ test.each(['intact', 'damaged'])(
     const answers = logs.map((_, index) => sum(index))
     let end = (): void => undefined
     const busy: HeldWorker[] = heldWorkers(() => busy.length === logs.length && setImmediate(end))
-    for (const order of ORDERS) {
-      for (const dying of ['none', ...order]) {
+    for (const [row, order] of ORDERS.entries()) {
+      for (const dying of partOfRow(row, ['none', ...order], 4)) {
         let hasEnded = false
         end = () => {
           for (const n of order) {

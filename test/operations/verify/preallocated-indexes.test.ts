@@ -5,6 +5,7 @@ import { isZero, usedSlots } from '../../../src/storage/files/zeros.ts'
 import { diskFileSystem, OverlayFileSystem, PartitionWriter } from '../../../src/storage/index.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { asRunning, sizedLog } from '../../support/folders/sized-log.ts'
+import { EXHAUSTIVE } from '../../support/part.ts'
 import { verified } from '../../support/verified.ts'
 import { needLinux } from '../../support/linux.ts'
 
@@ -39,6 +40,8 @@ describe('a preallocated index', () => {
     } finally {
       file.close()
     }
+    // Verify takes a second for the million entries before a late byte.
+    if (position > 10_000 && !EXHAUSTIVE) return
     const errors = verified([dir]).findings.filter(({ severity }) => severity !== 'info')
     expect(errors.map((each) => each.file)).toContain(file.path)
   })

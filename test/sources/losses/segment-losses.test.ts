@@ -9,8 +9,8 @@ import { expect, test } from 'vitest'
 import * as operations from '../../../src/operations/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
-import { part } from '../../support/part.ts'
-import { cellOf, stemsIn, verdictsOn } from '../../support/segment-losses.ts'
+import { part, partOfRow } from '../../support/part.ts'
+import { cellOf, COLUMNS, stemsIn, verdictsOn } from '../../support/segment-losses.ts'
 
 const TABLE = new URL('segment-losses.txt', import.meta.url)
 
@@ -32,8 +32,10 @@ const SEGMENTS = PARTITIONS.flatMap(({ label, dir }) =>
   stemsIn(dir).map((stem) => ({ label: `${label}/${BigInt(stem)}`, dir, stem })),
 )
 
-async function rowOf({ label, dir, stem }: (typeof SEGMENTS)[number]): Promise<string> {
-  return `${await verdictsOn(dir, stem, operations)}  ${label}`
+type Segment = (typeof SEGMENTS)[number]
+
+async function rowOf({ label, dir, stem }: Segment, columns = COLUMNS): Promise<string> {
+  return `${await verdictsOn(dir, stem, operations, columns)}  ${label}`
 }
 
 if (process.env['WRITE_FIXTURES'] === '1') {
@@ -44,8 +46,13 @@ if (process.env['WRITE_FIXTURES'] === '1') {
 
 const RECORDED = readFileSync(TABLE, 'utf8').trimEnd().split(/\r?\n/)
 
-test.each(part(SEGMENTS, 11))('the losses of $label have their recorded verdicts', async (each) => {
-  expect(await rowOf(each)).toBe(RECORDED[SEGMENTS.indexOf(each)])
+const TAKEN = part(SEGMENTS, 11)
+
+test.each(TAKEN)('the losses of $label have their recorded verdicts', async (each) => {
+  const columns = partOfRow(TAKEN.indexOf(each), COLUMNS, 4)
+  const [cells = '', label] = RECORDED[SEGMENTS.indexOf(each)]?.split('  ') ?? []
+  const recorded = cells.split(' ').filter((_, column) => columns.includes(column))
+  expect(await rowOf(each, columns)).toBe(`${recorded.join(' ')}  ${label}`)
 })
 
 test('no unharmed log has a loss', async () => {

@@ -47,7 +47,7 @@ function withZeroedPage(): string {
 const problemsIn = (path: string) =>
   verified([path]).findings.filter(({ severity }) => severity !== 'info')
 
-test.each(part(await fc.sample(hole, { seed: SEED, numRuns: 40 }), 14))(
+test.each(part(await fc.sample(hole, { seed: SEED, numRuns: 40 }), 20))(
   'read, copy and both repairs give the committed records that survived %j',
   async (made) => {
     const dir = copyFixture(PAYMENTS)

@@ -7,6 +7,7 @@ import { openSelected } from '../../../src/sources/read/last-matches.ts'
 import { folderSource, type SourceSelection } from '../../../src/sources/read/record-source.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { sizedLog } from '../../support/folders/sized-log.ts'
+import { partOfRow } from '../../support/part.ts'
 
 const FIRST = '00000000000000000000'
 const isolation = 'read_committed'
@@ -27,10 +28,10 @@ async function read(
 }
 
 async function expectLastOfAll(dir: string, selections: readonly SourceSelection[]): Promise<void> {
-  for (const selection of selections) {
+  for (const [row, selection] of selections.entries()) {
     const all = (await read(dir, selection)).offsets
     expect(all).not.toEqual([])
-    for (const last of [1, 7, 23, 2600])
+    for (const last of partOfRow(row, [1, 7, 23, 2600], 2))
       expect((await read(dir, { ...selection, last })).offsets).toEqual(all.slice(-last))
   }
 }

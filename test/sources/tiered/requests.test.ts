@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import Offsets from '../../../src/commands/offsets.ts'
 import Read from '../../../src/commands/read.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { part } from '../../support/part.ts'
 import { MadeBucket } from '../../support/remote/made-bucket.ts'
 import { startS3Server } from '../../support/remote/s3-server.ts'
 import { readRecords, TieredSet } from '../../support/remote/tiered-fixtures.ts'
@@ -34,11 +35,13 @@ const expected = (first: number, count: number, epochOf = (_: number): number =>
   Array.from({ length: count }, (_, i) => `${first + i}:${epochOf(first + i)}`)
 
 // The records lie on both sides of the end of a chunk.
-it.each([
+const LAYOUTS = [
   { name: 'plain', isCompressed: false, valueBytes: 1000, batchCount: 1100, offset: 554_145 },
   { name: 'compressed', isCompressed: true, valueBytes: 1000, batchCount: 1100, offset: 554_145 },
   { name: 'large-batches', isCompressed: true, valueBytes: 50_000, batchCount: 22, offset: 11_075 },
-])(
+]
+
+it.each(part(LAYOUTS, 2))(
   'reads ten records of 1 GiB in 100 segments with 10 requests and 16 MiB: $name',
   async (made) => {
     const { name, batchCount, offset } = made

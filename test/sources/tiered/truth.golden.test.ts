@@ -8,7 +8,7 @@ import Verify from '../../../src/commands/verify.ts'
 import type { VerifyResult } from '../../../src/operations/verify/source.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { isTaken } from '../../support/part.ts'
+import { EXHAUSTIVE, isTaken } from '../../support/part.ts'
 import { RCLONE, startRclone } from '../../support/remote/rclone.ts'
 import { startS3Server } from '../../support/remote/s3-server.ts'
 import {
@@ -31,6 +31,11 @@ type Answers = Record<
   }
 >
 
+type Isolation = (typeof ISOLATIONS)[number]
+
+/** A committed read needs all objects that an uncommitted one does, and the transaction indexes. */
+const SOME_ISOLATIONS: readonly Isolation[] = EXHAUSTIVE ? ISOLATIONS : ['read_committed']
+
 /** `toEqual` takes seconds for so many records. */
 function expectSame(
   records: readonly TrueRecord[],
@@ -44,13 +49,18 @@ describe.each(TIERED_SETS)('%s', (name) => {
   const set = new TieredSet(name)
   const remote = ['--remote', set.bucket, ...set.keyFlags]
 
-  /** Each run takes such a test for one of the sets. */
-  const inTurn = (n: number): ReturnType<typeof it.runIf> =>
-    it.runIf(isTaken(TIERED_SETS.indexOf(name) + n, TIERED_SETS.length))
+  const isTurn = (n: number): boolean => isTaken(TIERED_SETS.indexOf(name) + n, TIERED_SETS.length)
 
-  async function expectTruth(flags: readonly string[], of = set): Promise<void> {
+  /** Each run takes such a test for one of the sets. */
+  const inTurn = (n: number): ReturnType<typeof it.runIf> => it.runIf(isTurn(n))
+
+  async function expectTruth(
+    flags: readonly string[],
+    of = set,
+    isolations: readonly Isolation[] = SOME_ISOLATIONS,
+  ): Promise<void> {
     for (const [root, partitions] of of.roots) {
-      for (const isolation of ISOLATIONS) {
+      for (const isolation of isolations) {
         const run = await readRecords(root, ...flags, ...set.keyFlags, '--isolation', isolation)
         expect(run.exitStatus, run.stderr).toBe(0)
         for (const each of partitions) expectSame(run.of(each), set.truth(each, isolation), each)
@@ -59,7 +69,7 @@ describe.each(TIERED_SETS)('%s', (name) => {
   }
 
   it('gives the records of a Kafka consumer from a log directory and its bucket', async () => {
-    await expectTruth(['--remote', set.bucket])
+    await expectTruth(['--remote', set.bucket], set, ISOLATIONS)
   })
 
   inTurn(0)('gives them through S3', async () => {
@@ -67,7 +77,7 @@ describe.each(TIERED_SETS)('%s', (name) => {
     await expectTruth(['--remote', `s3://${name}/bucket`, '--s3-endpoint', endpoint])
   })
 
-  it.runIf(RCLONE)("gives them through rclone's S3", async () => {
+  it.runIf(RCLONE && isTurn(3))("gives them through rclone's S3", async () => {
     const rclone = await startRclone(set.parent)
     atEndOfTest(() => rclone.stop())
     await expectTruth(['--remote', `s3://${name}/bucket`, '--s3-endpoint', rclone.endpoint])
@@ -164,9 +174,11 @@ describe.each(TIERED_SETS)('%s', (name) => {
     for (const each of partitions) {
       const truth = set.truth(each, 'read_committed')
       // Whole batches are copied, and the log start may lie inside the first.
-      expect(
+      expectSame(
         run.of(basename(each)).filter(({ offset }) => offset >= (truth[0]?.offset ?? 0)),
-      ).toEqual(truth)
+        truth,
+        each,
+      )
     }
     expect((await runCommand(Verify, [copy])).exitStatus).toBe(0)
   })

@@ -11,6 +11,7 @@ import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
 import { performance } from '../../../src/base/platform/timers.ts'
 import { workerEntry, workerFiles } from '../../../src/base/platform/worker-entry.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { EXHAUSTIVE } from '../../support/part.ts'
 
 const KIB = 1024
 
@@ -57,7 +58,7 @@ it('writes what was not stopped in time, and holds few descriptors', async () =>
     }
     expect([held, mostHeld <= 4, thread.room]).toEqual([0, true, undefined])
   })
-  await fc.assert(property, { numRuns: 20 })
+  await fc.assert(property, { numRuns: EXHAUSTIVE ? 20 : 8 })
 })
 
 it('tells of a write that fails, and of a file that cannot be held', async () => {

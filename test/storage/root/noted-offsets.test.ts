@@ -6,7 +6,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type ConfigProperties, type Log, LogManager } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import { runs } from '../../support/part.ts'
+import { EXHAUSTIVE, runs } from '../../support/part.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
 const ORDERS = { topic: 'orders', partition: 0 }
@@ -199,5 +199,5 @@ it('whatever was noted of a log, only appends, deletions and truncations change 
     }
     logs.close()
   })
-  await fc.assert(property, { numRuns: runs(20) })
+  await fc.assert(property, { numRuns: EXHAUSTIVE ? runs(20) : 8 })
 })
