@@ -227,7 +227,7 @@ function tryInMemory(target: RepairTarget, options: RepairOptions, work: RepairW
   const planned = work.planned ?? fingerprint(fs, target.dir)
   const losses =
     work.losses === 'own' ? undefined : (work.losses ?? new WriterLosses({ ...target, fs }))
-  const trial = new Trial(fs)
+  const trial = new Trial(fs, { endCheck: 'none' })
   const overlay = trial.fs
   const hasLosses = losses !== undefined && losses.proven.length > 0
   const giveUp = hasLosses

@@ -1,10 +1,10 @@
-import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import {
+  findContiguousEnd,
   LogSegment,
+  openEndWalk,
   pathIn,
   readingContext,
   readSnapshotFile,
@@ -12,7 +12,6 @@ import {
 } from '../../storage/index.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { findSegmentEnd } from '../../sources/scan/segment-end.ts'
 
 /** A log that is all on this disk, and whose last batches are whole and agree with its offset index. */
 export interface SoundLog extends SoundEnd {
@@ -96,24 +95,14 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
 /** Undefined unless batches without a gap lead past the last index entry to the end of the file. */
 function soundEndOf(segment: LogSegment): SoundEnd | undefined {
   const { baseOffset, size, offsetIndex } = segment
-  let expected: bigint | undefined
-  let isDense = true as boolean
   let lastPlainOffset: bigint | undefined
-  const { nextOffset, early } = findSegmentEnd(segment, {
-    read: 'headers',
-    visit: (batch, position) => {
-      const { lastOffset } = batch
-      const first = batch.magic === MAGIC_VALUE_V2 ? batch.baseOffset : -1n
-      expected ??= position === 0 ? baseOffset : first
-      isDense &&=
-        first === expected && first >= baseOffset && lastOffset >= first && lastOffset < MAX_INT64
-      if (!batch.isControl && !batch.isTransactional && batch.count !== 0)
-        lastPlainOffset = lastOffset
-      expected = lastOffset + 1n
-    },
+  using walk = openEndWalk(segment, { read: 'headers' })
+  const logEndOffset = findContiguousEnd(walk, baseOffset, (batch) => {
+    if (!batch.isControl && !batch.isTransactional && batch.count !== 0)
+      lastPlainOffset = batch.lastOffset
+    return true
   })
-  const isPastIndex = offsetIndex.lastOffset < nextOffset + (size === 0 ? 1n : 0n)
-  return early === undefined && isDense && isPastIndex
-    ? { logEndOffset: nextOffset, lastPlainOffset }
-    : undefined
+  if (logEndOffset === undefined) return undefined
+  const isPastIndex = offsetIndex.lastOffset < logEndOffset + (size === 0 ? 1n : 0n)
+  return isPastIndex ? { logEndOffset, lastPlainOffset } : undefined
 }

@@ -97,7 +97,8 @@ function tryLog(
   options: { readonly config: ConfigProperties; readonly cleanShutdown: boolean },
   needsKeys: boolean,
 ): TriedLog & { readonly lacksKeys: boolean; readonly result: TrialResult } {
-  const trial = new Trial(below)
+  // Each copy is checked whole before it is adopted.
+  const trial = new Trial(below, { endCheck: 'none' })
   const { fs, permit } = trial
   for (const file of fs.list(dir)) {
     if (!isPartOfLog(file) && fs.stat(join(dir, file))?.isFile === true) fs.remove(join(dir, file))
@@ -138,7 +139,7 @@ function hasKeylessRecord(log: Log): boolean {
 
 /** The logs of a root that was not closed, or that counts as such because of the copies, are recovered, too, and so are damaged ones. */
 function tryRoot(root: string, areClosed: boolean, { configOf }: TrialOptions): TrialResult {
-  const trial = new Trial(diskFileSystem)
+  const trial = new Trial(diskFileSystem, { endCheck: 'none' })
   if (existsSync(root)) {
     ensureNoBroker(diskFileSystem, root)
     if (!areClosed) trial.fs.remove(join(root, CLEAN_SHUTDOWN_NAME))

@@ -11,8 +11,8 @@ import {
   type FileSystem,
   Log,
   type LogOptions,
+  openWithConsent,
   type Permit,
-  permitForAnyLoss,
 } from '../../storage/index.ts'
 
 const MAX_OPEN_FILES = 16
@@ -23,7 +23,10 @@ export function nextEpoch(found: MetadataLog | undefined): number {
   return found?.endOffset === 0n && reached > 0 ? reached : reached + 1
 }
 
-/** Opens the metadata log of a log directory for writing. @param found what `readMetadataLog` has returned */
+/**
+ * Opens the metadata log of a log directory for writing. Without a permit it is tried in memory first, and may lose only a torn end.
+ * @param found what `readMetadataLog` has returned
+ */
 export function* openMetadataLog(
   fs: FileSystem,
   root: string,
@@ -31,12 +34,13 @@ export function* openMetadataLog(
   options: Pick<LogOptions, 'lock' | 'now'> & { readonly permit?: Permit | undefined } = {},
 ): Steps<Log> {
   const dir = join(root, METADATA_FOLDER)
-  const log = yield* Log.openInSteps(dir, {
+  const opening = {
     // It frees the blocks of a large segment in the background.
     fs: new DescriptorPool(fs, MAX_OPEN_FILES),
     topicId: METADATA_TOPIC_ID,
-    // `readMetadataLog` has refused all damage, so only a torn end can go.
-    permit: options.permit ?? permitForAnyLoss(),
+    permit: options.permit,
+    // `readMetadataLog` has looked for lost offsets.
+    ignoresLostOffsets: true,
     cleanShutdown: false, // as Kafka: it is read anyway
     config: {
       'max.message.bytes': String(MAX_METADATA_BATCH_BYTES),
@@ -47,7 +51,8 @@ export function* openMetadataLog(
     lock: options.lock,
     // Who waits for a sync learns of its failure.
     backgroundSync: { run: (job) => job(), onFailure: () => undefined },
-  })
+  } satisfies LogOptions & typeof options
+  const log = yield* openWithConsent(dir, opening, Log.openInSteps, 'header')
   try {
     // The names of a new log and its directory must be as durable as the entry for it in `quorum-state`.
     fs.syncDirectory(dir)

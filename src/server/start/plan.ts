@@ -135,7 +135,7 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
     return { permit, losses: [], shortened, strays: [], verifiedLogs, offline, waiting, opened }
   }
   const ends = notedEnds(root, disk)
-  const trial = new Trial(disk)
+  const trial = new Trial(disk, { endCheck: 'header' })
   const logs = openIn(trial, root, { ...options.logs, verifiedLogs, ahead: disk.unwatched })
   try {
     const behind = shortenedLogs(logs, ends)
@@ -170,7 +170,7 @@ export function planRecovery(
   options: LogManagerOptions,
 ): TrialResult & Pick<StartPlan, 'losses' | 'shortened' | 'offline'> {
   const disk = new BeforeLockFileSystem(diskFileSystem)
-  const trial = new Trial(disk)
+  const trial = new Trial(disk, { endCheck: 'header' })
   const logs =
     LogManager.openBeforeLock(root, { ...options, fs: disk }) ??
     openIn(trial, root, { ...options, ahead: disk.unwatched })
@@ -284,7 +284,7 @@ function openAsClosed(
   if (opened === undefined) return undefined
   let permit: Permit | undefined
   try {
-    const trial = new Trial(disk)
+    const trial = new Trial(disk, { endCheck: 'header' })
     planTopics(opened, trial, options)
     const result = trial.judge(evidenceOf(options, opened, []))
     if (result.logs.some(({ cuts }) => cuts.length > 0)) return undefined

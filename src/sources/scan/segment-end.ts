@@ -1,17 +1,11 @@
 import type { Batch } from '../../records/batch.ts'
-import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import {
   LogSegment,
-  type LogWalk,
   type LogWalkOptions,
-  type OffsetPosition,
-  openWalk,
+  openEndWalk,
   type SegmentContext,
 } from '../../storage/index.ts'
 import { earlyEndAt, type EarlyEnd } from './segment-walk.ts'
-
-/** The batch of the last index entry may be torn, and a walk with checksums begins at the one before. */
-const TRIED_ENTRIES = 3
 
 export interface SegmentEnd {
   /** The offset after the last intact batch, even if that follows damage; the base offset without one. */
@@ -37,9 +31,7 @@ export function findSegmentEnd(
   segment: LogSegment,
   { read, isLast = true, visit }: SegmentEndOptions,
 ): SegmentEnd {
-  using walk = openWalk(segment.file, { read, end: segment.size, isFollowed: () => !isLast })
-  const entries = lastEntriesOf(segment).slice(read === 'checked' ? 1 : 0)
-  walk.seek(entries.find((entry) => isConfirmed(walk, entry))?.position ?? 0)
+  using walk = openEndWalk(segment, { read, isFollowed: () => !isLast }, read === 'checked')
   let nextOffset = segment.baseOffset
   let early: EarlyEnd | undefined
   for (let event = walk.next(); event !== undefined; event = walk.next()) {
@@ -64,26 +56,4 @@ export function endOfSegmentAt(
   } finally {
     segment.closeHandles()
   }
-}
-
-/** From the last one backwards. */
-function lastEntriesOf(segment: LogSegment): readonly OffsetPosition[] {
-  if (segment.untrimmedEnd !== undefined) return [segment.untrimmedEnd]
-  const index = segment.offsetIndex
-  const length = Math.min(TRIED_ENTRIES, index.entries)
-  return Array.from({ length }, (_, back) => index.entry(index.entries - 1 - back))
-}
-
-/** Brokers up to 4.0 named the last offset of all batches of an append, and those up to 1.1 the first. */
-function isConfirmed(walk: LogWalk, { offset, position }: OffsetPosition): boolean {
-  if (position <= 0 || position >= walk.end) return false
-  walk.seek(position)
-  while (walk.advance()) {
-    const { batch } = walk
-    if (batch.lastOffset < offset) continue
-    return (
-      batch.lastOffset === offset || (batch.magic === MAGIC_VALUE_V2 && batch.baseOffset === offset)
-    )
-  }
-  return false
 }

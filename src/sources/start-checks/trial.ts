@@ -91,7 +91,7 @@ function load(
   state: LoadState & { readonly isMetadata: boolean },
 ): LoadTrial | undefined {
   const { isMetadata } = state
-  const trial = new Trial(fs)
+  const trial = new Trial(fs, { endCheck: 'none' })
   let log: Log | undefined
   try {
     log = Log.load(path, {

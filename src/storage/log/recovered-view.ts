@@ -27,7 +27,7 @@ export function* openRecoveredInMemory(dir: string, options: LogOptions): Steps<
 
 /** @returns the files to read the log from; `disk` itself if recovery fails, or does more to a segment than to cut it */
 function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Steps<FileSystem> {
-  const { fs, permit } = new Trial(disk, new ListedOverlay(disk))
+  const { fs, permit } = new Trial(disk, { endCheck: 'none', overlay: new ListedOverlay(disk) })
   let log: Log | undefined
   try {
     yield

@@ -1,5 +1,5 @@
 /** The one place that decides whether a writer may take valid records from a log, or forget that some are lost. */
-import { basename } from 'node:path'
+import { basename, resolve } from 'node:path'
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
@@ -24,7 +24,9 @@ export interface Consent {
  */
 export function permitFor(trial: TrialResult, consent: Consent, hintOf?: ConsentHint): Permit {
   ensureLossAccepted(trial.plannedLosses, consent, hintOf)
-  return new Permit(trial.logs.flatMap(({ cuts }) => cuts))
+  const cuts = trial.logs.flatMap((log) => log.cuts)
+  const ends = new Map(trial.logs.map(({ dir, damagedEnd }) => [dir, damagedEnd]))
+  return new Permit(cuts, (dir) => ends.get(resolve(dir)))
 }
 
 /** The permit for a log that needs no trial, because it is new or was just found intact. */

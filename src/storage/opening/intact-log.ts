@@ -1,12 +1,27 @@
-import { MAX_INT32 } from '../../base/bytes/limits.ts'
+/** Two shortcuts that prove, without a trial, that loading a log takes nothing from it. */
 import { closeAfter } from '../../base/close-after.ts'
-import { CorruptBatchError, InvalidRecordError } from '../../base/errors.ts'
+import type { Batch } from '../../records/batch.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { LOG_SUFFIX, logFileName, offsetsOfFiles } from '../files/names.ts'
+import {
+  LOG_SUFFIX,
+  logFileName,
+  OFFSET_INDEX_SUFFIX,
+  offsetIndexFileName,
+  offsetsOfFiles,
+  PARTITION_LOCK_NAME,
+  SNAPSHOT_SUFFIX,
+  SWAP_SUFFIX,
+  timeIndexFileName,
+  TXN_INDEX_SUFFIX,
+} from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
-import { BatchScanner } from '../segments/batch-scanner.ts'
-import { ensureValid } from '../segments/recovery.ts'
+import { endsInZeroSlot } from '../files/zeros.ts'
+import { findContiguousEnd } from '../segments/end-walk.ts'
+import { openWalk } from '../segments/log-walk.ts'
+import { TIME_INDEX_ENTRY_BYTES } from '../segments/time-index.ts'
 import type { VerifiedLogs } from '../segments/verified-logs.ts'
+import type { LogOptions } from './options.ts'
+import { completeEnd, hasUntrimmedIndex } from './shutdown-state.ts'
 
 /** Recovery follows in one step, which takes some 20 ms with so many. */
 const MAX_BATCHES = 3000
@@ -23,7 +38,7 @@ export interface UnflushedLog {
 
 /**
  * Whether recovery is short, and surely takes nothing from a log that was not closed: from the recovery point on, all bytes of its segments are valid
- * batches of format v2 with rising offsets. A log with transactions is left to recovery, which has to follow them.
+ * batches of format v2 without a gap. A log with transactions is left to recovery, which has to follow them.
  */
 export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolean {
   const { names, recoveryPoint, verifiedLogs } = log
@@ -31,39 +46,50 @@ export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolea
   const first = bases.findLastIndex((base) => base <= recoveryPoint)
   const unflushed = bases.slice(Math.max(first, 0))
   if (unflushed.length > MAX_SEGMENTS) return false
-  const left = { batches: MAX_BATCHES }
+  let batches = 0
   return unflushed.every((base) => {
     const path = pathIn(dir, logFileName(base))
     return closeAfter(fs.open(path, 'read'), (file) => {
-      using scanner = new BatchScanner(file, {
-        end: file.openedSize ?? file.size(),
-        read: 'headers',
-      })
-      try {
-        if (!hasOnlyPlainBatches(scanner, base, left)) return false
-        verifiedLogs.learn(path, scanner.end, scanner.end)
-        return true
-      } catch (error) {
-        if (error instanceof CorruptBatchError || error instanceof InvalidRecordError) return false
-        throw error
-      }
+      using walk = openWalk(file, { end: file.openedSize ?? file.size(), read: 'headers' })
+      const isPlain = (batch: Batch): boolean =>
+        ++batches <= MAX_BATCHES &&
+        !batch.isControl &&
+        !batch.isTransactional &&
+        walk.isIntact(batch)
+      if (findContiguousEnd(walk, base, isPlain) === undefined) return false
+      verifiedLogs.learn(path, walk.end, walk.end)
+      return true
     })
   })
 }
 
-function hasOnlyPlainBatches(
-  scanner: BatchScanner,
-  base: bigint,
-  left: { batches: number },
+/**
+ * Whether a log was closed, and has all its files and none that would make opening recover a part
+ * of it. A trial would double the time to open such a log.
+ */
+export function isClosedIntact(
+  fs: FileSystem,
+  dir: string,
+  names: readonly string[],
+  options: LogOptions,
 ): boolean {
-  let next = base
-  for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
-    const { magic, baseOffset, lastOffset } = batch
-    if (--left.batches < 0 || magic < 2 || batch.isControl || batch.isTransactional) return false
-    if (baseOffset < next || lastOffset < baseOffset || lastOffset - base > BigInt(MAX_INT32))
-      return false
-    ensureValid(batch, scanner)
-    next = lastOffset + 1n
-  }
-  return scanner.position === scanner.end
+  const bases = offsetsOfFiles(names, LOG_SUFFIX)
+  const last = bases.at(-1)
+  const indexes = new Set(names.filter((name) => name.endsWith(OFFSET_INDEX_SUFFIX)))
+  const isPlain = (name: string): boolean =>
+    !name.startsWith(PARTITION_LOCK_NAME) &&
+    !name.endsWith(SWAP_SUFFIX) &&
+    !name.endsWith(TXN_INDEX_SUFFIX)
+  if (last === undefined || options.cleanShutdown === false || !names.every(isPlain)) return false
+  if (indexes.size > bases.length || !bases.every((base) => indexes.has(offsetIndexFileName(base))))
+    return false
+  if (hasUntrimmedIndex(fs, dir, names)) return false
+  const end = completeEnd(fs, dir, last)
+  if (end?.fitsIndex !== true || end.offset < (options.logStartOffset ?? 0n)) return false
+  // `openAsLeft` recovers a log that contradicts the clean marker of its log directory.
+  const { cleanShutdown, recoveryPoint = end.offset } = options
+  const isUntrimmed = (): boolean =>
+    endsInZeroSlot(fs, pathIn(dir, timeIndexFileName(last)), TIME_INDEX_ENTRY_BYTES)
+  if (cleanShutdown === true && (recoveryPoint !== end.offset || isUntrimmed())) return false
+  return (offsetsOfFiles(names, SNAPSHOT_SUFFIX).at(-1) ?? 0n) === end.offset
 }

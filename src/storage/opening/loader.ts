@@ -53,7 +53,7 @@ export interface LoadParams {
   readonly recoveryPointCheckpoint: bigint
   /** See `LogOptions`. */
   readonly syncedPart?: SyncedPart | undefined
-  /** See `LogOptions`. */
+  /** Recovery also cuts this end, which Kafka's would keep. */
   readonly unreadableEnd?: UnreadableEnd | undefined
   readonly permit: Permit
 }

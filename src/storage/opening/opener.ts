@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { basename } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { highest } from '../../base/collections/highest.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
 import {
   CorruptBatchError,
   InvalidArgumentError,
@@ -31,7 +31,8 @@ import { ifIntact } from '../../base/machine-failure.ts'
 import { parseLogConfig, type ConfigProperties, type LogConfig } from '../config/log-config.ts'
 import { freeNameRefusal } from './free-names.ts'
 import { holdsSegments } from './log-folders.ts'
-import { LogLoader, type LoadedOffsets } from './loader.ts'
+import type { DamagedEnd } from './damaged-end.ts'
+import { LogLoader, type LoadedOffsets, type LoadParams } from './loader.ts'
 import { type LoadFinding, Permit } from './permit.ts'
 import { DEFAULT_PRODUCER_ID_EXPIRATION_MS, type LoadOptions, type LogOptions } from './options.ts'
 import { PartitionLock } from '../locks/partition-lock.ts'
@@ -162,9 +163,11 @@ function* openForWriting(
   const segments = new LogSegments()
   try {
     options.beforeLoad?.(fs)
-    const hadCleanShutdown =
+    const wasClosed =
       options.cleanShutdown ??
       (lock?.tookOver !== true && (options.looksClosed ?? wasClosedCleanly(fs, dir)))
+    const recovery = recoveryOf(wasClosed, options, options.permit.damagedEndOf(dir))
+    const { hadCleanShutdown } = recovery
     const leaderEpochs = LeaderEpochs.open(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME))
     const producerState = newProducerState(context, options)
     const loaded = yield* new LogLoader({
@@ -173,13 +176,10 @@ function* openForWriting(
       leaderEpochs,
       producerState,
       newProducerState: (before) => newProducerState(context, options, before),
-      hadCleanShutdown,
+      ...recovery,
       logStartOffsetCheckpoint: options.logStartOffset ?? 0n,
       isTiered: options.isTiered,
       keptProof: options.keptProof ?? options.lostSegments,
-      recoveryPointCheckpoint: options.recoveryPoint ?? 0n,
-      syncedPart: options.syncedPart,
-      unreadableEnd: options.unreadableEnd,
       permit: options.permit,
     }).load()
     const isTrusted = hadCleanShutdown || options.isSynced === true
@@ -198,6 +198,27 @@ function* openForWriting(
   } catch (error) {
     lock?.abandon()
     throw error
+  }
+}
+
+/** What the loader recovers: what Kafka would, and in any case the segment with a damaged end. */
+function recoveryOf(
+  wasClosed: boolean,
+  { recoveryPoint = 0n, syncedPart }: LogOptions,
+  end: DamagedEnd | undefined,
+): Pick<
+  LoadParams,
+  'hadCleanShutdown' | 'recoveryPointCheckpoint' | 'syncedPart' | 'unreadableEnd'
+> {
+  if (end === undefined)
+    return { hadCleanShutdown: wasClosed, recoveryPointCheckpoint: recoveryPoint, syncedPart }
+  const isInSyncedPart =
+    end.segment === syncedPart?.segment && end.position < syncedPart.endPosition
+  return {
+    hadCleanShutdown: false,
+    recoveryPointCheckpoint: wasClosed ? end.segment : lowest(recoveryPoint, end.segment),
+    syncedPart: isInSyncedPart ? undefined : syncedPart,
+    unreadableEnd: end.lost && end,
   }
 }
 

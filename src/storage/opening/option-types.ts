@@ -67,7 +67,6 @@ export const LOG_OPTION_TYPES: OptionTypes<LogOptions> = {
   random: internal(FUNCTION),
   rootIsLocked: internal(BOOLEAN),
   syncedPart: internal(OBJECT),
-  unreadableEnd: internal(OBJECT),
   updateLogStart: internal(FUNCTION),
   usesUntrimmedIndexes: internal(BOOLEAN),
   verifiedLogs: internal(OBJECT),

@@ -1,5 +1,6 @@
 import { basename, dirname } from 'node:path'
 import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
+import type { DamagedEnd } from './damaged-end.ts'
 
 /** Something the loader changed, and why. */
 export interface LoadFinding {
@@ -23,11 +24,18 @@ export interface LoadedLog extends CheckpointedLog {
  */
 export class Permit {
   readonly #cuts: ReadonlySet<string> | 'any'
+  /** The damage at the end of a log that the loader must cut, even where Kafka would keep it. */
+  readonly damagedEndOf: (dir: string) => DamagedEnd | undefined
   /** Is told of each log that was loaded with this permit. */
   readonly onLoaded: ((log: LoadedLog) => void) | undefined
 
-  constructor(cuts: readonly LoadFinding[] | 'any', onLoaded?: Permit['onLoaded']) {
+  constructor(
+    cuts: readonly LoadFinding[] | 'any',
+    damagedEndOf: Permit['damagedEndOf'] = () => undefined,
+    onLoaded?: Permit['onLoaded'],
+  ) {
     this.#cuts = cuts === 'any' ? cuts : new Set(cuts.map(keyOf))
+    this.damagedEndOf = damagedEndOf
     this.onLoaded = onLoaded
   }
 

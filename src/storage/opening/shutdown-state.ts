@@ -1,10 +1,8 @@
 import { join } from 'node:path'
-import { closeAfter } from '../../base/close-after.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import {
   LOG_SUFFIX,
-  logFileName,
   OFFSET_INDEX_SUFFIX,
   SNAPSHOT_SUFFIX,
   offsetOfFileName,
@@ -12,7 +10,6 @@ import {
 } from '../files/names.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { endsInZeroSlot } from '../files/zeros.ts'
-import { eventAfter } from '../segments/log-walk.ts'
 import { OFFSET_INDEX_ENTRY_BYTES, OffsetIndex } from '../segments/offset-index.ts'
 import { readConfirmedOffsets } from '../checkpoints/confirmed-offsets.ts'
 
@@ -25,13 +22,7 @@ export function wasClosedCleanly(fs: FileSystem, dir: string, names = fs.list(di
   const logs = offsetsOfFiles(names, LOG_SUFFIX)
   const last = logs.at(-1)
   if (last === undefined) return true
-  for (const name of names) {
-    if (
-      name.endsWith(OFFSET_INDEX_SUFFIX) &&
-      endsInZeroSlot(fs, join(dir, name), OFFSET_INDEX_ENTRY_BYTES)
-    )
-      return false
-  }
+  if (hasUntrimmedIndex(fs, dir, names)) return false
   const end = completeEnd(fs, dir, last)?.offset
   if (end === undefined) return false
   if (end === last && logs.length === 1) return true
@@ -44,24 +35,16 @@ export function wasClosedCleanly(fs: FileSystem, dir: string, names = fs.list(di
   return hasSnapshot || readConfirmedOffsets(fs, dir).logStartOffset === end
 }
 
-/** The base offset of the segment in which a log that was closed ends with a damaged batch. */
-export function findDamagedEnd(fs: FileSystem, dir: string): bigint | undefined {
-  const names = fs.exists(dir) ? fs.list(dir) : []
-  // The whole segment of an index that was not trimmed would be read, and is recovered anyway.
-  if (!wasClosedCleanly(fs, dir, names)) return undefined
-  const hasBytes = (base: bigint): boolean => (fs.stat(join(dir, logFileName(base)))?.size ?? 0) > 0
-  const base = offsetsOfFiles(names, LOG_SUFFIX).findLast(hasBytes)
-  const position = base === undefined ? undefined : completeEnd(fs, dir, base)?.lastPosition
-  if (base === undefined || position === undefined) return undefined
-  return closeAfter(fs.open(join(dir, logFileName(base)), 'read'), (file) => {
-    const last = eventAfter(file, { position, nextOffset: base }, file.size())
-    return last?.kind === 'batch' ? undefined : base
-  })
+/** Whether an offset index still has the preallocated slots that closing removes. */
+export function hasUntrimmedIndex(fs: FileSystem, dir: string, names: readonly string[]): boolean {
+  return names.some(
+    (name) =>
+      name.endsWith(OFFSET_INDEX_SUFFIX) &&
+      endsInZeroSlot(fs, join(dir, name), OFFSET_INDEX_ENTRY_BYTES),
+  )
 }
 
 interface CompleteEnd {
-  /** Where the last batch begins. */
-  readonly lastPosition: number
   /** The offset after the last batch. */
   readonly offset: bigint
   /** The index names no later offset. */
@@ -81,19 +64,17 @@ export function completeEnd(
     file = fs.open(stem + LOG_SUFFIX, 'read')
     const start = index.lookup(index.lastOffset).position
     if (start < 0) return undefined
-    let [end, lastPosition] = [baseOffset, start]
+    let end = baseOffset
     using scanner = new BatchScanner(file, { start, read: 'headers' })
     try {
-      for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
+      for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy())
         end = batch.lastOffset + 1n
-        lastPosition = scanner.position - batch.sizeInBytes
-      }
     } catch (error) {
       if (error instanceof CorruptBatchError) return undefined
       throw error
     }
     const fitsIndex = index.entries === 0 || index.lastOffset < end
-    return scanner.position === file.size() ? { offset: end, lastPosition, fitsIndex } : undefined
+    return scanner.position === file.size() ? { offset: end, fitsIndex } : undefined
   } finally {
     index.close()
     file?.close()

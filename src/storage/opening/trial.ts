@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import type { FileSystem } from '../files/file-system.ts'
 import { type FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
+import { type DamagedEnd, type EndCheck, findDamagedEnd } from './damaged-end.ts'
 import { type LostRecords, lostRecords } from './lost-records.ts'
 import { type LoadedLog, type LoadFinding, Permit } from './permit.ts'
 
@@ -34,6 +35,9 @@ export interface TriedLog extends LostRecords {
   readonly logEndOffset: bigint
   /** The findings that take bytes from the log. */
   readonly cuts: readonly LoadFinding[]
+  readonly damagedEnd: DamagedEnd | undefined
+  /** The offsets of a damaged last batch that Kafka's recovery would keep, and that this writer cuts. */
+  readonly lost: readonly LostOffsets[]
 }
 
 /** What a writer knows of its logs beyond what their loader sees. */
@@ -65,17 +69,34 @@ type Load = Pick<LoadedLog, 'loadFindings' | 'logStartOffset' | 'logEndOffset'>
 
 /**
  * The one way to learn what a writer puts at stake. The writer does its work on {@link fs}, which keeps all changes in
- * memory, and loads its logs with {@link permit}, which notes each of them. {@link judge} then gives the result.
+ * memory, and loads its logs with {@link permit}, which checks the end of each and notes it. {@link judge} then gives the result.
  */
 export class Trial implements Permitted<OverlayFileSystem> {
   readonly fs: OverlayFileSystem
-  readonly permit: Permit = new Permit('any', (log) => this.#note(log))
+  readonly permit: Permit = new Permit(
+    'any',
+    (dir) => this.#damagedEndOf(dir),
+    (log) => this.#note(log),
+  )
   readonly #below: FileSystem
+  readonly #endCheck: EndCheck
+  readonly #ends = new Map<string, DamagedEnd | undefined>()
   readonly #loads = new Map<string, Load>()
 
-  constructor(below: FileSystem, overlay: OverlayFileSystem = new OverlayFileSystem(below)) {
+  constructor(
+    below: FileSystem,
+    { endCheck, overlay }: { readonly endCheck: EndCheck; readonly overlay?: OverlayFileSystem },
+  ) {
     this.#below = below
-    this.fs = overlay
+    this.#endCheck = endCheck
+    this.fs = overlay ?? new OverlayFileSystem(below)
+  }
+
+  #damagedEndOf(dir: string): DamagedEnd | undefined {
+    const path = resolve(dir)
+    if (!this.#ends.has(path))
+      this.#ends.set(path, findDamagedEnd(this.#below, dir, this.#endCheck))
+    return this.#ends.get(path)
   }
 
   /** A log that does not look closed is loaded a second time, and both loads may cut it. */
@@ -92,8 +113,12 @@ export class Trial implements Permitted<OverlayFileSystem> {
       const unnamed = isCutWanted === true ? [] : loadFindings
       const cuts = loadFindings.filter(({ isLoss }) => isLoss === true)
       const { logStartOffset } = offsets
-      const lost = lostRecords(this.#below, unnamed, { heldBelow, logStartOffset })
-      return { dir, ...offsets, cuts, ...lost }
+      const removed = lostRecords(this.#below, unnamed, { heldBelow, logStartOffset })
+      const damagedEnd = this.#ends.get(dir)
+      // If recovery has met earlier damage, the last batch is one of many that go.
+      const isCutThere = cuts.some(({ position }) => position === damagedEnd?.position)
+      const lost = isCutThere && damagedEnd?.lost !== undefined ? [damagedEnd.lost] : []
+      return { dir, ...offsets, cuts, damagedEnd, lost, ...removed }
     })
     const plannedLosses = [
       ...logs,

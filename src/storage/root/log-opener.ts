@@ -215,8 +215,5 @@ export class LogOpener {
 }
 
 function openerWith(permit: Permit | undefined): (dir: string, options: LogOptions) => Steps<Log> {
-  return (dir, options) =>
-    permit === undefined
-      ? openWithConsent(dir, options, openAsLeft)
-      : openAsLeft(dir, { ...options, readOnly: false, permit })
+  return (dir, options) => openWithConsent(dir, { ...options, permit }, openAsLeft, 'header')
 }

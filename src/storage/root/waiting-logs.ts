@@ -8,6 +8,7 @@ import {
   LOG_SUFFIX,
   OFFSET_INDEX_SUFFIX,
   offsetInFileName,
+  offsetsOfFiles,
   PARTITION_METADATA_NAME,
   partitionFolderName,
   SNAPSHOT_SUFFIX,
@@ -58,7 +59,12 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
       if (names.length > MAX_FILES || name !== basename(dir) || !looksClosed(names)) return false
       if (snapshotBytes(fs, dir, names, unflushed?.recoveryPoint) > MAX_SNAPSHOT_BYTES) return false
       if (needsWalk(fs, dir, names, left) || hasManyEpochs(fs, dir, left)) return false
-      if (unflushed !== undefined && !isIntact(fs, dir, { names, ...unflushed })) return false
+      // A closed log with a snapshot beyond its recovery point has lost its end.
+      const losesNothing =
+        unflushed === undefined
+          ? offsetsOfFiles(names, SNAPSHOT_SUFFIX).every((offset) => offset <= recoveryPoint)
+          : isIntact(fs, dir, { names, ...unflushed })
+      if (!losesNothing) return false
       const { topicId } = readPartitionMetadata(fs, pathIn(dir, PARTITION_METADATA_NAME))
       this.set(name, { topic, partition, topicId })
       return true

@@ -403,7 +403,7 @@ export class LogWalk {
   }
 }
 
-export type WalkRange = Pick<LogWalkOptions, 'read' | 'start' | 'end' | 'isFollowed'>
+export type WalkRange = Pick<LogWalkOptions, 'read' | 'start' | 'end' | 'isFollowed' | 'trustSizes'>
 
 /** A walk over one `.log` file by itself. Close it. */
 export function openWalk(file: OpenFile, options: WalkRange): LogWalk {

@@ -3,6 +3,7 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { offsetAfter } from '../../records/batches.ts'
+import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { TimestampOffset } from './time-index.ts'
@@ -62,14 +63,17 @@ export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
   return next
 }
 
-/** Whether no bytes follow the batch at which {@link readNextOffset} ends. */
+/** Whether the batch at which {@link readNextOffset} ends has a known magic, and no bytes follow it. */
 export function* endsWithWholeBatch(segment: WalkedSegment): Steps<boolean> {
   const start = segment.translateOffsetAsKafka(segment.offsetIndex.lastOffset)?.position
   if (start === undefined) return false
   using scanner = segment.scanner({ start, read: 'headers' })
-  for (let count = 1; scanner.nextLazy() !== undefined; count++)
-    if (count % HEADERS_PER_STEP === 0) yield
-  return scanner.position === scanner.end
+  let [count, isKnown] = [0, true]
+  for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
+    isKnown = batch.magic <= MAGIC_VALUE_V2
+    if (++count % HEADERS_PER_STEP === 0) yield
+  }
+  return isKnown && scanner.position === scanner.end
 }
 
 /** Where a segment ends once it is cut at an offset. That is earlier inside a batch, and after a gap. */

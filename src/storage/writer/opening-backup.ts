@@ -11,6 +11,7 @@ import type { LoadFinding, Permit } from '../opening/permit.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
 import { type ConsentHint, permitFor } from '../opening/consent.ts'
+import type { EndCheck } from '../opening/damaged-end.ts'
 import { type LostOffsets, Trial, type TriedLog } from '../opening/trial.ts'
 import type { FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { hiddenRecords } from '../opening/hidden-records.ts'
@@ -48,6 +49,8 @@ export interface OpeningOptions extends Omit<LogOptions, 'readOnly'> {
   /** A log whose first append was torn is emptied, and not refused. */
   readonly cutsTornFirstBatch?: boolean | undefined
   readonly losses?: KnownLosses | undefined
+  /** `whole` by default. */
+  readonly endCheck?: EndCheck | undefined
   /** What a refusal proposes, if the caller has no `--accept-loss`. */
   readonly consentHint?: ConsentHint | undefined
 }
@@ -61,7 +64,7 @@ export interface OpeningOptions extends Omit<LogOptions, 'readOnly'> {
  */
 export function planOpening(fs: FileSystem, dir: string, options: OpeningOptions): OpeningPlan {
   const { losses, keepCutsFor: command } = options
-  const trial = new Trial(fs)
+  const trial = new Trial(fs, { endCheck: options.endCheck ?? 'whole' })
   const tried = fs.exists(dir) ? loadIn(trial, dir, options) : undefined
   const result = trial.judge({
     lostOffsets: ([log]) => [{ dir, lost: losses?.needingConsent(log) }],

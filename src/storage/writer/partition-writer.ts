@@ -1,4 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
+import { lowest } from '../../base/collections/highest.ts'
 import { PartitionLockedError } from '../../base/errors.ts'
 import { lowerEndCheckpoints } from '../checkpoints/end-checkpoints.ts'
 import type { LockProbe } from '../locks/data-root-guard.ts'
@@ -124,7 +125,8 @@ export class PartitionWriter {
       if (ownsRoot) session.end()
       throw spaceError
     }
-    const { recoveryPoint = noted } = options
+    const damaged = plan.permit.damagedEndOf(path)?.segment
+    const recoveryPoint = lowest(options.recoveryPoint ?? noted, damaged)
     // If the recovery is interrupted, nobody may trust the indexes that it has emptied.
     const beforeLoad = (opening: FileSystem): void => {
       options.beforeLoad?.(opening)

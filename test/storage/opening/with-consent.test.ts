@@ -90,7 +90,7 @@ describe('a writable load', () => {
   const logsOf = (dir: string) =>
     Object.entries(folderBytes(dir)).filter(([name]) => name.endsWith('.log'))
   const tried = (dir: string) => {
-    const trial = new Trial(diskFileSystem)
+    const trial = new Trial(diskFileSystem, { endCheck: 'whole' })
     Log.load(dir, { ...trial }).abandon()
     return trial.judge(NO_EVIDENCE)
   }

@@ -151,6 +151,14 @@ describe('the logs of a large root that was closed cleanly', () => {
     ['aborted transactions', (dir) => writeFileSync(join(dir, `${STEM}.txnindex`), '')],
     ['a deleted segment', (dir) => writeFileSync(join(dir, `${STEM}.log.deleted`), '')],
     ['a foreign file', (dir) => writeFileSync(join(dir, 'copy.index'), '')],
+    [
+      'a recovery point below its snapshot',
+      (dir) =>
+        writeFileSync(
+          join(dir, '../recovery-point-offset-checkpoint'),
+          '0\n3\norders 0 1\norders 1 1\norders 2 3\n',
+        ),
+    ],
     ['no topic id', (dir) => rmSync(join(dir, 'partition.metadata'))],
     ['a topic id that cannot be read', (dir) => writeFileSync(join(dir, 'partition.metadata'), '')],
     [

@@ -1,0 +1,137 @@
+/**
+ * The one check of a log's last batch, for every writer that appends. Kafka trusts a log that was closed, and its recovery believes
+ * the magic and the base offset of a batch, which no checksum covers. No read would reach the records behind such a batch.
+ */
+import { highest } from '../../base/collections/highest.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
+import type { Batch } from '../../records/batch.ts'
+import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { LOG_SUFFIX, offsetsOfFiles, SWAP_SUFFIX } from '../files/names.ts'
+import { readingContext } from '../segments/context.ts'
+import { openEndWalk } from '../segments/end-walk.ts'
+import { LossProof, type ProvenLoss, provingFilesIn } from '../segments/loss-proof.ts'
+import type { UnreadableEnd } from '../segments/recovery.ts'
+import { LogSegment } from '../segments/segment.ts'
+
+/**
+ * How much of the last batch a writer checks before it loads a log.
+ * - `whole`: also its checksum.
+ * - `header`: only what Kafka's recovery would believe. A broker does not read the records of thousands of closed logs.
+ * - `none`: nothing, for work that must load a log exactly as Kafka does, such as a repair.
+ */
+export type EndCheck = 'whole' | 'header' | 'none'
+
+/** The bytes after the last good batch of a log. Their segment must be recovered, even if the log was closed. */
+export interface DamagedEnd extends UnreadableEnd {
+  /** Set if the first of these batches has a right checksum. No crash explains that, and Kafka's recovery would keep the batch. */
+  readonly lost?: ProvenLoss
+}
+
+/** Checks the last segment that has any bytes, and changes nothing. */
+export function findDamagedEnd(
+  fs: FileSystem,
+  dir: string,
+  check: EndCheck,
+  names?: readonly string[],
+): DamagedEnd | undefined {
+  if (check === 'none') return undefined
+  const found = ifIntact(() => findInLog(fs, dir, names ?? fs.list(dir), check === 'whole'))
+  return check === 'whole' || found?.lost !== undefined ? found : undefined
+}
+
+function findInLog(
+  fs: FileSystem,
+  dir: string,
+  names: readonly string[],
+  checksCrc: boolean,
+): DamagedEnd | undefined {
+  const bases = offsetsOfFiles(names, LOG_SUFFIX).reverse()
+  // The loader is about to replace closed segments by their compacted versions.
+  if (names.some((name) => name.endsWith(SWAP_SUFFIX))) bases.splice(1)
+  const context = { ...readingContext(fs, dir), usesUntrimmedIndexes: true }
+  for (const [at, base] of bases.entries()) {
+    const segment = LogSegment.open(context, base)
+    try {
+      if (segment.size === 0) continue
+      const proof = (): LossProof => new LossProof(fs, dir, provingFilesIn(names))
+      const end = { dir, segment, nextBase: bases[at - 1], proof, checksCrc }
+      // The headers are quick to read, but only checksums show which batch is at fault.
+      return findInSegment(end, 'headers') && findInSegment(end, 'checked')
+    } finally {
+      segment.closeHandles()
+    }
+  }
+  return undefined
+}
+
+interface LastSegment {
+  readonly dir: string
+  readonly segment: LogSegment
+  /** The base offset of the empty segment that follows, if there is one. */
+  readonly nextBase: bigint | undefined
+  readonly proof: () => LossProof
+  readonly checksCrc: boolean
+}
+
+/** A damaged batch does not count if a good one follows it, because the loader finds the right log end all the same. */
+function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEnd | undefined {
+  const { dir, segment, nextBase, proof, checksCrc } = end
+  using walk = openEndWalk(segment, { read, trustSizes: true }, true)
+  // After a gap the offsets of a batch may be false, so only `leastNext` is certain.
+  let next = walk.position === 0 ? segment.baseOffset : undefined
+  let leastNext = segment.baseOffset
+  let damage: DamagedEnd | undefined
+
+  const offsetProblem = (batch: Batch): string | undefined => {
+    const [first, last] = offsetsOf(batch)
+    if (first < leastNext || last < first) return `do not follow ${leastNext - 1n}`
+    if (nextBase !== undefined && last >= nextBase)
+      return `reach into the next segment, which begins at ${nextBase}`
+    const isLastAfterGap = walk.position === walk.end && first > (next ?? first)
+    const claim = { baseOffset: first, lastOffset: last, maxTimestamp: batch.maxTimestamp }
+    return isLastAfterGap && proof().isMovedUp(segment.baseOffset, claim, next ?? first)
+      ? 'contradict the producer snapshot at the log end'
+      : undefined
+  }
+
+  const damageAt = (position: number, reason: string, intact?: Batch): DamagedEnd => {
+    const place = { segment: segment.baseOffset, position, reason }
+    if (intact === undefined) return place
+    const [first, last] = offsetsOf(intact)
+    const firstOffset = next ?? leastNext
+    const lastOffset = firstOffset + highest(0n, last - first)
+    const message = `no read would reach new records of ${dir}: ${reason}`
+    return { ...place, lost: { firstOffset, lastOffset, file: segment.logPath, message } }
+  }
+
+  for (let event = walk.next(); event !== undefined; event = walk.next()) {
+    const { position } = event
+    if (event.kind === 'unreadable')
+      return damage ?? damageAt(position, event.problem.error.message)
+    const { batch } = event
+    if (event.kind === 'damaged') {
+      const isIntact = event.problem.kind === 'magic' && walk.isIntact(batch)
+      damage ??= damageAt(position, event.problem.error.message, isIntact ? batch : undefined)
+      continue
+    }
+    const [first, last] = offsetsOf(batch)
+    const problem = offsetProblem(batch)
+    if (problem !== undefined) {
+      damage ??= damageAt(position, `a batch's offsets ${first} to ${last} ${problem}`, batch)
+    } else if (checksCrc && walk.position === walk.end && !walk.isIntact(batch)) {
+      damage ??= damageAt(position, 'the checksum of the last batch differs')
+    } else {
+      damage = undefined
+      leastNext = first === (next ?? first) ? last + 1n : leastNext + last - first + 1n
+      next = last + 1n
+    }
+  }
+  return damage
+}
+
+/** The first and the last offset of a batch. The first one of a compressed old message would cost a decompression. */
+function offsetsOf(batch: Batch): readonly [bigint, bigint] {
+  const { magic, lastOffset } = batch
+  return [magic < MAGIC_VALUE_V2 ? lastOffset : batch.baseOffset, lastOffset]
+}

@@ -1,0 +1,75 @@
+/** Walks over the last batches of a segment. Kafka's own rule for the end of a segment is in `segment-end.ts`. */
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import type { Batch } from '../../records/batch.ts'
+import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA } from '../../records/layout.ts'
+import { type LogWalk, openWalk, type WalkRange } from './log-walk.ts'
+import type { OffsetPosition } from './offset-index.ts'
+import type { LogSegment } from './segment.ts'
+
+/** The batch of the last index entry may be torn, and a walk may skip that entry. */
+const TRIED_ENTRIES = 3
+
+/**
+ * Opens a walk that begins at one of the last index entries that the log confirms, or else at byte 0. Close it.
+ * @param needsPredecessor skips the last entry, so that the last batch can be compared with the one before it
+ */
+export function openEndWalk(
+  segment: LogSegment,
+  options: Omit<WalkRange, 'start' | 'end'>,
+  needsPredecessor = false,
+): LogWalk {
+  const entries = lastEntriesOf(segment, needsPredecessor ? 1 : 0)
+  const walk = openWalk(segment.file, { ...options, end: segment.size })
+  try {
+    walk.seek(entries.find((entry) => isConfirmed(walk, entry))?.position ?? 0)
+    return walk
+  } catch (error) {
+    walk.close()
+    throw error
+  }
+}
+
+/**
+ * The offset after the last batch, if batches of format v2 lead without a gap from the position of a walk to the end of its segment.
+ * Shortcuts for ordinary logs rely on this. Undefined proves no damage, and only means that the caller must take the long way.
+ * @param accepts sees each batch, and ends the walk if it returns false
+ */
+export function findContiguousEnd(
+  walk: LogWalk,
+  segmentBase: bigint,
+  accepts: (batch: Batch) => boolean,
+): bigint | undefined {
+  let next = walk.position === 0 ? segmentBase : undefined
+  while (walk.advance()) {
+    const { batch } = walk
+    if (batch.magic !== MAGIC_VALUE_V2 || !accepts(batch)) return undefined
+    const { baseOffset, lastOffset } = batch
+    if (baseOffset !== (next ?? baseOffset) || baseOffset < segmentBase) return undefined
+    if (lastOffset < baseOffset || lastOffset >= MAX_INT64) return undefined
+    if (lastOffset - segmentBase > MAX_OFFSET_DELTA) return undefined
+    next = lastOffset + 1n
+  }
+  return walk.fault === undefined ? next : undefined
+}
+
+/** The entries are in order from the last one backwards. */
+function lastEntriesOf(segment: LogSegment, skipped: number): readonly OffsetPosition[] {
+  if (segment.untrimmedEnd !== undefined) return [segment.untrimmedEnd]
+  const index = segment.offsetIndex
+  const length = Math.min(TRIED_ENTRIES, index.entries)
+  return Array.from({ length }, (_, back) => index.entry(index.entries - 1 - back)).slice(skipped)
+}
+
+/** Brokers up to 4.0 named the last offset of all batches of an append, and those up to 1.1 the first. */
+function isConfirmed(walk: LogWalk, { offset, position }: OffsetPosition): boolean {
+  if (position <= 0 || position >= walk.end) return false
+  walk.seek(position)
+  while (walk.advance()) {
+    const { batch } = walk
+    if (batch.lastOffset < offset) continue
+    return (
+      batch.lastOffset === offset || (batch.magic === MAGIC_VALUE_V2 && batch.baseOffset === offset)
+    )
+  }
+  return false
+}
