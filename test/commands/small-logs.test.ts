@@ -20,6 +20,7 @@ import {
 } from '../support/repair-model/reads.ts'
 import { SmallLog, STEPS } from '../support/repair-model/small-log.ts'
 import { runCommand } from '../support/run-command.ts'
+import { logPlace } from '../../src/sources/locate/log-place.ts'
 
 const MAX_STEPS = EXHAUSTIVE ? 4 : 2
 
@@ -57,7 +58,7 @@ function read(
   { offset, timestamp, last }: Start,
   isolation: Selection['isolation'],
 ) {
-  const pass = new RecordReader(dir, { ...readRootState(fs, dir), fs }).read({
+  const pass = new RecordReader(logPlace({ fs, dir }), readRootState(fs, dir)).read({
     startOffset: offset === undefined ? undefined : BigInt(offset),
     startTimestamp: timestamp === undefined ? undefined : BigInt(timestamp),
     last,

@@ -1,8 +1,8 @@
 import { basename, dirname, join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
+import type { PartitionDir } from '../../sources/locate/log-place.ts'
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
-import type { LogPlace } from '../../sources/locate/former-log.ts'
 import { hasRemoteOffsets } from '../../sources/losses/replica-facts.ts'
 import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import { type TopicSettings, topicSettings } from '../../sources/locate/topic-settings.ts'
@@ -26,7 +26,7 @@ import { lostStartNote } from '../../sources/locate/log-start.ts'
 import { type AppendLosses, appendLosses } from './losses.ts'
 import { refuseUnknownPartition } from './unknown-partitions.ts'
 
-export interface LeaderOptions extends PartitionWriterOptions, Pick<LogPlace, 'isCleaned'> {
+export interface LeaderOptions extends PartitionWriterOptions, Pick<PartitionDir, 'isCleaned'> {
   /** These go before the configs in the metadata log of the log directory. */
   readonly config: ConfigProperties
   /** Takes the lost and the possibly lost offsets of a log that opens. */
@@ -48,7 +48,7 @@ export type CheckedLeader = () => LeaderPlan | undefined
 /** A partition directory that is open for appends. The caller closes its writer. */
 export interface Leader {
   readonly writer: PartitionWriter
-  readonly place: LogPlace
+  readonly place: PartitionDir
   readonly settings: TopicSettings
   /** The leader epoch for new batches. */
   readonly latestEpoch: number
@@ -166,7 +166,7 @@ function leaderConfigs({ applied, withheld }: TopicSettings): ConfigProperties {
  * A broker would rename a new directory without its topic's id as a stray partition. One that the metadata does not list gets no
  * id, so that a single node takes it in.
  */
-function topicIdOfNew({ fs, dir, node }: LogPlace): string | undefined {
+function topicIdOfNew({ fs, dir, node }: PartitionDir): string | undefined {
   const folder = fs.exists(dir) ? undefined : parsePartitionFolder(basename(dir))
   const topic = folder && node?.topic(folder.topic)
   return folder && topic?.partitions.has(folder.partition) === true ? topic.topicId : undefined

@@ -1,6 +1,5 @@
 /** What a writer must settle before new records may follow those of a log. */
 import { basename, dirname, resolve } from 'node:path'
-import type { LogPlace } from '../../sources/locate/former-log.ts'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { proofToKeep } from '../../sources/losses/kept-proof.ts'
 import { findLostDirectory } from '../../sources/losses/lost-directories.ts'
@@ -11,6 +10,7 @@ import {
   lowerEndCheckpoints,
   type PartitionWriterOptions,
 } from '../../storage/index.ts'
+import type { PartitionDir } from '../../sources/locate/log-place.ts'
 
 export interface AppendLosses {
   /** With these options a writer refuses a loss that was not accepted. */
@@ -24,7 +24,7 @@ export interface AppendLosses {
  * That suits a program, which could otherwise not even delete the rest.
  */
 export function appendLosses(
-  place: LogPlace,
+  place: PartitionDir,
   { keepsProof = false, acceptLoss = false } = {},
 ): AppendLosses {
   const { fs, dir } = place
@@ -45,7 +45,7 @@ export function appendLosses(
   }
 }
 
-function ofMissingDirectory(log: LogPlace): AppendLosses {
+function ofMissingDirectory(log: PartitionDir): AppendLosses {
   const { dir } = log
   const { absence } = findLostDirectory(log) ?? {}
   if (absence === undefined) return { opening: {}, notes: [] }

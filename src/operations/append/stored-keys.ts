@@ -5,6 +5,7 @@ import { RecordReader } from '../../sources/read/record-reader.ts'
 import { diskFileSystem, holdsSegments, partitionFolderName } from '../../storage/index.ts'
 import { type LogEnd, SAMPLED_PARTITIONS } from './key-sample.ts'
 import type { KeySearch, KeySearchEnd } from './partition-chooser.ts'
+import { logPlace } from '../../sources/locate/log-place.ts'
 
 /** No more of a partition is read for its keys. */
 const MAX_READ_BYTES = 8 * 1024 * 1024
@@ -42,7 +43,7 @@ function sampleLog(
   selection: { readonly last?: number },
   add: (batch: Batch) => boolean,
 ): boolean {
-  const reader = new RecordReader(dir, { fs: diskFileSystem })
+  const reader = new RecordReader(logPlace({ fs: diskFileSystem, dir }))
   if (reader.logEndOffset <= reader.logStartOffset) return false
   const pass = reader.read(selection)
   try {

@@ -3,8 +3,8 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { BOOTSTRAP_NAME, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { isTakenIn, wasRunByKafka } from '../../internal-topics/placement/taken-in.ts'
-import type { LogPlace } from '../../sources/locate/former-log.ts'
 import { parsePartitionFolder, topicIdIn, type TopicPartition } from '../../storage/index.ts'
+import type { PartitionDir } from '../../sources/locate/log-place.ts'
 
 /**
  * Refuses a partition that the metadata log of its log directory does not list, because a broker would rename it as a stray. A
@@ -12,7 +12,7 @@ import { parsePartitionFolder, topicIdIn, type TopicPartition } from '../../stor
  *
  * Throws InvalidArgumentError.
  */
-export function refuseUnknownPartition(place: LogPlace, isProgram: boolean): void {
+export function refuseUnknownPartition(place: PartitionDir, isProgram: boolean): void {
   const { fs, dir, node } = place
   const folder = parsePartitionFolder(basename(dir))
   if (folder === undefined || folder.suffix !== undefined || folder.topic === METADATA_TOPIC) return
@@ -36,7 +36,7 @@ export function refuseUnknownPartition(place: LogPlace, isProgram: boolean): voi
 }
 
 /** False if the metadata cannot tell. A directory that has only been formatted has no topics yet. */
-function isUnlisted({ fs, dir, node }: LogPlace, { topic, partition }: TopicPartition): boolean {
+function isUnlisted({ fs, dir, node }: PartitionDir, { topic, partition }: TopicPartition): boolean {
   if (node === undefined) return false
   const root = dirname(dir)
   if (node.metadataDir === undefined)

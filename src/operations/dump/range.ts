@@ -1,6 +1,7 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
+import { logPlace } from '../../sources/locate/log-place.ts'
 import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import type { SourceSelection } from '../../sources/read/record-pass.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
@@ -41,7 +42,7 @@ export class RangeSearch {
     this.#range = range
     const bases = targets.flatMap((target) => segmentBaseOf(target) ?? [])
     const reader = (): RecordReader =>
-      new RecordReader(dir, { fs, segment: bases.length === 1 ? bases[0] : undefined })
+      new RecordReader(logPlace({ fs, dir }), { segment: bases.length === 1 ? bases[0] : undefined })
     const { startAt, startTimestamp } = range
     this.#startOffset =
       startTimestamp !== undefined && bases.length > 0

@@ -92,8 +92,8 @@ export class StoredLog {
 
   #storedOffset(name: 'logStartOffset' | 'logEndOffset'): bigint {
     return onListing(partitionAt(this.#fs, this.dir), (listed) => {
-      const options = { fs: listed.fs, logStartOffset: storedStartOf(listed) }
-      return new RecordReader(listed.dir, options)[name]
+      const options = { logStartOffset: storedStartOf(listed) }
+      return new RecordReader(listed, options)[name]
     })
   }
 }

@@ -9,6 +9,7 @@ import type { LostMarker } from '../../sources/outcomes/lost-marker.ts'
 import { ongoingIn } from '../../sources/scan/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import type { RepairTarget, TransactionLeftOpen } from './result.ts'
+import { logPlace } from '../../sources/locate/log-place.ts'
 
 /** What the part of a log that goes has of the transactions that are open before it. */
 interface Remainder {
@@ -44,7 +45,7 @@ export function transactionsLeftOpen(
 }
 
 function readRemainder(fs: FileSystem, { dir, node }: RepairTarget, start: ProducersAt): Remainder {
-  const transactions = new TransactionOutcomes({ fs, dir, node }, { start })
+  const transactions = new TransactionOutcomes(logPlace({ fs, dir, node }, 'whole'), { start })
   const waiting = new Set(transactions.open.byProducer.keys())
   const { outcomes, shortened }: Remainder = { outcomes: new Map(), shortened: new Set() }
   const end = (

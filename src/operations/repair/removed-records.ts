@@ -3,6 +3,7 @@ import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
 import { RecordReader } from '../../sources/read/record-reader.ts'
 import type { RemovedRecords, RepairResult } from './result.ts'
+import { logPlace } from '../../sources/locate/log-place.ts'
 
 /** Removing segments takes no time, and an operator whose disk is full should not wait until they have been read. */
 const MAX_COUNTED_BYTES = 1024 ** 3
@@ -44,7 +45,7 @@ function countRecords(
   if (bytes > MAX_COUNTED_BYTES) return null
   let pass: ReturnType<RecordReader['read']> | undefined
   try {
-    pass = new RecordReader(dir, { fs }).read({ startOffset, endOffset })
+    pass = new RecordReader(logPlace({ fs, dir })).read({ startOffset, endOffset })
     let count = 0
     for (
       let event = pass.next();

@@ -3,6 +3,7 @@ import { basename, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { ifIntact, isDataError } from '../../base/machine-failure.ts'
+import { logPlace } from '../../sources/locate/log-place.ts'
 import { refuseStrangerInDataRoot } from '../../sources/locate/foreign-folder.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAX_OFFSET_DELTA, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
@@ -263,7 +264,7 @@ class Salvage {
     this.#check = HeaderCheck.ofPartition(fs, target.dir)
     const source = { fs, dir: target.dir, node: target.node }
     this.#absences = new Absences(source, { config })
-    this.#outcomes = new TransactionOutcomes(source)
+    this.#outcomes = new TransactionOutcomes(logPlace(source, 'whole'))
   }
 
   segment(baseOffset: bigint): void {

@@ -34,6 +34,7 @@ import {
   updateCheckpoint,
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { logPlace } from '../../sources/locate/log-place.ts'
 import {
   type Backup,
   backupsIn,
@@ -216,7 +217,8 @@ function offsetsOf(fs: FileSystem, dir: string): PartitionState {
   if (logsIn(fs, dir).length === 0) {
     return { logStartOffset: start ?? 0n, logEndOffset: start ?? 0n, segments: 0 }
   }
-  const { logStartOffset, logEndOffset } = new RecordReader(dir, { fs, logStartOffset: start })
+  const reader = new RecordReader(logPlace({ fs, dir }), { logStartOffset: start })
+  const { logStartOffset, logEndOffset } = reader
   return { logStartOffset, logEndOffset, segments: logsIn(fs, dir).length }
 }
 

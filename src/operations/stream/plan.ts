@@ -121,11 +121,7 @@ function planOnce(
 ): Omit<StreamPlan, 'close'> {
   const { fs, dir } = partition
   requireSegment(partition, segment)
-  const reader = new RecordReader(dir, {
-    fs,
-    logStartOffset: storedStartOf(partition),
-    segment,
-  })
+  const reader = new RecordReader(partition, { logStartOffset: storedStartOf(partition), segment })
   const { logEndOffset } = reader
   const offset = startOffset(reader, asked)
   const context = readOnlyContext(fs, dir)

@@ -24,7 +24,6 @@ import { join } from 'node:path'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { unlisted } from '../../sources/scan/partition-listing.ts'
-import { mayBePart } from '../../sources/read/committed-records.ts'
 
 export interface OpenTransaction {
   readonly producerId: bigint
@@ -118,7 +117,6 @@ export class TransactionSums {
     this.#knownState = state
     this.#outcomes = new TransactionOutcomes(partition, {
       start: producersAtLocalStart(fs, partition),
-      mayBePart: () => mayBePart(partition),
     })
   }
 

@@ -6,12 +6,12 @@ import {
   findOwnHint,
   reportedPart,
 } from '../../sources/losses/absence.ts'
-import type { LogPlace } from '../../sources/locate/former-log.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { needsConsent } from '../../sources/losses/writer-losses.ts'
 import { consentHintOfRecover, parsePartitionFolder } from '../../storage/index.ts'
 import type { PartitionReport } from './partition.ts'
+import type { PartitionDir } from '../../sources/locate/log-place.ts'
 
 const LOSSES: Readonly<Record<Absence['where'], FindingCode>> = {
   start: 'P7-lost-start',
@@ -27,7 +27,7 @@ const DOUBTS: Readonly<Partial<Record<Absence['evidence'], FindingCode>>> = {
 }
 
 /** Hints that name `recover` or `reindex` alone would be refused if the partition has lost offsets. */
-export function insteadAfterLoss(log: LogPlace, report: PartitionReport): Instead {
+export function insteadAfterLoss(log: PartitionDir, report: PartitionReport): Instead {
   const { instead, gaps, logEndOffset, isEndKnown, isEndDamaged, isTooDeep } = report
   const isLost = (): boolean => {
     const missing = new MissingOffsets(log)
@@ -46,7 +46,7 @@ export function insteadAfterLoss(log: LogPlace, report: PartitionReport): Instea
 
 /** Reports the offsets that no segment of a checked partition has. */
 export function reportLosses(
-  log: LogPlace,
+  log: PartitionDir,
   report: PartitionReport,
   reporter: FindingReporter,
 ): void {

@@ -29,20 +29,7 @@ import {
 } from '../../storage/index.ts'
 import { knownEpochs } from '../scan/header-check.ts'
 import { unlisted } from '../scan/partition-listing.ts'
-
-/** A partition directory. */
-export interface LogPlace {
-  readonly fs: FileSystem
-  readonly dir: string
-  /** By default that of the log directory around it. */
-  readonly node?: NodeLayout | undefined
-  /** Other replicas show that the offsets below it were deleted. */
-  readonly keptStartOffset?: bigint | undefined
-  /** A program compacts the log, whether or not a checkpoint says so. */
-  readonly isCleaned?: boolean | undefined
-  /** The user has chosen its segments, so the offsets that they lack are no loss. */
-  readonly isChosen?: boolean | undefined
-}
+import type { PartitionDir } from './log-place.ts'
 
 /** What the indexes of a segment say of its log. */
 export interface FormerSegment {
@@ -93,7 +80,7 @@ export class FormerLog {
   #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
 
   /** @param checkpoints `last-read` takes the view that the node has, and the listing if `fs` is one, for a first look at each partition */
-  constructor(log: LogPlace, checkpoints: 'current' | 'last-read' = 'current') {
+  constructor(log: PartitionDir, checkpoints: 'current' | 'last-read' = 'current') {
     const current = unlisted(log.fs)
     const fs = checkpoints === 'current' ? current : log.fs
     const { dir, node = new NodeLayout([], { fs: current }), keptStartOffset } = log

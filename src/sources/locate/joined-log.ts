@@ -17,6 +17,7 @@ import {
 } from '../../storage/index.ts'
 import { endOfSegmentAt } from '../scan/segment-end.ts'
 import type { OffsetSpan } from '../losses/absence.ts'
+import { logPlace } from './log-place.ts'
 import { PartitionDeletedError } from './live-partition.ts'
 import { MissingOffsets } from '../losses/missing-offsets.ts'
 import { type PartitionPath, partitionPath } from './resolve-path.ts'
@@ -164,11 +165,11 @@ export class JoinedLog {
   get chosen(): PartitionPath {
     const { fs, dir, shown, node, keptStartOffset } = this.whole
     const view = new ChosenView(fs, dir, new Set(this.placed.map(({ from }) => from)))
-    return {
+    return logPlace({
       ...partitionPath(view, dir, shown, node),
       ...(keptStartOffset !== undefined && { keptStartOffset }),
       isChosen: true,
-    }
+    })
   }
 
   /** The offsets between the files that may have records. */
@@ -197,7 +198,7 @@ export class JoinedLog {
     const ordinary = files.filter((file) => looseOf(file) === undefined)
     const { partition } = ordinary[0] ?? this.placed[0].file
     if (ordinary.length === files.length || fs.mounts?.joinLogs === undefined) {
-      return isOfWriter(partition) ? partition : { ...partition, isChosen: true }
+      return isOfWriter(partition) ? partition : logPlace({ ...partition, isChosen: true })
     }
     const bases = new Set(files.map(({ segment }) => segment))
     const unnamed = segmentBases(fs, partition.dir)
@@ -206,7 +207,7 @@ export class JoinedLog {
     const fitting = unnamed.length === 0 ? [] : arrange([...files, ...unnamed]).placed
     const all = new Set([...files, ...fitting.map(({ file }) => file)])
     const dir = fs.mounts.joinLogs(this.shown, [...all].map(logPathOf))
-    return { ...partitionPath(fs, resolve(dir), dir), isChosen: true }
+    return logPlace({ ...partitionPath(fs, resolve(dir), dir), isChosen: true })
   }
 }
 

@@ -9,9 +9,9 @@ import {
 } from '../../storage/index.ts'
 import { knownEpochs } from '../scan/header-check.ts'
 import { PartitionListing, type StoredOffsets, unlisted } from '../scan/partition-listing.ts'
+import type { PartitionDir } from './log-place.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 import { highest } from '../../base/collections/highest.ts'
-import type { LogPlace } from './former-log.ts'
 import { isRepairBackup } from './repair-backup.ts'
 
 /**
@@ -51,7 +51,7 @@ function heldOffsetsOf({ fs }: PartitionPath): StoredOffsets | undefined {
  * @param isExpected a missing file counts too. Most partitions are Kafka's, and never had one.
  */
 export function lostStartNote(
-  log: LogPlace & { readonly shown?: string },
+  log: PartitionDir & { readonly shown?: string },
   isExpected = false,
 ): string | undefined {
   const { fs, dir, node, shown = dir } = log

@@ -31,6 +31,7 @@ import {
   nodeLookup,
 } from '../../internal-topics/placement/node-layout.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { type LogPlace, logPlace } from './log-place.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
 import { logNamesIn, unlisted } from '../scan/partition-listing.ts'
 
@@ -40,9 +41,8 @@ export class MissingPathError extends NotAPartitionError {
 }
 
 /** A partition directory. */
-export interface PartitionPath {
+export interface PartitionPath extends LogPlace {
   readonly kind: 'partition'
-  readonly fs: FileSystem
   /** Absolute. */
   readonly dir: string
   /** As it was given, or reached from what was given. */
@@ -70,10 +70,6 @@ export interface PartitionPath {
   readonly keptStartOffset?: bigint
   /** @internal See {@link withTopicId}. */
   readonly topicId?: string | undefined
-  /** @internal See `LogPlace`. */
-  readonly isCleaned?: boolean
-  /** @internal See `LogPlace`. */
-  readonly isChosen?: boolean
 }
 
 /** A file, of a partition directory or of a log directory. Its name may be any. */
@@ -365,6 +361,7 @@ export function partitionPath(
   const parent = dirname(dir)
   const root =
     ofRoot.viewOf(parent).isDataRoot && belongsToRoot(fs, parent, name) ? parent : undefined
+  const node = root === undefined ? undefined : ofRoot
   let listed = names && listedIn(fs, dir, names)
   const list = (): Listed => {
     const found = listedIn(fs, dir, namesIn(fs, dir))
@@ -372,14 +369,12 @@ export function partitionPath(
   }
   return {
     kind: 'partition',
-    fs,
-    dir,
+    ...logPlace({ fs, dir, node }),
     shown: shownOn(fs, shown),
     name,
     topic: folder?.topic ?? name,
     partition: folder?.partition ?? -1,
     root,
-    node: root === undefined ? undefined : ofRoot,
     namedPaths,
     get hasLog() {
       return (listed ??= list()).hasLog

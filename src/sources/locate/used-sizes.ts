@@ -14,9 +14,9 @@ import {
 } from '../../storage/index.ts'
 import { believedHeaders } from '../scan/believed-headers.ts'
 import { findSegmentEnd } from '../scan/segment-end.ts'
-import type { LogPlace } from './former-log.ts'
 import { isPreallocated, isPreallocatedSize } from '../losses/preallocated.ts'
 import { topicOf } from '../losses/replica-facts.ts'
+import type { PartitionDir } from './log-place.ts'
 import { nodeAround, type PartitionPath } from './resolve-path.ts'
 
 /** So many zeros are taken for the unused space. Reading all of it would take a GiB for each log. */
@@ -30,7 +30,7 @@ export function usedBytesOf(partition: PartitionPath): number {
 }
 
 /** @param names files with batches, of which the last `.log` by offset is the active segment */
-export function usedSizesOf(log: LogPlace, names: readonly string[]): number[] {
+export function usedSizesOf(log: PartitionDir, names: readonly string[]): number[] {
   const { fs, dir } = log
   const sizes = new Map(names.map((name) => [name, fileSizeOf(log, name)]))
   const [active = '', before = ''] = names
@@ -50,17 +50,17 @@ export function usedSizesOf(log: LogPlace, names: readonly string[]): number[] {
 }
 
 /** Of one `.log` file, which need not be the active segment. */
-export function usedSizeOf(log: LogPlace, name: string): number {
+export function usedSizeOf(log: PartitionDir, name: string): number {
   const start = findZerosStart(log, name)
   return start !== undefined && isPreallocated(log, name) ? start : fileSizeOf(log, name)
 }
 
-function fileSizeOf({ fs, dir }: LogPlace, name: string): number {
+function fileSizeOf({ fs, dir }: PartitionDir, name: string): number {
   return fs.stat(pathIn(dir, name))?.size ?? 0
 }
 
 /** The byte position after the last batch of a segment that ends in zeros. */
-function findZerosStart({ fs, dir }: LogPlace, name: string): number | undefined {
+function findZerosStart({ fs, dir }: PartitionDir, name: string): number | undefined {
   const base = offsetOfFileName(name)
   if (base === undefined) return undefined
   return ifIntact(() => {

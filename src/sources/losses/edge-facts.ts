@@ -16,12 +16,13 @@ import {
   timeIndexFileName,
 } from '../../storage/index.ts'
 import type { OffsetSpan } from './absence.ts'
-import type { FormerLog, LogPlace } from '../locate/former-log.ts'
+import type { PartitionDir } from '../locate/log-place.ts'
+import type { FormerLog } from '../locate/former-log.ts'
 import { hasRemoteOffsets, isInSync, topicOf } from './replica-facts.ts'
 
 /** Retention removes the indexes of a segment, and its leader epochs. If they are still there, the log began earlier. */
 export function findEarlierStart(
-  log: LogPlace,
+  log: PartitionDir,
   former: FormerLog,
   config: ConfigProperties | undefined,
 ): (OffsetSpan & StartFacts) | undefined {
@@ -52,7 +53,7 @@ export function findEarlierStart(
  * @param hasBadBytes bytes that are no batch follow `end`
  */
 export function findLaterEnd(
-  log: LogPlace,
+  log: PartitionDir,
   former: FormerLog,
   end: bigint,
   hasBadBytes: boolean,

@@ -1,8 +1,8 @@
 /** Opening a log removes the indexes and snapshots that have no segment. Those that prove a loss can be kept. */
 import { firstAbove } from '../../base/collections/count-while.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import type { LogPlace } from '../locate/former-log.ts'
 import { MissingOffsets } from './missing-offsets.ts'
+import type { PartitionDir } from '../locate/log-place.ts'
 
 /**
  * The offsets in the names of the files that prove a loss before the last segment. Without them a
@@ -12,7 +12,7 @@ import { MissingOffsets } from './missing-offsets.ts'
  * @param known from a caller that has judged the same log
  */
 export function proofToKeep(
-  { fs, dir, node, isCleaned }: LogPlace,
+  { fs, dir, node, isCleaned }: PartitionDir,
   known?: MissingOffsets,
 ): readonly bigint[] | undefined {
   return ifIntact(() => {

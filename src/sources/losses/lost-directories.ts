@@ -7,7 +7,7 @@ import {
   ROOT_CHECKPOINTS,
   updateCheckpoint,
 } from '../../storage/index.ts'
-import type { LogPlace } from '../locate/former-log.ts'
+import type { PartitionDir } from '../locate/log-place.ts'
 import { partitionPath } from '../locate/resolve-path.ts'
 import { Source } from '../locate/source.ts'
 import { type LostLog, lostLogs } from './loss-report.ts'
@@ -26,7 +26,7 @@ export function findLostDirectory({
   dir,
   node,
   shown = dir,
-}: LogPlace & { readonly shown?: string }): LostLog | undefined {
+}: PartitionDir & { readonly shown?: string }): LostLog | undefined {
   if (node === undefined) return undefined
   const path = partitionPath(fs, resolve(dir), shown, node)
   if (path.root === undefined || checkpointedEnd(path) === 0n) return undefined

@@ -12,7 +12,8 @@ import {
 import { segmentEndOf, wholeEndOf } from '../scan/segment-probes.ts'
 import { type Absence, type OffsetSpan, reportedPart, withGzipped } from './absence.ts'
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
-import { FormerLog, type LogPlace } from '../locate/former-log.ts'
+import type { PartitionDir } from '../locate/log-place.ts'
+import { FormerLog } from '../locate/former-log.ts'
 import { GapEvidence } from './gap-facts.ts'
 import { hasGzipped } from './gzipped-segments.ts'
 import { isRepairBackup } from '../locate/repair-backup.ts'
@@ -49,7 +50,7 @@ export type SegmentEnds = ReadonlyMap<bigint, bigint>
  * A broker may be writing unnoticed, so whatever looks like a loss is read a second time before it counts.
  */
 export class MissingOffsets {
-  readonly #log: LogPlace
+  readonly #log: PartitionDir
   readonly #options: MissingOffsetsOptions
   readonly #former: FormerLog
   readonly #evidence: GapEvidence
@@ -60,7 +61,7 @@ export class MissingOffsets {
   #ownPolicy: GapFacts['policy'] | undefined
 
   constructor(
-    { fs, dir, node, keptStartOffset, isCleaned, isChosen }: LogPlace,
+    { fs, dir, node, keptStartOffset, isCleaned, isChosen }: PartitionDir,
     options: MissingOffsetsOptions = {},
   ) {
     this.#log = {

@@ -11,7 +11,7 @@ import {
   segmentBases,
   ZerosError,
 } from '../../storage/index.ts'
-import type { LogPlace } from '../locate/former-log.ts'
+import type { PartitionDir } from '../locate/log-place.ts'
 import { nodeAround } from '../locate/resolve-path.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { topicOf } from './replica-facts.ts'
@@ -22,7 +22,7 @@ export interface UnusedSpace {
 }
 
 /** Undefined for any other error, and for zeros in the place of offsets that other files prove. */
-export function findUnusedSpace(log: LogPlace, error: KafkatsError): UnusedSpace | undefined {
+export function findUnusedSpace(log: PartitionDir, error: KafkatsError): UnusedSpace | undefined {
   if (!(error instanceof ZerosError)) return undefined
   const { file = '', position = 0 } = error
   return ifIntact(() => {
@@ -39,7 +39,7 @@ export function findUnusedSpace(log: LogPlace, error: KafkatsError): UnusedSpace
 /**
  * Whether a file is the active segment of a log that is not closed, and has a preallocated size.
  */
-export function isPreallocated(log: LogPlace, name: string): boolean {
+export function isPreallocated(log: PartitionDir, name: string): boolean {
   const { fs, dir } = log
   const [last, before] = segmentBases(fs, dir)
     .toReversed()

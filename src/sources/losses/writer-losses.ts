@@ -24,7 +24,8 @@ import {
 } from '../../storage/index.ts'
 import { endOfSegmentAt } from '../scan/segment-end.ts'
 import { endsWithAddedMarker } from '../scan/segment-probes.ts'
-import type { FormerLog, LogPlace } from '../locate/former-log.ts'
+import type { PartitionDir } from '../locate/log-place.ts'
+import type { FormerLog } from '../locate/former-log.ts'
 import { type Absence, absenceNote, reportedPart } from './absence.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 
@@ -43,7 +44,7 @@ export class WriterLosses {
   readonly #config: ConfigProperties | undefined
 
   /** @param config what the user says that the topic's configs have been */
-  constructor(log: LogPlace & { readonly shown?: string }, config?: ConfigProperties) {
+  constructor(log: PartitionDir & { readonly shown?: string }, config?: ConfigProperties) {
     this.#dir = resolve(log.dir)
     this.#shown = log.shown ?? log.dir
     this.#config = config

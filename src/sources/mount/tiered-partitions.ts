@@ -23,6 +23,7 @@ import { RemoteLogMetadata } from '../tiered/remote-log-metadata.ts'
 import type { RemoteLogSource } from '../tiered/remote-log.ts'
 import { orDamage, type RemoteContext } from '../tiered/remote-segment.ts'
 import { RecordReader } from '../read/record-reader.ts'
+import { logPlace } from '../locate/log-place.ts'
 
 export interface JoinOptions {
   readonly bucket: Bucket
@@ -97,7 +98,7 @@ export class TieredPartitions {
     const facts = orDamage(() => last.facts())
     if (facts instanceof CorruptObjectError) return
     if ((facts.epochs.at(-1)?.epoch ?? 0) < (local?.history.at(-1)?.epoch ?? 0)) return
-    const { logEndOffset } = new RecordReader(dir, { fs: this.#fs })
+    const { logEndOffset } = new RecordReader(logPlace({ fs: this.#fs, dir }))
     if (facts.lastOffset < logEndOffset) return
     this.#options.context.onNote(
       `the bucket is newer than the directory of ${name}: offsets ${logEndOffset} to ${facts.lastOffset} are left out, and can be read from the bucket alone`,

@@ -7,7 +7,8 @@ import {
   snapshotFileName,
 } from '../../storage/index.ts'
 import type { Absence } from '../losses/absence.ts'
-import type { FormerLog, LogPlace } from '../locate/former-log.ts'
+import type { Completeness, LogPlace } from '../locate/log-place.ts'
+import type { FormerLog } from '../locate/former-log.ts'
 import { MissingOffsets, type OffsetSpan } from '../losses/missing-offsets.ts'
 import type { OngoingTransaction } from '../scan/open-transactions.ts'
 import { ListedAborts } from './listed-aborts.ts'
@@ -27,17 +28,21 @@ type Producers = ReadonlyMap<bigint, ProducerSnapshotEntry>
 /** What the files beside a log say of its transactions. Each is read when it is first needed. */
 export class TransactionEvidence {
   readonly missing: MissingOffsets
-  /** The log consists of files that somebody has collected, so a gap may hold any number of transactions. */
-  readonly isCollected: boolean
+  readonly #log: LogPlace
   readonly #former: FormerLog
   /** By offset; undefined for a snapshot that is damaged. */
   readonly #snapshots = new Map<bigint, Producers | undefined>()
   #aborts: ListedAborts | undefined
+  #completeness: Completeness | undefined
 
   constructor(log: LogPlace) {
     this.missing = new MissingOffsets(log)
-    this.isCollected = log.isChosen === true || log.fs.mounts?.isJoined?.(log.dir) === true
+    this.#log = log
     this.#former = this.missing.former
+  }
+
+  get completeness(): Completeness {
+    return (this.#completeness ??= this.#log.completeness())
   }
 
   get aborts(): ListedAborts {

@@ -54,7 +54,6 @@ export interface SearchResult {
  */
 export class MarkerSearch {
   readonly #evidence: TransactionEvidence
-  readonly #mayBePart: () => boolean
   readonly #open: OpenTransactions
   readonly #holes: Hole[] = []
   /** By producer id. */
@@ -63,10 +62,8 @@ export class MarkerSearch {
   readonly #doubts: TransactionInDoubt[] = []
   #lossEnd = 0n
 
-  /** @param mayBePart see `OutcomesOptions` */
-  constructor(evidence: TransactionEvidence, open: OpenTransactions, mayBePart: () => boolean) {
+  constructor(evidence: TransactionEvidence, open: OpenTransactions) {
     this.#evidence = evidence
-    this.#mayBePart = mayBePart
     this.#open = new OpenTransactions(open.byProducer.values())
   }
 
@@ -108,15 +105,16 @@ export class MarkerSearch {
     if (this.#open.byProducer.size === 0) return
     const span = isDamaged ? gap : this.#evidence.betweenSegments(gap)
     if (span === undefined) return
-    const { missing, isCollected } = this.#evidence
+    const { missing, completeness } = this.#evidence
     const absence = isDamaged ? undefined : missing.between(span)
     const fate = isDamaged ? 'lost' : absence?.fate
     // The cleaner removes aborted records, so only a transaction that it has passed may continue.
     const isUncleaned = (): boolean => !missing.isCleanedAt(span.from - 1n)
-    const isLeftOut = isCollected && (fate === 'unknown' || (fate === 'removed' && isUncleaned()))
+    const isLeftOut =
+      completeness === 'collected' && (fate === 'unknown' || (fate === 'removed' && isUncleaned()))
     const mayBeLoss =
       fate !== 'removed' ||
-      (absence?.evidence === 'compaction' && this.#mayBePart() && isUncleaned())
+      (absence?.evidence === 'compaction' && completeness !== 'whole' && isUncleaned())
     this.#passHole({ ...span, mayBeLoss, isLoss: fate === 'lost', isLeftOut })
   }
 
@@ -184,7 +182,7 @@ export class MarkerSearch {
     const { transaction, openAt, mayBeLoss, lastBeforeHole } = undecided
     this.#undecided.delete(transaction.producerId)
     // Among collected files, that compaction explains a gap is only a guess.
-    if (!mayBeLoss && !this.#evidence.isCollected) return
+    if (!mayBeLoss && this.#evidence.completeness !== 'collected') return
     const isCommit = outcomeOf(marker) === 'commit'
     // If a commit raises the epoch, all batches of the epoch before are one transaction.
     const isOwn =
@@ -199,7 +197,8 @@ export class MarkerSearch {
 
   /** Whether the marker may be in a file that was not given. No error reports such a gap, so a commit must not be guessed. */
   #needsProof({ transaction, mayBeLoss }: Undecided): boolean {
-    return mayBeLoss && this.#lossEnd <= transaction.firstOffset && this.#mayBePart()
+    const isUnreported = mayBeLoss && this.#lossEnd <= transaction.firstOffset
+    return isUnreported && this.#evidence.completeness !== 'whole'
   }
 
   #abortInDoubt(transaction: Readonly<OngoingTransaction>, spans: readonly OffsetSpan[]): void {

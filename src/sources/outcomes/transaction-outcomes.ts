@@ -2,7 +2,6 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem, ProducerSnapshotEntry } from '../../storage/index.ts'
-import type { LogPlace } from '../locate/former-log.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
 import {
   type BatchOffsets,
@@ -15,6 +14,7 @@ import { RepeatedWalks } from '../scan/repeated-walks.ts'
 import { TransactionEvidence } from './evidence.ts'
 import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
 import { MarkerSearch } from './marker-search.ts'
+import type { LogPlace } from '../locate/log-place.ts'
 
 const NONE: readonly LostMarker[] = []
 
@@ -28,11 +28,6 @@ export interface OutcomesOptions {
   readonly start?: ProducersAt | undefined
   /** The batches come from a repaired view of the log, which has gaps where damage was. */
   readonly repaired?: { readonly fs: FileSystem; isLacking(gap: OffsetSpan): boolean }
-  /**
-   * Whether files of the log may not have been given. Then a transaction at a gap counts as committed only if that is proven. A repair
-   * takes its log for whole, and leaves this out.
-   */
-  readonly mayBePart?: (() => boolean) | undefined
 }
 
 /**
@@ -46,7 +41,6 @@ export class TransactionOutcomes {
   readonly doubts: TransactionInDoubt[] = []
   readonly #log: LogPlace
   readonly #repaired: OutcomesOptions['repaired']
-  readonly #mayBePart: () => boolean
   #knownEvidence: TransactionEvidence | undefined
   #walks: RepeatedWalks | undefined
   /** The offset after the last batch. It is kept only while a transaction is open. */
@@ -58,11 +52,9 @@ export class TransactionOutcomes {
   /** The markers that the walk has not reached, with the next one last. */
   #ahead: LostMarker[] = []
 
-  constructor(log: LogPlace, { start, repaired, mayBePart }: OutcomesOptions = {}) {
+  constructor(log: LogPlace, { start, repaired }: OutcomesOptions = {}) {
     this.#log = log
     this.#repaired = repaired
-    let isPart: boolean | undefined
-    this.#mayBePart = () => (isPart ??= mayBePart?.() === true)
     this.open = new OpenTransactions(ongoingIn(start?.producers ?? []))
     this.#nextOffset = start?.from ?? 0n
   }
@@ -126,7 +118,7 @@ export class TransactionOutcomes {
 
   /** Whether the outcome is only a guess, because the real marker may be in a file that was not given. */
   isGuessed(marker: LostMarker): boolean {
-    return marker.isInDoubt && !this.isAtLoss(marker) && this.#mayBePart()
+    return marker.isInDoubt && !this.isAtLoss(marker) && this.#evidence.completeness !== 'whole'
   }
 
   /** The log has grown since the walk reached its end. */
@@ -149,7 +141,7 @@ export class TransactionOutcomes {
     this.#walks ??= new RepeatedWalks(
       readOnlyContext(this.#repaired?.fs ?? this.#log.fs, this.#log.dir),
     )
-    const search = new MarkerSearch(this.#evidence, this.open, this.#mayBePart)
+    const search = new MarkerSearch(this.#evidence, this.open)
     const { markers, doubts, endOffset, lossEnd } = search.run(
       this.#walks.begin({ read: 'whole', startOffset: from - 1n, corrects: true }),
       from,

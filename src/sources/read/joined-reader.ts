@@ -74,12 +74,8 @@ export class JoinedReader {
 
   #onWhole<T>({ corrects }: SourceSelection, work: (reader: RecordReader) => T): T {
     return onListing(this.log.whole, (listed) => {
-      const { fs, dir, node, isChosen } = listed
       const root = rootStateOf(listed)
-      const reader = new RecordReader(dir, {
-        fs,
-        node,
-        isChosen,
+      const reader = new RecordReader(listed, {
         corrects,
         logStartOffset: storedStartOf(listed, root),
         highWatermark: root?.highWatermark,

@@ -8,7 +8,6 @@ import {
   OffsetOutOfRangeError,
 } from '../../base/errors.ts'
 import {
-  type FileSystem,
   offsetOfFileName,
   parseFileName,
   readSnapshotFile,
@@ -17,8 +16,7 @@ import {
   type SegmentContext,
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
-import type { LogPlace } from '../locate/former-log.ts'
-import type { OutcomesOptions, ProducersAt } from '../outcomes/transaction-outcomes.ts'
+import type { ProducersAt } from '../outcomes/transaction-outcomes.ts'
 import type { OngoingTransaction } from '../scan/open-transactions.ts'
 import { type FalseNames, falseNames, withRightNames } from '../scan/false-names.ts'
 import {
@@ -37,6 +35,7 @@ import { TransactionView } from './transaction-view.ts'
 import { endOfSegmentAt } from '../scan/segment-end.ts'
 import { PartitionListing } from '../scan/partition-listing.ts'
 import { searchTime } from '../scan/time-search.ts'
+import type { LogPlace } from '../locate/log-place.ts'
 
 const NO_NAMES: FalseNames = new Map()
 
@@ -48,10 +47,6 @@ export interface LogEnd {
 }
 
 export interface RecordReaderOptions {
-  readonly fs: FileSystem
-  readonly node?: LogPlace['node']
-  readonly isChosen?: LogPlace['isChosen']
-  readonly mayBePart?: OutcomesOptions['mayBePart']
   /** Those of the log that the one segment belongs to, if several readers share them. */
   readonly transactions?: (() => TransactionView) | undefined
   readonly lookahead?: (() => TransactionLookahead) | undefined
@@ -74,6 +69,7 @@ export interface RecordReaderOptions {
 export class RecordReader {
   readonly dir: string
   readonly logStartOffset: bigint
+  readonly #log: LogPlace
   readonly #context: SegmentContext
   readonly #options: RecordReaderOptions
   /** Of all segments, also if only one is read. */
@@ -83,11 +79,12 @@ export class RecordReader {
   #end: LogEnd | undefined
 
   /** Throws NotAPartitionError for a directory without segments. */
-  constructor(dir: string, options: RecordReaderOptions) {
-    this.dir = dir
+  constructor(log: LogPlace, options: RecordReaderOptions = {}) {
+    const dir = (this.dir = log.dir)
+    this.#log = { ...log, fs: PartitionListing.of(log.fs, dir) }
     this.#end = options.end
-    this.#options = { ...options, fs: PartitionListing.of(options.fs, dir) }
-    const context = readOnlyContext(this.#options.fs, dir)
+    this.#options = options
+    const context = readOnlyContext(this.#log.fs, dir)
     const names = options.corrects === true ? falseNames(context.fs, dir) : NO_NAMES
     this.#context = { ...context, fs: withRightNames(context.fs, dir, names) }
     this.#segment =
@@ -192,7 +189,7 @@ export class RecordReader {
   /** The marker of a transaction may be in a later segment than the one that is read. */
   get #partitionHighWatermark(): bigint {
     if (this.#segment === undefined) return this.highWatermark
-    return new RecordReader(this.dir, { ...this.#options, segment: undefined, end: undefined })
+    return new RecordReader(this.#log, { ...this.#options, segment: undefined, end: undefined })
       .highWatermark
   }
 
@@ -349,15 +346,7 @@ export class RecordReader {
   }
 
   #lookAhead(follow: boolean, startFor: LookaheadOptions['startFor']): TransactionLookahead {
-    const { node, isChosen, mayBePart } = this.#options
-    return new TransactionLookahead({
-      context: this.#context,
-      node,
-      isChosen,
-      mayBePart,
-      follow,
-      startFor,
-    })
+    return new TransactionLookahead({ log: this.#log, context: this.#context, follow, startFor })
   }
 
   /** Decides the transactions from an offset on. Close it. */
@@ -369,10 +358,8 @@ export class RecordReader {
     )
     const isIndexed = !isFromEnd && start.from > startOffset
     return new TransactionView({
+      log: this.#log,
       context: this.#context,
-      node: this.#options.node,
-      isChosen: this.#options.isChosen,
-      mayBePart: this.#options.mayBePart,
       start,
       follow,
       earlierStart: isFromEnd ? (offset) => this.#newestSnapshot(offset) : undefined,

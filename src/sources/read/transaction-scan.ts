@@ -2,27 +2,22 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { SegmentContext } from '../../storage/index.ts'
-import type { LogPlace } from '../locate/former-log.ts'
 import type { LostMarker } from '../outcomes/lost-marker.ts'
-import {
-  type OutcomesOptions,
-  type ProducersAt,
-  TransactionOutcomes,
-} from '../outcomes/transaction-outcomes.ts'
+import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
 import type { BatchOffsets } from '../scan/open-transactions.ts'
 import { PartitionWalk, type WalkEvent } from '../scan/partition-walk.ts'
 import { TransactionRun } from '../scan/transaction-run.ts'
 import { TransactionTracker } from '../scan/transaction-tracker.ts'
 import { isDamage } from './damage.ts'
+import type { LogPlace } from '../locate/log-place.ts'
 
 /** The size of a batch with a transaction marker. */
 const MARKER_BYTES = 78
 
 export interface TransactionScanOptions {
+  readonly log: LogPlace
+  /** The files of that log as the reader sees them. */
   readonly context: SegmentContext
-  readonly node: LogPlace['node']
-  readonly isChosen: LogPlace['isChosen']
-  readonly mayBePart?: OutcomesOptions['mayBePart']
   readonly start: ProducersAt
   readonly follow: boolean
   readonly highWatermark: bigint
@@ -71,10 +66,10 @@ export class TransactionScan {
   }
 
   #begin(read: 'headers' | 'whole'): Scan {
-    const { context, node, isChosen, mayBePart, start, follow, highWatermark } = this.#options
+    const { log, context, start, follow, highWatermark } = this.#options
     const isChecked = read === 'whole'
     const corrects = isChecked && !follow
-    const outcomes = new TransactionOutcomes({ ...context, node, isChosen }, { start, mayBePart })
+    const outcomes = new TransactionOutcomes({ ...log, fs: context.fs }, { start })
     const tracker = new TransactionTracker(highWatermark, outcomes.open)
     return {
       isChecked,

@@ -10,17 +10,17 @@ import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hin
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { parsePartitionFolder, topicIdIn } from '../../storage/index.ts'
-import type { LogPlace } from '../locate/former-log.ts'
 import { stateOf } from '../losses/replica-facts.ts'
 import { fingerprint } from './fingerprint.ts'
 import { isOfNewerKafka } from './newer-kafka.ts'
+import type { PartitionDir } from '../locate/log-place.ts'
 
 /**
  * A warning if a leader epoch is above the partition's in the metadata. A broker's copy of the
  * metadata may lag, so there is none unless all voters of the quorum are among the named nodes.
  */
 export function findEpochAboveMetadata(
-  log: LogPlace,
+  log: PartitionDir,
   epoch: number,
 ): { readonly message: string; readonly hint: string } | undefined {
   const dir = resolve(log.dir)

@@ -14,6 +14,7 @@ import { FIXTURES } from '../../support/fixtures.ts'
 import { isTaken } from '../../support/part.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
+import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
 /** The bytes before the checksum's range: base offset, size and leader epoch. */
 const UNCOVERED_BITS = 16 * 8
@@ -88,7 +89,7 @@ const salvage = (dir: string, dryRun: boolean): SalvageResult =>
 
 /** What `read --skip-damaged` prints: the offset of each record. */
 function offsetsRead(dir: string): readonly bigint[] {
-  const pass = new RecordReader(dir, { fs: diskFileSystem }).read({ corrects: true })
+  const pass = new RecordReader(logPlace({ fs: diskFileSystem, dir })).read({ corrects: true })
   const offsets: bigint[] = []
   try {
     for (let event = pass.next(); event !== undefined; event = pass.next()) {

@@ -16,6 +16,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { SEED } from '../../support/part.ts'
 import { runBin } from '../../support/run-bin.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
 const FIELDS = { producerId: 0n, producerEpoch: 0, partitionLeaderEpoch: 0, baseOffset: 0n }
 
@@ -117,7 +118,7 @@ describe.each([
       const { stdout } = await runCommand(Read, [dir, '--template=%o\\n', ...flags])
       expect(stdout).toBe(linesOf(committed))
     }
-    const lookahead = new RecordReader(dir, { fs: diskFileSystem }).lookAhead()
+    const lookahead = new RecordReader(logPlace({ fs: diskFileSystem, dir })).lookAhead()
     onTestFinished(() => lookahead.close())
     const wrong = [...records, ...records.slice(0, 100)].filter((record) => {
       const outcome = lookahead.outcomeOf({ ...record, isTransactional: true, isControl: false })

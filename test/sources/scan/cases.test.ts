@@ -7,12 +7,13 @@ import { diskFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
+import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
 const CASES = join(FIXTURES, 'cases')
 
 /** The offsets that are read, and how many times damage is reported. */
 function read(dir: string): { readonly offsets: readonly bigint[]; readonly damage: number } {
-  const pass = new RecordReader(dir, { fs: diskFileSystem }).read()
+  const pass = new RecordReader(logPlace({ fs: diskFileSystem, dir })).read()
   const offsets: bigint[] = []
   let damage = 0
   try {

@@ -6,6 +6,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { OFFSET_POSITION } from '../../../src/records/layout.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
 function batchAt(baseOffset: bigint): Buffer {
   const builder = new BatchBuilder({ baseOffset })
@@ -23,7 +24,7 @@ function read(segments: ReadonlyMap<bigint, readonly Buffer[]>): {
   for (const [base, batches] of segments) {
     writeFileSync(join(dir, `${base.toString().padStart(20, '0')}.log`), Buffer.concat(batches))
   }
-  const pass = new RecordReader(dir, { fs: diskFileSystem }).read()
+  const pass = new RecordReader(logPlace({ fs: diskFileSystem, dir })).read()
   const offsets: bigint[] = []
   let damaged = false
   try {

@@ -11,6 +11,7 @@ import { permitForAnyLoss } from '../../../src/storage/opening/consent.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
+import { logPlace } from '../../../src/sources/locate/log-place.ts'
 
 const MIB = 1024 * 1024
 const FILE_BYTES = 3 * MIB
@@ -74,7 +75,7 @@ const drained = (items: Iterable<unknown>): void => {
 
 /** Reads past all damage to the end and returns the offsets of the batches. */
 function readAll(fs: FileSystem, dir: string): bigint[] {
-  const pass = new RecordReader(dir, { fs }).read()
+  const pass = new RecordReader(logPlace({ fs, dir })).read()
   const offsets: bigint[] = []
   try {
     for (let event = pass.next(); event !== undefined; event = pass.next()) {

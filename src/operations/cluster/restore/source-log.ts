@@ -7,7 +7,7 @@ import { segmentBases } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import { doubtText, type LostMarker } from '../../../sources/outcomes/lost-marker.ts'
 import { TransactionOutcomes } from '../../../sources/outcomes/transaction-outcomes.ts'
-import { mayBePart, undecidedText } from '../../../sources/read/committed-records.ts'
+import { undecidedText } from '../../../sources/read/committed-records.ts'
 import { isDamage } from '../../../sources/read/damage.ts'
 import type { SelectedBatch } from '../../../sources/read/record-pass.ts'
 import { folderSource, type RecordSource } from '../../../sources/read/record-source.ts'
@@ -65,11 +65,8 @@ export class SourceLog {
     this.#options = options
     this.#counts = new RecordCounts(options.positions)
     this.damage = damageIn(path, options.onNote)
-    const { fs, dir, node } = path
-    this.#transactions = new TransactionOutcomes(
-      { fs: withRightNames(fs, dir), dir, node },
-      { mayBePart: () => mayBePart(path) },
-    )
+    const { fs, dir } = path
+    this.#transactions = new TransactionOutcomes({ ...path, fs: withRightNames(fs, dir) })
     this.endOffset = segmentBases(fs, dir)[0] ?? 0n
   }
 

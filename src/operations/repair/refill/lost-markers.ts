@@ -10,6 +10,7 @@ import type { RepairFinding } from '../result.ts'
 import type { RefillPlan } from './plan.ts'
 import { RefilledSegment } from './refilled-segment.ts'
 import { Replica } from './replica.ts'
+import { logPlace } from '../../../sources/locate/log-place.ts'
 
 /** A marker that goes to a byte position of a refilled segment. */
 interface Insertion {
@@ -32,7 +33,7 @@ export function segmentsWithMarkers(
     const next = lacking[countWhile(lacking.length, (n) => (lacking[n]?.lastOffset ?? 0n) < from)]
     return next !== undefined && next.firstOffset < to
   }
-  const outcomes = new TransactionOutcomes(log, { repaired: { fs, isLacking } })
+  const outcomes = new TransactionOutcomes(logPlace(log, 'whole'), { repaired: { fs, isLacking } })
   const { insertions, ends } = insertionsInto(new Replica(fs, log), outcomes)
 
   const segments = new Map(refilled.map((segment) => [segment.baseOffset, segment]))

@@ -15,7 +15,8 @@ import {
   segmentBases,
   topicIdIn,
 } from '../../../storage/index.ts'
-import { FormerLog, type LogPlace } from '../../../sources/locate/former-log.ts'
+import type { PartitionDir } from '../../../sources/locate/log-place.ts'
+import { FormerLog } from '../../../sources/locate/former-log.ts'
 import type { IsrMembership } from '../../../sources/locate/isr.ts'
 import type { BatchClaim } from '../../../sources/scan/false-offsets.ts'
 import { type BatchPlace, HeaderCheck, knownEpochs } from '../../../sources/scan/header-check.ts'
@@ -72,7 +73,7 @@ export class Replica implements RepairTarget {
 
   constructor(
     fs: FileSystem,
-    { dir, shown, node, keptStartOffset }: RepairTarget & Pick<LogPlace, 'keptStartOffset'>,
+    { dir, shown, node, keptStartOffset }: RepairTarget & Pick<PartitionDir, 'keptStartOffset'>,
     isr: IsrMembership = 'unknown',
   ) {
     this.isr = isr

@@ -129,9 +129,8 @@ export class PieceReader {
     this.#lookahead =
       selection.isolation === 'default' && this.#piece.isLast
         ? new TransactionLookahead({
+            log: this.#folder,
             context: this.#context,
-            node: this.#folder.node,
-            isChosen: undefined,
             follow: false,
             startFor: (from) => ({ start: { from, producers: [] } }),
           })
