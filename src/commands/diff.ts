@@ -95,7 +95,7 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     if (!this.jsonEnabled()) {
       const { tableWidth: width, color } = this
       const showsAll = source.topic !== undefined || partitions.length === 1
-      const repair = source.fs.mounts === undefined ? repairCommand : undefined
+      const repair = source.mounts === undefined ? repairCommand : undefined
       this.print(clusterDiffText(partitions, { width, color, showsAll, repairCommand: repair }))
       this.#printMatchHint(source, () => divergedInCluster(source, partitions))
     }

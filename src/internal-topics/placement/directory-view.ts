@@ -5,6 +5,7 @@ import {
   CLEAN_SHUTDOWN_NAME,
   type FileStat,
   type FileSystem,
+  hasMounts,
   isBlankCheckpoint,
   isDataRoot,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -107,7 +108,7 @@ export class DirectoryView {
 
   /** A writer replaces a checkpoint by renaming a new file. Files in archives have no inode and never change. */
   #isSameFile(a: FileStat, b: FileStat): boolean {
-    if (a.inode === undefined && this.#fs.mounts === undefined) return false
+    if (a.inode === undefined && !hasMounts(this.#fs)) return false
     return a.inode === b.inode && a.size === b.size && a.mtimeMs === b.mtimeMs
   }
 }

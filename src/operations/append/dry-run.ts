@@ -1,5 +1,6 @@
 import type { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import {
+  dryRunOf,
   type FileSystem,
   ForwardingFile,
   ForwardingFileSystem,
@@ -19,7 +20,7 @@ export function withoutBatches(disk: DryRunDisk): FileSystem {
 }
 
 export function isDryRun({ fs }: { readonly fs?: FileSystem | undefined }): boolean {
-  return fs?.dryRun !== undefined
+  return fs !== undefined && dryRunOf(fs) !== undefined
 }
 
 /** Reads all records of a feed and keeps none of them. */

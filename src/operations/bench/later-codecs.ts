@@ -3,7 +3,7 @@ import type { CompressionType } from '../../records/compression.ts'
 import { extentOf } from '../../sources/locate/replica-extent.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
-import { segmentBases } from '../../storage/index.ts'
+import { hasMounts, segmentBases } from '../../storage/index.ts'
 
 const STRETCH_COUNT = 64n
 /** Of each stretch. A bucket would have to send all these bytes, so there one batch must do. */
@@ -24,7 +24,7 @@ export function codecsFrom(
   const bases = segmentBases(context.fs, context.dir)
   const toSegment = segment === undefined ? undefined : bases.find((base) => base > segment)
   const lastOffset = (toSegment ?? extentOf(partition).logEndOffset) - 1n
-  const maxBytes = partition.fs.mounts === undefined ? MAX_BYTES_ON_DISK : 1
+  const maxBytes = hasMounts(partition.fs) ? 1 : MAX_BYTES_ON_DISK
   const codecs = new Set<CompressionType>()
   let next = from
   const probe = (startOffset: bigint): void => {

@@ -68,6 +68,6 @@ function needsTruncation(replicas: FollowerAndLeader): boolean {
   }
 }
 
-function isOnDisk({ fs }: Source, dir: string): boolean {
-  return fs.mounts === undefined || bestEffort(() => isFolder(diskFileSystem, dir)) === true
+function isOnDisk({ mounts }: Source, dir: string): boolean {
+  return mounts === undefined || bestEffort(() => isFolder(diskFileSystem, dir)) === true
 }

@@ -7,7 +7,13 @@ import { extentOf } from '../../sources/locate/replica-extent.ts'
 import { type PartitionPath, shownOn } from '../../sources/locate/resolve-path.ts'
 import { resultOf } from '../../sources/operation.ts'
 import { knownEpochs } from '../../sources/scan/header-check.ts'
-import { type EpochEntry, LeaderEpochs, matchingOffset, topicIdIn } from '../../storage/index.ts'
+import {
+  type EpochEntry,
+  hasMounts,
+  LeaderEpochs,
+  matchingOffset,
+  topicIdIn,
+} from '../../storage/index.ts'
 import { type CommonEnd, findCommonEnd, type Foreign, type MeasuredReplica } from './common-end.ts'
 import type { DamagedOffsets } from './replica-log.ts'
 
@@ -144,10 +150,9 @@ function otherPartition(follower: Side, leader: Side, why: string): InvalidArgum
 
 function damagedLeader(follower: Side, leader: Side, damage: DamagedOffsets): CorruptBatchError {
   const { firstOffset: offset, message } = damage
-  const repair =
-    leader.path.fs.mounts === undefined
-      ? `"${repairCommand('recover', leader.shown, '--from', follower.shown, '--dry-run')}" shows whether this replica can repair it`
-      : `"kafkats verify ${shellQuoted(leader.shown)}" shows the damage`
+  const repair = hasMounts(leader.path.fs)
+    ? `"kafkats verify ${shellQuoted(leader.shown)}" shows the damage`
+    : `"${repairCommand('recover', leader.shown, '--from', follower.shown, '--dry-run')}" shows whether this replica can repair it`
   return new CorruptBatchError(
     `${follower.shown} was not truncated, because ${leader.shown} is damaged at offset ${offset}, where the logs may diverge: ${message}`,
     { file: leader.shown, offset, hint: `name an intact replica as the leader; ${repair}` },

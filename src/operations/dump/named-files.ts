@@ -4,20 +4,20 @@ import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import type { DumpFormat } from './format.ts'
 import { memoized } from '../../base/collections/memoized.ts'
+import { originOf } from '../../storage/index.ts'
 
 /** A file as the user named it. It is only for printing. */
 export function namedTarget(source: Source, target: DumpTarget): DumpTarget {
-  const { mounts } = source.fs
-  const loose = mounts?.looseFileAt?.(target.path)
-  if (loose === undefined && mounts?.isJoined?.(target.path) !== true) return target
+  const { looseFile, isJoined } = originOf(source.fs, target.path)
+  if (looseFile === undefined && !isJoined) return target
   const path = source.shown(target.path)
-  const baseOffset = loose?.hasOffset === false ? undefined : target.baseOffset
+  const baseOffset = looseFile?.hasOffset === false ? undefined : target.baseOffset
   return { path, name: basename(path), kind: target.kind, baseOffset }
 }
 
 /** A format that prints the {@link namedTarget} of each file. */
 export function namedFormat(source: Source, format: DumpFormat): DumpFormat {
-  if (source.fs.mounts === undefined) return format
+  if (source.mounts === undefined) return format
   const named = memoized((target: DumpTarget) => namedTarget(source, target))
   return {
     begin: (target) => format.begin(named(target)),

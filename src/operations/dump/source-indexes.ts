@@ -69,7 +69,7 @@ export function* dumpIndexes(
       options,
     )
   const renderNamed = (dump: IndexDump): Iterable<Dumped> =>
-    render(fs.mounts === undefined ? dump : namedDump(source, dump))
+    render(source.mounts === undefined ? dump : namedDump(source, dump))
   function* ofPath(target: string | ResolvedPath): Generator<Dumped, void, void> {
     const found = typeof target === 'string' ? ifIntact(() => resolvePath(target, fs)) : target
     const path = typeof target === 'string' ? target : target.shown

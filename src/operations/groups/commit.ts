@@ -5,6 +5,7 @@ import { BatchBuilder } from '../../records/batch-builder.ts'
 import {
   consentHintOfRecover,
   diskFileSystem,
+  dryRunOf,
   parseLogConfig,
   PartitionWriter,
   type PartitionWriterOptions,
@@ -61,7 +62,7 @@ export function commitOffsets(
     )
     const { opening, notes } = appendLosses(home)
     const writing = {
-      fs: home.fs.dryRun === undefined ? diskFileSystem : home.fs,
+      fs: dryRunOf(home.fs) === undefined ? diskFileSystem : home.fs,
       config,
       now: () => options.now,
       create: false,

@@ -5,6 +5,7 @@ import {
   endsInZeroSlot,
   type FileChange,
   findCheckpointed,
+  isDryRunBesideWriter,
   OFFSET_INDEX_ENTRY_BYTES,
   offsetIndexFileName,
   parseFileName,
@@ -13,7 +14,6 @@ import {
   TIME_INDEX_ENTRY_BYTES,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { isBesideWriter } from './beside-writer.ts'
 import { type RoutineContext, segmentsOf } from './routine.ts'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
 
@@ -52,7 +52,7 @@ function raisesPoint(path: string, { dir, before, after }: RoutineContext): bool
  * Outside a log directory, only the active segment is sure to be recovered.
  */
 const firstRecovered = weaklyMemoized((context: RoutineContext): bigint | undefined => {
-  if (isBesideWriter(context)) return undefined
+  if (isDryRunBesideWriter(context.before, context.dir)) return undefined
   const { dir, before } = context
   const { bases } = segmentsOf(context)
   const active = bases.at(-1)

@@ -3,6 +3,7 @@ import { basename, join } from 'node:path'
 import {
   corruptionOf,
   type FileChange,
+  isDryRunBesideWriter,
   logFileName,
   parseFileName,
   readOffsetCheckpoint,
@@ -10,16 +11,12 @@ import {
 } from '../../storage/index.ts'
 import { epochsIn, type RoutineContext, segmentsOf } from './routine.ts'
 
-export function isBesideWriter({ before, dir }: RoutineContext): boolean {
-  return before.dryRun?.hasWriter(dir) === true
-}
-
 /**
  * Whether closing the log makes this change. That completes the indexes of the active segment, the
  * leader epochs and the producer snapshots, and raises the recovery point.
  */
 export function isWritersOwn({ path, sizeBefore }: FileChange, context: RoutineContext): boolean {
-  if (!isBesideWriter(context)) return false
+  if (!isDryRunBesideWriter(context.before, context.dir)) return false
   const { dir, before, after } = context
   const active = segmentsOf(context).bases.at(-1) ?? 0n
   const log = join(dir, logFileName(active))

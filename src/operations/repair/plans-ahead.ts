@@ -10,6 +10,7 @@ import type { Source } from '../../sources/locate/source.ts'
 import {
   checkpointedName,
   diskFileSystem,
+  isDryRunBesideWriter,
   lockDataRoot,
   OverlayFileSystem,
   readRootFiles,
@@ -110,8 +111,7 @@ function plannableRoot(
   options: RepairOptions,
 ): RootFiles | undefined {
   // Workers read the disk itself, where a writer goes on.
-  if (node.metadata.error !== undefined || options.fs.dryRun?.hasWriter(dir) === true)
-    return undefined
+  if (node.metadata.error !== undefined || isDryRunBesideWriter(options.fs, dir)) return undefined
   try {
     // The plans do not see the lock, so it is tried here in memory, as a repair first does.
     lockDataRoot(new OverlayFileSystem(options.fs), dir, options).release()

@@ -5,6 +5,7 @@ import { MAGIC_POSITION, MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../rec
 import {
   CLEANED_SUFFIX,
   type FileSystem,
+  isDryRunBesideWriter,
   LOG_SUFFIX,
   logFileName,
   offsetIndexFileName,
@@ -67,7 +68,7 @@ export class RepairThreads {
   static start(dir: string, options: RepairThreadsOptions): RepairThreads {
     const { chunkBytes = CHUNK_BYTES } = options
     // The workers would read files that a writer has replaced since a dry run has held them.
-    const isAlone = options.threads === 1 || options.fs.dryRun?.hasWriter(dir) === true
+    const isAlone = options.threads === 1 || isDryRunBesideWriter(options.fs, dir)
     const logs = isAlone ? [] : logsToWalk(dir, options)
     const threads = areLarge(logs, options) ? allowedThreads('repair', options.threads) : 1
     return new RepairThreads(logs, threads - 1, chunkBytes)

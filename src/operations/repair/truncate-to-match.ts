@@ -4,7 +4,7 @@ import { repairCommand } from '../../sources/hints.ts'
 import { needLog, type PartitionPath, shownOn } from '../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import { fingerprint } from '../../sources/start-checks/fingerprint.ts'
-import { topicIdIn } from '../../storage/index.ts'
+import { hasMounts, topicIdIn } from '../../storage/index.ts'
 import {
   type FollowerAndLeader,
   hasDiverged,
@@ -68,10 +68,9 @@ export function truncateToMatch(replicas: FollowerAndLeader, options: RepairOpti
       latestEpochs.follower > latestEpochs.leader
         ? `it has reached leader epoch ${latestEpochs.follower}, and ${shown} knows ${known}, so that is not its leader`
         : `${shown} has no later leader epoch, and is only behind it`
-    const swapped =
-      leader.fs.mounts === undefined
-        ? `if the two are swapped, try "${repairCommand('truncate', shown, '--to-match', follower.shown, '--dry-run')}"; `
-        : ''
+    const swapped = hasMounts(leader.fs)
+      ? ''
+      : `if the two are swapped, try "${repairCommand('truncate', shown, '--to-match', follower.shown, '--dry-run')}"; `
     throw new InvalidArgumentError(`${follower.shown} was not truncated, because ${why}`, {
       file: follower.shown,
       hint: `${swapped}--accept-loss removes the newer records from offset ${offset} on`,

@@ -4,6 +4,7 @@ import {
   dataRootOf,
   type FileChange,
   type FileSystem,
+  isDryRunBesideWriter,
   isZero,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   OFFSET_INDEX_ENTRY_BYTES,
@@ -23,7 +24,6 @@ import { FindingReporter, isAtLeast } from '../../sources/finding.ts'
 import { resultOf } from '../../sources/operation.ts'
 import { verifyPartition } from '../verify/partition.ts'
 import { BesideWriter } from '../verify/writer-steps.ts'
-import { isBesideWriter } from './beside-writer.ts'
 import { followsAnyCrash, isWholeAfterCrash } from './after-crash.ts'
 import { type RoutineContext, segmentsOf } from './routine.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -82,7 +82,7 @@ function isClosed(dir: string, context: RoutineContext): boolean {
   const { before, logEndOffset } = context
   const { bases, areKept } = segmentsOf(context)
   if (!areKept) return false
-  if (isBesideWriter(context)) return true
+  if (isDryRunBesideWriter(context.before, context.dir)) return true
   if (staysUntrimmed(dir) && before.exists(join(dir, snapshotFileName(logEndOffset)))) return true
   const base = bases.at(-1) ?? 0n
   const [index, entryBytes] = isBeforeTimeIndexes(before, dir)
@@ -134,7 +134,7 @@ function faultyFiles(
   context: RoutineContext,
 ): ReadonlySet<string> {
   const { before, logStartOffset } = context
-  const isOpen = isBesideWriter(context)
+  const isOpen = isDryRunBesideWriter(context.before, context.dir)
   const files = new Set<string>()
   const reporter = new FindingReporter(({ file, severity }) => {
     if (isAtLeast(severity, 'warning')) files.add(file)

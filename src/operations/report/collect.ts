@@ -66,7 +66,7 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
     throw new NotAPartitionError(`${path} is a file`, {
       file: path,
       hint:
-        source.mounted?.looseFileAt(path) !== undefined
+        target.partition.origin.looseFile !== undefined
           ? `a report needs a directory; "kafkats info ${shellQuoted(source.shown(path))}" describes this file`
           : `run "kafkats report ${shellQuoted(target.partition.shown)}" to report on its directory`,
     })

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ConnectionLostError, InvalidArgumentError } from '../../base/errors.ts'
 import {
   canSendfile,
+  hasMounts,
   type OpenFile,
   osErrorCode,
   SENDFILE_FROM_BYTES,
@@ -136,7 +137,7 @@ async function resolveMethod(
   to: Writable,
   method: TransferMethod,
 ): Promise<TransferMethod> {
-  if (plan.fs.mounts !== undefined) {
+  if (hasMounts(plan.fs)) {
     if (method !== 'sendfile') return 'copy'
     throw new InvalidArgumentError(
       '--method sendfile needs files on a disk, and cannot send from a bucket or an archive, nor a stream or a renamed file',

@@ -9,6 +9,7 @@ import {
   isLivePartitionFolder,
   type Log,
   META_PROPERTIES_NAME,
+  originOf,
   readMetaProperties,
   wasClosedCleanly,
 } from '../../storage/index.ts'
@@ -392,7 +393,7 @@ function fileInfo(file: FilePath, source: Source, words: string): PathInfo {
   const errors: KafkatsError[] = []
   const facts: Record<string, Fact> = { fileKind: kind, bytes: fs.stat(shown)?.size ?? 0 }
   const { path, name } = namedTarget(source, target)
-  if (baseOffset !== undefined && fs.mounts?.looseFileAt?.(shown)?.hasOffset !== false)
+  if (baseOffset !== undefined && originOf(fs, shown).looseFile?.hasOffset !== false)
     facts['baseOffset'] = baseOffset
   if (kind === 'log' && baseOffset !== undefined) {
     attempt(errors, () => {

@@ -40,7 +40,7 @@ interface SoundEnd {
  */
 export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   const { fs, dir, node, keptStartOffset } = partition
-  if (fs.mounts?.remotePartOf(dir) !== undefined) return undefined
+  if (partition.origin.remotePart !== undefined) return undefined
   const missing = bestEffort(() => new MissingOffsets(partition))
   if (missing?.former.fs !== fs) return undefined
   const { root: state, bases, snapshots } = missing.former

@@ -62,7 +62,7 @@ export function storedMetadata(given: Source): ClusterMetadata {
 /** Whether a path is a `.log` file, or a directory of renamed ones that nothing marks as a copy of the metadata log. */
 function isSegments(found: ResolvedPath): boolean {
   if (found.kind === 'file') return dumpTarget(found.shown)?.kind === 'log'
-  if (found.kind !== 'partition' || found.fs.mounts?.isJoined?.(found.dir) !== true) return false
+  if (found.kind !== 'partition' || !found.origin.isJoined) return false
   return found.name !== METADATA_FOLDER && topicIdIn(found.fs, found.dir) === undefined
 }
 

@@ -19,6 +19,7 @@ import {
   LOG_SUFFIX,
   MIRROR_NAME,
   offsetOfFileName,
+  originOf,
   parsePartitionFolder,
   topicIdIn,
   type TopicPartition,
@@ -84,7 +85,7 @@ export function* measureReplicas(
       : (byDir.get(path.dir)?.topicId ?? topicIdIn(fs, path.dir))
   const knownBytesOf = (dir: string): number | undefined => {
     const replica = byDir.get(dir)
-    const isWhole = replica?.end === 'clean' && fs.mounts?.remotePartOf(dir) === undefined
+    const isWhole = replica?.end === 'clean' && originOf(fs, dir).remotePart === undefined
     return isWhole ? replica.bytes : knownBytes?.get(dir)
   }
   const brokers: SizedBroker[] = []
@@ -124,8 +125,8 @@ export function* measureReplicas(
 
 /** The bytes of the local segments, without the unused space of a preallocated one. */
 export function replicaBytesOf(path: PartitionPath, node: NodeLayout): number {
-  const { fs, dir, logNames } = path
-  const localStart = fs.mounts?.remotePartOf(dir)?.localLogStartOffset ?? 0n
+  const { fs, dir, origin, logNames } = path
+  const localStart = origin.remotePart?.localLogStartOffset ?? 0n
   const names = logNames.filter(
     (name) => name.endsWith(LOG_SUFFIX) && (offsetOfFileName(name) ?? 0n) >= localStart,
   )

@@ -19,7 +19,7 @@ export interface FullDisk {
 
 /** One for each node of the named log directories, or of those around the named partitions, that has a full disk. */
 export function findFullDisks(source: Source): readonly FullDisk[] {
-  if (source.fs.mounts !== undefined) return []
+  if (source.mounts !== undefined) return []
   const all = [...new Set(source.named.flatMap((found) => logDirectoryOf(source, found) ?? []))]
   const full = new Set(all.filter((dir) => looksFull(dir)))
   if (full.size === 0) return []

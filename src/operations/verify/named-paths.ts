@@ -8,6 +8,7 @@ import {
   diskFileSystem,
   type FileSystem,
   hasLeaderEpochs,
+  hasMounts,
   isDataRoot,
   isKeptAsPartition,
   LOG_SUFFIX,
@@ -91,5 +92,5 @@ function areAllEntries(fs: FileSystem, dir: string, paths: readonly string[]): b
 /** Undefined for any other path. Buckets and archives have no links. */
 function realLogDirectory(fs: FileSystem, path: string): string | undefined {
   if (bestEffort(() => isDataRoot(fs, resolve(path))) !== true) return undefined
-  return fs.mounts === undefined ? realpathSync(path) : resolve(path)
+  return hasMounts(fs) ? resolve(path) : realpathSync(path)
 }

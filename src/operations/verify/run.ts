@@ -450,7 +450,7 @@ class VerifyRun {
       checkBootstrap(fileSystem, path, reporter)
       return
     }
-    const isLoose = fileSystem.mounts?.looseFileAt?.(path) !== undefined
+    const isLoose = partition.origin.looseFile !== undefined
     const isLone = isLoose || partition.name !== METADATA_FOLDER
     if (parsed?.kind === 'kraft-snapshot' && parsed.suffix === '' && isLone) {
       checkLoneSnapshot(fileSystem, path, reporter)

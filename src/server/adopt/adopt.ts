@@ -23,6 +23,7 @@ import {
   LogManager,
   makeDurableDirectory,
   NewPartitions,
+  originOf,
   Readers,
   partitionFolderName,
   readRootCheckpoint,
@@ -234,7 +235,7 @@ export function* adoptInSteps(
       ...registrationOf(topics.map(arriving), logs, store.image),
     ])
     const partitions = sources.map(({ name, dir }) => ({
-      ...adoptedPartition(name, fs.mounts?.shown(dir) ?? dir, logs),
+      ...adoptedPartition(name, originOf(fs, dir).displayPath ?? dir, logs),
       recordsRemoved: tried.get(name)?.records ?? 0,
     }))
     store.close()

@@ -7,6 +7,7 @@ import {
   asideName,
   diskFileSystem,
   type FileSystem,
+  hasMounts,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
   LOG_SUFFIX,
@@ -56,7 +57,7 @@ export function* copyFiles(
     const isClosed = name.endsWith(LOG_SUFFIX) && name !== active
     if (
       options.link &&
-      fs.mounts === undefined &&
+      !hasMounts(fs) &&
       isClosed &&
       tryLink(join(from, name), join(aside, name))
     )

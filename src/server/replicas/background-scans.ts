@@ -1,6 +1,6 @@
 import { CorruptObjectError, KafkatsError } from '../../base/errors.ts'
 import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
-import { type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
+import { hasMounts, type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { runInBackground } from '../scheduling/background.ts'
@@ -49,7 +49,7 @@ export class BackgroundScans {
   #hasAborts(log: Log): boolean {
     if (this.#surveyed.has(log) || log.segments[0]?.isReadOnly !== true) return true
     // Of a bucket only the indexes are fetched that a read needs.
-    if (log.fs.mounts !== undefined) return true
+    if (hasMounts(log.fs)) return true
     if (!isShort(this.#survey(log))) this.#begin(log, this.#survey(log))
     return this.#surveyed.has(log)
   }

@@ -4,6 +4,7 @@ import {
   type AbortedTransaction,
   type FetchData,
   type Log,
+  originOf,
   withoutBlocking,
 } from '../../storage/index.ts'
 import { type Fetch, type FetchPart, FetchReader, recordsBytes } from './fetch-reader.ts'
@@ -73,7 +74,7 @@ function* allAborted(
   log: Log,
   { abortedTransactions: indexed, fetchOffset }: FetchData,
 ): Steps<FetchData['abortedTransactions']> {
-  const localStart = log.fs.mounts?.remotePartOf(log.dir)?.localLogStartOffset ?? 0n
+  const localStart = originOf(log.fs, log.dir).remotePart?.localLogStartOffset ?? 0n
   if (indexed === undefined || fetchOffset.offset >= localStart) return indexed
   const straddling = yield* withoutBlocking(() => straddlingAborts(log, localStart))
   const isListed = ({ producerId, firstOffset }: AbortedTransaction): boolean =>

@@ -11,6 +11,7 @@ import {
   diskFileSystem,
   type FileSystem,
   folderInode,
+  hasMounts,
   LogDirectories,
   LogManager,
   type LogManagerOptions,
@@ -227,7 +228,7 @@ async function startOnce(
       replicas.lostOffsets = await lostOffsetsIn(node, (...lost) =>
         options.onTaskFailure?.(...lost),
       )
-    replicas.hasMounts = fs.mounts !== undefined
+    replicas.hasMounts = hasMounts(fs)
     if (replicas.hasMounts) loadMountedProducers(logs.opened.values())
     const producerIds = new ProducerIdManager(store, readOnly ? [] : logs.opened.values())
     const manager = new TopicManager({ metadata: store, logs, replicas, config })

@@ -4,7 +4,7 @@ import { bestEffort } from '../../base/machine-failure.ts'
 import {
   dataRootOf,
   diskFileSystem,
-  type DryRunLocks,
+  DryRunLocks,
   type FileStat,
   type FileSystem,
   type FolderEntries,
@@ -36,8 +36,8 @@ export interface DryRunOptions {
  * from that overlay. A directory that a writer has is shown as it was when it was first looked at.
  * The owner closes it.
  */
-export class DryRunDisk implements FileSystem, DryRunLocks {
-  readonly dryRun: DryRunLocks = this
+export class DryRunDisk extends DryRunLocks implements FileSystem {
+  readonly below: FileSystem
   readonly makeDirectory = refuseChange
   readonly rename = refuseChange
   readonly remove = refuseChange
@@ -48,7 +48,6 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
   readonly syncDirectory = refuseChange
 
   readonly #options: DryRunOptions
-  readonly #disk: FileSystem
   /** By absolute path; undefined for one without a writer. */
   readonly #roots = new Map<string, HeldFolder | undefined>()
   /** Those with a writer. The one that was used last comes last. */
@@ -58,8 +57,9 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
   readonly #noted = new Set<string>()
 
   constructor(options: DryRunOptions, disk: FileSystem = diskFileSystem) {
+    super()
     this.#options = options
-    this.#disk = disk
+    this.below = disk
   }
 
   hasWriter(dir: string): boolean {
@@ -78,7 +78,7 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
   }
 
   #obstacleIn(dir: string, brokerIsStopped: boolean): string | undefined {
-    const disk = this.#disk
+    const disk = this.below
     const isHeld = this.hasWriter(dir)
     if (!this.#roots.has(dir)) {
       const isAlone = isHeld && this.#roots.get(dirname(dir)) === undefined
@@ -111,7 +111,7 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
 
   /** A directory that cannot be examined is shown as it is on the disk, so whoever needs it meets the same failure. */
   #hold(dir: string): HeldFolder | undefined {
-    const disk = this.#disk
+    const disk = this.below
     if (bestEffort(() => isDataRoot(disk, dir)) === true) {
       const isLive = bestEffort(() => hasLiveWriter(disk, dir, dir)) === true
       this.#roots.set(dir, isLive ? holdRoot(disk, dir) : undefined)
@@ -147,7 +147,7 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
     const held = this.#held(dirname(absolute))
     if (this.#isRootLock(absolute)) return undefined
     if (held?.decides(basename(absolute)) === true) return held.stat(basename(absolute))
-    return this.#disk.stat(path) ?? this.#partitions.get(absolute)?.folderStat
+    return this.below.stat(path) ?? this.#partitions.get(absolute)?.folderStat
   }
 
   exists(path: string): boolean {
@@ -159,7 +159,7 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
     const absolute = resolve(path)
     const held = this.#held(dirname(absolute))
     const name = basename(absolute)
-    return held?.decides(name) === true ? held.open(name, path) : this.#disk.open(path, mode)
+    return held?.decides(name) === true ? held.open(name, path) : this.below.open(path, mode)
   }
 
   readFile(path: string, maxBytes: number): Buffer {
@@ -168,14 +168,14 @@ export class DryRunDisk implements FileSystem, DryRunLocks {
 
   list(dir: string, enough?: number): string[] {
     const absolute = resolve(dir)
-    const names = this.#held(absolute)?.list() ?? this.#disk.list(dir, enough)
+    const names = this.#held(absolute)?.list() ?? this.below.list(dir, enough)
     return this.#roots.has(absolute) ? names.filter((name) => name !== PARTITION_LOCK_NAME) : names
   }
 
   entries(dir: string): FolderEntries | undefined {
     const absolute = resolve(dir)
     if (this.#held(absolute) !== undefined) return undefined
-    const entries = this.#disk.entries?.(dir)
+    const entries = this.below.entries?.(dir)
     if (entries?.has(PARTITION_LOCK_NAME) !== true || !this.#roots.has(absolute)) return entries
     return new Map([...entries].filter(([name]) => name !== PARTITION_LOCK_NAME))
   }

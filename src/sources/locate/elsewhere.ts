@@ -97,7 +97,7 @@ export function unreadOmissions(
   const [first] = unread
   if (first === undefined) return []
   const { around, path } = first
-  const hint = fs.mounts?.links?.includes(path)
+  const hint = source.mounts?.links.includes(path)
     ? 'create the archive with "tar -h"'
     : around === undefined
       ? directoryHint(source, first, options)
@@ -146,10 +146,10 @@ function needsRemote(
   { startAt = 'earliest', startTimestamp }: ReadRange,
 ): boolean {
   if (startAt !== 'earliest') return false
-  const { fs, node, dir, logNames } = partition
+  const { origin, node, dir, logNames } = partition
   const tiering = remoteOffsetsOf(node, dir, offsetOfFileName(logNames[0] ?? ''))
   // What a given bucket lacks is reported as damage where its segments are joined.
-  if (tiering === undefined || fs.mounts?.remotePartOf(dir) !== undefined) return false
+  if (tiering === undefined || origin.remotePart !== undefined) return false
   return startsBefore(partition, tiering.localLogStartOffset, startTimestamp)
 }
 

@@ -1,7 +1,7 @@
 /** Says which files are taken for one log, or kept apart, where no name confirms that. `joined-log.ts` does so for named files. */
 import { basename, dirname, resolve } from 'node:path'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import { type FileSystem, isConfirmedLog, offsetOfFileName } from '../../storage/index.ts'
+import { isConfirmedLog, offsetOfFileName } from '../../storage/index.ts'
 import { isRepairBackup } from './repair-backup.ts'
 import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
 
@@ -9,8 +9,8 @@ import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
 export function folderGuessNotes(named: readonly ResolvedPath[]): string[] {
   return named.flatMap((found) => {
     if (found.kind !== 'partition' || found.partition >= 0) return []
-    const { fs, dir, shown, logNames } = found
-    if (logNames.length < 2 || fs.mounts?.isJoined?.(dir) === true) return []
+    const { fs, dir, origin, shown, logNames } = found
+    if (logNames.length < 2 || origin.isJoined) return []
     if (isConfirmedLog(fs, dir) || isRepairBackup(found)) return []
     return `${logNames.length} files in ${shown} are taken for the segments of one partition, although the directory is not named like one`
   })
@@ -25,9 +25,9 @@ interface Part {
 }
 
 /** One sentence for each set of archives in a directory that may hold the segments of one partition. */
-export function archiveGuessNotes(fs: FileSystem, named: readonly ResolvedPath[]): string[] {
-  if (fs.mounts === undefined || named.length < 2) return []
-  const parts = named.flatMap((found) => partsOf(fs, found))
+export function archiveGuessNotes(named: readonly ResolvedPath[]): string[] {
+  if (named.length < 2) return []
+  const parts = named.flatMap(partsOf)
   return [...Map.groupBy(parts, ({ place }) => dirname(place)).values()].flatMap((beside) => {
     // A name or a base offset can show that two archives are not of one log.
     const nameOf = ({ partition, isArchive }: Part): string =>
@@ -44,7 +44,7 @@ export function archiveGuessNotes(fs: FileSystem, named: readonly ResolvedPath[]
   })
 }
 
-function partsOf(fs: FileSystem, found: ResolvedPath): Part[] {
+function partsOf(found: ResolvedPath): Part[] {
   const partitions =
     found.kind === 'data-root'
       ? found.partitions
@@ -53,11 +53,11 @@ function partsOf(fs: FileSystem, found: ResolvedPath): Part[] {
         : [found]
   return partitions.flatMap((partition) => {
     const { dir, root, logNames } = partition
-    const archive = fs.mounts?.archiveOf?.(dir)
+    const { archive, looseFile } = partition.origin
     // The partitions of a log directory are whole replicas.
     if (root !== undefined || (archive === undefined && found.kind !== 'file')) return []
     const file = found.kind === 'file' ? found : undefined
-    const place = archive ?? resolve(fs.mounts?.looseFileAt?.(dir)?.shown ?? file?.path ?? dir)
+    const place = archive ?? resolve(looseFile?.shown ?? file?.path ?? dir)
     const base = offsetOfFileName(file?.name ?? logNames[0] ?? '')
     return base === undefined ? [] : { place, isArchive: archive !== undefined, partition, base }
   })

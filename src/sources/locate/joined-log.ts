@@ -11,12 +11,14 @@ import {
   isOfWriter,
   LOG_SUFFIX,
   logFileName,
+  type LogOrigin,
   offsetOfFileName,
   readingContext,
   segmentBases,
 } from '../../storage/index.ts'
 import { endOfSegmentAt } from '../scan/segment-end.ts'
 import type { OffsetSpan } from '../losses/absence.ts'
+import { mountsOf } from './source-mounts.ts'
 import { logPlace } from './log-place.ts'
 import { PartitionDeletedError } from './live-partition.ts'
 import { MissingOffsets } from '../losses/missing-offsets.ts'
@@ -197,7 +199,8 @@ export class JoinedLog {
     const files = this.placed.map(({ file }) => file)
     const ordinary = files.filter((file) => looseOf(file) === undefined)
     const { partition } = ordinary[0] ?? this.placed[0].file
-    if (ordinary.length === files.length || fs.mounts?.joinLogs === undefined) {
+    const mounts = mountsOf(fs)
+    if (ordinary.length === files.length || mounts === undefined) {
       return isOfWriter(partition) ? partition : logPlace({ ...partition, isChosen: true })
     }
     const bases = new Set(files.map(({ segment }) => segment))
@@ -206,7 +209,7 @@ export class JoinedLog {
       .map((segment) => ({ partition, segment }))
     const fitting = unnamed.length === 0 ? [] : arrange([...files, ...unnamed]).placed
     const all = new Set([...files, ...fitting.map(({ file }) => file)])
-    const dir = fs.mounts.joinLogs(this.shown, [...all].map(logPathOf))
+    const dir = mounts.joinLogs(this.shown, [...all].map(logPathOf))
     return logPlace({ ...partitionPath(fs, resolve(dir), dir), isChosen: true })
   }
 }
@@ -220,10 +223,8 @@ function ownPathOf(file: SegmentFile): string {
   return looseOf(file)?.shown ?? logPathOf(file)
 }
 
-function looseOf({
-  partition: { fs, dir },
-}: SegmentFile): { readonly hasOffset: boolean; readonly shown: string } | undefined {
-  return fs.mounts?.looseFileAt?.(dir)
+function looseOf({ partition }: SegmentFile): LogOrigin['looseFile'] {
+  return partition.origin.looseFile
 }
 
 /** Whoever reads the file reports why it cannot be read. */

@@ -1,5 +1,12 @@
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { dataRootOf, type FileSystem, hasWriterFiles, pathIn } from '../../storage/index.ts'
+import {
+  dataRootOf,
+  type FileSystem,
+  hasWriterFiles,
+  type LogOrigin,
+  originOf,
+  pathIn,
+} from '../../storage/index.ts'
 import { logNamesIn } from '../scan/partition-listing.ts'
 import { isRepairBackup } from './repair-backup.ts'
 
@@ -30,22 +37,23 @@ export type Completeness = 'whole' | 'uncertain' | 'collected'
 
 /** A partition directory with the facts that reading it depends on. {@link logPlace} finds them. */
 export interface LogPlace extends PartitionDir {
+  readonly origin: LogOrigin
   /** Each call may look at the disk, and most reads need none. */
   readonly completeness: () => Completeness
 }
 
 /** @param known replaces what the files show. A repair takes the log that it changes for `whole`. */
 export function logPlace<T extends PartitionDir>(log: T, known?: Completeness): T & LogPlace {
-  return { ...log, completeness: () => known ?? completenessOf(log) }
+  const origin = originOf(log.fs, log.dir)
+  return { ...log, origin, completeness: () => known ?? completenessOf(log, origin) }
 }
 
-function completenessOf(log: PartitionDir): Completeness {
+function completenessOf(log: PartitionDir, origin: LogOrigin): Completeness {
   const { fs, dir } = log
-  if (log.isChosen === true || fs.mounts?.isJoined?.(dir) === true) return 'collected'
-  if (fs.mounts?.looseFileAt?.(dir) !== undefined || isRepairBackup(log)) return 'uncertain'
+  if (log.isChosen === true || origin.isJoined) return 'collected'
+  if (origin.looseFile !== undefined || isRepairBackup(log)) return 'uncertain'
   if (log.node !== undefined || dataRootOf(fs, dir) !== undefined) return 'whole'
-  if (fs.mounts?.remotePartOf(dir) === undefined)
-    return hasWriterFiles(fs, dir) ? 'whole' : 'uncertain'
+  if (origin.remotePart === undefined) return hasWriterFiles(fs, dir) ? 'whole' : 'uncertain'
   // A bucket alone is shown with an empty segment in the place of the local ones.
   const last = logNamesIn(fs.list(dir)).at(-1)
   return last !== undefined && (fs.stat(pathIn(dir, last))?.size ?? 0) > 0 ? 'whole' : 'uncertain'

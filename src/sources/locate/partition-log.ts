@@ -24,8 +24,7 @@ export function openToInspect(
     fs,
     readOnly: true,
     usesUntrimmedIndexes,
-    logStartOffset:
-      storedStartOf(partition, state) ?? fs.mounts?.remotePartOf(partition.dir)?.logStartOffset,
+    logStartOffset: storedStartOf(partition, state) ?? partition.origin.remotePart?.logStartOffset,
     isTiered: remoteOffsetsOf(partition.node, partition.dir) !== undefined,
     highWatermark: 'manual',
     // Expiry depends on the clock, and would drop every producer of a log that is a day old.

@@ -3,7 +3,8 @@ import { bestEffort } from '../../base/machine-failure.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
-import type { FileSystem } from '../../storage/index.ts'
+import { type FileSystem, originOf } from '../../storage/index.ts'
+import { mountsOf } from './source-mounts.ts'
 import { findPassedOver, isTakenByName, type PassedOver } from './passed-over.ts'
 import { type PartitionPath, shownOn } from './resolve-path.ts'
 
@@ -39,7 +40,7 @@ export function passedOverNotes(
       ({ kind }) => kind === 'packed',
       (names, [first], isOne) => {
         const cure =
-          first?.packer === undefined || fs.mounts?.archiveOf?.(first.path) !== undefined
+          first?.packer === undefined || originOf(fs, first.path).archive !== undefined
             ? `unpack ${isOne ? 'it' : 'them'} first`
             : `"${first.packer} -dc ${wordOf(fs, first.path)} | kafkats ${name} -" ${verb} ${isOne ? 'it' : 'the first'}`
         return `${names} ${isOne ? 'is' : 'are'} left out, because kafkats does not unpack that format; ${cure}`
@@ -72,8 +73,8 @@ export function takingCommand(
   found: readonly PassedOver[],
   name: TakingCommand,
 ): string {
-  const isRemote = found.some(({ path }) => fs.mounts?.isOverNetwork(path) === true)
-  const flags = isRemote ? (fs.mounts?.s3Flags ?? []).map(shellQuoted) : []
+  const isRemote = found.some(({ path }) => originOf(fs, path).isOverNetwork)
+  const flags = isRemote ? (mountsOf(fs)?.s3Flags ?? []).map(shellQuoted) : []
   return `"kafkats ${[name, ...wordsOf(fs, found).slice(0, MAX_WORDS), ...flags].join(' ')}"`
 }
 
@@ -84,7 +85,8 @@ function wordsOf(fs: FileSystem, found: readonly PassedOver[]): string[] {
   )
   return [...groups].flatMap(([pattern, own]) => {
     const [dir, ending] = [dirname(pattern), endingOf(pattern)]
-    const isOnDisk = fs.mounts?.archiveOf?.(dir) === undefined && !fs.mounts?.isOverNetwork(dir)
+    const { archive, isOverNetwork } = originOf(fs, dir)
+    const isOnDisk = archive === undefined && !isOverNetwork
     const isExact = (): boolean =>
       bestEffort(() => fs.list(dir))?.filter((name) => name.endsWith(ending)).length === own.length
     const isPlain =

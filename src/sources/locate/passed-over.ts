@@ -11,9 +11,11 @@ import {
   isLogName,
   isOwnEntry,
   isSegmentFile,
+  originOf,
   parseFileName,
 } from '../../storage/index.ts'
 import { parseObjectName } from '../tiered/object-names.ts'
+import { mountsOf } from './source-mounts.ts'
 import { MAX_DEPTH } from './below.ts'
 import { FIXED_NAMES } from './file-target.ts'
 import { findLikeness, isNamedLikeSegment, type Likeness } from './log-likeness.ts'
@@ -62,13 +64,14 @@ export function findPassedOver(
     fs,
     named.map((found) => (found.kind === 'file' ? found.path : found.dir)),
   )
+  const mounts = mountsOf(fs)
   const look = (): readonly PassedOver[] => {
     for (const found of named) if (found.kind === 'data-root') search.addResolved(found)
     for (const partition of partitions) search.addResolved(partition)
-    for (const path of paths) search.addContainer(fs.mounts?.containerOf?.(path) ?? path)
+    for (const path of paths) search.addContainer(mounts?.containerOf(path) ?? path)
     return search.found
   }
-  return fs.mounts?.withoutFailure?.(look) ?? look()
+  return mounts?.withoutFailure(look) ?? look()
 }
 
 /** Searches the directories of one command. A healthy partition or log directory takes no call of the file system. */
@@ -94,7 +97,7 @@ export class PassedOverSearch {
   /** Searches what the resolving of a log directory or a partition has passed over. */
   addResolved(found: DataRootPath | PartitionPath): void {
     const { dir, shown } = found
-    for (const link of this.#fs.mounts?.links ?? []) {
+    for (const link of mountsOf(this.#fs)?.links ?? []) {
       if (resolve(link, '..') !== dir) continue
       const name = basename(link)
       if (found.kind === 'data-root' ? isLivePartitionFolder(name) : isLogName(name))
@@ -129,7 +132,7 @@ export class PassedOverSearch {
     if (names === undefined || names.includes(BACKUP_MANIFEST_NAME)) return
     if (!this.#above.has(resolve(dir)) && this.#holdsLogs(dir, names)) return this.#add(dir, 'logs')
     if (depth === 1) this.#names = 0
-    const limit = MAX_NAMES[fs.mounts?.isOverNetwork(dir) === true ? 'network' : 'disk']
+    const limit = MAX_NAMES[originOf(fs, dir).isOverNetwork ? 'network' : 'disk']
     const searched = depth === 0 ? names : names.slice(0, Math.max(0, limit - this.#names))
     if (depth > 0) this.#names += searched.length
     this.#search(dir, searched, depth)
@@ -176,7 +179,7 @@ export class PassedOverSearch {
   }
 
   #isTaken(path: string): boolean {
-    return this.#taken.has(resolve(path)) || this.#fs.mounts?.isMounted?.(path) === true
+    return this.#taken.has(resolve(path)) || mountsOf(this.#fs)?.isMounted(path) === true
   }
 
   /** Whether a command takes a directory as a partition, as a directory of partitions, or as tiered storage. */

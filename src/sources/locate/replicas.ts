@@ -138,7 +138,7 @@ export function areLevel(a: Replica, b: Replica): boolean {
 export function lacksOffsets({ path, bytes }: Replica, rivals: readonly Replica[]): boolean {
   const { fs, dir } = path
   // The search would fetch the end of every segment in tiered storage.
-  if (fs.mounts?.remotePartOf(dir) !== undefined) return false
+  if (path.origin.remotePart !== undefined) return false
   const absent = onListing(path, (listed) => new MissingOffsets(listed).within()).filter(
     ({ where }) => where !== 'end',
   )

@@ -31,6 +31,7 @@ import {
   nodeLookup,
 } from '../../internal-topics/placement/node-layout.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { mountsOf } from './source-mounts.ts'
 import { type LogPlace, logPlace } from './log-place.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
 import { logNamesIn, unlisted } from '../scan/partition-listing.ts'
@@ -127,7 +128,7 @@ export function resolvePath(
   namedPaths: readonly string[] = [],
   isOther?: OtherWork,
 ): ResolvedPath {
-  const refusal = fs.mounts?.refusalOf?.(path)
+  const refusal = mountsOf(fs)?.refusalOf(path)
   if (refusal !== undefined) throw refusal
   const found = follow(fs, path)
   if (found.isFile) {
@@ -182,7 +183,7 @@ export function resolveEach(
 
 /** A path, or a sentence that names paths, as the user would write them. */
 export function shownOn(fs: FileSystem, text: string): string {
-  return fs.mounts?.shown(text) ?? text
+  return mountsOf(fs)?.shown(text) ?? text
 }
 
 /** The partitions of a log directory without those that are being deleted, were set aside, or are moving in. */
@@ -222,8 +223,7 @@ export function sideFilesOf({ fs, dir, node }: PartitionPath): SideFiles {
  * that name, so that a reader never delivers records of both.
  */
 export function withTopicId(partition: PartitionPath): PartitionPath {
-  const { fs, dir, denial } = partition
-  if (denial !== undefined || fs.mounts?.isOverNetwork(dir) === true) return partition
+  if (partition.denial !== undefined || partition.origin.isOverNetwork) return partition
   return { ...partition, topicId: sideFilesOf(partition).topicId }
 }
 

@@ -12,6 +12,7 @@ import {
   topicsOfWork,
 } from '../../storage/index.ts'
 import { findGonePartition, lostPartitions } from '../losses/lost-partitions.ts'
+import { mountsOf, type SourceMounts } from './source-mounts.ts'
 import { groupByNode, needDataRoot, nodeOf, type NodePaths } from './nodes.ts'
 import {
   currentPartitions,
@@ -110,6 +111,8 @@ export function chosenTopicsOf({ topic, topics }: TopicChoice): TopicSelection |
  */
 export class Source implements TopicChoice {
   readonly fs: FileSystem
+  /** Undefined if all paths are those of the disk. */
+  readonly mounts: SourceMounts | undefined
   readonly paths: readonly string[]
   readonly topic: string | undefined
   readonly partition: number | undefined
@@ -142,6 +145,7 @@ export class Source implements TopicChoice {
 
   constructor(fs: FileSystem, paths: readonly string[], options: SourceOptions = {}) {
     this.fs = fs
+    this.mounts = mountsOf(fs)
     this.paths = paths.map(inStoredCase)
     this.topic = options.topic
     this.partition = options.partition
@@ -303,7 +307,7 @@ export class Source implements TopicChoice {
 
   /** Worker threads open files on the disk, so they cannot help with a bucket, an archive or a deleted segment. */
   get allowsThreads(): boolean {
-    return this.fs.mounts === undefined && !this.named.some(isDeletedSegment)
+    return this.mounts === undefined && !this.named.some(isDeletedSegment)
   }
 
   /**
@@ -395,7 +399,7 @@ export class Source implements TopicChoice {
   replicaHint({ file }: KafkatsError): string | undefined {
     if (file === undefined || this.allReplicas) return undefined
     const found = this.#clusters?.flatMap((cluster) => cluster.replicasAround(file) ?? [])[0]
-    return found && otherReplicasHint(found, this.fs.mounts === undefined)
+    return found && otherReplicasHint(found, this.mounts === undefined)
   }
 
   /** The same paths with other options. They are not resolved again. */
@@ -455,7 +459,7 @@ export class Source implements TopicChoice {
   noteWhole(partition: PartitionPath): void {
     const { shown } = partition
     const text = `this command works on the whole partition ${shown}, and not on one of its files`
-    if (this.fs.mounts?.looseFileAt?.(shown) !== undefined || this.#noted.has(text)) return
+    if (partition.origin.looseFile !== undefined || this.#noted.has(text)) return
     this.#noteOnce([text])
     this.#notePassedOver(findPassedOver(this, [partition]))
   }
@@ -478,13 +482,14 @@ export class Source implements TopicChoice {
   } = {}): void {
     if (this.#onNote === undefined) return
     // The links of an archive have had their note when it was opened.
-    for (const path of [...except, ...(this.fs.mounts?.links ?? [])])
+    for (const path of [...except, ...(this.mounts?.links ?? [])])
       this.#notedPaths.add(resolve(path))
     this.#notePassedOver(this.passedOver, command)
     const chosen = this.named.filter(
       (each) => each.kind !== 'partition' || this.#chosenAt(each).length > 0,
     )
-    this.#noteOnce([...folderGuessNotes(chosen), ...archiveGuessNotes(this.fs, chosen)])
+    const ofArchives = this.mounts === undefined ? [] : archiveGuessNotes(chosen)
+    this.#noteOnce([...folderGuessNotes(chosen), ...ofArchives])
   }
 
   /** An omission for each partition whose whole log is gone. */

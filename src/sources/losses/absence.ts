@@ -1,7 +1,7 @@
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { offsetsAre } from '../finding.ts'
-import { refillHint, type Verdict } from '../../storage/index.ts'
+import { type FileSystem, hasMounts, refillHint, type Verdict } from '../../storage/index.ts'
 import { findGzipped, gunzipHint } from './gzipped-segments.ts'
 
 /** The offsets from `from` on and below `to`. */
@@ -96,7 +96,7 @@ export function reportedPart(
 /** A partition directory as the user wrote it. Nothing in a bucket or an archive can be repaired. */
 interface Shown {
   readonly shown: string
-  readonly fs: { readonly mounts?: unknown }
+  readonly fs: FileSystem
 }
 
 export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError {
@@ -104,7 +104,7 @@ export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError 
   return new CorruptBatchError(absenceText(absence, shown), {
     file: shown,
     kafkaError: undefined,
-    ...(fs.mounts === undefined &&
+    ...(!hasMounts(fs) &&
       absence.evidence !== 'mirror' &&
       (hint === undefined ? refillHint([shown]) : { hint })),
   })

@@ -16,21 +16,21 @@ import {
   timeIndexFileName,
 } from '../../storage/index.ts'
 import type { OffsetSpan } from './absence.ts'
-import type { PartitionDir } from '../locate/log-place.ts'
+import type { LogPlace, PartitionDir } from '../locate/log-place.ts'
 import type { FormerLog } from '../locate/former-log.ts'
 import { hasRemoteOffsets, isInSync, topicOf } from './replica-facts.ts'
 
 /** Retention removes the indexes of a segment, and its leader epochs. If they are still there, the log began earlier. */
 export function findEarlierStart(
-  log: PartitionDir,
+  log: LogPlace,
   former: FormerLog,
   config: ConfigProperties | undefined,
 ): (OffsetSpan & StartFacts) | undefined {
-  const { fs, dir } = log
+  const { dir, origin } = log
   const { logStartOffset, lostBases, root } = former
   const [to = 0n] = former.bases
   // The leader epochs in a bucket are as old as its segments, so they do not show what retention has removed since.
-  if (to <= logStartOffset || fs.mounts?.remotePartOf(dir) !== undefined) return undefined
+  if (to <= logStartOffset || origin.remotePart !== undefined) return undefined
   const indexed = highest(logStartOffset, lostBases[0] ?? to)
   const listed = highest(logStartOffset, former.epochs[0]?.startOffset ?? to)
   // A running broker writes the leader epochs in the background, some time after it has deleted the segments.

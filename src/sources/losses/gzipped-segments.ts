@@ -3,7 +3,7 @@ import { sep } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
-import { type FileSystem, logFileName, parseFileName } from '../../storage/index.ts'
+import { type FileSystem, hasMounts, logFileName, parseFileName } from '../../storage/index.ts'
 
 const GZIP_SUFFIX = '.gz'
 
@@ -16,7 +16,7 @@ export function findGzipped(
   { from, to }: { readonly from: bigint; readonly to: bigint },
 ): string | undefined {
   // Nothing in a bucket or an archive can be unpacked in place.
-  const names = fs.mounts === undefined ? (ifIntact(() => fs.list(dir)) ?? []) : []
+  const names = hasMounts(fs) ? [] : (ifIntact(() => fs.list(dir)) ?? [])
   const [first, ...others] = names.filter((name) => name.endsWith(GZIP_SUFFIX))
   if (first === undefined) return undefined
   const present = new Set(names)

@@ -12,7 +12,7 @@ import {
 import { segmentEndOf, wholeEndOf } from '../scan/segment-probes.ts'
 import { type Absence, type OffsetSpan, reportedPart, withGzipped } from './absence.ts'
 import { findEarlierStart, findLaterEnd } from './edge-facts.ts'
-import type { PartitionDir } from '../locate/log-place.ts'
+import { type LogPlace, logPlace, type PartitionDir } from '../locate/log-place.ts'
 import { FormerLog } from '../locate/former-log.ts'
 import { GapEvidence } from './gap-facts.ts'
 import { hasGzipped } from './gzipped-segments.ts'
@@ -50,7 +50,7 @@ export type SegmentEnds = ReadonlyMap<bigint, bigint>
  * A broker may be writing unnoticed, so whatever looks like a loss is read a second time before it counts.
  */
 export class MissingOffsets {
-  readonly #log: PartitionDir
+  readonly #log: LogPlace
   readonly #options: MissingOffsetsOptions
   readonly #former: FormerLog
   readonly #evidence: GapEvidence
@@ -64,14 +64,14 @@ export class MissingOffsets {
     { fs, dir, node, keptStartOffset, isCleaned, isChosen }: PartitionDir,
     options: MissingOffsetsOptions = {},
   ) {
-    this.#log = {
+    this.#log = logPlace({
       fs,
       dir: resolve(dir),
       node: node ?? nodeAround(fs, dir),
       keptStartOffset,
       isCleaned,
       isChosen,
-    }
+    })
     this.#options = options
     this.#former = new FormerLog(this.#log, 'last-read')
     this.#evidence = new GapEvidence(this.#former, options.lastRewritten)
@@ -267,7 +267,6 @@ export class MissingOffsets {
 
   /** The segments in a bucket are judged where they are joined. */
   get #localStart(): bigint {
-    const { fs, dir } = this.#log
-    return highest(this.#former.logStartOffset, fs.mounts?.remotePartOf(dir)?.localLogStartOffset)
+    return highest(this.#former.logStartOffset, this.#log.origin.remotePart?.localLogStartOffset)
   }
 }

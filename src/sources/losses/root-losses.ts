@@ -11,6 +11,7 @@ import {
   ensureLossAccepted,
   type FileSystem,
   freeLogsIn,
+  hasMounts,
   isDataRoot,
   isLivePartitionFolder,
   lockDataRoot,
@@ -156,7 +157,7 @@ export function unservedNote({ path, absence }: LogAbsence): string {
  */
 export function ensureNoneLost(absences: readonly LogAbsence[], ways: string): void {
   // Nothing in a bucket or an archive can be repaired.
-  const isOnDisk = absences.every(({ path }) => path.fs.mounts === undefined)
+  const isOnDisk = absences.every(({ path }) => !hasMounts(path.fs))
   ensureLossAccepted(plannedLossesOf(absences), {}, ({ dir }) =>
     isOnDisk ? advice`${refillHint([dir])}; ${ways}` : { hint: ways },
   )

@@ -8,12 +8,11 @@ import {
 import {
   diskFileSystem,
   type FileSystem,
-  ForwardingFileSystem,
   isFolder,
   isLivePartitionFolder,
-  type Mounts,
+  type LogOrigin,
+  MountedFileSystem,
   parsePartitionFolder,
-  type RemotePart,
 } from '../../storage/index.ts'
 import type { RunWalk } from '../objects/archive.ts'
 import { ByteCache } from '../objects/byte-cache.ts'
@@ -23,6 +22,7 @@ import { RemoteKeys } from '../tiered/encryption.ts'
 import { PartitionView } from '../tiered/partition-view.ts'
 import type { RemoteContext } from '../tiered/remote-segment.ts'
 import { TieredMount, type TieredParent } from '../tiered/tiered-mount.ts'
+import type { SourceMounts } from '../locate/source-mounts.ts'
 import { resolvePaths } from '../locate/clusters.ts'
 import type { ResolvedPath } from '../locate/resolve-path.ts'
 import { BucketsAlone } from './buckets-alone.ts'
@@ -59,7 +59,7 @@ export interface MountOptions extends S3Options {
 }
 
 /** The paths of a command that reads, with the buckets, archives, streams, renamed files and tiered storage behind them. Close it. */
-export class MountedPaths implements Mounts {
+export class MountedPaths implements SourceMounts {
   /** To be used in place of those that were named. */
   readonly paths: string[] = []
   /** The damage that reading has met, by its message. */
@@ -123,10 +123,8 @@ export class MountedPaths implements Mounts {
 
   /** The disk with everything that the paths lead into. */
   fileSystem(): FileSystem {
-    return new ForwardingFileSystem(
-      this.#loose.directories.over(this.#tiered ?? this.#stores.fs),
-      this,
-    )
+    const files = this.#loose.directories.over(this.#tiered ?? this.#stores.fs)
+    return new MountedFileSystem(files, this)
   }
 
   /** The partitions of tiered storage that have been looked at, by the absolute paths of their directories. */
@@ -144,17 +142,23 @@ export class MountedPaths implements Mounts {
     })
   }
 
-  remotePartOf(dir: string): RemotePart | undefined {
-    const directory = this.#tiered?.directoryAt(resolve(dir))
-    return directory instanceof PartitionView ? directory.remotePart : undefined
-  }
-
-  maxTimestampOf(path: string): bigint | undefined {
-    return this.#tiered?.fileAt(resolve(path))?.maxTimestamp?.()
-  }
-
-  isOverNetwork(path: string): boolean {
-    return this.#stores.isOverNetwork(path)
+  originOf(path: string): LogOrigin {
+    const tiered = this.#tiered
+    return {
+      isOverNetwork: this.#stores.isOverNetwork(path),
+      archive: this.#stores.archiveOf(path),
+      displayPath: this.shown(path),
+      looseFile: this.#loose.directories.entryAt(path),
+      isJoined: this.#loose.joined.has(path),
+      keyFiles: [...this.#options.keyFiles.values()],
+      get remotePart() {
+        const directory = tiered?.directoryAt(resolve(path))
+        return directory instanceof PartitionView ? directory.remotePart : undefined
+      },
+      get remoteFile() {
+        return tiered?.fileAt(resolve(path))
+      },
+    }
   }
 
   /** The name of the object that a file of a partition directory comes from; undefined for any other path. */
@@ -175,10 +179,6 @@ export class MountedPaths implements Mounts {
     return this.#loose.refusals.get(resolve(path))
   }
 
-  looseFileAt(path: string): { readonly hasOffset: boolean; readonly shown: string } | undefined {
-    return this.#loose.directories.entryAt(path)
-  }
-
   joinLogs(dir: string, logs: readonly string[]): string {
     return this.#loose.joined.add(
       dir,
@@ -186,16 +186,8 @@ export class MountedPaths implements Mounts {
     )
   }
 
-  isJoined(path: string): boolean {
-    return this.#loose.joined.has(path)
-  }
-
   containerOf(path: string): string | undefined {
     return this.#containers.get(path)
-  }
-
-  archiveOf(path: string): string | undefined {
-    return this.#stores.archiveOf(path)
   }
 
   isMounted(path: string): boolean {
@@ -209,10 +201,6 @@ export class MountedPaths implements Mounts {
     return this.#stores.withoutFailure(look)
   }
 
-  get keyFiles(): readonly string[] {
-    return [...this.#options.keyFiles.values()]
-  }
-
   get s3Flags(): readonly string[] {
     const { s3Endpoint, noSignRequest } = this.#options
     return [
@@ -223,13 +211,14 @@ export class MountedPaths implements Mounts {
 
   /** Whether a path stands for a stream or for renamed files. */
   isRenamed(path: string): boolean {
-    return this.looseFileAt(path) !== undefined || this.isJoined(path)
+    const { looseFile, isJoined } = this.originOf(path)
+    return looseFile !== undefined || isJoined
   }
 
   /** What a hint has to know about where a file is. */
   placeOf(file: string | undefined): HintContext {
-    if (file !== undefined && this.isJoined(file)) {
-      const dir = this.isJoined(dirname(file)) ? dirname(file) : file
+    if (file !== undefined && this.#loose.joined.has(file)) {
+      const dir = this.#loose.joined.has(dirname(file)) ? dirname(file) : file
       return { shownDir: () => this.asNamed(dir), isJoined: true }
     }
     const loose = file === undefined ? undefined : this.#loose.directories.entryAt(file)
@@ -337,7 +326,7 @@ export class MountedPaths implements Mounts {
   }
 
   #isLoose(path: string): boolean {
-    return (this.looseFileAt(path) ?? this.refusalOf(path)) !== undefined
+    return (this.#loose.directories.entryAt(path) ?? this.refusalOf(path)) !== undefined
   }
 
   /** A location that is no directory is a prefix of keys, which the plug-in joins to a topic's name without a separator. */

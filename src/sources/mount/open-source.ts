@@ -5,6 +5,7 @@ import {
   type FileSystem,
   inStoredCase,
   isDataRoot,
+  originOf,
   parseFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
@@ -88,7 +89,7 @@ export class OpenedSource extends Source {
   /** Notes it if the damage of a segment comes from how that was copied. A renamed file has had that note when it was opened. */
   noteCause(file: string | undefined): void {
     if (file === undefined || parseFileName(basename(file))?.kind !== 'log') return
-    if (this.#explained.has(file) || this.mounted?.isOverNetwork(file) === true) return
+    if (this.#explained.has(file) || originOf(this.fs, file).isOverNetwork) return
     if (this.mounted?.objectOf(file) !== undefined || this.mounted?.isRenamed(file) === true) return
     this.#explained.add(file)
     const note = findTerminalNoteOfLog(this.fs, file)

@@ -53,12 +53,11 @@ export class JoinedReader {
 
   /** Whether a pass over a file takes {@link transactions}, and does not look for them in the file's own directory. */
   decidesFor(own: PartitionPath, { follow, last }: SourceSelection): boolean {
-    const { fs, dir, isChosen } = this.log.whole
+    const { dir, origin, isChosen } = this.log.whole
     // A segment in a log directory has a high watermark, which the renamed files beside it lack.
     if (own.dir !== dir) return own.root === undefined
     // These passes begin at a producer snapshot, or have to see what is appended.
-    const isRemote =
-      fs.mounts?.isOverNetwork(dir) === true || fs.mounts?.remotePartOf(dir) !== undefined
+    const isRemote = origin.isOverNetwork || origin.remotePart !== undefined
     return follow !== true && (isChosen === true || (last === undefined && !isRemote))
   }
 

@@ -11,7 +11,6 @@ import {
   offsetOfFileName,
   parseFileName,
   readSnapshotFile,
-  type RemotePart,
   segmentBases,
   type SegmentContext,
   SNAPSHOT_SUFFIX,
@@ -93,12 +92,8 @@ export class RecordReader {
     if (this.#allBases.length === 0)
       throw new NotAPartitionError(`${dir} holds no .log file`, { file: dir })
     const first = this.firstBase
-    const { logStartOffset = this.#remotePart?.logStartOffset ?? first } = options
+    const { logStartOffset = log.origin.remotePart?.logStartOffset ?? first } = options
     this.logStartOffset = logStartOffset > first ? logStartOffset : first
-  }
-
-  get #remotePart(): RemotePart | undefined {
-    return this.#context.fs.mounts?.remotePartOf(this.dir)
   }
 
   get #bases(): readonly bigint[] {
@@ -316,10 +311,8 @@ export class RecordReader {
 
   /** Segments below this offset take requests, so they are not walked twice: their transaction indexes are believed. */
   get #remoteEnd(): bigint {
-    return (
-      this.#remotePart?.localLogStartOffset ??
-      (this.#context.fs.mounts?.isOverNetwork(this.dir) === true ? this.highWatermark : 0n)
-    )
+    const { remotePart, isOverNetwork } = this.#log.origin
+    return remotePart?.localLogStartOffset ?? (isOverNetwork ? this.highWatermark : 0n)
   }
 
   /** Decides each transaction when it is asked for it. Close it. */

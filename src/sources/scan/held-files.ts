@@ -6,6 +6,7 @@ import {
   type FileStat,
   ForwardingFile,
   ForwardingFileSystem,
+  hasMounts,
   isOutOfDescriptors,
   type OpenFile,
   openFileLimit,
@@ -41,7 +42,7 @@ export class HeldFiles extends ForwardingFileSystem {
 
   /** The files of buckets and archives never change. On Windows, an open file would make the broker fail. */
   get canHold(): boolean {
-    return this.mounts === undefined && renamesOpenFiles()
+    return !hasMounts(this) && renamesOpenFiles()
   }
 
   /**

@@ -8,6 +8,7 @@ import {
   type FileSystem,
   ForwardingFile,
   ForwardingFileSystem,
+  hasMounts,
   LEADER_EPOCH_CHECKPOINT_NAME,
   logFileName,
   offsetOfFileName,
@@ -105,7 +106,7 @@ export class PartitionListing extends ForwardingFileSystem {
    */
   seeLogs(): void {
     const unseen = this.logNames.filter((name) => !this.#seen.has(name))
-    if (this.mounts !== undefined || unseen.length === 0) return
+    if (hasMounts(this) || unseen.length === 0) return
     for (const name of unseen) this.#seenLogs.set(name, this.stat(join(this.dir, name)))
     const names = ifIntact(() => this.current.list(this.dir)) ?? []
     if (!areSame(names, this.names) && !areSame(logNamesIn(names), this.logNames)) this.outdate()

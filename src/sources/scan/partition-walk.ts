@@ -12,6 +12,7 @@ import {
   logFileName,
   LogSegment,
   LogWalk,
+  originOf,
   type UnreadableRange,
   type OffsetBounds,
   type OpenFile,
@@ -196,8 +197,8 @@ export class PartitionWalk {
   }
 
   get #takesRequests(): boolean {
-    const { fs, dir } = this.#context
-    return fs.mounts?.isOverNetwork(dir) === true || fs.mounts?.remotePartOf(dir) !== undefined
+    const origin = originOf(this.#context.fs, this.#context.dir)
+    return origin.isOverNetwork || origin.remotePart !== undefined
   }
 
   #enter(index: number): void {

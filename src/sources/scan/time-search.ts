@@ -8,6 +8,7 @@ import {
   type LogSegment,
   type LogWalk,
   openWalk,
+  originOf,
   type SegmentContext,
   type TimestampOffset,
 } from '../../storage/index.ts'
@@ -29,14 +30,14 @@ export function searchTime(
   range: Pick<PartitionWalkOptions, 'startOffset' | 'bases' | 'fromSegment' | 'toSegment'>,
 ): TimeSearch {
   const { startOffset } = range
-  const { mounts } = context.fs
   const walk = new PartitionWalk(context, {
     ...range,
     read: 'whole',
     reportsGaps: true,
     doubtsBelow: MAX_INT64,
     startIn: (segment) => {
-      const isOlder = (mounts?.maxTimestampOf(segment.logPath) ?? timestamp) < timestamp
+      const { remoteFile } = originOf(context.fs, segment.logPath)
+      const isOlder = (remoteFile?.maxTimestamp?.() ?? timestamp) < timestamp
       if (isOlder) return MAX_INT64
       return bestEffort(() => olderBelow(segment, timestamp)) ?? segment.baseOffset
     },

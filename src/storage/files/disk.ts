@@ -310,6 +310,7 @@ function unlessMissing(operation: () => void): void {
 
 /** The real disk. */
 export const diskFileSystem: FileSystem = {
+  below: undefined,
   open,
 
   exists: (path) => lstat(path) !== undefined,

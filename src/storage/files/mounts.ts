@@ -1,4 +1,65 @@
 import type { Steps } from '../../base/concurrency/steps.ts'
+import type { FileSystem } from './file-system.ts'
+import { findLayer, ForwardingFileSystem } from './forwarding.ts'
+
+/** Where a partition directory, or a file in it, comes from. */
+export interface LogOrigin {
+  /** Each read takes a request to a bucket. */
+  readonly isOverNetwork: boolean
+  /** The path of the archive that holds it. */
+  readonly archive?: string | undefined
+  /** The path as the user would write it. Joining paths spoils the URL of a bucket. */
+  readonly displayPath?: string
+  /**
+   * The stream or the renamed file that is shown under Kafka's name. Without `hasOffset`, the
+   * offset in that name is made up.
+   */
+  readonly looseFile?: { readonly hasOffset: boolean; readonly shown: string } | undefined
+  /** The partition directory was made of several renamed files. */
+  readonly isJoined: boolean
+  /** Defined for a partition directory with segments from tiered storage. Asking may take requests. */
+  readonly remotePart?: RemotePart | undefined
+  /** Defined for a file of such a segment. A `.log` file knows its largest timestamp unread. */
+  readonly remoteFile?: { object?: string | undefined; maxTimestamp?(): bigint } | undefined
+  /** The files of the private keys that decrypt tiered storage. */
+  readonly keyFiles?: readonly string[]
+}
+
+/** What a partition directory shows of tiered storage. */
+export interface RemotePart {
+  /** The log start offset, as far as it is known. */
+  readonly logStartOffset: bigint
+  /** The segments below this offset come from the bucket. */
+  readonly localLogStartOffset: bigint
+  /** The last offset that the bucket holds, which may be local too; -1 if it holds none. */
+  lastRemoteOffset(): bigint
+}
+
+/** All that the engine needs to know of the buckets and archives behind a file system. */
+export interface Mounts {
+  originOf(path: string): LogOrigin
+}
+
+/** The layer that shows buckets, archives, streams and renamed files as ordinary directories. */
+export class MountedFileSystem<M extends Mounts> extends ForwardingFileSystem {
+  readonly mounts: M
+
+  constructor(below: FileSystem, mounts: M) {
+    super(below)
+    this.mounts = mounts
+  }
+}
+
+const ON_DISK: LogOrigin = { isOverNetwork: false, isJoined: false }
+
+export function originOf(fs: FileSystem, path: string): LogOrigin {
+  return findLayer(fs, MountedFileSystem<Mounts>)?.mounts.originOf(path) ?? ON_DISK
+}
+
+/** Whether a file system has any files that `node:fs` and other threads do not see. */
+export function hasMounts(fs: FileSystem): boolean {
+  return findLayer(fs, MountedFileSystem) !== undefined
+}
 
 /**
  * A mounted partition directory has turned out to have other segments than it listed. What was read so far is right, and the reader

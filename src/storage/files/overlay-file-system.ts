@@ -6,14 +6,7 @@ import type { ByteRange } from '../../base/platform/file-holes.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { writeEach } from './forwarding.ts'
 import { storageIoError } from './io-errors.ts'
-import type {
-  DryRunLocks,
-  FileStat,
-  FileSystem,
-  Mounts,
-  OpenFile,
-  OpenMode,
-} from './file-system.ts'
+import type { FileStat, FileSystem, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
 
 /** What an overlay would do to one file. */
@@ -64,7 +57,7 @@ interface Node {
  * the two must not change underneath. `fd` of an open file is -1.
  */
 export class OverlayFileSystem implements FileSystem {
-  readonly #below: FileSystem
+  readonly below: FileSystem
   /** By absolute path; undefined for what is gone. */
   readonly #names = new Map<string, Node | undefined>()
   /** The same names by their directory. */
@@ -78,16 +71,7 @@ export class OverlayFileSystem implements FileSystem {
   readonly #originals = new Map<string, Node>()
 
   constructor(below: FileSystem) {
-    this.#below = below
-  }
-
-  get mounts(): Mounts | undefined {
-    return this.#below.mounts
-  }
-
-  /** @internal */
-  get dryRun(): DryRunLocks | undefined {
-    return this.#below.dryRun
+    this.below = below
   }
 
   #put(path: string, node: Node | undefined): void {
@@ -129,7 +113,7 @@ export class OverlayFileSystem implements FileSystem {
     return [...this.#names]
       .filter(([path, node]) => node !== undefined && (node.isModified || node.source !== path))
       .map(([path]) => path)
-      .filter((path) => this.#below.stat(path)?.isFile === true)
+      .filter((path) => this.below.stat(path)?.isFile === true)
   }
 
   /** @internal The files that were synced, under the names that they have now. */
@@ -142,11 +126,11 @@ export class OverlayFileSystem implements FileSystem {
     const node = this.#node(resolve(path))
     if (node === undefined) return undefined
     const isBelow = node.source !== undefined && !node.isModified
-    return (isBelow ? this.#below.versionOf?.(node.source) : undefined) ?? (node.version ??= {})
+    return (isBelow ? this.below.versionOf?.(node.source) : undefined) ?? (node.version ??= {})
   }
 
   #changeOf(path: string): FileChange | undefined {
-    const before = this.#below.stat(path)
+    const before = this.below.stat(path)
     const node = this.#names.get(path)
     if (node?.isDirectory === true || before?.isDirectory === true) return undefined
     if (before === undefined && node === undefined) return undefined
@@ -166,7 +150,7 @@ export class OverlayFileSystem implements FileSystem {
   /** A file that was replaced unread may be a link, a FIFO, or somebody else's. */
   #canRead(path: string, { source }: Node): boolean {
     try {
-      if (source !== path) this.#below.open(path, 'read').close()
+      if (source !== path) this.below.open(path, 'read').close()
       return true
     } catch (error) {
       throwIfMachineFailure(error)
@@ -177,8 +161,8 @@ export class OverlayFileSystem implements FileSystem {
 
   /** How many of the first `length` bytes are the same below and here. */
   #samePrefix(path: string, node: Node, length: number): number {
-    const file = this.#below.open(path, 'read')
-    const overlay = new OverlayFile(this.#below, path, node, false)
+    const file = this.below.open(path, 'read')
+    const overlay = new OverlayFile(this.below, path, node, false)
     try {
       const a = Buffer.allocUnsafe(Math.min(COMPARE_BYTES, length))
       const b = Buffer.allocUnsafe(a.length)
@@ -202,7 +186,7 @@ export class OverlayFileSystem implements FileSystem {
     let node = this.#node(absolute)
     if (node === undefined) {
       const there = this.stat(absolute)
-      if (there?.isFile === false) this.#below.open(absolute, 'read').close() // which refuses it
+      if (there?.isFile === false) this.below.open(absolute, 'read').close() // which refuses it
       if (mode === 'read' || mode === 'read-write') throw refusal('open', path, 'ENOENT')
       if (!this.#isFolder(dirname(absolute))) throw refusal('open', path, 'ENOENT')
       node = newNode({ isDirectory: false })
@@ -212,13 +196,13 @@ export class OverlayFileSystem implements FileSystem {
     } else if (mode === 'create-new') {
       throw refusal('open', path, 'EEXIST')
     }
-    return new OverlayFile(this.#below, path, node, mode !== 'read')
+    return new OverlayFile(this.below, path, node, mode !== 'read')
   }
 
   /** The node of a name; created for a regular file below when it is first used. */
   #node(path: string): Node | undefined {
     if (this.#names.has(path)) return this.#names.get(path)
-    const stat = this.#below.stat(path)
+    const stat = this.below.stat(path)
     if (stat?.isFile !== true) return undefined
     const node = newNode({
       isDirectory: false,
@@ -240,13 +224,13 @@ export class OverlayFileSystem implements FileSystem {
   #isFolder(path: string): boolean {
     const stat = this.stat(path)
     return (
-      (stat?.isSymbolicLink === true ? this.#below.stat(`${path}/`) : stat)?.isDirectory === true
+      (stat?.isSymbolicLink === true ? this.below.stat(`${path}/`) : stat)?.isDirectory === true
     )
   }
 
   stat(path: string): FileStat | undefined {
     const absolute = resolve(path)
-    if (!this.#names.has(absolute)) return this.#below.stat(absolute)
+    if (!this.#names.has(absolute)) return this.below.stat(absolute)
     const node = this.#names.get(absolute)
     if (node === undefined) return undefined
     const { size, mtimeMs, isDirectory } = node
@@ -263,7 +247,7 @@ export class OverlayFileSystem implements FileSystem {
     if (!isNew && this.#names.has(absolute)) throw refusal('list', dir, 'ENOENT')
     const listed = this.#listings.get(absolute)
     if (listed !== undefined) return (listed.sorted ??= [...listed.names].sort()).slice()
-    const names = new Set(isNew ? [] : this.#below.list(absolute))
+    const names = new Set(isNew ? [] : this.below.list(absolute))
     for (const name of this.#folders.get(absolute) ?? []) {
       if (this.#names.get(join(absolute, name)) === undefined) names.delete(name)
       else names.add(name)
@@ -373,14 +357,14 @@ function hasPage(node: Node, position: number, length: number): boolean {
 class OverlayFile implements OpenFile {
   readonly path: string
   readonly fd = -1
-  readonly #below: FileSystem
+  readonly below: FileSystem
   readonly #node: Node
   readonly #writable: boolean
   #source: ReturnType<FileContents['open']> | undefined
   #isOpen = true
 
   constructor(below: FileSystem, path: string, node: Node, writable: boolean) {
-    this.#below = below
+    this.below = below
     this.path = path
     this.#node = node
     this.#writable = writable
@@ -428,7 +412,7 @@ class OverlayFile implements OpenFile {
     const { source, pages } = this.#opened('read')
     if (source === undefined || pages.size > 0) return [range]
     return closeAfter(
-      this.#below.open(source, 'read'),
+      this.below.open(source, 'read'),
       (file) => file.dataRanges?.(range) ?? [range],
     )
   }
@@ -439,7 +423,7 @@ class OverlayFile implements OpenFile {
     const wanted = Math.max(0, Math.min(length, sourceBytes - position))
     let read = 0
     if (wanted > 0) {
-      this.#source ??= source === undefined ? contents?.open() : this.#below.open(source, 'read')
+      this.#source ??= source === undefined ? contents?.open() : this.below.open(source, 'read')
       read = this.#source?.read(target, targetStart, wanted, position) ?? 0
     }
     target.fill(0, targetStart + read, targetStart + length)

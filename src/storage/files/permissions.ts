@@ -3,6 +3,7 @@ import * as fs from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { isSystemError } from '../../base/platform/system-errors.ts'
+import { originOf } from './mounts.ts'
 import type { FileSystem } from './file-system.ts'
 import {
   LEADER_EPOCH_CHECKPOINT_NAME,
@@ -146,11 +147,8 @@ export class Readers {
 
 /** The files on the disk that one needs to read the records of a partition. */
 function originalsOf({ fs: source, dir }: Origin): string[] {
-  const { mounts } = source
-  const archive = mounts?.archiveOf?.(dir)
-  const keys = mounts?.keyFiles ?? []
+  const { archive, isOverNetwork: isRemote, keyFiles: keys = [] } = originOf(source, dir)
   if (archive !== undefined) return [archive, ...keys]
-  const isRemote = mounts?.isOverNetwork(dir) === true
   let names: readonly string[] = []
   // A bucket has no modes, so it is not asked. A broker may have deleted the directory meanwhile, which the copy reports.
   ifAllowed(
@@ -161,8 +159,9 @@ function originalsOf({ fs: source, dir }: Origin): string[] {
     .map((name) => {
       const path = join(dir, name)
       if (isRemote) return path
-      const file = mounts?.looseFileAt?.(path)?.shown ?? mounts?.objectOf?.(path) ?? path
-      return mounts?.archiveOf?.(file) ?? file
+      const { looseFile, remoteFile } = originOf(source, path)
+      const file = looseFile?.shown ?? remoteFile?.object ?? path
+      return originOf(source, file).archive ?? file
     })
   return [...files, ...keys]
 }

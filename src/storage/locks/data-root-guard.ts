@@ -4,6 +4,7 @@ import { closeAfter } from '../../base/close-after.ts'
 import { PartitionLockedError } from '../../base/errors.ts'
 import { BrokerMayRunError } from '../../base/lock-errors.ts'
 import { readProc } from '../../base/platform/system.ts'
+import { dryRunOf } from './dry-run-locks.ts'
 import { CLEAN_SHUTDOWN_NAME, ROOT_LOCK_NAME } from './data-root.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isInUse, openLocked } from './exclusive-open.ts'
@@ -86,8 +87,9 @@ export function ensureNoBroker(
   root: string,
   options: { readonly brokerIsStopped?: boolean; readonly probe?: LockProbe } = {},
 ): void {
-  if (fs.dryRun === undefined) againIfRemoved(() => refuseBroker(fs, root, options))
-  else fs.dryRun.noteLock(root, options.brokerIsStopped === true)
+  const dryRun = dryRunOf(fs)
+  if (dryRun === undefined) againIfRemoved(() => refuseBroker(fs, root, options))
+  else dryRun.noteLock(root, options.brokerIsStopped === true)
 }
 
 function refuseBroker(
@@ -232,7 +234,8 @@ export function hasLiveWriter(
   root: string | undefined,
   probe: LockProbe = SYSTEM,
 ): boolean {
-  if (fs.dryRun !== undefined) return fs.dryRun.hasWriter(dir)
+  const dryRun = dryRunOf(fs)
+  if (dryRun !== undefined) return dryRun.hasWriter(dir)
   const locks = [join(dir, PARTITION_LOCK_NAME)]
   if (root !== undefined) locks.push(join(root, ROOT_LOCK_NAME))
   const namesLiving = locks.some((path) => namesLivingWriter(fs, path))

@@ -11,6 +11,7 @@ import {
 } from '../checkpoints/offset-checkpoint.ts'
 import { rereadOffsetCheckpoint } from '../checkpoints/parsed-checkpoints.ts'
 import { findStartInEpochs, isBlankCheckpoint } from '../checkpoints/salvaged-starts.ts'
+import { isDryRunBesideWriter } from './dry-run-locks.ts'
 
 /** Its existence in a log directory means that every log there was closed. */
 export const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
@@ -88,7 +89,5 @@ export function readRootState(
     cleanShutdown: fs.exists(join(root, CLEAN_SHUTDOWN_NAME)),
   }
   // A running broker's checkpoint lags by seconds, and it will write a later one when it stops.
-  return fs.dryRun?.hasWriter(partitionDir) === true
-    ? { ...state, highWatermark: undefined }
-    : state
+  return isDryRunBesideWriter(fs, partitionDir) ? { ...state, highWatermark: undefined } : state
 }

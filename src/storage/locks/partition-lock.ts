@@ -7,6 +7,7 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { lacksHardLinks } from '../../base/platform/system.ts'
 import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
+import { dryRunOf } from './dry-run-locks.ts'
 import {
   isInOtherContainer,
   isOwnerAlive,
@@ -100,7 +101,7 @@ export class PartitionLock {
 
   /** Throws PartitionLockedError if another writer has the directory. */
   static acquire(fs: FileSystem, dir: string, options: AcquireOptions = {}): PartitionLock {
-    fs.dryRun?.noteLock(dir, true)
+    dryRunOf(fs)?.noteLock(dir, true)
     return againIfRemoved(() => PartitionLock.#acquire(fs, dir, options))
   }
 

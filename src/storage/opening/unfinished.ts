@@ -7,6 +7,7 @@ import { NotAPartitionError } from '../../base/errors.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { isPlain } from '../../base/text/options.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { originOf } from '../files/mounts.ts'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { parsePartitionFolder, UNFINISHED_NAME } from '../files/names.ts'
@@ -100,7 +101,7 @@ export function refuseUnfinished(
   isOther?: OtherWork,
 ): void {
   // No command writes there, and each look would be a request.
-  if (fs.mounts?.isOverNetwork(dir) === true) return
+  if (originOf(fs, dir).isOverNetwork) return
   const work = unfinishedAt(fs, dir).find((each) => isOther?.(each) !== true)
   if (work !== undefined) throw unfinishedError(fs, shown, work)
 }
@@ -112,7 +113,7 @@ export function refuseUnfinishedAmong(
   names: readonly string[],
   isOther?: OtherWork,
 ): void {
-  if (fs.mounts?.isOverNetwork(dir) === true) return
+  if (originOf(fs, dir).isOverNetwork) return
   const work = unfinishedAmong(fs, dir, names).find((each) => isOther?.(each) !== true)
   if (work !== undefined) throw unfinishedError(fs, shown, work)
 }

@@ -9,6 +9,7 @@ import { PartitionSender, TargetChangedError } from './partition-sender.ts'
 import type { SourceBatch } from './source-batch.ts'
 import type { OnRead } from './source-log.ts'
 import type { TopicPlan } from './topic-plan.ts'
+import { hasMounts } from '../../../storage/index.ts'
 
 /** So many partitions are read in turn, which fills the requests and keeps all leaders busy. */
 const OPEN_PARTITIONS = 24
@@ -63,7 +64,7 @@ async function sendRest(
   const ranges = await target.ranges()
   const leaders = await cluster.retrying(() => cluster.currentLeadersOf(name))
   // An archive or a bucket is quick only when it is read in order.
-  const isMounted = partitions.some(({ log }) => log.path.fs.mounts !== undefined)
+  const isMounted = partitions.some(({ log }) => hasMounts(log.path.fs))
   const openCount = Math.min(partitions.length, isMounted ? 1 : OPEN_PARTITIONS)
   const configs = target.configs.effective
   const size = BatchSize.within({ configs, partitions: openCount, usesPool: false })

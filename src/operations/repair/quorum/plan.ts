@@ -26,7 +26,9 @@ import {
 import type { Source } from '../../../sources/locate/source.ts'
 import { RepairRefusedError } from '../../../sources/start-checks/refusal.ts'
 import {
+  dryRunOf,
   ensureNoBroker,
+  hasMounts,
   logFileName,
   META_PROPERTIES_NAME,
   parseFileName,
@@ -150,7 +152,7 @@ function otherCopies(
   // A running node may still get newer metadata. The lock that a crashed one has left is no obstacle to reading.
   for (const { fs, root } of copies)
     if (root !== undefined)
-      ensureNoBroker(own.dryRun && !fs.mounts ? own : fs, root, { brokerIsStopped: true })
+      ensureNoBroker(dryRunOf(own) && !hasMounts(fs) ? own : fs, root, { brokerIsStopped: true })
   return copies.filter(({ dir }) => dir !== target.dir)
 }
 
