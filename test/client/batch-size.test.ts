@@ -73,10 +73,11 @@ const WRITERS = {
 }
 
 function add(appender: TopicAppender, values: readonly string[]): void {
+  let table = new InputTable()
   for (const value of values) {
-    const table = new InputTable()
+    if (table.isFull) table = new InputTable()
     table.add({ key: null, value: Buffer.from(value), timestamp: BigInt(Date.now()) })
-    appender.add({ table, start: 0, end: 1 })
+    appender.add({ table, start: table.count - 1, end: table.count })
   }
 }
 

@@ -81,13 +81,13 @@ it("an intermediate is trusted with --tls-ca, but not among the system's certifi
   expect(await outcome('broker mid', '--tls')).toContain('not trusted')
 })
 
-it.each(['SSL_CERT_FILE', 'NODE_EXTRA_CA_CERTS'])(
-  'the authority in %s is trusted',
-  async (name) => {
-    const tls = { cert: pemOf('broker mid'), key: readFileSync(at('broker.key')) }
-    await using broker = await startBroker({ tls })
-    const argv = ['topics', '-b', `127.0.0.1:${broker.address.port}`, '--tls']
-    expect((await runBin(argv)).stderr).toContain('not trusted')
-    expect(await runBin(argv, { env: { [name]: at('root.pem') } })).toMatchObject({ exitStatus: 0 })
-  },
-)
+it('the authority in SSL_CERT_FILE or NODE_EXTRA_CA_CERTS is trusted', async () => {
+  const tls = { cert: pemOf('broker mid'), key: readFileSync(at('broker.key')) }
+  await using broker = await startBroker({ tls })
+  const argv = ['topics', '-b', `127.0.0.1:${broker.address.port}`, '--tls']
+  expect((await runBin(argv)).stderr).toContain('not trusted')
+  for (const name of ['SSL_CERT_FILE', 'NODE_EXTRA_CA_CERTS']) {
+    const run = await runBin(argv, { env: { [name]: at('root.pem') } })
+    expect(run, name).toMatchObject({ exitStatus: 0 })
+  }
+})

@@ -150,14 +150,14 @@ export function writtenLog() {
   }
 }
 
-/** Joins a group with a consumer of `t` that commits nothing. */
-export async function memberOf(groupId: string, bootstrap: string) {
+/** Joins a group with a consumer that commits nothing. */
+export async function memberOf(groupId: string, bootstrap: string, topic = 't') {
   const consumer = new Kafka({ brokers: [bootstrap], logLevel: logLevel.NOTHING }).consumer({
     groupId,
     maxWaitTimeInMs: 50,
   })
   onTestFinished(() => consumer.disconnect())
-  await consumer.subscribe({ topic: 't' })
+  await consumer.subscribe({ topic })
   await consumer.run({ autoCommit: false, eachMessage: () => Promise.resolve() })
   return consumer
 }

@@ -34,6 +34,7 @@ import {
   startedAlone,
 } from '../../support/kafka/mini-cluster.ts'
 import { CONTROLLER, MiniController } from '../../support/kafka/mini-controller.ts'
+import { memberOf } from '../../support/restore.ts'
 
 const DELETE_RECORDS = {
   request: DELETE_RECORDS_REQUEST,
@@ -172,7 +173,9 @@ test('coordinates the groups of partitions that it leads, and no others', async 
   const { admin, producer } = await clientOf(broker)
   await producer.send({ topic: 'orders', messages: [{ value: 'a' }, { value: 'b' }] })
   const offset = [{ partition: 0, offset: '1' }]
-  await admin.setOffsets({ groupId: 'readers', topic: 'orders', partitions: offset })
+  const consumer = await memberOf('readers', `127.0.0.1:${broker.address.port}`, 'orders')
+  await consumer.commitOffsets(offset.map((each) => ({ topic: 'orders', ...each })))
+  await consumer.disconnect()
   const committed = await admin.fetchOffsets({ groupId: 'readers', topics: ['orders'] })
   expect(committed).toMatchObject([{ partitions: offset }])
   const { groups, replicas } = broker.services

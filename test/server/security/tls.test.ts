@@ -86,12 +86,14 @@ it('a large fetch leaves whole through TLS', async () => {
       },
     ),
   )
-  let received = Buffer.alloc(0)
+  const chunks: Buffer[] = []
+  let size = 0
   for await (const chunk of socket as AsyncIterable<Buffer>) {
-    received = Buffer.concat([received, chunk])
-    if (received.length >= 4 && received.length === 4 + received.readInt32BE(0)) break
+    chunks.push(chunk)
+    size += chunk.length
+    if (size === 4 + Buffer.concat(chunks, 4).readInt32BE(0)) break
   }
-  const { value } = readResponse(FETCH_RESPONSE, received.subarray(4), 12)
+  const { value } = readResponse(FETCH_RESPONSE, Buffer.concat(chunks).subarray(4), 12)
   const records = value.responses[0]?.partitions[0]?.records
   expect(
     Buffer.isBuffer(records) &&

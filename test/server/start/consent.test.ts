@@ -11,6 +11,7 @@ import { batchesIn } from '../../../src/records/batches.ts'
 import { Broker, startBroker, type StartOptions } from '../../../src/server/index.ts'
 import { logFileName } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
+import { partOfRoot } from '../../support/folders/part-of-root.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -124,7 +125,7 @@ const LOSSES: readonly (readonly [string, (root: string) => void, string])[] = [
 
 describe.each(LOSSES)('after the loss of %s', (_, lose, offsets) => {
   const lost = (): string => {
-    const root = copyFixture('broker-4.1.0')
+    const root = partOfRoot('keyed-0', 'orders-none-0')
     lose(root)
     return root
   }
@@ -221,7 +222,7 @@ it('a lost end is found among logs that a start opens later', async () => {
 
 describe('a wrong checksum in a closed log', () => {
   function damaged(): string {
-    const root = copyFixture('broker-4.1.0')
+    const root = partOfRoot('orders-none-0')
     const file = join(root, 'orders-none-0', logFileName(900n))
     const bytes = readFileSync(file)
     bytes.writeUInt8(bytes.readUInt8(200) ^ 0xff, 200)

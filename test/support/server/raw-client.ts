@@ -34,7 +34,8 @@ export class RawClient {
   }
 
   static async connect(port: number, host = '127.0.0.1'): Promise<RawClient> {
-    const socket = connect({ port, host, allowHalfOpen: true })
+    // The socket closes when the broker ends the connection, which a broker that stops waits for.
+    const socket = connect({ port, host })
     await once(socket, 'connect')
     return new RawClient(socket)
   }
