@@ -9,6 +9,7 @@ import { authoritiesOf, certificatesOf } from '../../src/client/key-stores.ts'
 import Topics from '../../src/commands/topics.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { part } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 
 const pathOf = (name: string): string => join(FIXTURES, 'logins', name)
@@ -83,7 +84,7 @@ it.each(['changeit', undefined])('finds every truncation with the password %s', 
 
 it('finds every changed byte with the password', () => {
   const bytes = readFileSync(pathOf('ec.jks'))
-  for (const [at, byte] of bytes.entries()) {
+  for (const [at, byte] of part([...bytes.entries()], 7)) {
     const changed = Buffer.from(bytes).fill(byte ^ 0xff, at, at + 1)
     expect(readJks(changed, () => 'changeit', 'ssl.keystore')).toHaveProperty(
       'problem',

@@ -10,8 +10,9 @@ import { ENVELOPE } from '../../src/server/cluster-broker/exchanges.ts'
 import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
+import { EXHAUSTIVE } from '../support/part.ts'
 
-test('20,000 requests that wait fail in turns when their connection ends', async () => {
+test('thousands of requests that wait fail in turns when their connection ends', async () => {
   const controller = await MiniController.start()
   controller.isSilent = true
   const node = await NodeConnection.open(controller.address, {}, 600_000)
@@ -23,7 +24,8 @@ test('20,000 requests that wait fail in turns when their connection ends', async
     mostInATurn = Math.max(mostInATurn, ++inTurn)
     return error
   }
-  const errors = Array.from({ length: 20_000 }, () => node.send(ENVELOPE, request).catch(count))
+  const length = EXHAUSTIVE ? 20_000 : 3000
+  const errors = Array.from({ length }, () => node.send(ENVELOPE, request).catch(count))
   await node.close()
   const kinds = (await Promise.all(errors)).map((error) => error instanceof BrokerUnreachableError)
   expect(new Set(kinds)).toEqual(new Set([true]))

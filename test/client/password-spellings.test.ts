@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { readClientProperties } from '../../src/client/client-properties.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { partOfRow } from '../support/part.ts'
 import { makeCertificate } from '../support/server/certificate.ts'
 
 function saved(content: string | Buffer): string {
@@ -17,11 +18,23 @@ function saved(content: string | Buffer): string {
 const escaped = (text: string): string =>
   text.replace(/[^\n -~]/g, (it) => `\\u${it.charCodeAt(0).toString(16).padStart(4, '0')}`)
 
-describe.each<[string, (text: string) => string]>([
+const SPELLINGS: readonly (readonly [string, (text: string) => string])[] = [
   ['UTF-8', (text) => text],
   ['UTF-8 with a mark', (text) => `\ufeff${text}`],
   ['escapes', escaped],
-])('a password in %s', (_, encode) => {
+]
+const KEYTOOL_STORES = [
+  ['umlaut.jks', 'umlaut.jks'],
+  ['umlaut.p12', 'umlaut-trust.p12'],
+]
+const OPENSSL_STORES = [
+  ['pässwort', ''],
+  ['voilà', '-certpbe PBE-SHA1-3DES'],
+  ['密码🔑', '-certpbe PBE-SHA1-3DES -keypbe PBE-SHA1-3DES -macalg sha1'],
+] as const
+
+describe.each(SPELLINGS)('a password in %s', (spelling, encode) => {
+  const row = SPELLINGS.findIndex(([name]) => name === spelling)
   const read = (...lines: string[]): ReturnType<typeof readClientProperties> =>
     readClientProperties(saved(encode(['security.protocol=SSL', ...lines].join('\n'))), {})
   const store = (kind: string, path: string, password: string): string[] => [
@@ -29,21 +42,14 @@ describe.each<[string, (text: string) => string]>([
     `ssl.${kind}store.password=${password}`,
   ]
 
-  test.each([
-    ['umlaut.jks', 'umlaut.jks'],
-    ['umlaut.p12', 'umlaut-trust.p12'],
-  ])('opens %s and %s of keytool', async (...names) => {
+  test.each(partOfRow(row, KEYTOOL_STORES, 3))('opens %s and %s of keytool', async (...names) => {
     const [keys = '', trusted = ''] = names.map((name) => join(FIXTURES, 'logins', name))
     const lines = [...store('key', keys, 'pässwört€'), ...store('trust', trusted, 'pässwört€')]
     expect((await read(...lines)).certificate).toBeDefined()
     await expect(read(...store('trust', trusted, 'pásswört€'))).rejects.toThrow('is wrong')
   })
 
-  test.each([
-    ['pässwort', ''],
-    ['voilà', '-certpbe PBE-SHA1-3DES'],
-    ['密码🔑', '-certpbe PBE-SHA1-3DES -keypbe PBE-SHA1-3DES -macalg sha1'],
-  ])('opens a store of openssl with %s %s', async (password, flags) => {
+  test.each(partOfRow(row, OPENSSL_STORES, 3))('opens a store of openssl with %s %s', async (password, flags) => {
     const { certFile, keyFile, cert } = makeCertificate(temporaryFolder())
     const command = `pkcs12 -export ${flags}`.trim().split(' ')
     const parts = ['-in', certFile, '-inkey', keyFile, '-passout', `file:${saved(password)}`]

@@ -14,6 +14,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { logBytes, removeSegment } from '../support/folders/written-replicas.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, produce, source } from '../support/mirrored.ts'
+import { part } from '../support/part.ts'
 import { rootWith } from '../support/readers.ts'
 import { recordsIn } from '../support/restore.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
@@ -66,7 +67,7 @@ async function stateOf(root: string) {
   return { ...mirror.topics[0], notes: notes.join('\n') }
 }
 
-it.each<[string, (mirror: Mirrored) => void]>([
+const HARMS: [string, (mirror: Mirrored) => void][] = [
   ['its first log', ({ logOf }) => rmSync(logOf(0))],
   ['two middle segments', ({ logOf }) => [2, 3].forEach((at) => removeSegment(logOf(at)))],
   [
@@ -80,7 +81,9 @@ it.each<[string, (mirror: Mirrored) => void]>([
   ],
   ['its last log', ({ logOf }) => rmSync(logOf(-1))],
   ['a directory', ({ dir }) => rmSync(dir, { recursive: true })],
-])('a mirror that has lost %s copies it again', async (_, harm) => {
+]
+
+it.each(part(HARMS, 2))('a mirror that has lost %s copies it again', async (_, harm) => {
   const mirror = await mirrored('--keep=forever')
   const { root, dir, night } = mirror
   const [bytes, records] = [logBytes(dir), await recordsIn(dir)]

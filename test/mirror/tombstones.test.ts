@@ -18,6 +18,7 @@ import {
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { adminOf } from '../support/follower.ts'
 import { addressOf, commit, committed, once, source } from '../support/mirrored.ts'
+import { part } from '../support/part.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -139,12 +140,14 @@ it.each(['a=2 a=3', 'a a=3'])('keeps a late copy after %s', async (pairs) => {
   expect(await run(at(9000))).toEqual({ notes: [], reread: [] })
 })
 
-it.each([
+const MIRRORS = [
   { keepMs: Infinity },
   { keepMs: 0 },
   { keepMs: 0, internal: true },
   { policy: 'compact,delete' },
-])('copies a topic anew that has missed a tombstone, with %o', async (options) => {
+]
+
+it.each(part(MIRRORS, 3))('copies a topic anew that has missed a tombstone, with %o', async (options) => {
   const { root, put, run, compact } = await mirrored(options)
   await put('a b=2')
   await compact()

@@ -8,6 +8,7 @@ import { startBroker, startCluster } from '../../../src/server/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { part } from '../../support/part.ts'
 import { processWarnings } from '../../support/process-warnings.ts'
 import { BIN } from '../../support/run-bin.ts'
 import { avro, refusal, registryAt, servedRegistry } from '../../support/server/registry.ts'
@@ -164,7 +165,7 @@ describe('read-only', () => {
   describe.each([
     ['startBroker', (dir: string) => servedRegistry({ dir, readOnly: true })],
     ['serve', (dir: string) => serveCommand(dir, '--read-only')],
-  ])('%s', (_, start) => {
+  ])('%s', (name, start) => {
     it('serves all ids past a stale high watermark, and changes no file', async () => {
       const dir = copy()
       writeFileSync(join(dir, 'replication-offset-checkpoint'), '0\n1\n_schemas 0 1\n')
@@ -179,7 +180,7 @@ describe('read-only', () => {
       expect(folderState(dir)).toEqual(before)
     })
 
-    it.each([
+    const harms = [
       [
         'a wrong checksum',
         1,
@@ -191,7 +192,11 @@ describe('read-only', () => {
         (dir: string) => change(segment(dir, 0), (bytes) => bytes.fill(1, 8, 12)),
       ],
       ['a lost end', 4, (dir: string) => change(segment(dir, 3), () => '')],
-    ])('calls an id unknown after %s, and serves the others', async (_, id, harm) => {
+    ] as const
+    // The command needs a process for each.
+    const taken = name === 'serve' ? part(harms, 3) : harms
+
+    it.each(taken)('calls an id unknown after %s, and serves the others', async (_, id, harm) => {
       processWarnings()
       const dir = copy()
       harm(dir)

@@ -7,6 +7,7 @@ import { readFetch, type FetchPart } from '../../../src/server/replicas/fetch-re
 import type { ReplicaManager } from '../../../src/server/replicas/replica-manager.ts'
 import type { ReadResult } from '../../../src/server/replicas/replica-reader.ts'
 import type { Partition } from '../../../src/server/replicas/partition.ts'
+import { EXHAUSTIVE } from '../../support/part.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
@@ -70,7 +71,7 @@ it('an append reads the one partition that it changed, and others only when ther
 })
 
 it('many partitions are read in turns, and what is appended between them is found', async () => {
-  const { replicas, parts, partitionOf } = await servedParts(1001)
+  const { replicas, parts, partitionOf } = await servedParts(EXHAUSTIVE ? 1001 : PARTITIONS)
   const limits = { minBytes: 1, maxBytes: 1_000_000, isolation: 'read_uncommitted' } as const
   const steps = readFetch(replicas, { parts, ...limits })
   const reads = vi.spyOn(replicas, 'read')
