@@ -32,6 +32,8 @@ import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
+import { EXHAUSTIVE } from '../support/part.ts'
+import { rootWith } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 import { needLinux } from '../support/linux.ts'
 
@@ -53,6 +55,11 @@ async function all(
   for await (const record of records) into.push(record)
   return into
 }
+
+/** Every operation reads all of this log directory, so it has few records. */
+const ROOT_FOR_PROGRESS = EXHAUSTIVE
+  ? ROOT
+  : rootWith(temporaryFolder(), ['__consumer_offsets-0', 'appendtime-0', 'trimmed-0'])
 
 const outputFile = (name: string): string => join(temporaryFolder(), name)
 
@@ -134,7 +141,7 @@ describe.each<[string, (root: string, options: OperationOptions) => Promise<unkn
     const seen: Progress[] = []
     const partial = operation(jbodNode().second, { onNote: () => undefined })
     await (name.endsWith('Records') ? expect(partial).rejects.toThrow('incomplete') : partial)
-    await operation(ROOT, { onProgress: (progress) => seen.push(progress) })
+    await operation(ROOT_FOR_PROGRESS, { onProgress: (progress) => seen.push(progress) })
     const written = writes.flatMap((write) => write.mock.calls.map(([text]) => String(text)))
     for (const write of writes) write.mockRestore()
     expect(written.join('')).toBe('')

@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto'
-import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
-import { expect, it } from 'vitest'
+import { readFileSync, rmSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
+import { expect, it, onTestFinished } from 'vitest'
 import Verify from '../../../src/commands/verify.ts'
 import type { VerifyResult } from '../../../src/operations/verify/source.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -74,11 +74,19 @@ const DAMAGES: readonly (readonly [
   ],
 ]
 
+/** Each set is unpacked once, and each test puts back the object that it has harmed. */
+const SETS = new Map<string, TieredSet>()
+
 it.each(DAMAGES)(
   'names the object with %s, and reads on when asked to',
   async (_, name, suffix, harm, cause) => {
-    const set = new TieredSet(name)
+    const set = SETS.getOrInsertComputed(name, () => new TieredSet(name))
     const object = set.object('orders', 78, suffix)
+    const [bytes, { atime, mtime }] = [readFileSync(object), statSync(object)]
+    onTestFinished(() => {
+      writeFileSync(object, bytes)
+      utimesSync(object, atime, mtime)
+    })
     harm(object)
     const argv = [set.path('broker-1/orders-0'), '--remote', set.bucket, ...set.keyFlags]
     const truth = set.truth('orders-0')
