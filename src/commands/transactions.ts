@@ -7,7 +7,7 @@ import { logBytesOf, type PartitionPath } from '../sources/locate/resolve-path.t
 import type { Source } from '../sources/locate/source.ts'
 import { walkToEnd } from '../sources/operation.ts'
 import { doubtText } from '../sources/outcomes/lost-marker.ts'
-import type { CompletedTransaction } from '../sources/scan/open-transactions.ts'
+import type { CompletedTransaction } from '../sources/outcomes/open-transactions.ts'
 import {
   transactionalIdsOf,
   type TransactionalId,

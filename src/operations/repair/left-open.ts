@@ -6,7 +6,7 @@ import {
   TransactionOutcomes,
 } from '../../sources/outcomes/transaction-outcomes.ts'
 import type { LostMarker } from '../../sources/outcomes/lost-marker.ts'
-import { ongoingIn } from '../../sources/scan/open-transactions.ts'
+import { ongoingIn } from '../../sources/outcomes/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import type { RepairTarget, TransactionLeftOpen } from './result.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
@@ -46,7 +46,7 @@ export function transactionsLeftOpen(
 
 function readRemainder(fs: FileSystem, { dir, node }: RepairTarget, start: ProducersAt): Remainder {
   const transactions = new TransactionOutcomes(logPlace({ fs, dir, node }, 'whole'), { start })
-  const waiting = new Set(transactions.open.byProducer.keys())
+  const waiting = new Set(transactions.open.values().map(({ producerId }) => producerId))
   const { outcomes, shortened }: Remainder = { outcomes: new Map(), shortened: new Set() }
   const end = (
     ended: Pick<LostMarker, 'producerId' | 'outcome'> & { isInDoubt?: boolean },

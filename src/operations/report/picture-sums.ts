@@ -1,7 +1,7 @@
 import type { Batch } from '../../records/batch.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { LogWalk } from '../../storage/index.ts'
-import type { CompletedTransaction } from '../../sources/scan/open-transactions.ts'
+import type { CompletedTransaction } from '../../sources/outcomes/open-transactions.ts'
 import { type OnCountedBatch, SegmentSums } from '../summary/segment-stats.ts'
 import { addRate, newRate } from '../summary/stats-rate.ts'
 import { type TransactionOverview, TransactionSums } from '../summary/transactions.ts'

@@ -13,7 +13,7 @@ import {
   type ProducersAt,
   TransactionOutcomes,
 } from '../../sources/outcomes/transaction-outcomes.ts'
-import type { CompletedTransaction } from '../../sources/scan/open-transactions.ts'
+import type { CompletedTransaction } from '../../sources/outcomes/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
 import { type CoordinatorView, coordinatorViews } from './transaction-coordinator.ts'

@@ -10,7 +10,7 @@ import type { Absence } from '../losses/absence.ts'
 import type { Completeness, LogPlace } from '../locate/log-place.ts'
 import type { FormerLog } from '../locate/former-log.ts'
 import { MissingOffsets, type OffsetSpan } from '../losses/missing-offsets.ts'
-import type { OngoingTransaction } from '../scan/open-transactions.ts'
+import type { OngoingTransaction } from './open-transactions.ts'
 import { ListedAborts } from './listed-aborts.ts'
 
 /** What the later producer snapshots say of a transaction. */

@@ -13,7 +13,7 @@ import {
 } from '../../storage/index.ts'
 import { type FormerLog, offsetsOf } from '../locate/former-log.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
-import { type OngoingTransaction, OpenTransactions } from '../scan/open-transactions.ts'
+import { type OngoingTransaction, OpenTransactions } from './open-transactions.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { RepeatedWalks } from '../scan/repeated-walks.ts'
 

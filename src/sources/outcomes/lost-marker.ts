@@ -2,7 +2,7 @@ import { NO_TIMESTAMP } from '../../records/batch.ts'
 import { buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import type { Log } from '../../storage/index.ts'
 import { offsetsAre } from '../finding.ts'
-import type { CompletedTransaction } from '../scan/open-transactions.ts'
+import type { CompletedTransaction } from './open-transactions.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 
 /** The end of a transaction whose marker is lost. No intact batch has its `lastOffset`, and another lost marker only in a gap between collected files. */

@@ -4,7 +4,7 @@ import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
-import { type OngoingTransaction, OpenTransactions, outcomeOf } from '../scan/open-transactions.ts'
+import { type OngoingTransaction, OpenTransactions, outcomeOf } from './open-transactions.ts'
 import type { PartitionWalk } from '../scan/partition-walk.ts'
 import type { SnapshotBounds, TransactionEvidence } from './evidence.ts'
 import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
@@ -21,7 +21,8 @@ interface Hole extends OffsetSpan {
 
 /** A transaction that was open at a hole, and may have ended there. */
 interface Undecided extends SnapshotBounds {
-  readonly transaction: Readonly<OngoingTransaction>
+  /** The search replaces it at each later batch of the transaction. */
+  transaction: OngoingTransaction
   readonly endedBy: bigint
   /** The offset of its last record before the latest hole. */
   lastBeforeHole: bigint
@@ -30,7 +31,7 @@ interface Undecided extends SnapshotBounds {
 
 /** A transaction whose marker is lost. */
 interface Ended extends Pick<LostMarker, 'outcome' | 'isInDoubt'> {
-  readonly transaction: Readonly<OngoingTransaction>
+  readonly transaction: OngoingTransaction
   /** Where the marker may have been. */
   readonly spans: readonly OffsetSpan[]
   /** Where it ends if other markers have taken all offsets of the spans. */
@@ -64,7 +65,7 @@ export class MarkerSearch {
 
   constructor(evidence: TransactionEvidence, open: OpenTransactions) {
     this.#evidence = evidence
-    this.#open = new OpenTransactions(open.byProducer.values())
+    this.#open = new OpenTransactions(open.values())
   }
 
   /**
@@ -102,7 +103,7 @@ export class MarkerSearch {
   }
 
   #passGap(gap: OffsetSpan, isDamaged: boolean): void {
-    if (this.#open.byProducer.size === 0) return
+    if (this.#open.size === 0) return
     const span = isDamaged ? gap : this.#evidence.betweenSegments(gap)
     if (span === undefined) return
     const { missing, completeness } = this.#evidence
@@ -122,7 +123,7 @@ export class MarkerSearch {
     const { mayBeLoss } = hole
     this.#holes.push(hole)
     if (hole.isLoss) this.#lossEnd = hole.to
-    for (const transaction of this.#open.byProducer.values()) {
+    for (const transaction of this.#open.values()) {
       const known = this.#undecided.get(transaction.producerId)
       if (known === undefined) this.#examine(transaction, hole)
       else {
@@ -136,7 +137,7 @@ export class MarkerSearch {
     }
   }
 
-  #examine(transaction: Readonly<OngoingTransaction>, hole: Hole): void {
+  #examine(transaction: OngoingTransaction, hole: Hole): void {
     const { producerId, lastOffset } = transaction
     const bounds = this.#evidence.boundsOf(transaction, hole)
     if (bounds.openAt >= hole.to) return
@@ -163,6 +164,8 @@ export class MarkerSearch {
       else if (outcomeOf(batch) !== undefined) this.#follow(undecided, batch)
     }
     this.#open.observe(batch)
+    if (undecided !== undefined)
+      undecided.transaction = this.#open.get(batch.producerId) ?? undecided.transaction
   }
 
   /** @param batch the next one of its producer */
@@ -201,7 +204,7 @@ export class MarkerSearch {
     return isUnreported && this.#evidence.completeness !== 'whole'
   }
 
-  #abortInDoubt(transaction: Readonly<OngoingTransaction>, spans: readonly OffsetSpan[]): void {
+  #abortInDoubt(transaction: OngoingTransaction, spans: readonly OffsetSpan[]): void {
     const last = spans.at(-1)
     const sharedOffset = last && last.to - 1n
     this.#ended.push({ transaction, outcome: 'abort', isInDoubt: true, spans, sharedOffset })
@@ -223,7 +226,7 @@ export class MarkerSearch {
   }
 
   #passLogEnd(from: bigint, isDamaged: boolean): void {
-    if (this.#open.byProducer.size === 0) return
+    if (this.#open.size === 0) return
     const { aborts } = this.#evidence
     const absence = this.#evidence.afterEnd(from, isDamaged)
     const gap = this.#evidence.betweenSegments({ from, to: MAX_INT64 })

@@ -8,7 +8,7 @@ import {
   type CompletedTransaction,
   ongoingIn,
   OpenTransactions,
-} from '../scan/open-transactions.ts'
+} from './open-transactions.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { RepeatedWalks } from '../scan/repeated-walks.ts'
 import { TransactionEvidence } from './evidence.ts'
@@ -67,7 +67,7 @@ export class TransactionOutcomes {
   /** See {@link OpenTransactions.observe}. */
   observe(batch: Batch, offsets: BatchOffsets = batch): CompletedTransaction | undefined {
     const completed = this.open.observe(batch, offsets)
-    if (this.open.byProducer.size > 0) this.#nextOffset = offsets.lastOffset + 1n
+    if (this.open.size > 0) this.#nextOffset = offsets.lastOffset + 1n
     this.#isDamaged = false
     return completed
   }
@@ -79,7 +79,7 @@ export class TransactionOutcomes {
 
   /** Ends the transactions whose markers are lost between the last batch and the next one, in the order of the markers. */
   lostBefore(next: Pick<Batch, 'baseOffset'>): readonly LostMarker[] {
-    if (this.open.byProducer.size === 0) return NONE
+    if (this.open.size === 0) return NONE
     const to = next.baseOffset
     const from = this.#nextOffset
     if (to <= from) return NONE
@@ -88,9 +88,7 @@ export class TransactionOutcomes {
     for (let marker = this.#ahead.at(-1); marker !== undefined; marker = this.#ahead.at(-1)) {
       if (marker.lastOffset >= to) break
       this.#ahead.pop()
-      if (marker.lastOffset < from || !this.open.byProducer.has(marker.producerId)) continue
-      this.open.end(marker.producerId)
-      lost.push(marker)
+      if (marker.lastOffset >= from && this.open.end(marker.producerId)) lost.push(marker)
     }
     return lost
   }

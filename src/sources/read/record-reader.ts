@@ -16,7 +16,7 @@ import {
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
 import type { ProducersAt } from '../outcomes/transaction-outcomes.ts'
-import type { OngoingTransaction } from '../scan/open-transactions.ts'
+import type { OngoingTransaction } from '../outcomes/open-transactions.ts'
 import { type FalseNames, falseNames, withRightNames } from '../scan/false-names.ts'
 import {
   PartitionWalk,
@@ -27,7 +27,7 @@ import { backwardStarts, type ListedLog } from './backward-starts.ts'
 import { CommittedRecords, type ReadPlace } from './committed-records.ts'
 import { type LookaheadOptions, TransactionLookahead } from './transaction-lookahead.ts'
 import type { Batch } from '../../records/batch.ts'
-import { IndexedAborts } from './indexed-aborts.ts'
+import { IndexedAborts } from '../outcomes/indexed-aborts.ts'
 import { startOfLastRecords } from './last-records.ts'
 import { RecordPass, type Selection } from './record-pass.ts'
 import { TransactionView } from './transaction-view.ts'

@@ -1,10 +1,9 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
-import { baseOffsetOf, type Int64, int64From, producerIdOf } from '../scan/aborted-ranges.ts'
-import type { OngoingTransaction } from '../scan/open-transactions.ts'
-import type { TransactionPart } from '../scan/transaction-tracker.ts'
-import type { IndexedAborts } from './indexed-aborts.ts'
+import { baseOffsetOf, type Int64, int64From, producerIdOf } from '../outcomes/int64.ts'
+import type { OngoingTransaction, TransactionPart } from '../outcomes/open-transactions.ts'
+import type { IndexedAborts } from '../outcomes/indexed-aborts.ts'
 import { TransactionScan, type TransactionScanOptions } from './transaction-scan.ts'
 
 export interface LookaheadOptions extends Omit<
@@ -54,7 +53,7 @@ export class TransactionLookahead {
     const begun = this.#begunFor(offset)
     if (begun.before?.isAborted(batch) === true) return 'aborted'
     if (offset >= begun.decidedBelow && !this.#scanToMarker(begun, batch)) return 'open'
-    return begun.scan.tracker.aborted.has(producerIdOf(batch), offset) ? 'aborted' : 'committed'
+    return begun.scan.aborted.has(producerIdOf(batch), offset) ? 'aborted' : 'committed'
   }
 
   /** After {@link outcomeOf}: defined if that outcome is a guess, because the marker is missing. */
@@ -68,9 +67,7 @@ export class TransactionLookahead {
   openAfter(offset: bigint): OngoingTransaction[] {
     const { scan } = this.#begunFor(offset)
     while (scan.nextOffset <= offset && scan.advance(offset + 1n));
-    return [...scan.outcomes.open.byProducer.values()]
-      .filter(({ firstOffset }) => firstOffset <= offset)
-      .map((it) => ({ ...it }))
+    return scan.outcomes.open.values().filter(({ firstOffset }) => firstOffset <= offset)
   }
 
   /** The reader has met damage, next to which a header may be false. */
@@ -90,24 +87,23 @@ export class TransactionLookahead {
     this.#begun?.scan.close()
   }
 
-  /** False if the log ends first. */
-  #scanToMarker(begun: Begun, { producerId, baseOffset }: TransactionPart): boolean {
-    // Each read of these two fields of a stored batch makes a bigint.
-    const batch = { producerId, baseOffset }
-    const offset = int64From(baseOffset)
+  /** Scans until the transaction of a batch has ended. Returns false if the log ends first. */
+  #scanToMarker(begun: Begun, batch: TransactionPart): boolean {
+    const offset = baseOffsetOf(batch)
     const { scan } = begun
-    if (!isOpen(scan, batch)) return true
+    const isUndecided = (): boolean => scan.nextOffset <= offset || scan.outcomes.open.has(batch)
+    if (!isUndecided()) return true
     // At damage the scan begins again, and forgets what it has decided.
     begun.decidedBelow = 0
-    while (isOpen(scan, batch)) {
+    while (isUndecided()) {
       if (begun.isFinished) return false
-      if (scan.tracker.aborted.forgetBelow(offset)) begun.from = offset
+      if (scan.aborted.forgetBelow(offset)) begun.from = offset
       if (scan.advance()) continue
       if (this.#options.follow) return false
       scan.finish()
       begun.isFinished = true
     }
-    begun.decidedBelow = int64From(lowest(scan.nextOffset, scan.tracker.lastStableOffset))
+    begun.decidedBelow = int64From(lowest(scan.nextOffset, scan.lastStableOffset))
     return true
   }
 
@@ -123,22 +119,6 @@ export class TransactionLookahead {
     })
     if (this.#mustCheck) scan.beginChecked()
     const from = before === undefined ? int64From(start.from) : 0
-    return (this.#begun = {
-      from,
-      scan,
-      before,
-      isFinished: false,
-      decidedBelow: 0,
-    })
+    return (this.#begun = { from, scan, before, isFinished: false, decidedBelow: 0 })
   }
-}
-
-/** Whether a scan has yet to reach a batch, or the end of its transaction. */
-function isOpen(
-  scan: TransactionScan,
-  { producerId, baseOffset }: Pick<TransactionPart, 'producerId' | 'baseOffset'>,
-): boolean {
-  if (scan.nextOffset <= baseOffset) return true
-  const open = scan.outcomes.open.byProducer.get(producerId)
-  return open !== undefined && open.firstOffset <= baseOffset
 }

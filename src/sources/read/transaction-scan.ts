@@ -2,14 +2,14 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { SegmentContext } from '../../storage/index.ts'
+import type { LogPlace } from '../locate/log-place.ts'
+import { AbortedRanges } from '../outcomes/aborted-ranges.ts'
+import { int64From } from '../outcomes/int64.ts'
 import type { LostMarker } from '../outcomes/lost-marker.ts'
 import { type ProducersAt, TransactionOutcomes } from '../outcomes/transaction-outcomes.ts'
-import type { BatchOffsets } from '../scan/open-transactions.ts'
+import type { BatchOffsets, CompletedTransaction } from '../outcomes/open-transactions.ts'
 import { PartitionWalk, type WalkEvent } from '../scan/partition-walk.ts'
-import { TransactionRun } from '../scan/transaction-run.ts'
-import { TransactionTracker } from '../scan/transaction-tracker.ts'
 import { isDamage } from './damage.ts'
-import type { LogPlace } from '../locate/log-place.ts'
 
 /** The size of a batch with a transaction marker. */
 const MARKER_BYTES = 78
@@ -29,15 +29,18 @@ interface Scan {
   readonly isChecked: boolean
   readonly walker: PartitionWalk
   readonly outcomes: TransactionOutcomes
-  readonly tracker: TransactionTracker
-  readonly run: TransactionRun
+  readonly aborted: AbortedRanges
+  highWatermark: bigint
+  /** The transactions whose markers are at or above the high watermark, and so still hold the last stable offset back. */
+  unreplicated: CompletedTransaction[]
   /** Two batches overlap, and either may be false: the lowest offset that they can have, and the byte position between them. */
   overlap?: { readonly from: bigint; readonly position: number } | undefined
 }
 
 /**
- * A walk that finds out how transactions have ended. It reads headers, and begins again with all checks if it meets damage, because a
- * header next to damage may be false. Close it.
+ * A walk ahead of a reader, which finds the open and the aborted transactions from their markers, even if a transaction index is
+ * missing or wrong. It reads headers, and begins again with all checks if it meets damage, because a header next to damage may be
+ * false. Close it.
  */
 export class TransactionScan {
   readonly #options: TransactionScanOptions
@@ -52,8 +55,8 @@ export class TransactionScan {
     return this.#scan.isChecked
   }
 
-  get tracker(): TransactionTracker {
-    return this.#scan.tracker
+  get aborted(): AbortedRanges {
+    return this.#scan.aborted
   }
 
   get outcomes(): TransactionOutcomes {
@@ -65,14 +68,27 @@ export class TransactionScan {
     return this.#scan.walker.wantedOffset
   }
 
+  /** The offset of the first transaction that has not ended below the high watermark, or else the high watermark. */
+  get lastStableOffset(): bigint {
+    const { outcomes, unreplicated, highWatermark } = this.#scan
+    let stable = lowest(highWatermark, outcomes.open.firstOffset)
+    for (const { firstOffset } of unreplicated) if (firstOffset < stable) stable = firstOffset
+    return stable
+  }
+
+  raiseHighWatermark(offset: bigint): void {
+    const scan = this.#scan
+    scan.highWatermark = offset
+    scan.unreplicated = scan.unreplicated.filter(({ lastOffset }) => lastOffset >= offset)
+  }
+
   #begin(read: 'headers' | 'whole'): Scan {
     const { log, context, start, follow, highWatermark } = this.#options
     const isChecked = read === 'whole'
     const corrects = isChecked && !follow
-    const outcomes = new TransactionOutcomes({ ...log, fs: context.fs }, { start })
-    const tracker = new TransactionTracker(highWatermark, outcomes.open)
     return {
       isChecked,
+      outcomes: new TransactionOutcomes({ ...log, fs: context.fs }, { start }),
       walker: new PartitionWalk(context, {
         read,
         startOffset: start.from,
@@ -80,9 +96,9 @@ export class TransactionScan {
         corrects,
         doubtsBelow: MAX_INT64,
       }),
-      outcomes,
-      tracker,
-      run: new TransactionRun(outcomes.open, tracker.aborted),
+      aborted: new AbortedRanges(),
+      highWatermark,
+      unreplicated: [],
     }
   }
 
@@ -106,7 +122,7 @@ export class TransactionScan {
         this.#scan.overlap = undefined
       const isInOrder = isChecked || event.claim.baseOffset >= expected
       if (isInOrder && this.#take(event.batch, event.claim)) {
-        this.#takeBuffered(endOffset)
+        this.#passBuffered(endOffset)
         return true
       }
     } else if (event.kind !== 'damage') {
@@ -127,13 +143,26 @@ export class TransactionScan {
     this.#scan.walker.close()
   }
 
-  #takeBuffered(endOffset: bigint): void {
-    const { walker, outcomes, tracker, run, overlap } = this.#scan
+  #passBuffered(endOffset: bigint): void {
+    const { walker, outcomes, highWatermark, overlap } = this.#scan
     if (overlap !== undefined) return
     const from = walker.nextOffset
-    walker.passBuffered(Number(lowest(endOffset, tracker.highWatermark)), run.take)
-    run.end()
+    walker.passBuffered(Number(lowest(endOffset, highWatermark)), this.#takeBuffered)
     if (walker.nextOffset > from) outcomes.passed(walker.nextOffset)
+  }
+
+  /** A buffered batch has its checksum, follows no gap and is below the high watermark, so it needs none of the checks of `#take`. */
+  readonly #takeBuffered = (batch: Batch): boolean => {
+    const { outcomes, aborted } = this.#scan
+    try {
+      const ended = outcomes.open.track(batch)
+      if (ended?.outcome === 'abort')
+        aborted.add(ended.producerId, ended.firstOffset, ended.lastOffset)
+      return true
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      return false
+    }
   }
 
   /** A marker that is left out for an overlap may be the true batch, and its checksum proves the outcome in any case. */
@@ -150,7 +179,7 @@ export class TransactionScan {
 
   /** @returns false for a damaged batch, which reading comes upon too, and reports */
   #take(header: Batch, offsets: BatchOffsets): boolean {
-    const { walker, outcomes, tracker, isChecked, overlap } = this.#scan
+    const { walker, outcomes, isChecked, overlap } = this.#scan
     try {
       const needsCheck = !isChecked && this.#mayBeMarker(header)
       const batch = needsCheck ? walker.whole(header) : header
@@ -159,7 +188,7 @@ export class TransactionScan {
       const completed = outcomes.observe(batch, offsets)
       // A marker whose offset has grown beyond the high watermark would end reading before the damage.
       const isReplicated = overlap && overlap.from < this.#options.highWatermark
-      if (completed !== undefined) tracker.add(completed, isReplicated)
+      if (completed !== undefined) this.#add(completed, isReplicated)
       return true
     } catch (error) {
       if (!isDamage(error)) throw error
@@ -169,14 +198,19 @@ export class TransactionScan {
 
   /** A marker with damaged attributes still has its size. */
   #mayBeMarker({ isControl, sizeInBytes }: Batch): boolean {
-    return (
-      isControl || (sizeInBytes === MARKER_BYTES && this.#scan.outcomes.open.byProducer.size > 0)
-    )
+    return isControl || (sizeInBytes === MARKER_BYTES && this.#scan.outcomes.open.size > 0)
   }
 
   #addLost(markers: readonly LostMarker[]): void {
     const { checkpoint } = this.#options
     for (const marker of markers)
-      this.#scan.tracker.add(marker, checkpoint === undefined || marker.lastOffset < checkpoint)
+      this.#add(marker, checkpoint === undefined || marker.lastOffset < checkpoint)
+  }
+
+  #add(txn: CompletedTransaction, isReplicated = txn.lastOffset < this.#scan.highWatermark): void {
+    const { producerId, firstOffset, lastOffset, outcome } = txn
+    if (!isReplicated) this.#scan.unreplicated.push(txn)
+    if (outcome === 'abort')
+      this.aborted.add(int64From(producerId), int64From(firstOffset), int64From(lastOffset))
   }
 }

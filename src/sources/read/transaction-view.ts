@@ -1,9 +1,10 @@
 import { lowest } from '../../base/collections/highest.ts'
+import { baseOffsetOf, producerIdOf } from '../outcomes/int64.ts'
 import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
 import type { ProducersAt } from '../outcomes/transaction-outcomes.ts'
 import { PartitionWalk } from '../scan/partition-walk.ts'
-import type { TransactionPart } from '../scan/transaction-tracker.ts'
-import type { IndexedAborts } from './indexed-aborts.ts'
+import type { TransactionPart } from '../outcomes/open-transactions.ts'
+import type { IndexedAborts } from '../outcomes/indexed-aborts.ts'
 import { TransactionScan, type TransactionScanOptions } from './transaction-scan.ts'
 
 export interface TransactionViewOptions extends TransactionScanOptions {
@@ -32,7 +33,7 @@ export class TransactionView {
       while (this.#scan.advance());
     }
     if (!this.#options.follow) this.#scan.finish()
-    this.lastStableOffset = this.#scan.tracker.lastStableOffset
+    this.lastStableOffset = this.#scan.lastStableOffset
     this.#include(this.lastStableOffset)
   }
 
@@ -55,7 +56,7 @@ export class TransactionView {
   /** A damaged producer id looks like a transaction that never ends. */
   #isHeldByDamage(): boolean {
     const { context, start, highWatermark } = this.#options
-    const startOffset = this.#scan.tracker.lastStableOffset
+    const startOffset = this.#scan.lastStableOffset
     if (startOffset < start.from || startOffset >= highWatermark) return false
     const [first] = new PartitionWalk(context, { read: 'whole', startOffset })
     return first?.kind === 'damage'
@@ -65,9 +66,8 @@ export class TransactionView {
   refresh(highWatermark: bigint | undefined): void {
     this.#scan.outcomes.refresh()
     while (this.#scan.advance());
-    const { tracker, nextOffset } = this.#scan
-    tracker.raiseHighWatermark(highWatermark ?? nextOffset)
-    this.lastStableOffset = tracker.lastStableOffset
+    this.#scan.raiseHighWatermark(highWatermark ?? this.#scan.nextOffset)
+    this.lastStableOffset = this.#scan.lastStableOffset
   }
 
   /** It grows with {@link refresh}. */
@@ -76,12 +76,15 @@ export class TransactionView {
   }
 
   isAborted(batch: TransactionPart): boolean {
-    if (batch.isTransactional) this.#include(batch.baseOffset)
-    return this.#scan.tracker.isAborted(batch) || this.#options.before?.isAborted(batch) === true
+    if (!batch.isTransactional) return false
+    this.#include(batch.baseOffset)
+    if (batch.isControl) return false
+    if (this.#scan.aborted.has(producerIdOf(batch), baseOffsetOf(batch))) return true
+    return this.#options.before?.isAborted(batch) === true
   }
 
   isCommitted(batch: TransactionPart): boolean {
-    return !this.isAborted(batch) && this.#scan.tracker.isCommitted(batch)
+    return !this.isAborted(batch) && !this.#scan.outcomes.open.has(batch)
   }
 
   close(): void {

@@ -20,11 +20,11 @@ import {
   type LogPosition,
   type WalkedFile,
 } from '../../scan/walked-range.ts'
-import { IndexedAborts } from '../indexed-aborts.ts'
+import { IndexedAborts } from '../../outcomes/indexed-aborts.ts'
 import { RecordPass, type Selection, type SourcePass, type Transactions } from '../record-pass.ts'
 import type { RecordSource } from '../record-source.ts'
 import { TransactionLookahead } from '../transaction-lookahead.ts'
-import type { TransactionPart } from '../../scan/transaction-tracker.ts'
+import type { TransactionPart } from '../../outcomes/open-transactions.ts'
 import { BatchMarks } from './batch-marks.ts'
 import { giveUp, MAX_BATCH_BYTES, type Piece } from './job.ts'
 

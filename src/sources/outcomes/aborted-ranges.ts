@@ -1,31 +1,8 @@
-import type { Batch } from '../../records/batch.ts'
-import { OFFSET_POSITION, PRODUCER_ID_POSITION } from '../../records/layout.ts'
-import { RecordBatch } from '../../records/record-batch.ts'
-
-/**
- * An int64 that is a bigint only where a number would round it. A bigint for each batch would cost more than reading
- * it.
- */
-export type Int64 = number | bigint
+import type { Int64 } from './int64.ts'
 
 /** Below so many transactions, forgetting is not worth a pass over the producers. */
 const LEAST_TO_FORGET = 16_384
 const MOST_IN_HEAP = 1024
-
-export function int64From(value: bigint): Int64 {
-  const number = Number(value)
-  return Number.isSafeInteger(number) ? number : value
-}
-
-export function baseOffsetOf(batch: Pick<Batch, 'baseOffset'>): Int64 {
-  const number = batch instanceof RecordBatch ? batch.int64Number(OFFSET_POSITION) : NaN
-  return Number.isSafeInteger(number) ? number : int64From(batch.baseOffset)
-}
-
-export function producerIdOf(batch: Pick<Batch, 'producerId'>): Int64 {
-  const number = batch instanceof RecordBatch ? batch.int64Number(PRODUCER_ID_POSITION) : NaN
-  return Number.isSafeInteger(number) ? number : int64From(batch.producerId)
-}
 
 /** The offsets of aborted transactions, at two numbers for each. */
 export class AbortedRanges {

@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import { CorruptSnapshotError } from '../../base/errors.ts'
-import type { Batch } from '../../records/batch.ts'
 import {
   ABORTED_TXN_BYTES,
   abortedTxnAt,
@@ -12,8 +11,10 @@ import {
   txnIndexFileName,
 } from '../../storage/index.ts'
 import { offsetsOf } from '../locate/former-log.ts'
-import { MAX_TXN_INDEX_BYTES } from '../outcomes/listed-aborts.ts'
-import { AbortedRanges, int64From } from '../scan/aborted-ranges.ts'
+import { MAX_TXN_INDEX_BYTES } from './listed-aborts.ts'
+import { AbortedRanges } from './aborted-ranges.ts'
+import { int64From } from './int64.ts'
+import type { TransactionPart } from './open-transactions.ts'
 
 /**
  * The aborted transactions of segments that are too costly to walk ahead of the reader, from their transaction indexes. An abort is
@@ -43,13 +44,9 @@ export class IndexedAborts {
     this.#bases = [...bases].sort((a, b) => (a < b ? -1 : 1))
   }
 
-  isAborted({
-    isTransactional,
-    isControl,
-    producerId,
-    baseOffset,
-  }: Pick<Batch, 'isTransactional' | 'isControl' | 'producerId' | 'baseOffset'>): boolean {
-    if (!isTransactional || isControl || baseOffset >= this.endOffset) return false
+  /** @param batch has records of a transaction */
+  isAborted({ producerId, baseOffset }: TransactionPart): boolean {
+    if (baseOffset >= this.endOffset) return false
     if (this.#from === undefined || baseOffset < this.#from) this.#startAt(baseOffset)
     const offset = int64From(baseOffset)
     while (baseOffset >= this.#decidedTo) {

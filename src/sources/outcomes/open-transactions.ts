@@ -1,0 +1,170 @@
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { highest } from '../../base/collections/highest.ts'
+import type { Batch } from '../../records/batch.ts'
+import { CONTROL_RECORD_TYPES, readControlRecordType } from '../../records/control-record.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
+import { RecordCursor } from '../../records/record.ts'
+import type { ProducerSnapshotEntry } from '../../storage/index.ts'
+import { baseOffsetOf, type Int64, int64From, lastOffsetOf, producerIdOf } from './int64.ts'
+
+export interface CompletedTransaction {
+  readonly producerId: bigint
+  readonly firstOffset: bigint
+  /** The offset of the marker. */
+  readonly lastOffset: bigint
+  readonly outcome: 'commit' | 'abort'
+  /** The files beside the log tell the outcome. For a commit, `lastOffset` is only an offset that the marker may have had. */
+  readonly isMarkerLost?: true
+}
+
+export interface OngoingTransaction {
+  readonly producerId: bigint
+  readonly firstOffset: bigint
+  /** The epoch and the last offset are those of the transaction's newest batch. */
+  readonly producerEpoch: number
+  readonly lastOffset: bigint
+}
+
+export type BatchOffsets = Pick<Batch, 'baseOffset' | 'lastOffset'>
+
+/** The fields that tie a batch, or the rest of one, to its transaction. */
+export type TransactionPart = Pick<
+  Batch,
+  'isTransactional' | 'isControl' | 'producerId' | 'baseOffset'
+>
+
+/** A transaction without bigints. Its marker sets `outcome`, and moves `lastOffset` to the marker. */
+interface Tracked {
+  readonly producerId: Int64
+  readonly firstOffset: Int64
+  producerEpoch: number
+  lastOffset: Int64
+  outcome?: CompletedTransaction['outcome'] | undefined
+}
+
+/** All markers share one cursor, because a new one costs more than reading a marker. */
+const cursor = new RecordCursor(Buffer.alloc(0), 0, {})
+
+/** The transactions that a producer snapshot has open. */
+export function ongoingIn(producers: readonly ProducerSnapshotEntry[]): OngoingTransaction[] {
+  return producers
+    .filter(({ currentTxnFirstOffset }) => currentTxnFirstOffset >= 0n)
+    .map(({ producerId, producerEpoch, currentTxnFirstOffset: firstOffset, lastOffset }) => ({
+      producerId,
+      producerEpoch,
+      firstOffset,
+      lastOffset: highest(firstOffset, lastOffset),
+    }))
+}
+
+/** The outcome in a marker; undefined for any other batch, and for a marker that the cleaner has emptied. A control batch must be whole. */
+export function outcomeOf(batch: Batch): CompletedTransaction['outcome'] | undefined {
+  if (!batch.isControl || !(batch instanceof RecordBatch)) return undefined
+  const bytes = batch.moveCursor(cursor)
+  if (!cursor.next()) return undefined
+  // A key of version 0 is its type as an int32, so the usual marker needs no view of its key.
+  const type =
+    (cursor.keyLength === 4 ? CONTROL_RECORD_TYPES[bytes.readInt32BE(cursor.keyStart)] : null) ??
+    readControlRecordType(cursor.key(), batch.place)
+  if (type === 'COMMIT') return 'commit'
+  return type === 'ABORT' ? 'abort' : undefined
+}
+
+/** Pairs the first batch of each transaction with its marker. Only the open transactions are in memory. */
+export class OpenTransactions {
+  readonly #byProducer = new Map<Int64, Tracked>()
+
+  /** @param ongoing the transactions that are open where the observed batches begin */
+  constructor(ongoing: Iterable<OngoingTransaction> = []) {
+    for (const { producerId, firstOffset, producerEpoch, lastOffset } of ongoing)
+      this.#begin(
+        int64From(producerId),
+        int64From(firstOffset),
+        producerEpoch,
+        int64From(lastOffset),
+      )
+  }
+
+  get size(): number {
+    return this.#byProducer.size
+  }
+
+  /** The offset at which the oldest open transaction begins; `MAX_INT64` if none is open. */
+  get firstOffset(): bigint {
+    let oldest: Int64 = MAX_INT64
+    for (const { firstOffset } of this.#byProducer.values())
+      if (firstOffset < oldest) oldest = firstOffset
+    return BigInt(oldest)
+  }
+
+  /** The open transaction of a producer. Later batches do not change the result. */
+  get(producerId: bigint): OngoingTransaction | undefined {
+    const open = this.#byProducer.get(int64From(producerId))
+    return open && ongoingOf(open)
+  }
+
+  /** All open transactions. Later batches do not change the result. */
+  values(): OngoingTransaction[] {
+    return Array.from(this.#byProducer.values(), ongoingOf)
+  }
+
+  /** Whether a batch has records of a transaction that is open. */
+  has(batch: TransactionPart): boolean {
+    if (!batch.isTransactional || batch.isControl) return false
+    const open = this.#byProducer.get(producerIdOf(batch))
+    return open !== undefined && open.firstOffset <= baseOffsetOf(batch)
+  }
+
+  /**
+   * Takes in the next batch, and returns the transaction that it ends, if any. A control batch must be whole.
+   * @param offsets replace those in the header of the batch
+   */
+  observe(batch: Batch, offsets: BatchOffsets = batch): CompletedTransaction | undefined {
+    const ended = this.track(batch, offsets)
+    if (ended?.outcome === undefined) return undefined
+    const { producerId, firstOffset, lastOffset } = ongoingOf(ended)
+    return { producerId, firstOffset, lastOffset, outcome: ended.outcome }
+  }
+
+  /** {@link observe} for a hot loop, which cannot afford bigints in the result. */
+  track(batch: Batch, offsets: BatchOffsets = batch): Readonly<Tracked> | undefined {
+    if (!batch.isTransactional || !batch.hasProducerId) return undefined
+    const producerId = producerIdOf(batch)
+    const lastOffset = lastOffsetOf(offsets)
+    const open = this.#byProducer.get(producerId)
+    if (batch.isControl) {
+      const outcome = outcomeOf(batch)
+      if (outcome === undefined || open === undefined) return undefined
+      this.#byProducer.delete(producerId)
+      open.outcome = outcome
+      open.lastOffset = lastOffset
+      return open
+    }
+    if (open === undefined)
+      this.#begin(producerId, baseOffsetOf(offsets), batch.producerEpoch, lastOffset)
+    else {
+      open.producerEpoch = batch.producerEpoch
+      open.lastOffset = lastOffset
+    }
+    return undefined
+  }
+
+  /** Ends a producer's transaction without a marker, and returns whether it had one open. */
+  end(producerId: bigint): boolean {
+    return this.#byProducer.delete(int64From(producerId))
+  }
+
+  #begin(producerId: Int64, firstOffset: Int64, producerEpoch: number, lastOffset: Int64): void {
+    const open = { producerId, firstOffset, producerEpoch, lastOffset, outcome: undefined }
+    this.#byProducer.set(producerId, open)
+  }
+}
+
+function ongoingOf(open: Tracked): OngoingTransaction {
+  return {
+    producerId: BigInt(open.producerId),
+    firstOffset: BigInt(open.firstOffset),
+    producerEpoch: open.producerEpoch,
+    lastOffset: BigInt(open.lastOffset),
+  }
+}
