@@ -1,10 +1,8 @@
 import { join } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { type FileSystem, readSnapshotFile, snapshotFileName } from '../../storage/index.ts'
-import {
-  type ProducersAt,
-  TransactionOutcomes,
-} from '../../sources/outcomes/transaction-outcomes.ts'
+import type { ProducersAt } from '../../sources/outcomes/side-files.ts'
+import { TransactionOutcomes } from '../../sources/outcomes/transaction-outcomes.ts'
 import type { LostMarker } from '../../sources/outcomes/lost-marker.ts'
 import { ongoingIn } from '../../sources/outcomes/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'

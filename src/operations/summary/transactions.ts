@@ -1,18 +1,9 @@
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
-import {
-  type FileSystem,
-  hasLiveWriter,
-  type Log,
-  readSnapshotFile,
-  snapshotFileName,
-  traceTransactions,
-} from '../../storage/index.ts'
+import { type FileSystem, hasLiveWriter, type Log, traceTransactions } from '../../storage/index.ts'
 import type { TransactionInDoubt } from '../../sources/outcomes/lost-marker.ts'
-import {
-  type ProducersAt,
-  TransactionOutcomes,
-} from '../../sources/outcomes/transaction-outcomes.ts'
+import { findProducersAt, type ProducersAt } from '../../sources/outcomes/side-files.ts'
+import { TransactionOutcomes } from '../../sources/outcomes/transaction-outcomes.ts'
 import type { CompletedTransaction } from '../../sources/outcomes/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { type Inspected, inspectToEnd } from './inspect.ts'
@@ -20,9 +11,7 @@ import { type CoordinatorView, coordinatorViews } from './transaction-coordinato
 import type { OffsetSpan } from '../../sources/losses/missing-offsets.ts'
 import { inspectLog } from '../../sources/locate/partition-log.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
-import { join } from 'node:path'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
-import { ifIntact } from '../../base/machine-failure.ts'
 import { unlisted } from '../../sources/scan/partition-listing.ts'
 
 export interface OpenTransaction {
@@ -267,7 +256,5 @@ function producersAtLocalStart(
   { node, dir }: PartitionPath,
 ): ProducersAt | undefined {
   const start = remoteOffsetsOf(node, dir)?.localLogStartOffset
-  if (start === undefined) return undefined
-  const producers = ifIntact(() => readSnapshotFile(fs, join(dir, snapshotFileName(start))))
-  return producers && { from: start, producers }
+  return start === undefined ? undefined : findProducersAt({ fs, dir }, start)
 }

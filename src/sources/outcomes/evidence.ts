@@ -1,17 +1,12 @@
-import { join } from 'node:path'
 import { countUpTo } from '../../base/collections/count-while.ts'
-import { ifIntact } from '../../base/machine-failure.ts'
-import {
-  type ProducerSnapshotEntry,
-  readSnapshotFile,
-  snapshotFileName,
-} from '../../storage/index.ts'
+import type { ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { Absence } from '../losses/absence.ts'
 import type { Completeness, LogPlace } from '../locate/log-place.ts'
 import type { FormerLog } from '../locate/former-log.ts'
 import { MissingOffsets, type OffsetSpan } from '../losses/missing-offsets.ts'
 import type { OngoingTransaction } from './open-transactions.ts'
 import { ListedAborts } from './listed-aborts.ts'
+import { findProducersAt } from './side-files.ts'
 
 /** What the later producer snapshots say of a transaction. */
 export interface SnapshotBounds {
@@ -90,8 +85,7 @@ export class TransactionEvidence {
 
   #producersAt(offset: bigint): Producers | undefined {
     if (!this.#snapshots.has(offset)) {
-      const { fs, dir } = this.#former
-      const entries = ifIntact(() => readSnapshotFile(fs, join(dir, snapshotFileName(offset))))
+      const entries = findProducersAt(this.#former, offset)?.producers
       this.#snapshots.set(offset, entries && new Map(entries.map((it) => [it.producerId, it])))
     }
     return this.#snapshots.get(offset)

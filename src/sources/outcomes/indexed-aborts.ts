@@ -1,20 +1,17 @@
 import { join } from 'node:path'
-import { CorruptSnapshotError } from '../../base/errors.ts'
+import { lowest } from '../../base/collections/highest.ts'
 import {
-  ABORTED_TXN_BYTES,
-  abortedTxnAt,
-  readSnapshotFile,
+  offsetsOfFiles,
   segmentBases,
   type SegmentContext,
   snapshotFileName,
   TXN_INDEX_SUFFIX,
   txnIndexFileName,
 } from '../../storage/index.ts'
-import { offsetsOf } from '../locate/former-log.ts'
-import { MAX_TXN_INDEX_BYTES } from './listed-aborts.ts'
 import { AbortedRanges } from './aborted-ranges.ts'
 import { int64From } from './int64.ts'
-import type { TransactionPart } from './open-transactions.ts'
+import { ongoingIn, OpenTransactions, type TransactionPart } from './open-transactions.ts'
+import { findProducersAt, readTxnIndex } from './side-files.ts'
 
 /**
  * The aborted transactions of segments that are too costly to walk ahead of the reader, from their transaction indexes. An abort is
@@ -40,7 +37,8 @@ export class IndexedAborts {
     this.endOffset = endOffset
     const { fs, dir } = context
     // The index of a lost segment may still be there.
-    const bases = new Set([...segmentBases(fs, dir), ...offsetsOf(fs.list(dir), TXN_INDEX_SUFFIX)])
+    const indexed = offsetsOfFiles(fs.list(dir), TXN_INDEX_SUFFIX)
+    const bases = new Set([...segmentBases(fs, dir), ...indexed])
     this.#bases = [...bases].sort((a, b) => (a < b ? -1 : 1))
   }
 
@@ -66,16 +64,14 @@ export class IndexedAborts {
   }
 
   #readNext(): void {
-    const { fs, dir } = this.#context
-    const path = join(dir, txnIndexFileName(this.#bases[this.#next] ?? 0n))
-    const index = fs.exists(path) ? fs.readFile(path, MAX_TXN_INDEX_BYTES) : Buffer.alloc(0)
-    const bytes = new DataView(index.buffer, index.byteOffset, index.length)
+    const base = this.#bases[this.#next] ?? 0n
     let stable = 0n
-    for (let at = 0; at + ABORTED_TXN_BYTES <= index.length; at += ABORTED_TXN_BYTES) {
-      const txn = abortedTxnAt(bytes, at)
-      const { producerId, firstOffset, lastOffset } = txn
-      this.#aborted.add(int64From(producerId), int64From(firstOffset), int64From(lastOffset))
-      stable = txn.lastStableOffset
+    if (this.#exists(txnIndexFileName(base))) {
+      readTxnIndex(this.#context, base, (txn) => {
+        const { producerId, firstOffset, lastOffset } = txn
+        this.#aborted.add(int64From(producerId), int64From(firstOffset), int64From(lastOffset))
+        stable = txn.lastStableOffset
+      })
     }
     const end = this.#bases[++this.#next] ?? this.endOffset
     const decided = end >= this.endOffset ? this.endOffset : (this.#stableOffsetAt(end) ?? stable)
@@ -84,15 +80,12 @@ export class IndexedAborts {
 
   /** Where the oldest transaction that is open at an offset begins; undefined without a snapshot there. */
   #stableOffsetAt(offset: bigint): bigint | undefined {
-    const { fs, dir } = this.#context
-    const path = join(dir, snapshotFileName(offset))
-    try {
-      if (!fs.exists(path)) return undefined
-      const open = readSnapshotFile(fs, path).map((producer) => producer.currentTxnFirstOffset)
-      return open.reduce((least, first) => (first >= 0n && first < least ? first : least), offset)
-    } catch (error) {
-      if (error instanceof CorruptSnapshotError) return undefined
-      throw error
-    }
+    if (!this.#exists(snapshotFileName(offset))) return undefined
+    const producers = findProducersAt(this.#context, offset)?.producers
+    return producers && lowest(offset, new OpenTransactions(ongoingIn(producers)).firstOffset)
+  }
+
+  #exists(name: string): boolean {
+    return this.#context.fs.exists(join(this.#context.dir, name))
   }
 }

@@ -4,20 +4,17 @@ import { countUpTo, countWhile, positionAmong } from '../../base/collections/cou
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
-  ABORTED_TXN_BYTES,
   type AbortedTxn,
-  abortedTxnAt,
   offsetIndexFileName,
+  offsetsOfFiles,
   TXN_INDEX_SUFFIX,
-  txnIndexFileName,
 } from '../../storage/index.ts'
-import { type FormerLog, offsetsOf } from '../locate/former-log.ts'
+import type { FormerLog } from '../locate/former-log.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
 import { type OngoingTransaction, OpenTransactions } from './open-transactions.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { RepeatedWalks } from '../scan/repeated-walks.ts'
-
-export const MAX_TXN_INDEX_BYTES = 1024 * 1024 * 1024
+import { readTxnIndex } from './side-files.ts'
 
 /** What a walk over a segment finds. */
 interface Walked {
@@ -44,7 +41,7 @@ export class ListedAborts {
   constructor(former: FormerLog) {
     this.#walks = new RepeatedWalks(readOnlyContext(former.fs, former.dir))
     this.#former = former
-    const indexed = offsetsOf(former.fs.list(former.dir), TXN_INDEX_SUFFIX)
+    const indexed = offsetsOfFiles(former.fs.list(former.dir), TXN_INDEX_SUFFIX)
     const bases = new Set([...former.bases, ...former.lostBases, ...indexed])
     this.#bases = [...bases].sort((a, b) => (a < b ? -1 : 1))
     for (const base of indexed) this.#indexes.set(base, this.#read(base))
@@ -161,14 +158,10 @@ export class ListedAborts {
 
   /** An index has no checksum, so one impossible entry discredits all. */
   #read(base: bigint): AbortedTxn[] | undefined {
-    const { fs, dir, bases } = this.#former
-    const path = join(dir, txnIndexFileName(base))
-    const index = ifIntact(() => fs.readFile(path, MAX_TXN_INDEX_BYTES))
-    if (index === undefined || index.length % ABORTED_TXN_BYTES !== 0) return undefined
-    const bytes = new DataView(index.buffer, index.byteOffset, index.length)
-    const entries = Array.from({ length: index.length / ABORTED_TXN_BYTES }, (_, n) =>
-      abortedTxnAt(bytes, n * ABORTED_TXN_BYTES),
-    )
+    const { bases } = this.#former
+    const entries: AbortedTxn[] = []
+    const isWhole = ifIntact(() => readTxnIndex(this.#former, base, (txn) => entries.push(txn)))
+    if (isWhole !== true) return undefined
     const end = bases[countUpTo(bases, base)] ?? MAX_INT64
     const isSound = entries.every(
       ({ producerId, firstOffset, lastOffset, lastStableOffset }, n) =>

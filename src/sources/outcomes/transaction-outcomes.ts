@@ -1,7 +1,8 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
-import type { FileSystem, ProducerSnapshotEntry } from '../../storage/index.ts'
+import type { FileSystem } from '../../storage/index.ts'
+import type { LogPlace } from '../locate/log-place.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
 import {
   type BatchOffsets,
@@ -14,15 +15,9 @@ import { RepeatedWalks } from '../scan/repeated-walks.ts'
 import { TransactionEvidence } from './evidence.ts'
 import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
 import { MarkerSearch } from './marker-search.ts'
-import type { LogPlace } from '../locate/log-place.ts'
+import type { ProducersAt } from './side-files.ts'
 
 const NONE: readonly LostMarker[] = []
-
-/** The state of the producers at the offset where a walk begins. */
-export interface ProducersAt {
-  readonly from: bigint
-  readonly producers: readonly ProducerSnapshotEntry[]
-}
 
 export interface OutcomesOptions {
   readonly start?: ProducersAt | undefined

@@ -1,21 +1,14 @@
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
+import { NotAPartitionError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import {
-  CorruptSnapshotError,
-  NotAPartitionError,
-  OffsetOutOfRangeError,
-} from '../../base/errors.ts'
-import {
-  offsetOfFileName,
-  parseFileName,
-  readSnapshotFile,
+  offsetsOfFiles,
   segmentBases,
   type SegmentContext,
   SNAPSHOT_SUFFIX,
 } from '../../storage/index.ts'
-import type { ProducersAt } from '../outcomes/transaction-outcomes.ts'
+import { findProducersAt, type ProducersAt } from '../outcomes/side-files.ts'
 import type { OngoingTransaction } from '../outcomes/open-transactions.ts'
 import { type FalseNames, falseNames, withRightNames } from '../scan/false-names.ts'
 import {
@@ -244,7 +237,7 @@ export class RecordReader {
     }
     // Without it reading would run after a writer for ever.
     const isOpen = follow || selection.corrects === true // the log end may be what is damaged
-    const endOffset = smallest(selection.endOffset, isOpen ? undefined : logEndOffset)
+    const endOffset = isOpen ? selection.endOffset : lowest(logEndOffset, selection.endOffset)
     try {
       if (selection.last !== undefined)
         start = this.#startOfLast(selection, transactions, committed)
@@ -365,17 +358,10 @@ export class RecordReader {
   /** The state of producers at or below an offset; the log start and no producers if no snapshot can be used. */
   #newestSnapshot(offset: bigint): ProducersAt {
     const { fs, dir } = this.#context
-    const names = fs
-      .list(dir)
-      .filter((name) => name.endsWith(SNAPSHOT_SUFFIX) && parseFileName(name) !== undefined)
-    for (const name of names.reverse()) {
-      const from = offsetOfFileName(name) ?? 0n
+    for (const from of offsetsOfFiles(fs.list(dir), SNAPSHOT_SUFFIX).reverse()) {
       if (from > offset || from <= this.logStartOffset) continue
-      try {
-        return { from, producers: readSnapshotFile(fs, join(dir, name)) }
-      } catch (error) {
-        if (!(error instanceof CorruptSnapshotError)) throw error
-      }
+      const found = findProducersAt(this.#context, from)
+      if (found !== undefined) return found
     }
     return { from: this.logStartOffset, producers: [] }
   }
@@ -390,9 +376,4 @@ export function outOfRangeError(
     `offset ${offset} is outside the log, which begins at ${logStartOffset} and ends at ${logEndOffset}`,
     { file: dir, offset, hint: '--offset earliest and --offset latest are always valid' },
   ).withNearest(offset < logStartOffset ? logStartOffset : logEndOffset)
-}
-
-function smallest(a: bigint | undefined, b: bigint | undefined): bigint | undefined {
-  if (a === undefined || b === undefined) return a ?? b
-  return a < b ? a : b
 }

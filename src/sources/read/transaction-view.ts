@@ -1,7 +1,7 @@
 import { lowest } from '../../base/collections/highest.ts'
 import { baseOffsetOf, producerIdOf } from '../outcomes/int64.ts'
 import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
-import type { ProducersAt } from '../outcomes/transaction-outcomes.ts'
+import type { ProducersAt } from '../outcomes/side-files.ts'
 import { PartitionWalk } from '../scan/partition-walk.ts'
 import type { TransactionPart } from '../outcomes/open-transactions.ts'
 import type { IndexedAborts } from '../outcomes/indexed-aborts.ts'

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
@@ -9,7 +9,7 @@ import Transactions from '../../../src/commands/transactions.ts'
 import { resolvePath, type PartitionPath } from '../../../src/sources/locate/resolve-path.ts'
 import { decidedBatches } from '../../../src/sources/outcomes/decided-batches.ts'
 import { OpenTransactions } from '../../../src/sources/outcomes/open-transactions.ts'
-import { diskFileSystem, logFileName } from '../../../src/storage/index.ts'
+import { diskFileSystem, logFileName, snapshotFileName } from '../../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { committedOffsets, hole, makeHoles } from '../../support/folders/holes.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -157,6 +157,13 @@ describe('a segment is lost', () => {
     diskFileSystem.rename(saved, dir)
     expect(problemsIn(dir)).toEqual([])
   })
+})
+
+test('a read begins at an earlier state if a directory has the name of a snapshot', async () => {
+  const dir = remove(copyFixture(PAYMENTS), /0172\.snapshot/)
+  mkdirSync(join(dir, snapshotFileName(172n)))
+  const offsets = COMMITTED.filter((at) => at >= 172)
+  expect(await read(dir, '--offset', '172')).toMatchObject({ offsets, exitStatus: 0 })
 })
 
 test('a damaged producer id opens no transaction', async () => {
