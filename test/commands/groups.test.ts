@@ -13,8 +13,10 @@ import {
   type ShareUpdateValue,
 } from '../../src/protocol/messages/share-update-value.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
+import { batchAt } from '../../src/records/batches.ts'
 import { parseJsonExact } from '../../src/render/json.ts'
 import { groupsText } from '../../src/render/summary/groups.ts'
+import { emptyBatch } from '../../src/storage/cleaner/batch-filter.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -204,6 +206,12 @@ it('a lag of markers alone is explained', async () => {
   const [group] = await groupsOf([root, '--group', 'billing', ...NOW])
   const [payments] = group?.offsets.slice(-1) ?? []
   expect(payments).toMatchObject({ offset: 2640, lag: 2, problem: 'only-markers' })
+  // The cleaner keeps the header of a producer's last marker, without its record.
+  const path = join(root, 'payments-0/00000000000000002640.log')
+  const markers = readFileSync(path)
+  const emptied = emptyBatch(batchAt(markers.subarray(78)))
+  writeFileSync(path, Buffer.concat([markers.subarray(0, 78), emptied]))
+  expect(await groupsOf([root, '--group', 'billing', ...NOW])).toEqual([group])
 })
 
 it('the text shows how a share group comes to its lag', async () => {

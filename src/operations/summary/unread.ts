@@ -1,5 +1,5 @@
-import { readControlRecordType } from '../../records/control-record.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
+import { outcomeOf } from '../../sources/outcomes/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 
 /** What a range of offsets holds if consumers of committed records get nothing from it. */
@@ -34,8 +34,7 @@ export function withoutRecords(
       if (event.kind !== 'batch') return null
       const { batch } = event
       if (batch.isControl) {
-        const [marker] = walk.whole(batch).records()
-        const isAbort = readControlRecordType(marker?.key ?? null, batch.place) === 'ABORT'
+        const isAbort = outcomeOf(walk.whole(batch)) === 'abort'
         if (undecided.delete(batch.producerId) && !isAbort) return null
       } else if (batch.count !== 0) {
         if (!batch.isTransactional) return null
