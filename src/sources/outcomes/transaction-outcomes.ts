@@ -1,3 +1,24 @@
+/**
+ * Decides how the transactions of a log have ended.
+ *
+ * A transaction begins with a transactional batch of a producer, and ends with that producer's next marker, which says commit or
+ * abort. Until then it is open. `OpenTransactions` pairs the two, and an intact log needs no more than that.
+ *
+ * A marker may be missing: in damage, in a lost segment, or in a file that the user has not given. The producer's next marker would
+ * then decide a transaction that is not its own. So where a transaction is open at missing offsets, `MarkerSearch` reads on, and asks
+ * the files beside the log (`TransactionEvidence`). Producer snapshots show whether the transaction had ended, and transaction
+ * indexes list every abort (`ListedAborts`). If it had ended, the result is a `LostMarker`, which takes the place of the real one.
+ * If nothing proves the outcome, the transaction is also in doubt (`TransactionInDoubt`), and the caller must say so or refuse.
+ *
+ * A command that sees every batch, such as a copy, a restore or a salvage, passes each to `TransactionOutcomes`, and learns an outcome
+ * at the marker. A read needs the outcome before it, so `read/transaction-scan.ts` runs a second walk ahead of the reader:
+ *
+ *   TransactionLookahead  scans only to the marker that is asked for, for the default isolation
+ *   TransactionView       scans to the log end, because `read_committed` needs the last stable offset
+ *
+ * Both leave out segments that would be fetched twice over a network, and believe their transaction indexes (`IndexedAborts`).
+ * `read/committed-records.ts` decides what the default isolation does with each outcome.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -26,13 +47,13 @@ export interface OutcomesOptions {
 }
 
 /**
- * The one place that decides how transactions have ended in a log that may have lost markers. A walk calls {@link lostBefore} and
- * then {@link observe} for each intact batch. Nothing more is read unless a transaction is open at damage, at a gap between
- * segments, or at the log end.
+ * The outcomes that one walk over a log finds. The walk calls {@link lostBefore} and then {@link observe} for each intact batch, and
+ * {@link lostAtEnd} after the last. Nothing more is read unless a transaction is open at damage, at a gap between segments, or at
+ * the log end.
  */
 export class TransactionOutcomes {
   readonly open: OpenTransactions
-  /** It grows during the walk, and may be ahead of it. */
+  /** This list grows during the walk, and may be ahead of it. */
   readonly doubts: TransactionInDoubt[] = []
   readonly #log: LogPlace
   readonly #repaired: OutcomesOptions['repaired']
