@@ -13,6 +13,7 @@ import {
   type PartitionFileKind,
   readingContext,
   segmentBases,
+  offsetsOfFiles,
   SNAPSHOT_SUFFIX,
   snapshotFileName,
   TIME_INDEX_ENTRY_BYTES,
@@ -28,7 +29,6 @@ import { followsAnyCrash, isWholeAfterCrash } from './after-crash.ts'
 import { type RoutineContext, segmentsOf } from './routine.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
-import { offsetsOf } from '../../sources/locate/former-log.ts'
 import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
 import { isBeforeProducers } from '../verify/writer-era.ts'
 
@@ -93,7 +93,7 @@ function isClosed(dir: string, context: RoutineContext): boolean {
 
 /** See {@link isBeforeProducers}. */
 function isOld(fs: FileSystem, dir: string): boolean {
-  const snapshots = offsetsOf(fs.list(dir), SNAPSHOT_SUFFIX)
+  const snapshots = offsetsOfFiles(fs.list(dir), SNAPSHOT_SUFFIX)
   let lastMagic: number | undefined
   if (!isBeforeProducers(fs, dir, { snapshots }, lastMagic)) return false
   const visit = ({ magic }: Batch): void => void (lastMagic = magic)

@@ -15,9 +15,9 @@ import {
   OFFSET_INDEX_SUFFIX,
   OffsetIndex,
   offsetIndexFileName,
-  offsetOfFileName,
   offsetOfPassMark,
   type OffsetPosition,
+  offsetsOfFiles,
   type RootState,
   SNAPSHOT_SUFFIX,
   storedOffsetsOf,
@@ -97,7 +97,7 @@ export class FormerLog {
     this.dir = dir
     const names = this.fs === fs ? listed : this.fs.list(dir)
     this.names = names
-    this.bases = offsetsOf(names, LOG_SUFFIX)
+    this.bases = offsetsOfFiles(names, LOG_SUFFIX)
     const claimed = log.isCleaned === true ? this.bases.at(-1) : undefined
     const cleanedToIn = (checkpoints: typeof view): (() => bigint | undefined) => {
       const offsets = checkpoints.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME)
@@ -108,18 +108,18 @@ export class FormerLog {
     const stored = storedOffsetsOf(current, dir, this.root)
     const marks = listed.flatMap((each) => offsetOfPassMark(each) ?? [])
     this.#markedBelow = highest(0n, stored.compactedBelow, ...marks)
-    const deleted = offsetsOf(names, DELETED_SUFFIX)
+    const deleted = offsetsOfFiles(names, DELETED_SUFFIX)
     const known = new Set([...this.bases, ...deleted])
     const [firstBase = 0n] = this.bases
     // Retention renames a segment's files first, and a crash may come before any other file tells of it.
     const retainedFrom = deleted.some((base) => base < firstBase) ? firstBase : 0n
     this.logStartOffset = highest(retainedFrom, stored.logStartOffset, keptStartOffset)
-    this.lostBases = offsetsOf(names, OFFSET_INDEX_SUFFIX).filter((base) => !known.has(base))
-    this.snapshots = offsetsOf(names, SNAPSHOT_SUFFIX)
+    this.lostBases = offsetsOfFiles(names, OFFSET_INDEX_SUFFIX).filter((base) => !known.has(base))
+    this.snapshots = offsetsOfFiles(names, SNAPSHOT_SUFFIX)
     this.cleanerLogs = {
-      cleaned: offsetsOf(listed, LOG_SUFFIX + CLEANED_SUFFIX),
-      swapped: offsetsOf(listed, LOG_SUFFIX + SWAP_SUFFIX),
-      deleted: offsetsOf(listed, LOG_SUFFIX + DELETED_SUFFIX),
+      cleaned: offsetsOfFiles(listed, LOG_SUFFIX + CLEANED_SUFFIX),
+      swapped: offsetsOfFiles(listed, LOG_SUFFIX + SWAP_SUFFIX),
+      deleted: offsetsOfFiles(listed, LOG_SUFFIX + DELETED_SUFFIX),
     }
   }
 
@@ -176,15 +176,6 @@ export class FormerLog {
     const endOffset = highest(base - 1n, entries.at(-1)?.offset, newest?.offset) + 1n
     return { entries, newest, endOffset }
   }
-}
-
-/** The offsets in the names that have a suffix, rising. */
-export function offsetsOf(names: readonly string[], suffix: string): bigint[] {
-  return names
-    .filter((name) => name.endsWith(suffix))
-    .map(offsetOfFileName)
-    .filter((offset) => offset !== undefined)
-    .sort((a, b) => (a < b ? -1 : 1))
 }
 
 /** An index that is absent or damaged proves nothing, and gives no entries. */

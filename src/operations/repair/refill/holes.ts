@@ -1,9 +1,9 @@
 /** Lists the places of a log that a repair may have to fill. */
 import { highest } from '../../../base/collections/highest.ts'
 import { ifIntact } from '../../../base/machine-failure.ts'
-import { LOG_SUFFIX } from '../../../storage/index.ts'
+import { LOG_SUFFIX, offsetsOfFiles } from '../../../storage/index.ts'
 import type { Absence } from '../../../sources/losses/absence.ts'
-import { type FormerLog, offsetsOf } from '../../../sources/locate/former-log.ts'
+import type { FormerLog } from '../../../sources/locate/former-log.ts'
 import { MissingOffsets } from '../../../sources/losses/missing-offsets.ts'
 import { backupFoldersOf, readManifest } from '../../../sources/locate/backup-manifests.ts'
 import type { RepairOptions } from '../run.ts'
@@ -84,7 +84,7 @@ export function erasedBases({ fs, dir }: Replica): readonly bigint[] {
   const files = backupFoldersOf(fs, dir)
     .map(({ path }) => ifIntact(() => readManifest(fs, path)))
     .flatMap((backup) => (backup?.command === 'erase' ? backup.files : []))
-  return offsetsOf(
+  return offsetsOfFiles(
     files.map(({ file }) => file),
     LOG_SUFFIX,
   )
