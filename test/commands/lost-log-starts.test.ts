@@ -10,7 +10,7 @@ import Reindex from '../../src/commands/reindex.ts'
 import Truncate from '../../src/commands/truncate.ts'
 import Verify from '../../src/commands/verify.ts'
 import { Log, LogManager, openLog } from '../../src/index.ts'
-import { copyFixture } from '../support/fixtures.ts'
+import { partOfRoot } from '../support/folders/part-of-root.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -27,7 +27,7 @@ const DAMAGED = {
 
 /** DeleteRecords has removed 137 of the 400 records of `trimmed-0`. */
 function harmed(harm: (path: string) => void) {
-  const root = copyFixture('broker-4.1.0')
+  const root = partOfRoot('trimmed-0', 'keyed-0')
   harm(join(root, NAME))
   return { root, dir: join(root, 'trimmed-0') }
 }

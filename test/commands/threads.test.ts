@@ -25,7 +25,7 @@ function textOf(random: () => number, words: number): string {
 }
 
 /** Batches of several sizes and codecs. Late ones exceed a slot, or have a wrong checksum or a broken stream. */
-function seededLog(): string {
+function writeSeededLog(): string {
   const random = randomNumbers(SEED)
   const dir = join(temporaryFolder(), 't-0')
   mkdirSync(dir)
@@ -50,6 +50,9 @@ function seededLog(): string {
   }
   return dir
 }
+
+/** The tests share one log, because their commands only read it. */
+const LOG = writeSeededLog()
 
 /** Runs a command with one thread and with four, and returns what both did. `OUT` stands for an empty directory. */
 async function sameWithThreads(
@@ -79,21 +82,20 @@ test.each([
   ['export', Export, '--skip-damaged -o OUT/t.parquet --compression zstd'],
   ['copy', Copy, `OUT --skip-damaged --compression gzip ${NOW.join(' ')}`],
 ] as const)('%s of a damaged log does not depend on threads (%#)', async (_, command, flags) => {
-  const args = [seededLog(), ...flags.split(' ').filter(Boolean)]
+  const args = [LOG, ...flags.split(' ').filter(Boolean)]
   const { exitStatus, stderr } = await sameWithThreads(command, args)
   expect(stderr).toContain('zstd frame')
   expect(exitStatus).toBe(3)
 })
 
 test('a .gz export has all records before the damage', async () => {
-  const log = seededLog()
-  const { out } = await sameWithThreads(Export, [log, '-o', 'OUT/t.csv.gz'])
-  const { stdoutBytes } = await runCommand(Export, [log, '--format', 'csv'])
+  const { out } = await sameWithThreads(Export, [LOG, '-o', 'OUT/t.csv.gz'])
+  const { stdoutBytes } = await runCommand(Export, [LOG, '--format', 'csv'])
   expect(gunzipSync(readFileSync(join(out, 't.csv.gz.partial'))).equals(stdoutBytes)).toBe(true)
 })
 
 test('a limit below the size of a slot keeps batches from the pool', async () => {
-  const args = [seededLog(), '--max-decompressed-bytes', '15000', '--skip-damaged']
+  const args = [LOG, '--max-decompressed-bytes', '15000', '--skip-damaged']
   expect((await sameWithThreads(Read, args, false)).stderr).toContain('15000')
 })
 

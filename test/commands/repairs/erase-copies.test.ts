@@ -20,7 +20,7 @@ import Recover from '../../../src/commands/recover.ts'
 import Retain from '../../../src/commands/retain.ts'
 import Truncate from '../../../src/commands/truncate.ts'
 import { logFileName } from '../../../src/storage/index.ts'
-import { copyFixture } from '../../support/fixtures.ts'
+import { partOfRoot } from '../../support/folders/part-of-root.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runLine } from '../../support/readers.ts'
@@ -79,7 +79,7 @@ it.each<[string, string, (dir: string) => Promise<unknown>]>([
 )
 
 it('erases from the log although a backup has the records too, and lists it in JSON', async () => {
-  const root = copyFixture('broker-4.1.0')
+  const root = partOfRoot('payments-0')
   await succeeds(Erase, join(root, 'payments-0'), '--offset=0-2000')
   const argv = ['--topic=payments', '--key=customer-38', '--json']
   for (const flags of [['--dry-run'], []]) {
@@ -148,7 +148,7 @@ const UNIQUE_ID = '0123456789abcdef'.repeat(2)
 it.each(['stray', 'delete', 'future'])(
   'fails for a -%s directory of the partition, until that is erased too',
   async (suffix) => {
-    const root = copyFixture('broker-4.1.0')
+    const root = partOfRoot('payments-0')
     const [dir, aside] = [join(root, 'payments-0'), join(root, `payments-0.${UNIQUE_ID}-${suffix}`)]
     cpSync(dir, aside, { recursive: true })
     cpSync(dir, join(root, `payments-0.eu-0.${UNIQUE_ID}-stray`), { recursive: true })
@@ -168,7 +168,7 @@ it.each(['stray', 'delete', 'future'])(
 )
 
 it('searches an earlier topic of the same name for a key, but not for an offset', async () => {
-  const root = copyFixture('broker-4.1.0')
+  const root = partOfRoot('payments-0')
   const [dir, aside] = [join(root, 'payments-0'), join(root, `payments-0.${UNIQUE_ID}-delete`)]
   cpSync(dir, aside, { recursive: true })
   writeFileSync(join(aside, 'partition.metadata'), 'version: 0\ntopic_id: DntIhl4yQ1e6iqjoYQMLwQ')
@@ -177,7 +177,7 @@ it('searches an earlier topic of the same name for a key, but not for an offset'
 })
 
 it('searches the future replica in another log directory of the node', async () => {
-  const [root, other] = [copyFixture('broker-4.1.0'), temporaryFolder()]
+  const [root, other] = [partOfRoot('payments-0'), temporaryFolder()]
   const meta = readFileSync(join(root, 'meta.properties'), 'utf8')
   const otherMeta = meta.replace(/directory\.id=.*/, 'directory.id=DntIhl4yQ1e6iqjoYQMLwQ')
   writeFileSync(join(other, 'meta.properties'), otherMeta)
