@@ -2,11 +2,12 @@ import { hash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import Copy from '../../src/commands/copy.ts'
 import type { BrokerOptions } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { interruptAfter, runHint } from '../support/interrupted-copy.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { listenForTest } from '../support/server/listening.ts'
 import { forbid } from '../support/server/managed.ts'
 import { newTarget, withoutOffsets } from '../support/restore.ts'
@@ -43,6 +44,8 @@ describe.each([
   ['a missing topic of another name', 'copied', {}],
   ['an empty topic like the source', 'copied', { copied: { partitions: 4 } }],
 ])('in %s', (_, topic, topics) => {
+  beforeEach(() => skipUnlessTaken(2))
+
   const brokerConfig = { 'auto.create.topics.enable': 'false' }
 
   test('each record keeps its partition, also in a second copy', async () => {

@@ -1,12 +1,13 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Read from '../../src/commands/read.ts'
 import { ThroughputLimit } from '../../src/operations/append/throughput.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { interruptAfter, runHint } from '../support/interrupted-copy.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { newTarget, recordsIn, writtenLog } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avroRecord, SchemaLog } from '../support/schema-log.ts'
@@ -82,6 +83,8 @@ function asRead(flags: readonly string[]): readonly string[] {
 describe.each(['a cluster', 'a directory', 'the directory of a running broker'])(
   'in %s',
   (kind) => {
+    beforeEach(() => skipUnlessTaken(3))
+
     test.each(CHOICES)('"%s" is counted, interrupted and continued', async (_, flags) => {
       const { copy, records } = await prepare(kind)
       const wanted = await records('dlq', ...asRead(flags))
@@ -254,6 +257,8 @@ test.each([[[]], [['--header-decoder', 'h=string']], [['--timestamp', '0']]])(
 )
 
 describe.each(['a cluster', 'the directory of a running broker'])('--partition from %s', (kind) => {
+  beforeEach(() => skipUnlessTaken(2))
+
   test.each(['--offset 2 -n 1', '--until-offset 1', '--last 1', '-n 1'])(
     'is refused beside %s, and the hint sends what read shows',
     async (range) => {

@@ -9,6 +9,7 @@ import Read from '../../src/commands/read.ts'
 import type { Broker } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { forbid, rewriteConfigs } from '../support/server/managed.ts'
 import { served } from '../support/server/served.ts'
@@ -54,6 +55,7 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   const one = { 'orders-0': 'a:1' }
 
   test('sets --config before it writes', async () => {
+    skipUnlessTaken(3)
     const broker = await served()
     const set = (config: string): Promise<CommandRun> => send(broker, one, ['--config', config])
     expect(await set('cleanup.policy=compact')).toMatchObject({ exitStatus: 0, stderr: '' })
@@ -64,6 +66,7 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   })
 
   test('refuses a --config that could remove earlier records, and sets none if it cannot write', async () => {
+    skipUnlessTaken(3)
     const broker = await served()
     await send(broker, one, [])
     for (const config of ['retention.ms=1000', 'retention.bytes=5', 'cleanup.policy=compact']) {
@@ -83,12 +86,14 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     [['users-0', 'users-1'], 'users-0 users-1'],
     [['accounts-0', 'users-0'], ''],
   ])('of %j writes "%s"', async (names, values) => {
+    skipUnlessTaken(3)
     const broker = await served({ topics: { orders: {} } })
     const run = await send(broker, Object.fromEntries(names.map((name) => [name, name])))
     expect([await valuesIn(broker), run.exitStatus === 0]).toEqual([values, values !== ''])
   })
 
   test('notes records that change partition, unless the user chose one', async () => {
+    skipUnlessTaken(3)
     const broker = await served()
     const { stderr } = await send(broker, { ...one, 'orders-1': 'b:2\nc:3' })
     expect(stderr).toMatch(/2 records changed partition; "kafkats restore/)
@@ -108,6 +113,7 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
     ['message.timestamp.type=LogAppendTime', /^$/],
     ['cleanup.policy=compact', /^$/],
   ])('sends old records with %s, and turns nothing off', async (config, note) => {
+    skipUnlessTaken(3)
     const broker = await served()
     const run = await send(broker, one, ['--config', config], WEEK_LATER)
     expect([run.exitStatus, Object.keys(configsIn(broker)).length]).toEqual([0, 1])
@@ -115,6 +121,7 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   })
 
   test('turns retention off in a topic that it creates, before the old record is sent', async () => {
+    skipUnlessTaken(3)
     const broker = await served()
     const whenSent: object[] = []
     broker.intercept('Produce', () => (whenSent.push(configsIn(broker)), 'pass'))
@@ -126,6 +133,7 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   })
 
   test('refuses old records for any other topic, and each flag of the hint works', async () => {
+    skipUnlessTaken(3)
     const broker = await served({ topics: { orders: {} } })
     const { exitStatus, stderr } = await send(broker, one, [], WEEK_LATER)
     expect([exitStatus, await valuesIn(broker)]).toEqual([2, ''])
@@ -138,6 +146,7 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   })
 
   test('refuses a raised retention that is still too short', async () => {
+    skipUnlessTaken(3)
     const broker = await served({ topics: { orders: { config: { 'retention.ms': '1000' } } } })
     const run = await send(broker, one, ['--config', 'retention.ms=2000'], WEEK_LATER)
     expect([run.exitStatus, await valuesIn(broker)]).toEqual([2, ''])
@@ -146,6 +155,7 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   })
 
   test('refuses old records if the cluster keeps retention on', async () => {
+    skipUnlessTaken(3)
     const [forbidding, capping] = [await served(), await served()]
     forbid(forbidding, /^retention/)
     expect((await send(forbidding, one, [], WEEK_LATER)).exitStatus).toBe(2)
@@ -167,6 +177,7 @@ describe.each(['copy', 'import of a file', 'import of a pipe'])('%s', (how) => {
   })
 
   test('compresses a record that fits only so', async () => {
+    skipUnlessTaken(3)
     const broker = await served()
     const large = 'word'.repeat(300_000)
     const refused = await send(broker, { 'orders-0': large }, ['--compression', 'none'])

@@ -12,6 +12,7 @@ import { runInBackground } from '../../src/server/scheduling/background.ts'
 import { LogManager } from '../../src/storage/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { partOfRow } from '../support/part.ts'
 import { newStateDirectory, newTarget, offsetsIn } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -21,8 +22,7 @@ const DAY_MS = 86_400_000
 const EARLIER = { key: 'earlier', value: '0' }
 const DESTINATIONS = ['new', 'empty', 'used', 'empty-compacted', 'used-compacted']
 
-const writesOf = (writers: readonly string[]) =>
-  writers.flatMap((writer) =>
+const writesOf = (writer: string) =>
     DESTINATIONS.flatMap((destination) =>
       ['old', 'recent'].flatMap((age) =>
         ['keyed', 'keyless'].map((keys) => ({
@@ -33,9 +33,13 @@ const writesOf = (writers: readonly string[]) =>
           isCompacted: destination.endsWith('compacted'),
         })),
       ),
-    ),
-  )
+    )
 type Write = ReturnType<typeof writesOf>[number]
+
+/** These commands share their checks of a destination, so each takes a third of the cases. */
+const APPENDS = ['append', 'import', 'copy'].flatMap((writer, row) =>
+  partOfRow(row, writesOf(writer), 3),
+)
 
 function isRefused(write: Write, isCluster: boolean): boolean {
   const { writer, destination, isOld, isKeyed, isUsed, isCompacted } = write
@@ -88,11 +92,11 @@ async function afterChecks(dir: string) {
 }
 
 test.each([
-  ['a cluster', ['append', 'import', 'copy', 'restore']],
-  ['a log directory', ['append', 'import', 'copy', 'adopt']],
-])('what a command writes to %s stays, or it refuses and changes nothing', async (_, writers) => {
+  ['a cluster', 'restore'],
+  ['a log directory', 'adopt'],
+])('what a command writes to %s stays, or it refuses and changes nothing', async (_, last) => {
   newStateDirectory()
-  const [dir, writes, isCluster] = [temporaryFolder(), writesOf(writers), writers[3] === 'restore']
+  const [dir, writes, isCluster] = [temporaryFolder(), [...APPENDS, ...writesOf(last)], last === 'restore']
   const topics = Object.fromEntries(
     writes
       .filter(({ destination }) => destination !== 'new')

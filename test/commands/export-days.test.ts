@@ -8,6 +8,7 @@ import Export from '../../src/commands/export.ts'
 import { SAMPLE_RECORDS } from '../../src/formats/export/type-passes.ts'
 import { exportRecords } from '../../src/operations/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { listenForTest } from '../support/server/listening.ts'
 import { runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, SchemaLog } from '../support/schema-log.ts'
@@ -52,6 +53,7 @@ const NOTHING = '--until-offset=0'
 
 describe.each(SCHEMA_FORMATS)('the days of a topic of %s', (format) => {
   test.each(SCHEMA_PLACES)('have the same columns with a %s', async (place) => {
+    skipUnlessTaken(3)
     const week = await weekOfOrders(format, place)
     const files = await exportDays(week, 'parquet')
     expect(files.map((file) => columnsOf(file))).toEqual(files.map(() => ORDER))

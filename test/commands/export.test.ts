@@ -21,7 +21,7 @@ import Read from '../../src/commands/read.ts'
 import { compress } from '../../src/records/compression.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
-import { isTaken } from '../support/part.ts'
+import { isTaken, skipUnlessTaken } from '../support/part.ts'
 import { runBin } from '../support/run-bin.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -147,6 +147,7 @@ describe.each(FORMATS)('%s', (format) => {
   })
 
   it('of a partition of a cluster is that of its directory', async () => {
+    skipUnlessTaken(2)
     const broker = await startBroker({ dir: ROOT, port: 0, readOnly: true })
     opened.push(() => broker.close())
     const [local, remote] = [1, 2].map((i) => join(temporaryFolder(), `${i}.${format}`))
@@ -222,6 +223,7 @@ describe.each(['csv', 'tsv', 'ndjson'] as const)('--resume of %s', (format) => {
   })
 
   it('continues in the partition at which it stopped', async () => {
+    skipUnlessTaken(3)
     const root = join(FIXTURES, 'broker-4.1.0')
     const whole = join(temporaryFolder(), `whole.${format}`)
     await exported([root, '--output', whole])

@@ -1,7 +1,7 @@
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { describe, expect, test, vi } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
@@ -10,6 +10,7 @@ import { partitionByHash } from '../../src/operations/append/key-hashes.ts'
 import { partitionForKey } from '../../src/records/murmur2.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -77,6 +78,8 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
     ['a file', 'append'],
     ['a pipe', 'append'],
   ])('the rows of %s in %s', (how, command) => {
+    beforeEach(() => skipUnlessTaken(4))
+
     const imported = (to: string[], rows: string): Promise<CommandRun> => {
       const argv = how === 'a file' ? [...to, fileOf(rows)] : to
       const options = how === 'a file' ? {} : { stdin: rows }
@@ -213,6 +216,7 @@ describe.each(['a directory', 'a cluster'])('in %s', (where) => {
   ])(
     'copy places some partitions in their topic with %d partitions, %s',
     async (partitions, state, place) => {
+      skipUnlessTaken(2)
       const from = temporaryFolder()
       await succeeds(Import, from, fileOf(exportOf(crc32)))
       const to = await topicOf('prices', partitions, state)

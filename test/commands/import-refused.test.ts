@@ -9,6 +9,7 @@ import Read from '../../src/commands/read.ts'
 import Verify from '../../src/commands/verify.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -58,6 +59,7 @@ describe.each(BAD_ROWS)('a late row that %s', (_, good, bad) => {
     ['a new topic', 'new', ['--topic', 't', '--partitions', '3']],
     ['a used topic that grows', 'used', ['--topic', 't', '--partitions', '3']],
   ])('leaves %s as it was', async (_, name, flags) => {
+    skipUnlessTaken(2)
     const root = temporaryFolder()
     await succeeds(Append, join(root, 'used', 't-0'), '--key', 'k', '--value', 'old')
     const before = contentsOf(root)

@@ -8,17 +8,18 @@ import { recover } from '../../src/operations/index.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { LOG_HARMS, LOSSES } from '../support/folders/log-harms.ts'
+import { partOfRoot } from '../support/folders/part-of-root.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { tearLastBatch } from '../support/folders/torn.ts'
-import { partOfRow } from '../support/part.ts'
+import { partOfRow, skipUnlessTaken } from '../support/part.ts'
 import { runLine } from '../support/readers.ts'
 
 const ORDERS = 'orders-none-0'
 const INTACT = join(FIXTURES, 'broker-4.1.0')
 
 function harmed(harm: (dir: string) => void, partition = ORDERS): string {
-  const dir = join(copyFixture('broker-4.1.0'), partition)
+  const dir = join(partOfRoot(partition), partition)
   harm(dir)
   return dir
 }
@@ -62,6 +63,7 @@ describe.each(Object.entries(LOSSES).map(([name, harm], row) => [name, harm, row
     })
 
     it('is not asked about again after a broker has accepted it', async () => {
+      skipUnlessTaken(2)
       const dir = harmed(harm)
       const brokerConfig = { 'log.retention.ms': '-1' }
       await (await startBroker({ dir: dirname(dir), brokerConfig, acceptLoss: true })).close()
@@ -69,6 +71,7 @@ describe.each(Object.entries(LOSSES).map(([name, harm], row) => [name, harm, row
     })
 
     it('is still repaired from a replica after a refusal', async () => {
+      skipUnlessTaken(2)
       const dir = harmed(harm)
       await expectStatus(3, 'recover ROOT', dir)
       await expectStatus(0, `recover DIR --from ${shellQuoted(INTACT)}`, dir)
@@ -161,7 +164,7 @@ function withZooKeeper(): string {
 }
 
 describe.each([
-  ['KRaft', () => join(copyFixture('broker-4.1.0'), ORDERS)],
+  ['KRaft', () => join(partOfRoot(ORDERS, 'keyed-0'), ORDERS)],
   ['ZooKeeper', withZooKeeper],
 ])('a lost partition directory with %s', (_, make) => {
   it.each(['recover ROOT', 'recover DIR', 'append DIR --value v'])(
@@ -260,7 +263,7 @@ it.each([
 ])(
   'a %s log-start-offset-checkpoint is rebuilt, and deleted records stay deleted',
   async (_, harm) => {
-    const dir = join(copyFixture('broker-4.1.0'), 'trimmed-0')
+    const dir = join(partOfRoot('trimmed-0', 'keyed-0'), 'trimmed-0')
     const path = join(dirname(dir), 'log-start-offset-checkpoint')
     const before = readFileSync(path, 'utf8')
     expect(before).toContain('trimmed 0 ')

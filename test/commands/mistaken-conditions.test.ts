@@ -9,6 +9,7 @@ import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
 import { exportRecords, readRecords } from '../../src/operations/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { partOfRow } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 import { appendHex, avroRecord, SchemaLog } from '../support/schema-log.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -29,14 +30,15 @@ async function offsets(dir: string, where: string, ...flags: string[]): Promise<
 async function refusal(dir: string, where: string, ...flags: string[]): Promise<string> {
   const folder = temporaryFolder()
   const said = new Set<string>()
-  for (const [command, ...own] of [
-    [Erase, '--dry-run'],
-    [Read],
+  const variants = [
     [Read, '--count'],
     [Read, '--last=1'],
     [Export, '-o', join(folder, 'a.csv')],
     [Export, '-o', join(folder, 'a.parquet')],
-  ] as const) {
+  ] as const
+  // The lengths of the conditions spread the variants over the tests.
+  const taken = partOfRow(where.length, variants, variants.length)
+  for (const [command, ...own] of [[Erase, '--dry-run'], [Read], ...taken] as const) {
     const run = await runCommand(command, [dir, '--where', where, ...own, ...flags])
     expect(run).toMatchObject({ stdout: '', exitStatus: 2 })
     said.add(run.stderr.replace(', so nothing was changed', ''))

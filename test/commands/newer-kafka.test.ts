@@ -19,6 +19,7 @@ import {
 } from '../support/folders/newer-kafka.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
+import { partOfRow } from '../support/part.ts'
 import { commandNamed } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
@@ -70,7 +71,7 @@ describe('a metadata record', () => {
     // It comes before the metadata.version.
     types.delete('BeginTransactionRecord')
     expect(types.size).toBeGreaterThan(10)
-    for (const type of types) {
+    for (const type of partOfRow(WAYS.indexOf(way), [...types], WAYS.length)) {
       writeFileSync(file, intact)
       makeUnknown(root, type, way)
       expect(await codesOf(root), type).toEqual(['K42', 'K43'])

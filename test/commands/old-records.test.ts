@@ -1,13 +1,14 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import kafkajs from 'kafkajs'
-import { describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
 import type { Broker, BrokerOptions } from '../../src/server/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf } from '../support/mirrored.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
 
@@ -69,6 +70,9 @@ async function forProducer(
 }
 
 describe.each(['append', 'import', 'copy', 'append of a pipe', 'import of a pipe'])('%s', (how) => {
+  // Each test then runs with a file and with a pipe.
+  beforeEach(() => skipUnlessTaken(2))
+
   const isPipe = how.endsWith('pipe')
   async function send(
     broker: Broker,

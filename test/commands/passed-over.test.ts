@@ -26,7 +26,7 @@ import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { needLinux } from '../support/linux.ts'
-import { EXHAUSTIVE } from '../support/part.ts'
+import { EXHAUSTIVE, partOfRow, skipUnlessTaken } from '../support/part.ts'
 import { commandNamed, rootWith } from '../support/readers.ts'
 import { zipOf } from '../support/remote/made-zip.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
@@ -186,7 +186,8 @@ function linesOver(named: string, isPartition: boolean): readonly (readonly stri
   ]
 }
 
-describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
+describe.each(PLACES)('in %s', (place, make, namedPart, part) => {
+  const row = PLACES.findIndex(([name]) => name === place)
   const isPartition = namedPart === PARTITION
   function scene(files: Files): string {
     const dir = temporaryFolder()
@@ -198,6 +199,7 @@ describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
   const count = async (named: string) => kafkats(['read', named, '--count', '--skip-damaged'])
 
   test.each(Object.entries(LOGS))('%s is named, with a command that reads it', async (_, files) => {
+    skipUnlessTaken(3)
     const named = scene({})
     const before = await count(named)
     put(isPartition ? named : join(named, part), files())
@@ -247,7 +249,9 @@ describe.each(PLACES)('in %s', (_, make, namedPart, part) => {
       // With --topic the partitions of other topics are not searched.
       const isOtherTopic = part === '.' && kind.includes('named like a partition')
       const before = linesOver(without, isPartition)
-      for (const [n, line] of linesOver(named, isPartition).entries()) {
+      const lines = [...linesOver(named, isPartition).entries()]
+      // The four places that are named by a directory share one list of commands.
+      for (const [n, line] of isPartition ? lines : partOfRow(row, lines, 4)) {
         const expected = await kafkats(before[n] ?? [])
         const { stderr, output, exitStatus } = await kafkats(line)
         const title = `${line.join(' ')}\n${stderr}`
@@ -352,6 +356,7 @@ describe.each(['.snapshot/daily.0', '.zfs/snapshot/monday', '.Trash-1000/files']
   })
 
   test('has no replicas of the cluster beside it', async () => {
+    skipUnlessTaken(3)
     const dir = threeNodes()
     const line = ['read', dir, '--topic=quiet', '--count']
     cpSync(threeNodes(), join(dir, aside), { recursive: true })

@@ -1,10 +1,10 @@
 import { it } from 'vitest'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { runs, SEED } from '../support/part.ts'
+import { EXHAUSTIVE, SEED } from '../support/part.ts'
 import { Sequence } from '../support/repair-model/sequence.ts'
 
 /** RUNS=2000 makes a campaign of it, and SEED=n RUNS=1 repeats the sequence n. */
-const RUNS = Number(process.env['RUNS'] ?? runs(12))
+const RUNS = Number(process.env['RUNS'] ?? (EXHAUSTIVE ? 120 : 2))
 
 /** These have found faults that few sequences show. */
 const RARE = [6, 107, 129, 134, 508, 1083, 1466]

@@ -21,7 +21,7 @@ import { commandNamed } from '../support/readers.ts'
 import { zipOf } from '../support/remote/made-zip.ts'
 import { newTarget } from '../support/restore.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
-import { isTaken } from '../support/part.ts'
+import { isTaken, skipUnlessTaken } from '../support/part.ts'
 import { needLinux } from '../support/linux.ts'
 import { BIN } from '../support/run-bin.ts'
 
@@ -121,6 +121,7 @@ describe.each([
   let expected: unknown
 
   test.each(Object.entries(FORMS))('are that partition if they are %s', async (_, form) => {
+    skipUnlessTaken(2)
     expected ??= await outcomeOf(dirOf(saved(files)))
     expect(await outcomeOf(form(files))).toEqual(expected)
   })

@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Mirror from '../../src/commands/mirror.ts'
@@ -22,6 +22,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
 import { adminOf } from '../support/follower.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { withPieces } from '../support/pieces.ts'
 import { TieredSet } from '../support/remote/tiered-fixtures.ts'
 import { newTarget } from '../support/restore.ts'
@@ -113,6 +114,8 @@ const SELECTIONS: [values: string[], topics: string[]][] = [
 ]
 
 describe.each(Object.entries(SOURCES))('the %s', (name, source) => {
+  beforeEach(() => skipUnlessTaken(3))
+
   it.each(SELECTIONS)('gives for %j what one read each gives', async (values, topics) => {
     const template = ['--template', '%t %p %o %k %s\\n']
     for (const flags of [

@@ -15,6 +15,7 @@ import { diskFileSystem, logFileName, segmentBases } from '../../src/storage/ind
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { threeNodes } from '../support/folders/three-nodes.ts'
 import { appended } from '../support/kafka/broker-states/metadata-log.ts'
+import { part } from '../support/part.ts'
 import { runCommand } from '../support/run-command.ts'
 import { succeeds } from '../support/succeeds.ts'
 
@@ -91,7 +92,7 @@ async function expectLedger(...paths: string[]): Promise<void> {
 const untouched = threeNodes()
 const newPath = (name = 'new'): string => join(temporaryFolder(), name)
 
-test.each(['1 2 3', '1 2', '3 1', '2 3'])('the nodes %s agree with the ledger', async (ids) => {
+test.each(['1 2 3', ...part(['1 2', '3 1', '2 3'], 3)])('the nodes %s agree with the ledger', async (ids) => {
   const paths = ids.split(' ').map((id) => join(untouched, `node-${id}`))
   await expectLedger(...paths)
   const [file, adopted] = [newPath('all.ndjson'), newPath()]

@@ -1,13 +1,14 @@
 /** The topic of a stopped broker is judged like that of a running one, if its metadata log has the limit. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Copy from '../../src/commands/copy.ts'
 import Import from '../../src/commands/import.ts'
 import Read from '../../src/commands/read.ts'
 import { logFileName } from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
 
@@ -44,6 +45,8 @@ const countIn = async (root: string): Promise<number> =>
   Number((await runCommand(Read, [root, '--topic=orders', '--count'])).stdout)
 
 describe.each(['append', 'import', 'copy'])('%s', (command) => {
+  beforeEach(() => skipUnlessTaken(3))
+
   async function write(root: string, rows: readonly Row[], ...more: string[]): Promise<CommandRun> {
     const flags = ['--topic=orders', `--now=${NOW}`, ...more]
     if (command === 'copy') return runCommand(Copy, [await logOf(rows), root, ...flags])

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import Append from '../../src/commands/append.ts'
 import Compact from '../../src/commands/compact.ts'
 import Copy from '../../src/commands/copy.ts'
@@ -14,12 +14,15 @@ import {
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { clusterOf } from '../support/kafka/test-cluster.ts'
 import { addressOf } from '../support/mirrored.ts'
+import { EXHAUSTIVE, skipUnlessTaken } from '../support/part.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
 import { succeeds } from '../support/succeeds.ts'
 
 const KEYS = Array.from({ length: 40 }, (_, n) => `user-${n}`)
 const OTHER_KEYS = KEYS.map((key) => `other-${key}`)
+/** A broker takes milliseconds to create each partition. */
+const MANY_PARTITIONS = EXHAUSTIVE ? 1000 : 100
 const linesOf = (value: string, keys = KEYS): string =>
   keys.map((key) => `${key}:${value}\n`).join('')
 const placeBy = (hash: HashName, key: string): string =>
@@ -73,6 +76,8 @@ describe.each([
   }
 
   describe.each(HASH_NAMES)('keys go where %s has put them', (hash) => {
+    beforeEach(() => skipUnlessTaken(3))
+
     test.each([[[]], [['-P']]])('with append %j', async (flags) => {
       const to = await filledBy(hash)
       expect((await append([...to, ...flags], linesOf('new'))).stderr).toBe('')
@@ -98,6 +103,7 @@ describe.each([
     ['an empty topic', ''],
     ['a topic without keys', 'old\n'.repeat(9)],
   ])('%s gets murmur2, and with -P crc32', async (_, lines) => {
+    skipUnlessTaken(2)
     const [to, ofKcat] = [
       await filledBy('round-robin', lines),
       await filledBy('round-robin', lines),
@@ -109,6 +115,7 @@ describe.each([
   })
 
   test('murmur2 goes first if another hash explains the keys too', async () => {
+    skipUnlessTaken(2)
     const shared = KEYS.filter((key) =>
       placesBy('crc32').some((it) => it.startsWith(`${key} `) && placesBy('murmur2').includes(it)),
     )
@@ -119,24 +126,28 @@ describe.each([
   })
 
   test('keys that no hash explains get murmur2, with a note', async () => {
+    skipUnlessTaken(2)
     const to = await filledBy('round-robin', linesOf('old', OTHER_KEYS))
     expect((await append(to, linesOf('new'))).stderr).toContain('no hash explains')
     expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
   })
 
   test('a key that the topic has stays in its partition, although no hash explains it', async () => {
+    skipUnlessTaken(2)
     const to = await filledBy('round-robin')
     expect((await append(to, linesOf('new'))).stderr).toBe('')
     expect(await newPlacesIn(to)).toEqual(KEYS.map((key, n) => `${key} ${n % 6}`).sort())
   })
 
   test.each(['crc32', 'fnv1a'])('one key that %s explains proves nothing', async (hash) => {
+    skipUnlessTaken(2)
     const to = await filledBy(hash, 'probe:old\n')
     expect((await append(to, linesOf('new'))).stderr).toBe('')
     expect(await newPlacesIn(to)).toEqual(placesBy('murmur2'))
   })
 
   test('the keys of a small topic of librdkafka stay in their partitions', async () => {
+    skipUnlessTaken(2)
     const few = KEYS.filter((key) => !placesBy('murmur2').includes(placeBy('crc32', key))).slice(
       0,
       3,
@@ -177,6 +188,7 @@ describe.each([
   })
 
   test('exported rows that return to their partitions get no note about a hash', async () => {
+    skipUnlessTaken(2)
     const [to, file] = [await filledBy('round-robin'), join(temporaryFolder(), 'rows.ndjson')]
     const rows = KEYS.map((key, n) => {
       const partition = (partitionByHash('murmur2', Buffer.from(key), 6) + n) % 6
@@ -189,6 +201,7 @@ describe.each([
   })
 
   test('a few keys in other partitions do not hide the hash', async () => {
+    skipUnlessTaken(2)
     const to = await filledBy('crc32')
     await append([...to, '--partitioner=murmur2'], linesOf('stray', KEYS.slice(0, 3)))
     await append(to, linesOf('new'))
@@ -251,8 +264,8 @@ test('ends that compaction has thinned out do not hide the hash', async () => {
   expect(await newPlacesIn(live)).toEqual(placesBy('crc32'))
 })
 
-test('the keys of 1,000 partitions cost one fetch from each leader', async () => {
-  const topics = { users: { partitions: 1000, replicationFactor: 1 } }
+test('the keys of many partitions cost one fetch from each leader', async () => {
+  const topics = { users: { partitions: MANY_PARTITIONS, replicationFactor: 1 } }
   const cluster = await clusterOf({ topics })
   const to = ['--bootstrap-server', cluster.bootstrapServers.join(), '--topic=users']
   const keys = Array.from({ length: 100 }, (_, n) => `user-${n}`)
@@ -261,7 +274,7 @@ test('the keys of 1,000 partitions cost one fetch from each leader', async () =>
   for (const id of [1, 2, 3]) cluster.broker(id).intercept('Fetch', () => void fetchedFrom.push(id))
   const stdout = await succeeds(Append, ...to, '--key=user-7', '--value=new')
   expect(fetchedFrom.sort()).toEqual([1, 2, 3])
-  expect(stdout).toContain(`users-${partitionByHash('fnv1a', Buffer.from('user-7'), 1000)}:`)
+  expect(stdout).toContain(`users-${partitionByHash('fnv1a', Buffer.from('user-7'), MANY_PARTITIONS)}:`)
 })
 
 test('transaction markers at the ends of the partitions do not hide the keys', async () => {
@@ -273,7 +286,7 @@ test('transaction markers at the ends of the partitions do not hide the keys', a
 })
 
 test.each([
-  ['one key', 1000, ['--key=user-7'], 1],
+  ['one key', MANY_PARTITIONS, ['--key=user-7'], 1],
   ['no key', 6, [], 0],
   ['one partition', 1, ['--key=user-7'], 0],
   ['a named partition', 6, ['--key=user-7', '--partition=2'], 0],
@@ -287,7 +300,7 @@ test.each([
   const stdout = await succeeds(Append, ...to, ...flags, '--value=new')
   expect(fetchCount).toBe(count)
   if (count > 0)
-    expect(stdout).toContain(`users-${partitionByHash('crc32', Buffer.from('user-7'), 1000)}:`)
+    expect(stdout).toContain(`users-${partitionByHash('crc32', Buffer.from('user-7'), MANY_PARTITIONS)}:`)
 })
 
 test('an exported row is checked and placed with one fetch', async () => {

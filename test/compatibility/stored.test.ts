@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { basename, join } from 'node:path'
-import { beforeAll, describe, expect, test, vi } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import {
   BENCH_LEVELS,
   CODECS,
@@ -43,11 +43,13 @@ import { FIXTURES } from '../support/fixtures.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { addressOf, once } from '../support/mirrored.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { newStateDirectory, newTarget } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avro, servedRegistry } from '../support/server/registry.ts'
 
 const STORED = join(FIXTURES, 'stored')
+const ARCHIVES = readdirSync(STORED)
 /** These releases could neither erase records nor reset offsets. */
 const BEFORE_ERASE = ['77d0761.tar.gz', '605c7d6.tar.gz']
 const BEFORE_JOURNAL = [...BEFORE_ERASE, 'b8503c2.tar.gz', '56cfe75.tar.gz']
@@ -94,24 +96,54 @@ function moveLocksHere(dir: string): void {
   }
 }
 
-describe.each(readdirSync(STORED))('what the release in %s stored', (archive) => {
-  const hasErase = !BEFORE_ERASE.includes(archive)
+/** Unpacks the data of a release, and returns a function that gives the paths in it. */
+function unpacked(archive: string): (...path: string[]) => string {
   const folder = temporaryFolder()
-  const at = (...path: string[]): string => join(folder, ...path)
-  const backupIn = (dir: string): string =>
-    join(dir, readdirSync(dir).find((name) => name.startsWith('kafkats-cut-')) ?? '')
+  execFileSync('tar', ['-xzf', join(STORED, archive), '-C', folder])
+  moveLocksHere(join(folder, 'killed'))
+  return (...path) => join(folder, ...path)
+}
 
-  beforeAll(() => {
-    execFileSync('tar', ['-xzf', join(STORED, archive), '-C', folder])
-    moveLocksHere(at('killed'))
-  })
-
-  test('partitions have their records and transactions', async () => {
+  test.each(ARCHIVES)('the partitions in %s have their records and transactions', async (archive) => {
+ const at = unpacked(archive)
     for (const codec of CODECS) expect(await read(at(`plain/${codec}-0`))).toMatchObject(RECORDS)
     const committed = await read(at('plain/txn-0'), '--isolation', 'read_committed')
     expect(committed.map(({ value }) => value)).toEqual(['a', 'b', 'd'])
     await stdoutOf(Verify, [at('plain'), '--deep', '--fail-on', 'warning'])
   })
+
+test('a mirror of 0.6.0, which has no replicas, restores and continues', async () => {
+      newStateDirectory()
+      const at = unpacked('0.6.0.tar.gz')
+      const [root, dir] = [at('mirror'), at('stopped')]
+      const orders = () =>
+        readMirrorState(diskFileSystem, root)?.topics.find(({ topic }) => topic === 'orders')
+      const restoredCount = async () => {
+        const target = await newTarget()
+        expect((await target.restore(root)).exitStatus).toBe(0)
+        return (await target.values('orders')).length
+      }
+      const before = orders()
+      expect([before?.records, before?.replicationFactor]).toEqual(['complete', undefined])
+      expect(await restoredCount()).toBe(30)
+      const source = await newTarget({ dir })
+      await source.broker.seed('orders', [{ value: 'later' }])
+      await once(source.broker, root)
+      expect(orders()).toMatchObject({
+        startTimestamp: before?.startTimestamp,
+        replicationFactor: 1,
+      })
+      expect(await restoredCount()).toBe(31)
+})
+
+describe.each(ARCHIVES)('what the release in %s stored', (archive) => {
+  const hasErase = !BEFORE_ERASE.includes(archive)
+  const at = unpacked(archive)
+  const backupIn = (dir: string): string =>
+    join(dir, readdirSync(dir).find((name) => name.startsWith('kafkats-cut-')) ?? '')
+
+  // A release with the present format has every kind of data, and takes all tests. The earlier ones share them.
+  if (BEFORE_FORMAT_10.includes(archive)) beforeEach(() => skipUnlessTaken(4))
 
   test('exports can be imported', async () => {
     const names = readdirSync(at('exports')).filter((name) => name.startsWith('bytes.'))
@@ -185,34 +217,6 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
       { offset: 3, value: 'b' },
     ])
   })
-
-  test.runIf(archive === '0.6.0.tar.gz')(
-    'a mirror without replicas restores and continues',
-    async () => {
-      newStateDirectory()
-      const [root, dir] = [temporaryFolder(), temporaryFolder()]
-      cpSync(at('mirror'), root, { recursive: true })
-      cpSync(at('stopped'), dir, { recursive: true })
-      const orders = () =>
-        readMirrorState(diskFileSystem, root)?.topics.find(({ topic }) => topic === 'orders')
-      const restoredCount = async () => {
-        const target = await newTarget()
-        expect((await target.restore(root)).exitStatus).toBe(0)
-        return (await target.values('orders')).length
-      }
-      const before = orders()
-      expect([before?.records, before?.replicationFactor]).toEqual(['complete', undefined])
-      expect(await restoredCount()).toBe(30)
-      const source = await newTarget({ dir })
-      await source.broker.seed('orders', [{ value: 'later' }])
-      await once(source.broker, root)
-      expect(orders()).toMatchObject({
-        startTimestamp: before?.startTimestamp,
-        replicationFactor: 1,
-      })
-      expect(await restoredCount()).toBe(31)
-    },
-  )
 
   describe.skipIf(BEFORE_FORMAT_9.includes(archive))('format 9', () => {
     test('an import takes the escapes of formulas away', async () => {
@@ -385,7 +389,7 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
   })
 
   test('log directories are intact, and served to the stored user', async () => {
-    const dirs = readdirSync(folder).filter((name) =>
+    const dirs = readdirSync(at()).filter((name) =>
       /^(stopped|killed|mirror|rich|reset)$/.test(name),
     )
     expect(dirs).toEqual(expect.arrayContaining(['killed', 'stopped']))

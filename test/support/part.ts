@@ -1,3 +1,6 @@
+import assert from 'node:assert'
+import { type RunnerTask, TestRunner } from 'vitest'
+
 /** EXHAUSTIVE=1 takes all cases of which a run otherwise takes a part. SEED says which part. */
 export const EXHAUSTIVE = process.env['EXHAUSTIVE'] === '1'
 export const SEED = Number(process.env['SEED'] ?? 1)
@@ -19,6 +22,22 @@ export function part<T>(cases: readonly T[], step: number): readonly T[] {
 /** One of `step` cases in a row of a table. Any `step` rows in sequence take each case once. */
 export function partOfRow<T>(row: number, cases: readonly T[], step: number): T[] {
   return cases.filter((_, column) => isTaken(row + column, step))
+}
+
+/**
+ * Skips the running test unless this run takes it. The suites of a `describe.each` are the rows of a table, and their tests
+ * are its columns. Any `step` rows in sequence take each test once, so `step` must not exceed the number of rows.
+ */
+export function skipUnlessTaken(step: number): void {
+  const test = TestRunner.getCurrentTest()
+  assert(test !== undefined, 'no test is running')
+  test.context.skip(!isTaken(placeOf(test), step), 'this seed takes it in another suite')
+}
+
+/** The sum of the positions that a test and its suites have among their siblings. */
+function placeOf(task: RunnerTask): number {
+  const { suite, file } = task
+  return (suite ?? file).tasks.indexOf(task) + (suite === undefined ? 0 : placeOf(suite))
 }
 
 /** How often a slow property runs: ten times as often if all is asked for. */

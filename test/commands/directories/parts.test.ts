@@ -18,6 +18,7 @@ import { copyAsBroker } from '../../support/folders/replicas.ts'
 import { folderState } from '../../support/folders/state.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { jbodNode } from '../../support/folders/unpacked.ts'
+import { skipUnlessTaken } from '../../support/part.ts'
 import { commandNamed } from '../../support/readers.ts'
 import { TieredSet } from '../../support/remote/tiered-fixtures.ts'
 import { newTarget } from '../../support/restore.ts'
@@ -58,6 +59,7 @@ describe.each([
     ['the disk without the metadata log', [second], first, [first, second]],
     ['a tiered topic', [BROKER], '--remote', [BROKER, '--remote', tiered.bucket]],
   ])('refuses %s, and names what is missing', async (_, part, missing, whole) => {
+    skipUnlessTaken(2)
     const refused = await run(line, ...part)
     expect(refused).toMatchObject({ exitStatus: 2, stdout: '', written: [] })
     expect(refused.stderr).toContain(missing)
@@ -205,6 +207,7 @@ describe.each(['adopt', 'restore'])('%s of a directory with another log', (comma
     ['old/orders-0', 'to TOPIC-0 with the name of a new topic, and name it too', ['old/outbox-0']],
     ['old/outbox-0', 'Hint: name it too', ['old']],
   ])('gives a hint that works for %s', async (name, hint, others) => {
+    skipUnlessTaken(2)
     const dir = temporaryFolder()
     cpSync(join(FIXTURES, 'broker-4.1.0/orders-none-0'), join(dir, 'orders-0'), { recursive: true })
     cpSync(join(FIXTURES, 'broker-4.1.0/keyed-0'), join(dir, name), { recursive: true })

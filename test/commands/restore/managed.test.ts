@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { adminOf, numbered } from '../../support/follower.ts'
+import { skipUnlessTaken } from '../../support/part.ts'
 import { newTarget, smallBackup, writtenLog } from '../../support/restore.ts'
 import { forbid, rewriteConfigs, withoutAlterConfigs } from '../../support/server/managed.ts'
 
@@ -23,6 +24,8 @@ describe.each([
   ['a new topic', {}],
   ['an existing topic', { t: {} }],
 ])('%s', (_, topics) => {
+  beforeEach(() => skipUnlessTaken(2))
+
   test.each(['forbids', 'ignores'])('gets no record if the cluster %s CreateTime', async (how) => {
     const brokerConfig = { 'log.message.timestamp.type': 'LogAppendTime' }
     const target = await newTarget({ topics, brokerConfig })

@@ -16,6 +16,7 @@ import {
   withoutOffsets,
   writtenLog,
 } from '../../support/restore.ts'
+import { part } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { needLinux } from '../../support/linux.ts'
 
@@ -34,11 +35,13 @@ function archived() {
   return archive
 }
 
+const SOURCES = [
+  ['directory', () => ROOT],
+  ['archive', archived],
+] as const
+
 describe('the records', () => {
-  test.each([
-    ['directory', () => ROOT],
-    ['archive', archived],
-  ])(
+  test.each(part(SOURCES, 2))(
     "of a broker's %s arrive, and each group has the same ones left",
     async (_, source) => {
       const before = folderState(ROOT)
