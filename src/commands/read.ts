@@ -109,7 +109,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       readsLittle:
         (flags['max-records'] ?? flags.last) !== undefined && flags.timestamp === undefined,
     })
-    if (flags.follow && named.mounted !== undefined) {
+    if (flags.follow && named.mounts !== undefined) {
       throw new InvalidArgumentError(
         '--follow does not see what is added to a bucket or an archive, nor to a stream or a renamed file',
         { hint: 'read that without --follow, and then follow the directory of the broker' },

@@ -16,7 +16,7 @@ export interface PartitionDir {
   readonly dir: string
   /** The layout of the log directory around it, which is read if this is left out. */
   readonly node?: NodeLayout | undefined
-  /** Other replicas show that the offsets below this one were deleted. */
+  /** Replaces the checkpointed log start, because other replicas show a later one, or because a deleted segment is read. */
   readonly keptStartOffset?: bigint | undefined
   /** A program compacts the log, whether or not a checkpoint says so. */
   readonly isCleaned?: boolean | undefined

@@ -67,8 +67,6 @@ export interface PartitionPath extends LogPlace {
   readonly namedPaths: readonly string[]
   /** Why this user may not list the directory; undefined if that is allowed. */
   readonly denial: StorageIoError | undefined
-  /** Replaces the checkpointed log start, because other replicas show a later one, or because a deleted segment is read. */
-  readonly keptStartOffset?: bigint
   /** @internal See {@link withTopicId}. */
   readonly topicId?: string | undefined
 }

@@ -5,7 +5,6 @@ import {
   type FileSystem,
   inStoredCase,
   isDataRoot,
-  originOf,
   parseFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
@@ -38,8 +37,7 @@ export interface OpenOptions
 
 /** A source with the buckets and archives behind its paths. Any number of them can be open at once. Close it. */
 export class OpenedSource extends Source {
-  /** Undefined if all paths are those of the disk. */
-  readonly mounted: MountedPaths | undefined
+  declare readonly mounts: MountedPaths | undefined
   /** What it reads, as that was named: the paths, the tiered storage and its keys. */
   readonly inputPaths: readonly string[]
   override readonly remoteFlags: readonly string[]
@@ -52,7 +50,6 @@ export class OpenedSource extends Source {
   ) {
     super(mounted?.fileSystem() ?? options.disk ?? diskFileSystem, mounted?.paths ?? paths, options)
     const { remote, keyFiles = [] } = options
-    this.mounted = mounted
     this.kept = []
     this.inputPaths = [
       ...paths,
@@ -67,7 +64,7 @@ export class OpenedSource extends Source {
   }
 
   override shown(text: string): string {
-    return this.mounted?.asNamed(text) ?? text
+    return this.mounts?.asNamed(text) ?? text
   }
 
   /**
@@ -81,7 +78,7 @@ export class OpenedSource extends Source {
       replicaHint: error instanceof CorruptBatchError ? this.replicaHint(error) : undefined,
       shownDir: (dir: string): string => this.shownDir(dir),
     }
-    if (this.mounted !== undefined) return this.mounted.shownError(error, context)
+    if (this.mounts !== undefined) return this.mounts.shownError(error, context)
     if (error instanceof KafkatsError) finishHint(error, context)
     return error
   }
@@ -89,8 +86,8 @@ export class OpenedSource extends Source {
   /** Notes it if the damage of a segment comes from how that was copied. A renamed file has had that note when it was opened. */
   noteCause(file: string | undefined): void {
     if (file === undefined || parseFileName(basename(file))?.kind !== 'log') return
-    if (this.#explained.has(file) || originOf(this.fs, file).isOverNetwork) return
-    if (this.mounted?.objectOf(file) !== undefined || this.mounted?.isRenamed(file) === true) return
+    if (this.#explained.has(file) || this.mounts?.originOf(file).isOverNetwork === true) return
+    if (this.mounts?.objectOf(file) !== undefined || this.mounts?.isRenamed(file) === true) return
     this.#explained.add(file)
     const note = findTerminalNoteOfLog(this.fs, file)
     if (note !== undefined) this.note(note)
@@ -98,7 +95,7 @@ export class OpenedSource extends Source {
 
   /** @param hasFailed the caller has an error already */
   override close(hasFailed = false): readonly Omission[] {
-    this.mounted?.close(hasFailed)
+    this.mounts?.close(hasFailed)
     return super.close()
   }
 }
