@@ -101,13 +101,22 @@ class Inode {
   }
 }
 
+/** How many bytes of each buffer belong to a content. An append may use the rest, so that it need not copy the whole file. */
+const usedBytes = new WeakMap<ArrayBufferLike, number>()
+
 function changed({ data, size }: Content, change: DataChange): Content {
   if (change.kind === 'truncate')
     return { data: data.subarray(0, change.length), size: change.length }
   const end = change.position + change.bytes.length
-  const next = Buffer.alloc(Math.max(end, data.length))
-  data.copy(next)
+  const length = Math.max(end, data.length)
+  const isAppend = change.position >= data.length
+  const isInPlace =
+    isAppend && usedBytes.get(data.buffer) === data.length && length <= data.buffer.byteLength
+  const memory = isInPlace ? data.buffer : new ArrayBuffer(isAppend ? 2 * length : length)
+  const next = Buffer.from(memory, 0, length)
+  if (!isInPlace) data.copy(next)
   change.bytes.copy(next, change.position)
+  usedBytes.set(memory, length)
   return { data: next, size: Math.max(end, size) }
 }
 
