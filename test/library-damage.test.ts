@@ -4,13 +4,15 @@ import { expect, test } from 'vitest'
 import { type Batch, BatchBuilder, KafkatsError, Log, LogManager, openLog } from '../src/index.ts'
 import { exportRecords, readRecords } from '../src/operations/index.ts'
 import { temporaryFolder } from './support/folders/temporary.ts'
-import { EXHAUSTIVE } from './support/part.ts'
+import { EXHAUSTIVE, isTaken } from './support/part.ts'
 
 /** Records by batch, in two segments. */
 const BATCHES = [[0, 1], [2], [3], [4, 5]]
 const RECORDS = BATCHES.flat().map((n) => `${n} k${n}=v${n}`)
 /** The lowest bit moves a batch by one offset, and the highest makes a number negative. */
 const MASKS = EXHAUSTIVE ? [1, 2, 4, 8, 16, 32, 64, 128, 255] : [1, 128]
+/** Each reader gets one of so many bytes, and together they get all. */
+const ONE_OF = EXHAUSTIVE ? 1 : 4
 const CONFIG = { 'segment.index.bytes': '64' }
 
 type Take = (record: { offset: bigint; key: unknown; value: unknown }) => void
@@ -88,7 +90,8 @@ const READERS: Record<string, Reader> = {
 
 test.each(Object.entries(READERS))(
   '%s gives the right records or an error, whichever byte is damaged',
-  async (_, read) => {
+  async (reader, read) => {
+    const row = Object.keys(READERS).indexOf(reader)
     const intact = closedLog()
     const root = temporaryFolder()
     const dir = join(root, 'copy/t-0')
@@ -97,6 +100,7 @@ test.each(Object.entries(READERS))(
     for (const name of readdirSync(intact)) {
       const bytes = readFileSync(join(intact, name))
       for (const [position, byte] of bytes.entries()) {
+        if (!isTaken(row + position, ONE_OF)) continue
         for (const mask of MASKS) {
           rmSync(dirname(dir), { recursive: true, force: true })
           cpSync(intact, dir, { recursive: true })
@@ -121,6 +125,6 @@ test.each(Object.entries(READERS))(
       }
     }
     expect(wrong).toEqual([])
-    expect(errorCount).toBeGreaterThan(200)
+    expect(errorCount).toBeGreaterThan(200 / ONE_OF)
   },
 )

@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import { beforeAll, beforeEach, expect, test } from 'vitest'
 import { devBundle } from '../../scripts/dev-bundle.js'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { EXHAUSTIVE } from '../support/part.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PARTITION = join(ROOT, 'fixtures/broker-4.1.0/orders-none-0')
@@ -133,10 +134,10 @@ test('a user who does not own the installation stores nothing', () => {
   expect(statusOf({ NODE_OPTIONS })).toBe('not in use, and commands cannot store it')
 })
 
-test('twenty commands that start at once leave one sound file', async () => {
+test('commands that start at once leave one sound file', async () => {
   const env = { ...process.env, DEBUG: '', NODE_OPTIONS: '' }
   const start = () => promisify(execFile)(process.execPath, [bin, ...READ], { env })
-  for (const each of await Promise.all(Array.from({ length: 20 }, start)))
+  for (const each of await Promise.all(Array.from({ length: EXHAUSTIVE ? 20 : 5 }, start)))
     expect(each).toEqual({ stdout: expected.stdout, stderr: '' })
   expect(codeFiles()).toEqual(['read.v8'])
   expect(statusOf()).toBe('in use for read')

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { KafkatsError, openLog } from '../../src/index.ts'
 import { readRecords, type RecordsOptions } from '../../src/operations/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { runs } from '../support/part.ts'
+import { EXHAUSTIVE } from '../support/part.ts'
 
 const DAY_MS = 86_400_000
 
@@ -87,7 +87,7 @@ test('each day accepts what the whole log accepts, and the days add up to it', a
         expect(parts.flat(), where).toEqual(whole)
       }
     }),
-    { numRuns: runs(30) },
+    { numRuns: EXHAUSTIVE ? 300 : 12 },
   )
   expect(counts.accepted).toBeGreaterThan(counts.refused)
   expect(counts.refused).toBeGreaterThan(0)

@@ -177,7 +177,7 @@ const SCENES: readonly (readonly [name: string, make: () => string])[] = [
 it.each(SCENES.map(([name, make], row) => [name, make, row] as const))(
   '%s',
   async (_, make, row) => {
-    for (const writer of partOfRow(row, WRITERS, 5)) await expectNothingTaken(writer, make())
+    for (const writer of partOfRow(row, WRITERS, 13)) await expectNothingTaken(writer, make())
   },
 )
 
@@ -200,7 +200,7 @@ describe('a later partition counts as the first does', () => {
   it.each(HARMS.map(([name, harm], row) => [name, harm, row] as const))(
     '%s',
     async (_, harm, row) => {
-      for (const writer of partOfRow(row, OF_SEVERAL, 6)) {
+      for (const writer of partOfRow(row, OF_SEVERAL, OF_SEVERAL.length)) {
         const first = await expectNothingTaken(writer, harmed(SMALL, 'payments-0', harm))
         const dir = harmed(SMALL, 'payments-1', harm)
         const files = folderState(dirname(dir))
@@ -240,7 +240,7 @@ const OTHERS: Record<string, (harm: LogHarm) => Promise<void>> = {
 }
 
 describe.each(Object.entries(OTHERS))('%s', (_, test) => {
-  it.each(partOfRow(0, HARMS, 5))('%s', (_, harm) => test(harm))
+  it.each(partOfRow(0, HARMS, 7))('%s', (_, harm) => test(harm))
 })
 
 it('every command has a case, or a reason to have none', () => {

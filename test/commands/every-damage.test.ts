@@ -188,7 +188,7 @@ async function expectLabelsToAgree(root: string, row?: number): Promise<void> {
     ['recover', copyFixture(root), '--from', root, '--accept-loss'],
     ['restore', root, '--dry-run', '--skip-damaged', ...flags],
   ]
-  const taken = row === undefined ? lines : partOfRow(row, lines, 7)
+  const taken = row === undefined ? lines : partOfRow(row, lines, 11)
   for (const line of taken.map((words) => words.map(shellQuoted).join(' '))) {
     const { exitStatus, stdout, stderr } = await runLine(line)
     const shown = `${line}\n${stderr}`
@@ -205,7 +205,7 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
   const before = folderState(root)
   const row = Object.keys(DAMAGES).indexOf(damage)
 
-  it.each(partOfRow(row, Object.entries(READERS), 4))('%s', async (name, reader) => {
+  it.each(partOfRow(row, Object.entries(READERS), 7))('%s', async (name, reader) => {
     const outcome = await outcomeOf(reader, namedFor(name, root))
     const isEnd = damage.includes('tail') && SUMMARIES.split(' ').includes(name)
     if (!isEnd && (outcome instanceof Refusal || reporters.split(' ').includes(name))) {
@@ -227,7 +227,7 @@ describe.each(Object.entries(DAMAGES))('%s', (damage, [which, harm, reporters]) 
   copyAsBroker(root, join(cluster, 'broker1'), 1)
   copyAsBroker(intact, join(cluster, 'broker2'), 2)
 
-  it.each(partOfRow(row, readersNamed(CHOOSERS), 4))(
+  it.each(partOfRow(row, readersNamed(CHOOSERS), 8))(
     '%s of two brokers takes the intact replica, or names it',
     async (name, reader) => {
       const outcome = await outcomeOf(reader, namedFor(name, cluster))
@@ -300,7 +300,7 @@ describe.each(Object.entries(LOSSES))('%s', async (loss, [change, offsets, repor
   const before = folderState(root)
   const row = Object.keys(LOSSES).indexOf(loss)
 
-  it.each(partOfRow(row, readersNamed(reporters), 3))('%s', async (name, reader) => {
+  it.each(partOfRow(row, readersNamed(reporters), 5))('%s', async (name, reader) => {
     const named =
       loss === 'a lost directory' && name === 'copy' ? { paths: [root] } : namedFor(name, root)
     const outcome = await outcomeOf(reader, named)
@@ -358,7 +358,7 @@ const REMOVALS: Readonly<Record<string, () => Promise<readonly [string, string]>
 }
 
 async function expectNoLoss(row: number, root: string, topic: string): Promise<string> {
-  for (const [name, reader] of partOfRow(row, readersNamed(EDGE_READERS), 4)) {
+  for (const [name, reader] of partOfRow(row, readersNamed(EDGE_READERS), 7)) {
     const named =
       name === 'copy'
         ? { paths: [join(root, `${topic}-0`)] }

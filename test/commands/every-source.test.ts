@@ -8,7 +8,7 @@ import { logFileName } from '../../src/storage/index.ts'
 import { atEndOfFile } from '../support/cleanup.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { jbodNode } from '../support/folders/unpacked.ts'
-import { isTaken } from '../support/part.ts'
+import { isTaken, part } from '../support/part.ts'
 import {
   type Named,
   outcomeOf,
@@ -194,7 +194,7 @@ describe.each(Object.entries(READERS))('%s', (name, reader: Reader) => {
   const shares = new Map<string, number>()
   const row = Object.keys(READERS).indexOf(name)
   const kinds = Object.entries(KINDS)
-    .filter((_, column) => isTaken(row + column, 5))
+    .filter((_, column) => isTaken(row + column, 11))
     // Of a running cluster, it lists only the open transactions, and has no result for each partition.
     .filter(([, { named }]) => name !== 'transactions' || named.bootstrapServer === undefined)
 
@@ -213,7 +213,9 @@ describe.each(Object.entries(READERS))('%s', (name, reader: Reader) => {
   })
 })
 
-it.each(Object.entries(KINDS).filter(([, { named }]) => named.paths.length > 0))(
+const KINDS_WITH_PATHS = Object.entries(KINDS).filter(([, { named }]) => named.paths.length > 0)
+
+it.each(part(KINDS_WITH_PATHS, 3))(
   'the commands that info suggests for %s succeed',
   async (_, { named: { paths, ...options } }) => {
     const { next } = await operations.info(paths, options)

@@ -134,7 +134,7 @@ function secondRunOf(line: string): string {
 }
 
 // After the failure, the second run and the power cut, the disk has all that one run on a sound disk leaves.
-it.each(part(LINES, 7).map(([line, ...steps]) => [line, steps] as const))(
+it.each(part(LINES, 9).map(([line, ...steps]) => [line, steps] as const))(
   '%s',
   async (line, steps) => {
     let expected: Record<string, unknown> | undefined
@@ -201,7 +201,7 @@ describe.each([
 
   /** @param write must end with each of the values on the disk once */
   function expectEachOnce(write: (dir: string, disk: Disk) => Promise<unknown>): Promise<void> {
-    return failEachSync(4, async (disk) => {
+    return failEachSync(2, async (disk) => {
       const dir = await prepared(steps)
       const cut = await disk.run(dir, () => write(join(dir, name), disk))
       const values = valuesIn(join(cut.dir, name))
@@ -241,7 +241,7 @@ describe.each([
 })
 
 it('a Log with flush.messages=1 repeats each append that has thrown', () =>
-  failEachSync(4, async (disk) => {
+  failEachSync(2, async (disk) => {
     const dir = temporaryFolder()
     const config = { 'segment.bytes': '1000', 'flush.messages': '1' }
     let log: Log | undefined

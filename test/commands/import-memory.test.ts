@@ -6,6 +6,7 @@ import { MAX_ROW_BYTES } from '../../src/formats/input/limits.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { readText } from '../support/input.ts'
 import { runBin } from '../support/run-bin.ts'
+import { part } from '../support/part.ts'
 
 const FILES = {
   'integer-names.json': () => `{"a":[${'{"999":0},'.repeat(50_000)}0]}`,
@@ -26,10 +27,12 @@ test.each(Object.entries(FILES))('%s is imported under a heap of 80 MB', async (
   expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
 })
 
-test.each([
+const LARGE_ROWS = [
   ['ndjson', '{"offset":0,"timestamp":5,"timestampType":"CreateTime","value":{"base64":"', '"}}\n'],
   ['csv', 'timestampType,value,valueEncoding\nCreateTime,', ',base64\n'],
-] as const)('a row of an export in %s may be larger than others', async (format, start, end) => {
+] as const
+
+test.each(part(LARGE_ROWS, 2))('a row of an export in %s may be larger than others', async (format, start, end) => {
   const base64 = Buffer.alloc(MAX_ROW_BYTES + 2 ** 20, '/')
   const { records } = await readText(
     Buffer.concat([Buffer.from(start), base64, Buffer.from(end)]),

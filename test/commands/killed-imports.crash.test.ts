@@ -137,7 +137,7 @@ describe.each(Object.entries(IMPORTS))('%s', (_, [line, ...before]) => {
     const states = await killed(
       dir,
       line,
-      (operation, n) => isTaken(n, 23) || /^rename \S+\.json\.tmp$/.test(operation),
+      (operation, n) => isTaken(n, 37) || /^rename \S+\.json\.tmp$/.test(operation),
     )
     const whole = await recordsIn(dir)
     expect(whole.length).toBeGreaterThan(nothing.length)
@@ -287,7 +287,7 @@ describe.each([
     await killed(counted, line, (operation) => operations.push(operation) < 0)
     const whole = await recordsIn(counted)
     for (const [n, operation] of operations.entries()) {
-      if (!isTaken(n, 17)) continue
+      if (!isTaken(n, 29)) continue
       const dir = copyOf(start)
       let count = 0
       watchDisk(

@@ -12,6 +12,7 @@ import { COLUMN_KINDS, type ColumnKind, PARQUET_CODECS } from '../../src/formats
 import { exportRecords } from '../../src/operations/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
+import { runs } from '../support/part.ts'
 
 /** All bytes are in hex, apart from the keys of headers. */
 interface Line {
@@ -113,7 +114,7 @@ test.each(['csv', 'tsv', 'json', 'ndjson'])('records come back from %s', async (
         value,
       ]),
     ),
-    { numRuns: 15 },
+    { numRuns: runs(6) },
   )
 })
 
@@ -172,7 +173,7 @@ test.each(['csv', 'tsv'])('a %s file has no formula, and its records come back',
       const signed = cells.filter((it) => /^[\0- ]*[=+@-][^]/.test(it))
       expect(signed.filter((it) => !/^[\0- ]*[+-]\d+$/.test(it))).toEqual([])
     }),
-    { numRuns: 5 },
+    { numRuns: runs(3) },
   )
 })
 
@@ -234,7 +235,7 @@ test.each(COLUMN_KINDS)('records come back from Parquet with --value-as %s', asy
         each,
       ]),
     ),
-    { numRuns: value === 'decoded' ? 40 : 10 },
+    { numRuns: runs(value === 'decoded' ? 15 : 4) },
   )
 })
 
@@ -258,6 +259,6 @@ test('hyparquet finds the records in an export', async () => {
       }))
       expect(found).toEqual(lines)
     }),
-    { numRuns: 30 },
+    { numRuns: runs(15) },
   )
 })

@@ -101,7 +101,7 @@ async function check(log: SmallLog, what: string, row: number): Promise<void> {
   mkdirSync(out)
   const starts = startsIn(log.model)
   expectReads(log, starts, what)
-  for (const [name = '', ...argv] of partOfRow(row, commandLines(log, out), 7)) {
+  for (const [name = '', ...argv] of partOfRow(row, commandLines(log, out), 13)) {
     const run = await runCommand(await commandNamed(name), argv)
     expect.soft(run.exitStatus, `${what}: ${name}\n${run.output}`).toBe(0)
     expect.soft(run.stderr, `${what}: ${name}`).not.toMatch(/damage|corrupt|corrected|contradict/i)

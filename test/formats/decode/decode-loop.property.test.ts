@@ -18,6 +18,7 @@ import { fuzz } from '../../support/fuzz.ts'
 import { AVRO_SCHEMAS, PROTOBUF_SCHEMAS } from '../../support/random-schemas.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { avroRecord, SchemaLog } from '../../support/schema-log.ts'
+import { runs } from '../../support/part.ts'
 
 vi.mock(import('../../../src/formats/decode/decode-loop.ts'), async (original) => {
   const module = await original()
@@ -166,7 +167,7 @@ describe.each([
         )
       },
     )
-    await fuzz(property, 6)
+    await fuzz(property, runs(3))
   })
 })
 

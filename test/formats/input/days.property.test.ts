@@ -8,7 +8,7 @@ import type { ColumnChoice } from '../../../src/formats/input/columns.ts'
 import { openImport } from '../../../src/formats/input/import.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { kept, type KeptRecord } from '../../support/input.ts'
-import { runs } from '../../support/part.ts'
+import { EXHAUSTIVE } from '../../support/part.ts'
 
 /** Undefined is a field that an object of JSON leaves out, and a null in the other formats. */
 type Cell = string | number | null | undefined
@@ -117,7 +117,7 @@ test('a file that is imported as a whole gives the same records day by day', asy
       accepted++
       expect(together).toEqual(whole)
     }),
-    { numRuns: runs(600) },
+    { numRuns: EXHAUSTIVE ? 6000 : 200 },
   )
   expect(accepted).toBeGreaterThan(200)
 })

@@ -5,6 +5,7 @@ import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/ba
 import { Log, PartitionWriter, replaceFile, segmentBases } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { OffsetSet } from '../../../src/operations/repair/offset-set.ts'
+import { isTaken, partOfRow } from '../../support/part.ts'
 
 const DIR = '/data/events-0'
 const NOW = 1_767_225_600_000n
@@ -93,7 +94,7 @@ test.each([false, true])(
         fs.powerLoss({ data: 'none', names: 'all', seed: n }),
         fs.powerLoss({ data: 'subset', names: 'prefix', seed: n }),
       ]
-      for (const after of crashes)
+      for (const after of partOfRow(n, crashes, crashes.length))
         expect(started(after).rest, `${operation} of ${path}`).toEqual(BEFORE.rest)
     }
     erase(fs, backup)
@@ -112,6 +113,7 @@ test('after a failure of any operation, the same command finishes the work', () 
   const first = counted.operations
   erase(counted, false)
   for (let failing = first + 1; failing <= counted.operations; failing++) {
+    if (!isTaken(failing, 3)) continue
     const fs = filledDisk()
     fs.failWhen((_, n) => n === failing)
     try {

@@ -15,6 +15,7 @@ import {
   writeReplica,
 } from '../../support/folders/written-replicas.ts'
 import { verified } from '../../support/verified.ts'
+import { isTaken } from '../../support/part.ts'
 
 const [DIR, OTHER] = ['/a/events-0', '/b/events-0']
 
@@ -66,6 +67,7 @@ test.each([false, true])(
     const repaired = refill(damagedDisk(isLossy), isLossy)
     const fs = damagedDisk(isLossy)
     fs.onOperation = (operation, n, path) => {
+      if (!isTaken(n + Number(isLossy), 4)) return
       for (const after of [
         fs.processDeath(),
         fs.powerLoss({ data: 'subset', names: 'prefix', seed: n }),
@@ -84,6 +86,7 @@ test('after a failure of any operation, the same command finishes the work', () 
   const first = counted.operations
   refill(counted, false)
   for (let failing = first + 1; failing <= counted.operations; failing++) {
+    if (!isTaken(failing, 3)) continue
     const fs = damagedDisk(false)
     fs.failWhen((_, n) => n === failing)
     try {

@@ -18,6 +18,7 @@ import {
   writeReplica,
 } from '../../support/folders/written-replicas.ts'
 import { verified } from '../../support/verified.ts'
+import { runs } from '../../support/part.ts'
 
 const DIRS = ['/a/events-0', '/b/events-0', '/c/events-0']
 const KINDS = [
@@ -127,7 +128,7 @@ function check(seed: number): void {
 }
 
 test('three damaged replicas repair each other byte for byte, and restore undoes that', async () => {
-  await fc.assert(fc.property(fc.noShrink(fc.nat()), check), { numRuns: 30 })
+  await fc.assert(fc.property(fc.noShrink(fc.nat()), check), { numRuns: runs(15) })
 })
 
 test.each([30, 206, 563, 1158, 1719, 2077, 2082])(

@@ -36,7 +36,7 @@ import {
   storedBatches,
   writeReplica,
 } from '../../support/folders/written-replicas.ts'
-import { isTaken } from '../../support/part.ts'
+import { isTaken, partOfRow } from '../../support/part.ts'
 
 const OTHER = '/other/events-0'
 /** The files that recovery cannot rebuild, and the transaction indexes, which it rebuilds to the same bytes. */
@@ -46,6 +46,13 @@ const DATA =
 const ALL =
   /^\/data\/(events-0\/(?!kafkats-backup-)[^/]+(?<!\.tmp)|(replication|log-start|cleaner)-offset-checkpoint)$/
 const LOGS = /^\/data\/events-0\/\d+\.log$/
+
+const LOSSES = [
+  { data: 'all', names: 'all' },
+  { data: 'none', names: 'all' },
+  { data: 'all', names: 'removals' },
+  { data: 'subset', names: 'prefix' },
+] as const
 
 interface Repair {
   readonly run: (fs: FaultFileSystem) => unknown
@@ -172,12 +179,7 @@ describe.each(Object.entries(REPAIRS))('%s', (_, { run, damage, backup = BACKUP 
       const fs = disk().processDeath()
       const crashes: [FaultFileSystem, string][] = []
       fs.onOperation = (operation, seed, path) => {
-        for (const loss of [
-          { data: 'all', names: 'all' },
-          { data: 'none', names: 'all' },
-          { data: 'all', names: 'removals' },
-          { data: 'subset', names: 'prefix' },
-        ] as const) {
+        for (const loss of partOfRow(seed, LOSSES, LOSSES.length)) {
           crashes.push([
             fs.powerLoss({ ...loss, seed }),
             `${seed}: ${operation} of ${path}, ${JSON.stringify(loss)}`,
@@ -194,6 +196,7 @@ describe.each(Object.entries(REPAIRS))('%s', (_, { run, damage, backup = BACKUP 
       const counted = before.processDeath()
       work(counted)
       for (let failing = 1; failing <= counted.operations; failing++) {
+        if (!isTaken(failing, 3)) continue
         const fs = before.processDeath()
         fs.failWhen((_, n) => n === failing)
         try {

@@ -34,6 +34,8 @@ const LOSSES: readonly Omit<PowerLoss, 'seed'>[] = [
   { data: 'subset', names: 'prefix' },
   { data: 'all', names: 'all' },
 ]
+/** A dozen partitions repeat each operation, so a run takes one of so many pairs of an operation and a loss. */
+const ONE_OF = 17
 const NOTHING_UNSYNCED = { data: 'none', names: 'none', seed: 0 } as const
 
 /** Without locks, drafts and backups, of which an interruption leaves more. */
@@ -48,7 +50,7 @@ async function powerLosses(fs: FaultFileSystem, run: Run): Promise<Map<string, F
   const seen = new Set<string>()
   const disks = new Map<string, FaultFileSystem>()
   fs.onOperation = (operation, n, path) => {
-    for (const loss of LOSSES.filter((_, i) => isTaken(n + i, LOSSES.length))) {
+    for (const loss of LOSSES.filter((_, i) => isTaken(n * LOSSES.length + i, ONE_OF))) {
       const disk = fs.powerLoss({ ...loss, seed: SEED + n })
       const files = Object.entries(disk.contents()).filter(([name]) => !name.includes('.lock.'))
       const state = hash('sha1', JSON.stringify(files))

@@ -24,7 +24,7 @@ import { served } from '../../support/server/served.ts'
 import { verified } from '../../support/verified.ts'
 import { all, opened } from '../record-log/opened.ts'
 
-const ONE_OF = 23
+const ONE_OF = 47
 const PARTITION = 'events-0'
 const STEPS = ['restart', 'clean up', 'delete records', 'truncate'] as const
 const SMALL = { 'segment.bytes': 500, 'segment.index.bytes': 240, 'index.interval.bytes': 100 }

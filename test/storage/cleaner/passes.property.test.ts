@@ -4,6 +4,7 @@ import { expect, it } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker, Log } from '../../../src/index.ts'
 import { SLOT_BYTES } from '../../../src/storage/cleaner/offset-map.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { runs } from '../../support/part.ts'
 
 const NOW = 1_800_000_000_000n
 const CONFIG = { 'cleanup.policy': 'compact', 'index.interval.bytes': '1' }
@@ -57,7 +58,7 @@ it('passes with a small map keep the records that one pass keeps', async () => {
     fc.property(events, fc.integer({ min: 2, max: 3 }), (played, slotCount) => {
       expect(compacted(played, slotCount)).toEqual(compacted(played, 100))
     }),
-    { numRuns: 50 },
+    { numRuns: runs(25) },
   )
 })
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { ConfigProperties } from '../../../src/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { openAfterHoles } from '../../support/open-after-holes.ts'
-import { part } from '../../support/part.ts'
+import { partOfRow } from '../../support/part.ts'
 import { batch, DIR, heldLog, OPTIONS, produce } from './held-syncs.ts'
 
 const COUNT = 7
@@ -29,10 +29,12 @@ function expectSound(disk: FaultFileSystem, recoveryPoint: bigint): void {
   }
 }
 
-describe.each<ConfigProperties>([{}, { 'flush.messages': '1' }, { 'flush.messages': '3' }])(
+const CONFIGS: ConfigProperties[] = [{}, { 'flush.messages': '1' }, { 'flush.messages': '3' }]
+
+describe.each(CONFIGS)(
   'with %o',
   (config) => {
-    it.each(part([0, 1, 2, 3, 5, 20], 3))(
+    it.each(partOfRow(2 * CONFIGS.indexOf(config), [0, 1, 2, 3, 5, 20], 6))(
       'the power may fail at any time, with %i syncs between appends',
       async (pace) => {
         for (const rollsAtOnce of [false, true]) {

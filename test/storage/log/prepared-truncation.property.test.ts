@@ -6,6 +6,7 @@ import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/ba
 import { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { runs } from '../../support/part.ts'
 
 const START = 1_800_000_000_000n
 const OPTIONS = {
@@ -102,7 +103,7 @@ it('a truncation leaves the same files and producers whether or not it was prepa
     logStart: fc.oneof(fc.constant(0n), fc.bigInt(1n, 10n)),
     stride: fc.constantFrom(SHORT, SHORT, undefined),
   })
-  await fc.assert(fc.property(cases, expectSame), { numRuns: 100 })
+  await fc.assert(fc.property(cases, expectSame), { numRuns: runs(40) })
 })
 
 const BATCH: Step = { kind: 'batch', producerId: 0n, time: 0n, count: 1 }

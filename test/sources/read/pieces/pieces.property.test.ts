@@ -16,7 +16,7 @@ import { mixedLog } from '../../../support/folders/mixed-log.ts'
 import { FIRST_TIME } from '../../../support/folders/numbered-log.ts'
 import { ownKeySuffix, seededTopic } from '../../../support/folders/seeded-topic.ts'
 import { temporaryFolder } from '../../../support/folders/temporary.ts'
-import { EXHAUSTIVE, partOfRow, SEED } from '../../../support/part.ts'
+import { EXHAUSTIVE, part, partOfRow, SEED } from '../../../support/part.ts'
 import { type PieceMode, withPieces } from '../../../support/pieces.ts'
 import { runLine } from '../../../support/readers.ts'
 import { avroRecord } from '../../../support/schema-log.ts'
@@ -123,7 +123,7 @@ test('logs with gaps, transactions and damage give the same in pieces', async ()
         for (const line of all) await expectSame(`${line} ${root}`, bytes)
       },
     ),
-    { numRuns: EXHAUSTIVE ? 120 : 3, endOnFailure: true },
+    { numRuns: EXHAUSTIVE ? 120 : 2, endOnFailure: true },
   )
 })
 
@@ -195,7 +195,7 @@ test.each([
   ).toBeGreaterThan(MUCH_BYTES)
 })
 
-test.each(['-o OUT.csv.gz', '--format csv'])(
+test.each(part(['-o OUT.csv.gz', '--format csv'], 2))(
   'a field after the sample gets its column with %s',
   async (output) => {
     const root = shellQuoted(seededTopic(SEED, { batchCount: 480 }))
