@@ -9,6 +9,7 @@ import { validatorOf } from '../../src/schema-types/json/drafts.ts'
 import { parseSchema } from '../../src/schema-types/parsed-schema.ts'
 import type { ParsedSchema } from '../../src/schema-types/schema-type.ts'
 import { fuzz } from '../support/fuzz.ts'
+import { runs } from '../support/part.ts'
 
 /** A schema is built from a list of choices, so that changing one of them gives a related schema. */
 const choices = fc.array(fc.noBias(fc.nat(2519)), { minLength: 150, maxLength: 150 })
@@ -307,7 +308,7 @@ it.each(['draft-07', '2020-12'] as const)(
         const broken = records.filter((each) => wasValid(each) && !isValid(each))
         expect(broken, JSON.stringify([old, next])).toEqual([])
       }),
-      300,
+      runs(100),
     )
   },
 )
