@@ -1,0 +1,249 @@
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { memoized } from '../../src/base/collections/memoized.ts'
+import { KafkatsError } from '../../src/base/errors.ts'
+import { exitStatusFor } from '../../src/cli/errors.ts'
+import { openLog } from '../../src/index.ts'
+import { startBroker } from '../../src/server/index.ts'
+import { type ReadFailure, withFailingReads } from '../support/failing-reads.ts'
+import { folderState } from '../support/folders/state.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { partOfRow } from '../support/part.ts'
+import {
+  commandNamed,
+  type Named,
+  outcomeOf,
+  READERS,
+  Refusal,
+  rootWith,
+  wordsOf,
+} from '../support/readers.ts'
+import { runCommand } from '../support/run-command.ts'
+import { stemsIn } from '../support/segment-losses.ts'
+
+/** A directory to read. The files are matched by their paths below `base`. */
+interface Case {
+  readonly base: string
+  readonly named: Named
+}
+
+type Outcome = string | number | Refusal
+
+/** A log directory with the partition, another topic and a `lost+found`. */
+function logDirectory(name: string, change?: (dir: string, root: string) => void): Case {
+  const base = temporaryFolder()
+  const root = rootWith(join(base, 'root'), [name, 'appendtime-0', '__consumer_offsets-0'])
+  mkdirSync(join(root, 'lost+found'))
+  change?.(join(root, name), root)
+  return { base, named: { paths: [join(root, name)] } }
+}
+
+function byTopic({ base }: Case, topic: string): Case {
+  return { base, named: { paths: [join(base, 'root')], topic } }
+}
+
+function loseSegment(at: number, suffixes: readonly string[]): (dir: string) => void {
+  return (dir) => {
+    const stem = stemsIn(dir).at(at) ?? ''
+    for (const suffix of suffixes) rmSync(join(dir, stem + suffix))
+  }
+}
+
+const SEGMENT = ['.log', '.index', '.timeindex']
+
+function listAppend(_: string, root: string): void {
+  const dir = join(root, 'kafkats-unfinished', 'append.1')
+  mkdirSync(dir, { recursive: true })
+  writeFileSync(join(dir, 'partitions.ndjson'), '{"command":"import"}\n{"trimmed-0":null}\n')
+}
+
+/** Only the mirror's state says that the deleted offsets were lost. */
+function markAsMirror(_: string, root: string): void {
+  const lostOffsets = [{ partition: 0, firstOffset: '0', lastOffset: '136', timestamp: 1 }]
+  const times = { startTimestamp: 1, lastCompleteTimestamp: 1, lastGapTimestamp: 1 }
+  const known = { records: 'complete', configs: 'read', mayLackTombstones: false }
+  const topics = [{ topic: 'trimmed', ...known, ...times, lostOffsets }]
+  const state = { isComplete: true, lastCompleteTimestamp: 1, unreadGroups: [], topics }
+  writeFileSync(join(root, 'kafkats-mirror.json'), '{"clusterId":"MkU3OEVBNTcwNTJENDM2Qg"}')
+  writeFileSync(join(root, 'kafkats-mirror-state.json'), JSON.stringify(state))
+}
+
+/** Outside a log directory, the log start is in the partition's `kafkats-checkpoint`. */
+async function programLog(): Promise<Case> {
+  const base = temporaryFolder()
+  const dir = join(base, 'root', 'jobs-0')
+  await using log = await openLog(dir)
+  for (const value of ['a', 'b', 'c']) await log.append({ value })
+  await log.deleteRecords({ beforeOffset: 2n })
+  return { base, named: { paths: [dir] } }
+}
+
+const HEALTHY: Readonly<Record<string, () => Case | Promise<Case>>> = {
+  'a partition': () => logDirectory('orders-lz4-0'),
+  'a topic': () => byTopic(logDirectory('orders-lz4-0'), 'orders-lz4'),
+  'a raised log start': () => logDirectory('trimmed-0'),
+  'aborted transactions': () => logDirectory('payments-0'),
+  'a compacted partition': () => logDirectory('compacted-0'),
+  'the log of a program': programLog,
+}
+
+const lostEnd = (): Case => logDirectory('orders-lz4-0', loseSegment(-1, SEGMENT))
+
+const CASES: typeof HEALTHY = {
+  ...HEALTHY,
+  'a lost last segment': lostEnd,
+  'a topic with a lost last segment': () => byTopic(lostEnd(), 'orders-lz4'),
+  'a lost middle segment': () => logDirectory('orders-lz4-0', loseSegment(1, SEGMENT)),
+  'a compacted partition with a lost segment': () =>
+    logDirectory('compacted-0', loseSegment(0, ['.log'])),
+  'an unfinished import': () => logDirectory('trimmed-0', listAppend),
+  'a mirror that has lost records': () => logDirectory('trimmed-0', markAsMirror),
+}
+
+const SIDE_FILES: Readonly<Record<string, RegExp>> = {
+  indexes: /\.(time)?index$/,
+  'transaction indexes': /\.txnindex$/,
+  snapshots: /\.snapshot$/,
+  'leader epochs': /leader-epoch-checkpoint$/,
+  'topic ids': /partition\.metadata$/,
+  'recovery points': /recovery-point-offset-checkpoint$/,
+  'high watermarks': /replication-offset-checkpoint$/,
+  'log starts': /log-start-offset-checkpoint$/,
+  'cleaner offsets': /cleaner-offset-checkpoint$/,
+  'meta.properties': /meta\.properties$/,
+  'the metadata log': /__cluster_metadata-0\/./,
+  'the files of kafkats': /kafkats-(checkpoint|mirror.*|unfinished\/.*ndjson)$/,
+}
+
+const NEIGHBOURS: Readonly<Record<string, RegExp>> = {
+  'lost+found': /lost\+found$/,
+  'the directory of another topic': /appendtime-0$/,
+  'the files of another topic': /appendtime-0\/./,
+}
+
+const UNREADABLE: Readonly<Record<string, RegExp>> = {
+  ...SIDE_FILES,
+  ...NEIGHBOURS,
+  'all side files': new RegExp(
+    Object.values(SIDE_FILES)
+      .map(({ source }) => source)
+      .join('|'),
+  ),
+  'the directory of the metadata log': /__cluster_metadata-0$/,
+  'the directory of unfinished work': /kafkats-unfinished$/,
+  'the log directory': /^root$/,
+  'the directory above': /^$/,
+}
+
+/** These commands print more than the one number that {@link READERS} takes from them. */
+const SUMMARIES = ['epochs', 'metadata', 'offsets', 'producers', 'stats', 'topics', 'transactions']
+
+async function printed(name: string, named: Named): Promise<Outcome> {
+  const run = await runCommand(await commandNamed(name), [...wordsOf(named), '--json'])
+  return run.exitStatus === 0 ? run.stdout : new Refusal(run.exitStatus, run.stderr)
+}
+
+async function readByProgram({ paths: [dir = ''] }: Named): Promise<Outcome> {
+  try {
+    await using log = await openLog(dir, { readOnly: true })
+    return (await Array.fromAsync(log.read(), ({ offset }) => offset)).join()
+  } catch (error) {
+    if (!(error instanceof KafkatsError)) throw error
+    return new Refusal(exitStatusFor(error), error.message)
+  }
+}
+
+function outcomeBy(name: string, named: Named): Promise<Outcome> {
+  const reader = READERS[name]
+  if (reader === undefined) return readByProgram(named)
+  return SUMMARIES.includes(name) ? printed(name, named) : outcomeOf(reader, named)
+}
+
+const INDEX_READERS = /^(adopt|dump|dump-index|info|recover|report|segments|serve|verify)\b/
+const ROOT_READERS = /^(info|report|verify|recover)\b/
+
+/** Whether the answer of a reader is known not to depend on some files. */
+function doesWithout(files: string, reader: string, title: string, code: ReadFailure): boolean {
+  if (!(title in HEALTHY)) return false
+  if (files === 'indexes') return !INDEX_READERS.test(reader)
+  if (files === 'the directory above') return code === 'EIO'
+  return files in NEIGHBOURS && !ROOT_READERS.test(reader)
+}
+
+const textOf = (outcome: Outcome): string =>
+  outcome instanceof Refusal ? `status ${outcome.exitStatus}: ${outcome.message}` : String(outcome)
+
+describe.each(Object.entries(CASES).map(([title, make], row) => ({ title, make, row })))(
+  'with unreadable files around $title',
+  ({ title, make, row }) => {
+    const made = memoized((_: string) => Promise.resolve(make()))
+    const readers = partOfRow(row, [...Object.keys(READERS), 'openLog()'], 12)
+
+    it.each(readers)('%s gives the same answer, or fails if it needs them', async (reader) => {
+      const { base, named } = await made(title)
+      const touched = new Set<string>()
+      const note = (path: string): boolean => (touched.add(relative(base, path)), false)
+      const whole = await withFailingReads('EACCES', note, () => outcomeBy(reader, named))
+      const wrong: string[] = []
+      for (const [column, [files, pattern]] of Object.entries(UNREADABLE).entries()) {
+        const matches = (name: string): boolean => !name.startsWith('..') && pattern.test(name)
+        if (!touched.values().some(matches)) continue
+        for (const code of partOfRow(row + column, ['EIO', 'EACCES'] as const, 2)) {
+          const isFailing = (path: string): boolean => matches(relative(base, path))
+          const found = await withFailingReads(code, isFailing, () => outcomeBy(reader, named))
+          const mayFail = whole instanceof Refusal || !doesWithout(files, reader, title, code)
+          if (found instanceof Refusal ? !mayFail : found !== whole)
+            wrong.push(`${code} for ${files}: ${textOf(found)} instead of ${textOf(whole)}`)
+        }
+      }
+      expect(wrong).toEqual([])
+    })
+  },
+)
+
+describe('a writer that cannot read the proof of a loss changes nothing', () => {
+  const isProof = (path: string): boolean => /(point|replication)-offset-checkpoint$/.test(path)
+
+  function withOnlyCheckpoints(): { readonly dir: string; readonly root: string } {
+    const { base } = lostEnd()
+    const [root, dir] = [join(base, 'root'), join(base, 'root', 'orders-lz4-0')]
+    rmSync(join(dir, '00000000000000002000.snapshot'))
+    return { dir, root }
+  }
+
+  it.each(['append', 'recover', 'reindex', 'compact'])('%s', async (name) => {
+    const { dir, root } = withOnlyCheckpoints()
+    const before = folderState(root)
+    const command = await commandNamed(name)
+    const run = await withFailingReads('EIO', isProof, () =>
+      runCommand(command, [dir], { stdin: 'value\n' }),
+    )
+    expect([run.exitStatus, run.output]).toEqual([1, expect.stringContaining('EIO')])
+    expect(folderState(root)).toEqual(before)
+  })
+
+  it('the broker', async () => {
+    const { root } = withOnlyCheckpoints()
+    const before = folderState(root)
+    const start = withFailingReads('EIO', isProof, () => startBroker({ dir: root, port: 0 }))
+    await expect(start).rejects.toMatchObject({ name: 'StorageIoError' })
+    expect(folderState(root)).toEqual(before)
+  })
+})
+
+it.each(Object.entries(NEIGHBOURS))('a writer and the broker do without %s', async (_, pattern) => {
+  const { base, named } = logDirectory('trimmed-0')
+  await withFailingReads(
+    'EACCES',
+    (path) => pattern.test(path),
+    async () => {
+      for (const name of ['append', 'recover']) {
+        const run = await runCommand(await commandNamed(name), named.paths, { stdin: 'value\n' })
+        expect(run.exitStatus, run.output).toBe(0)
+      }
+      await using broker = await startBroker({ dir: join(base, 'root'), port: 0 })
+      expect(broker.logs.logs.has('trimmed-0')).toBe(true)
+    },
+  )
+})
