@@ -92,16 +92,6 @@ export function bestEffort<T>(read: () => T): T | undefined {
   }
 }
 
-/** Undefined if a file cannot be read. What is wrong with it is for `verify` to report. */
-export function ifReadable<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch (error) {
-    if (isDataError(error)) return undefined
-    throw error
-  }
-}
-
 /** A failure of the machine as an error that names its cause; undefined for any other error. */
 export function machineFailureOf(error: unknown): KafkatsError | undefined {
   const cause = findFailure(error)

@@ -127,9 +127,7 @@ function straysIn(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): SetAs
     (each) => each.name.endsWith(STRAY_FOLDER_SUFFIX) && isWanted(each.topic),
   )
   return [...Map.groupBy(strays, (each) => each.topic)].flatMap(([name, own]) => {
-    const byId = Map.groupBy(own, (each) =>
-      ifIntact(() => topicIdIn(fs, join(root.dir, each.name))),
-    )
+    const byId = Map.groupBy(own, (each) => topicIdIn(fs, join(root.dir, each.name)))
     const sets = [...byId.values()].flatMap((same) => {
       const byPartition = Map.groupBy(same, ({ partition }) => partition)
       return [

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { ifIntact } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import { nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { type FileSystem, logFileName, segmentBases, topicIdIn } from '../../storage/index.ts'
@@ -63,11 +63,11 @@ function areOfSeveralNodes(roots: readonly DataRootPath[]): boolean {
   return new Set(roots.flatMap(({ node }) => node.nodeId ?? [])).size > 1
 }
 
-/** What only the directories of one cluster have in common: topic ids, and before Kafka had those, batches. */
+/** What only the directories of one cluster have in common: topic ids, and before Kafka had those, batches. Any readable partition will do. */
 function marksOf(root: DataRootPath): readonly string[] {
   return currentPartitions(root)
     .filter(({ topic }) => topic !== METADATA_TOPIC)
-    .flatMap((each) => topicIdIn(each.fs, each.dir) ?? ifIntact(() => firstBatchesOf(each)) ?? [])
+    .flatMap((each) => bestEffort(() => topicIdIn(each.fs, each.dir) ?? firstBatchesOf(each)) ?? [])
 }
 
 function firstBatchesOf({ fs, dir, name }: PartitionPath): readonly string[] {

@@ -69,11 +69,12 @@ export class MetadataChoice {
     )
   }
 
+  /** An unreadable partition is left out, so that it does not fail the commands on other topics. */
   #idsOnDisk(): ReadonlySet<string> {
     this.#topicIds ??= new Set(
       this.#roots
         .flatMap(({ partitions }) => partitions.filter(({ topic }) => topic !== METADATA_TOPIC))
-        .flatMap(({ fs, dir }) => topicIdIn(fs, dir) ?? []),
+        .flatMap(({ fs, dir }) => bestEffort(() => topicIdIn(fs, dir)) ?? []),
     )
     return this.#topicIds
   }

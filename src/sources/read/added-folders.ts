@@ -24,7 +24,9 @@ export function addedFolders(source: Source, read: readonly RecordSource[]): Top
   const known = new Set(read.flatMap(({ folder }) => (folder ? keyOf(folder) : [])))
   // What a deleted topic has left on a broker stays unread, but must not hide a new topic of its name.
   const leftOver = new Map(
-    present.filter((it) => !known.has(keyOf(it))).map(({ dir }) => [dir, topicIdIn(fs, dir)]),
+    present
+      .filter((it) => !known.has(keyOf(it)) && source.chooses(it))
+      .map(({ dir }) => [dir, topicIdIn(fs, dir)]),
   )
   let listedAtMs = performance.now()
 

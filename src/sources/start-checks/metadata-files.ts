@@ -2,7 +2,7 @@ import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
-import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
+import { bestEffort, isDataError, isFailedRead } from '../../base/machine-failure.ts'
 import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { isSnapshotFooter, isSnapshotHeader } from '../../internal-topics/metadata/kraft-control.ts'
@@ -64,7 +64,7 @@ export function checkSnapshots(fs: FileSystem, dir: string, reporter: FindingRep
 
 /** One that cannot be read is reported with the partition. */
 function checkTopicId(fs: FileSystem, dir: string, reporter: FindingReporter): void {
-  const topicId = topicIdIn(fs, dir)
+  const topicId = bestEffort(() => topicIdIn(fs, dir))
   if (topicId === undefined || topicId === METADATA_TOPIC_ID) return
   reporter.report(
     'P1-not-loaded',

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { ifReadable } from '../../../src/base/machine-failure.ts'
+import { ifIntact } from '../../../src/base/machine-failure.ts'
 import type { PartitionPath } from '../../../src/sources/locate/resolve-path.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
 import { segmentEndOf } from '../../../src/sources/scan/segment-probes.ts'
@@ -16,7 +16,7 @@ const partitionsAt = (path: string) => new Source(diskFileSystem, [path]).partit
 
 /** @returns whether the log counts as sound */
 function expectAsEngine(partition: PartitionPath, what = partition.name): boolean {
-  const { result, damage, sound } = ifReadable(() => inspectOffsets(partition)) ?? {}
+  const { result, damage, sound } = ifIntact(() => inspectOffsets(partition)) ?? {}
   if (sound === undefined) return false
   expect({ result, damage }, what).toEqual(inspectToEnd(partition, (log) => offsetsOf(log)))
   const end = segmentEndOf(partition.fs, partition.dir, sound.segments.at(-1)?.baseOffset ?? 0n)
