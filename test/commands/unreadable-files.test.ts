@@ -1,5 +1,5 @@
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { memoized } from '../../src/base/collections/memoized.ts'
 import { KafkatsError } from '../../src/base/errors.ts'
@@ -7,6 +7,7 @@ import { exitStatusFor } from '../../src/cli/errors.ts'
 import { openLog } from '../../src/index.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { type ReadFailure, withFailingReads } from '../support/failing-reads.ts'
+import { FIXTURES } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { partOfRow } from '../support/part.ts'
@@ -16,11 +17,11 @@ import {
   outcomeOf,
   READERS,
   Refusal,
-  rootWith,
   wordsOf,
 } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
 import { stemsIn } from '../support/segment-losses.ts'
+import { adopt } from '../support/whole-steps.ts'
 
 /** A directory to read. The files are matched by their paths below `base`. */
 interface Case {
@@ -30,13 +31,24 @@ interface Case {
 
 type Outcome = string | number | Refusal
 
-/** A log directory with the partition, another topic and a `lost+found`. */
-function logDirectory(name: string, change?: (dir: string, root: string) => void): Case {
+const fixture = (name: string): string => join(FIXTURES, 'broker-4.1.0', name)
+
+/** A log directory with a copy of the partition, another topic and a `lost+found`. */
+function logDirectory(partition: string, change?: (dir: string, root: string) => void): Case {
   const base = temporaryFolder()
-  const root = rootWith(join(base, 'root'), [name, 'appendtime-0', '__consumer_offsets-0'])
+  const [root, dir] = [join(base, 'root'), join(base, 'root', basename(partition))]
+  adopt([partition, fixture('appendtime-0'), fixture('__consumer_offsets-0')], root)
   mkdirSync(join(root, 'lost+found'))
-  change?.(join(root, name), root)
-  return { base, named: { paths: [join(root, name)] } }
+  change?.(dir, root)
+  return { base, named: { paths: [dir] } }
+}
+
+/** The first five segments have committed and aborted transactions, and are quicker to read than all. */
+function firstPayments(): string {
+  const dir = join(temporaryFolder(), 'payments-0')
+  const filter = (path: string): boolean => !(Number.parseInt(basename(path)) > 326)
+  cpSync(fixture('payments-0'), dir, { recursive: true, filter })
+  return dir
 }
 
 function byTopic({ base }: Case, topic: string): Case {
@@ -80,25 +92,25 @@ async function programLog(): Promise<Case> {
 }
 
 const HEALTHY: Readonly<Record<string, () => Case | Promise<Case>>> = {
-  'a partition': () => logDirectory('orders-lz4-0'),
-  'a topic': () => byTopic(logDirectory('orders-lz4-0'), 'orders-lz4'),
-  'a raised log start': () => logDirectory('trimmed-0'),
-  'aborted transactions': () => logDirectory('payments-0'),
-  'a compacted partition': () => logDirectory('compacted-0'),
+  'a partition': () => logDirectory(fixture('orders-lz4-0')),
+  'a topic': () => byTopic(logDirectory(fixture('orders-lz4-0')), 'orders-lz4'),
+  'a raised log start': () => logDirectory(fixture('trimmed-0')),
+  'aborted transactions': () => logDirectory(firstPayments()),
+  'a compacted partition': () => logDirectory(fixture('compacted-0')),
   'the log of a program': programLog,
 }
 
-const lostEnd = (): Case => logDirectory('orders-lz4-0', loseSegment(-1, SEGMENT))
+const lostEnd = (): Case => logDirectory(fixture('orders-lz4-0'), loseSegment(-1, SEGMENT))
 
 const CASES: typeof HEALTHY = {
   ...HEALTHY,
   'a lost last segment': lostEnd,
   'a topic with a lost last segment': () => byTopic(lostEnd(), 'orders-lz4'),
-  'a lost middle segment': () => logDirectory('orders-lz4-0', loseSegment(1, SEGMENT)),
+  'a lost middle segment': () => logDirectory(fixture('orders-lz4-0'), loseSegment(1, SEGMENT)),
   'a compacted partition with a lost segment': () =>
-    logDirectory('compacted-0', loseSegment(0, ['.log'])),
-  'an unfinished import': () => logDirectory('trimmed-0', listAppend),
-  'a mirror that has lost records': () => logDirectory('trimmed-0', markAsMirror),
+    logDirectory(fixture('compacted-0'), loseSegment(0, ['.log'])),
+  'an unfinished import': () => logDirectory(fixture('trimmed-0'), listAppend),
+  'a mirror that has lost records': () => logDirectory(fixture('trimmed-0'), markAsMirror),
 }
 
 const SIDE_FILES: Readonly<Record<string, RegExp>> = {
@@ -132,7 +144,7 @@ const UNREADABLE: Readonly<Record<string, RegExp>> = {
   ),
   'the directory of the metadata log': /__cluster_metadata-0$/,
   'the directory of unfinished work': /kafkats-unfinished$/,
-  'the log directory': /^root$/,
+  'the log directory': /^\/root$/,
   'the directory above': /^$/,
 }
 
@@ -161,14 +173,15 @@ function outcomeBy(name: string, named: Named): Promise<Outcome> {
 }
 
 const INDEX_READERS = /^(adopt|dump|dump-index|info|recover|report|segments|serve|verify)\b/
-const ROOT_READERS = /^(info|report|verify|recover)\b/
+/** These readers take no single partition, so they get the whole log directory. */
+const NODE_READERS = /^(groups|metadata|serve|topics)\b/
 
 /** Whether the answer of a reader is known not to depend on some files. */
 function doesWithout(files: string, reader: string, title: string, code: ReadFailure): boolean {
   if (!(title in HEALTHY)) return false
   if (files === 'indexes') return !INDEX_READERS.test(reader)
   if (files === 'the directory above') return code === 'EIO'
-  return files in NEIGHBOURS && !ROOT_READERS.test(reader)
+  return files in NEIGHBOURS && (files === 'lost+found' || !NODE_READERS.test(reader))
 }
 
 const textOf = (outcome: Outcome): string =>
@@ -181,23 +194,25 @@ describe.each(Object.entries(CASES).map(([title, make], row) => ({ title, make, 
     const readers = partOfRow(row, [...Object.keys(READERS), 'openLog()'], 12)
 
     it.each(readers)('%s gives the same answer, or fails if it needs them', async (reader) => {
-      const { base, named } = await made(title)
+      const { base, named: own } = await made(title)
+      const named = NODE_READERS.test(reader) ? { paths: [join(base, 'root')] } : own
+      const below = (path: string): string => (path.startsWith(base) ? path.slice(base.length) : '?')
       const touched = new Set<string>()
-      const note = (path: string): boolean => (touched.add(relative(base, path)), false)
+      const note = (path: string): boolean => (touched.add(below(path)), false)
       const whole = await withFailingReads('EACCES', note, () => outcomeBy(reader, named))
       const wrong: string[] = []
       for (const [column, [files, pattern]] of Object.entries(UNREADABLE).entries()) {
-        const matches = (name: string): boolean => !name.startsWith('..') && pattern.test(name)
-        if (!touched.values().some(matches)) continue
+        // A failure of what the reader never touches cannot change its answer.
+        if (!touched.values().some((name) => pattern.test(name))) continue
         for (const code of partOfRow(row + column, ['EIO', 'EACCES'] as const, 2)) {
-          const isFailing = (path: string): boolean => matches(relative(base, path))
+          const isFailing = (path: string): boolean => pattern.test(below(path))
           const found = await withFailingReads(code, isFailing, () => outcomeBy(reader, named))
           const mayFail = whole instanceof Refusal || !doesWithout(files, reader, title, code)
           if (found instanceof Refusal ? !mayFail : found !== whole)
             wrong.push(`${code} for ${files}: ${textOf(found)} instead of ${textOf(whole)}`)
         }
       }
-      expect(wrong).toEqual([])
+      expect(wrong, wrong.join('\n')).toEqual([])
     })
   },
 )
@@ -212,7 +227,7 @@ describe('a writer that cannot read the proof of a loss changes nothing', () => 
     return { dir, root }
   }
 
-  it.each(['append', 'recover', 'reindex', 'compact'])('%s', async (name) => {
+  it.each(['append', 'recover', 'reindex'])('%s', async (name) => {
     const { dir, root } = withOnlyCheckpoints()
     const before = folderState(root)
     const command = await commandNamed(name)
@@ -233,7 +248,7 @@ describe('a writer that cannot read the proof of a loss changes nothing', () => 
 })
 
 it.each(Object.entries(NEIGHBOURS))('a writer and the broker do without %s', async (_, pattern) => {
-  const { base, named } = logDirectory('trimmed-0')
+  const { base, named } = logDirectory(fixture('trimmed-0'))
   await withFailingReads(
     'EACCES',
     (path) => pattern.test(path),

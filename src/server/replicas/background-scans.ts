@@ -122,7 +122,7 @@ export function loadMountedProducers(logs: Iterable<{ readonly log: Log }>): voi
       runToCompletion(log.loadProducerState())
     } catch (error) {
       // A fetch meets the damage of a batch itself.
-      if (!isDataError(error) || isFailedRead(error) || error instanceof CorruptObjectError)
+      if (error instanceof CorruptObjectError || isFailedRead(error) || !isDataError(error))
         throw error
     }
   }
