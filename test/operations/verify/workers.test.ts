@@ -1,11 +1,11 @@
 import { once } from 'node:events'
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { MessagePort, Worker } from 'node:worker_threads'
+import { Worker } from 'node:worker_threads'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { OptionalWorkers } from '../../../src/base/platform/optional-workers.ts'
-import { type AheadOrder, TaskList } from '../../../src/base/platform/work-ahead.ts'
+import { TaskList, WorkAhead } from '../../../src/base/platform/work-ahead.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/sources/finding.ts'
 import { checkChunk } from '../../../src/sources/parallel/prefix.ts'
@@ -232,13 +232,16 @@ describe('a thread that ends early', () => {
 
   it('leaves its chunk to the walk', async () => {
     const dir = join(BROKER, 'orders-none-0')
-    const post = vi.spyOn(MessagePort.prototype, 'postMessage')
-    onTestFinished(() => post.mockRestore())
-    // The first chunk is claimed before the walk begins.
-    post.mockImplementation((order: AheadOrder<unknown> | null) => order?.board.fill(1, 0, 1))
+    const submit = vi.spyOn(WorkAhead.prototype, 'submit')
+    const end = vi.spyOn(WorkAhead.prototype, 'end').mockImplementation(() => {
+      // The first chunk is claimed before the walk begins.
+      const chunks = submit.mock.results.at(-1)?.value as TaskList<unknown>
+      Atomics.store(chunks.order.board, 0, 1)
+    })
+    onTestFinished(() => [submit, end].forEach((spy) => spy.mockRestore()))
     useWorkerCode('process.exit(1)')
     const { findings, totals } = await verifiedInThreads([dir])
-    expect(post).toHaveBeenCalled()
+    expect(end).toHaveBeenCalled()
     expect({ findings, totals }).toEqual(verified([dir]))
   })
 
