@@ -15,8 +15,13 @@ export default defineConfig(({ mode }) => ({
       ...filesOf(mode).exclude,
       ...(IS_LINUX ? [] : LINUX_TESTS),
     ],
-    // Many tests give the library a damaged or partial log on purpose.
-    execArgv: ['--disable-warning=KAFKATS_LOG_NOTE'],
+    execArgv: [
+      // Many tests give the library a damaged or partial log on purpose.
+      '--disable-warning=KAFKATS_LOG_NOTE',
+      // A worker holds all of the code, so each collection of its garbage is long. With this room there are few of them.
+      '--initial-old-space-size=512',
+      '--min-semi-space-size=32',
+    ],
     globalSetup: ['test/support/before-all.ts', 'test/support/bundle-ahead.ts'],
     setupFiles: ['test/support/setup.ts', 'test/support/bundled-workers.ts'],
     // Tests end in seconds. The limits only end what hangs, on a machine with other work too.
