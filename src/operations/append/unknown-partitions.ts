@@ -36,7 +36,10 @@ export function refuseUnknownPartition(place: PartitionDir, isProgram: boolean):
 }
 
 /** False if the metadata cannot tell. A directory that has only been formatted has no topics yet. */
-function isUnlisted({ fs, dir, node }: PartitionDir, { topic, partition }: TopicPartition): boolean {
+function isUnlisted(
+  { fs, dir, node }: PartitionDir,
+  { topic, partition }: TopicPartition,
+): boolean {
   if (node === undefined) return false
   const root = dirname(dir)
   if (node.metadataDir === undefined)

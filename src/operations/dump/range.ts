@@ -42,7 +42,9 @@ export class RangeSearch {
     this.#range = range
     const bases = targets.flatMap((target) => segmentBaseOf(target) ?? [])
     const reader = (): RecordReader =>
-      new RecordReader(logPlace({ fs, dir }), { segment: bases.length === 1 ? bases[0] : undefined })
+      new RecordReader(logPlace({ fs, dir }), {
+        segment: bases.length === 1 ? bases[0] : undefined,
+      })
     const { startAt, startTimestamp } = range
     this.#startOffset =
       startTimestamp !== undefined && bases.length > 0

@@ -55,12 +55,7 @@ export function* copyFiles(
   for (const name of names) {
     yield
     const isClosed = name.endsWith(LOG_SUFFIX) && name !== active
-    if (
-      options.link &&
-      !hasMounts(fs) &&
-      isClosed &&
-      tryLink(join(from, name), join(aside, name))
-    )
+    if (options.link && !hasMounts(fs) && isClosed && tryLink(join(from, name), join(aside, name)))
       continue
     copyFile(fs, join(from, name), join(aside, name))
   }

@@ -67,7 +67,11 @@ export function isOnlyReplica(log: PartitionDir): boolean {
 }
 
 /** Whether the only replica wrote an offset itself. An adoption and a move begin a later epoch. */
-export function wasLeaderAt(log: PartitionDir, epochs: readonly EpochEntry[], offset: bigint): boolean {
+export function wasLeaderAt(
+  log: PartitionDir,
+  epochs: readonly EpochEntry[],
+  offset: bigint,
+): boolean {
   const { topic = '', partition = -1 } = parsePartitionFolder(basename(log.dir)) ?? {}
   const { epoch = -1 } = epochs.findLast(({ startOffset }) => startOffset <= offset) ?? {}
   const since = log.node?.withClusterFor(topic).assignmentEpochOf({ topic, partition })
@@ -82,7 +86,10 @@ export function isInSync(log: PartitionDir): boolean {
 }
 
 /** A given config overrules what the checkpoints suggest, but not the metadata log. */
-export function hasRemoteOffsets({ node, dir }: PartitionDir, given: ConfigProperties = {}): boolean {
+export function hasRemoteOffsets(
+  { node, dir }: PartitionDir,
+  given: ConfigProperties = {},
+): boolean {
   const tiering = remoteOffsetsOf(node, dir)
   if (!('remote.storage.enable' in given)) return tiering !== undefined
   return tiering?.isCertain === true || isTiered(new Map(Object.entries(given)))
