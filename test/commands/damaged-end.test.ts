@@ -23,7 +23,8 @@ const MAGIC: Harm = (batch) => void batch.writeInt8(7, MAGIC_POSITION)
 const TOO_LOW: Harm = (batch) => void batch.writeBigInt64BE(LAST_BATCH - 2n)
 const TOO_HIGH: Harm = (batch) => void batch.writeBigInt64BE(LAST_BATCH + 2n ** 40n)
 const NEGATIVE_MAGIC: Harm = (batch) => void batch.writeInt8(-126, MAGIC_POSITION)
-const SIZE: Harm = (batch) => void batch.writeInt32BE(3, SIZE_POSITION)
+const OLD_MAGIC: Harm = (batch) => void batch.writeInt8(0, MAGIC_POSITION)
+const SIZE: Harm = (batch) => void batch.writeInt32BE(batch.length, SIZE_POSITION)
 const CHECKSUM: Harm = (batch) => void batch.fill(0x55, batch.length - 2)
 const TORN: Harm = (batch) => batch.length - 5
 
@@ -100,14 +101,18 @@ describe('every writer', () => {
     ['an unknown magic', 'closed', MAGIC],
     ['an unknown magic', 'crashed', MAGIC],
     ['a negative magic', 'closed', NEGATIVE_MAGIC],
+    ['a negative magic', 'crashed', NEGATIVE_MAGIC],
     ['offsets that are too low', 'closed', TOO_LOW],
     ['offsets that are too low', 'crashed', TOO_LOW],
     ['offsets that are too high', 'closed', TOO_HIGH],
-    ['a false size', 'closed', SIZE],
   ] as const)('cuts a last batch with %s of a %s log only with consent', async (_, stop, harm) => {
     const dir = damaged(stop, harm)
     expect(await outcomesOf(dir, false)).toEqual(forAll('refused'))
     expect(await outcomesOf(dir, true)).toEqual(forAll(LAST_BATCH))
+  })
+
+  test('refuses a closed log whose last batch has the magic of an old format', async () => {
+    expect(await outcomesOf(damaged('closed', OLD_MAGIC), false)).toEqual(forAll('refused'))
   })
 
   test.each([
@@ -116,6 +121,12 @@ describe('every writer', () => {
   ])('cuts a last batch that %s after a crash, without consent', async (_, harm) => {
     expect(await outcomesOf(damaged('crashed', harm), false)).toEqual(forAll(LAST_BATCH))
   })
+})
+
+test('only the broker, which keeps a backup, cuts a last batch with a false size without consent', async () => {
+  const dir = damaged('closed', SIZE)
+  expect(await outcomesOf(dir, false)).toEqual({ ...forAll('refused'), broker: LAST_BATCH })
+  expect(await outcomesOf(dir, true)).toEqual(forAll(LAST_BATCH))
 })
 
 test('only a writer of a whole log directory trusts the checksums of a closed log, as Kafka does', async () => {

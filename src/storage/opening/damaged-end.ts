@@ -5,14 +5,18 @@
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
-import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LOG_SUFFIX, offsetsOfFiles, SWAP_SUFFIX } from '../files/names.ts'
+import { findNextBatch, hasRightCrc, searchBudget } from '../segments/batch-search.ts'
 import { readingContext } from '../segments/context.ts'
 import { openEndWalk } from '../segments/end-walk.ts'
+import type { LogWalk } from '../segments/log-walk.ts'
 import { LossProof, type ProvenLoss, provingFilesIn } from '../segments/loss-proof.ts'
 import type { UnreadableEnd } from '../segments/recovery.ts'
 import { LogSegment } from '../segments/segment.ts'
+
+const SEARCHED_BYTES = 32 * 1024
 
 /**
  * How much of the last batch a writer checks before it loads a log.
@@ -24,7 +28,7 @@ export type EndCheck = 'whole' | 'header' | 'none'
 
 /** The bytes after the last good batch of a log. Their segment must be recovered, even if the log was closed. */
 export interface DamagedEnd extends UnreadableEnd {
-  /** Set if the first of these batches has a right checksum. No crash explains that, and Kafka's recovery would keep the batch. */
+  /** Set if the first of these batches has a right checksum. No crash explains that, so it is cut only with consent. */
   readonly lost?: ProvenLoss
 }
 
@@ -56,8 +60,9 @@ function findInLog(
       if (segment.size === 0) continue
       const proof = (): LossProof => new LossProof(fs, dir, provingFilesIn(names))
       const end = { dir, segment, nextBase: bases[at - 1], proof, checksCrc }
-      // The headers are quick to read, but only checksums show which batch is at fault.
-      return findInSegment(end, 'headers') && findInSegment(end, 'checked')
+      // The headers are quick to read, but only checksums prove which batch is at fault.
+      const found = findInSegment(end, 'headers')
+      return found?.lost === undefined ? found : findInSegment(end, 'checked')
     } finally {
       segment.closeHandles()
     }
@@ -78,6 +83,7 @@ interface LastSegment {
 function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEnd | undefined {
   const { dir, segment, nextBase, proof, checksCrc } = end
   using walk = openEndWalk(segment, { read, trustSizes: true }, true)
+  if (read === 'headers') skipUnindexed(segment, walk)
   // After a gap the offsets of a batch may be false, so only `leastNext` is certain.
   let next = walk.position === 0 ? segment.baseOffset : undefined
   let leastNext = segment.baseOffset
@@ -111,7 +117,7 @@ function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEn
       return damage ?? damageAt(position, event.problem.error.message)
     const { batch } = event
     if (event.kind === 'damaged') {
-      const isIntact = event.problem.kind === 'magic' && walk.isIntact(batch)
+      const isIntact = hasRightCrc(segment.file, position, event.end, MAGIC_VALUE_V2)
       damage ??= damageAt(position, event.problem.error.message, isIntact ? batch : undefined)
       continue
     }
@@ -128,6 +134,19 @@ function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEn
     }
   }
   return damage
+}
+
+/** A crash can leave a large segment without index entries. A search near its end then spares a walk over all of it. */
+function skipUnindexed({ file, baseOffset, offsetIndex }: LogSegment, walk: LogWalk): void {
+  const { position, end } = walk
+  const [from, to] = [end - 2 * SEARCHED_BYTES, end - SEARCHED_BYTES]
+  if (from <= position || offsetIndex.lastOffset > baseOffset) return
+  const bounds = { first: baseOffset, last: baseOffset + BigInt(MAX_OFFSET_DELTA) }
+  const { found } = findNextBatch(file, { from, to, end, bounds, budget: searchBudget(end - from) })
+  walk.seek(found ?? position)
+  // The last batch is no place to begin, because its offsets are compared with those before it.
+  const isFollowed = found !== undefined && walk.advance() && walk.position < end
+  walk.seek(isFollowed ? found : position)
 }
 
 /** The first and the last offset of a batch. The first one of a compressed old message would cost a decompression. */

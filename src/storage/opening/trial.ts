@@ -36,7 +36,7 @@ export interface TriedLog extends LostRecords {
   /** The findings that take bytes from the log. */
   readonly cuts: readonly LoadFinding[]
   readonly damagedEnd: DamagedEnd | undefined
-  /** The offsets of a damaged last batch that Kafka's recovery would keep, and that this writer cuts. */
+  /** The offsets of a last batch that is cut although its checksum is right. */
   readonly lost: readonly LostOffsets[]
 }
 
