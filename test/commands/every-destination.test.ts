@@ -23,17 +23,17 @@ const EARLIER = { key: 'earlier', value: '0' }
 const DESTINATIONS = ['new', 'empty', 'used', 'empty-compacted', 'used-compacted']
 
 const writesOf = (writer: string) =>
-    DESTINATIONS.flatMap((destination) =>
-      ['old', 'recent'].flatMap((age) =>
-        ['keyed', 'keyless'].map((keys) => ({
-          ...{ writer, destination, topic: [writer, destination, age, keys].join('.') },
-          isOld: age === 'old',
-          isKeyed: keys === 'keyed',
-          isUsed: destination.startsWith('used'),
-          isCompacted: destination.endsWith('compacted'),
-        })),
-      ),
-    )
+  DESTINATIONS.flatMap((destination) =>
+    ['old', 'recent'].flatMap((age) =>
+      ['keyed', 'keyless'].map((keys) => ({
+        ...{ writer, destination, topic: [writer, destination, age, keys].join('.') },
+        isOld: age === 'old',
+        isKeyed: keys === 'keyed',
+        isUsed: destination.startsWith('used'),
+        isCompacted: destination.endsWith('compacted'),
+      })),
+    ),
+  )
 type Write = ReturnType<typeof writesOf>[number]
 
 /** These commands share their checks of a destination, so each takes a third of the cases. */
@@ -96,7 +96,11 @@ test.each([
   ['a log directory', 'adopt'],
 ])('what a command writes to %s stays, or it refuses and changes nothing', async (_, last) => {
   newStateDirectory()
-  const [dir, writes, isCluster] = [temporaryFolder(), [...APPENDS, ...writesOf(last)], last === 'restore']
+  const [dir, writes, isCluster] = [
+    temporaryFolder(),
+    [...APPENDS, ...writesOf(last)],
+    last === 'restore',
+  ]
   const topics = Object.fromEntries(
     writes
       .filter(({ destination }) => destination !== 'new')

@@ -92,15 +92,18 @@ async function expectLedger(...paths: string[]): Promise<void> {
 const untouched = threeNodes()
 const newPath = (name = 'new'): string => join(temporaryFolder(), name)
 
-test.each(['1 2 3', ...part(['1 2', '3 1', '2 3'], 3)])('the nodes %s agree with the ledger', async (ids) => {
-  const paths = ids.split(' ').map((id) => join(untouched, `node-${id}`))
-  await expectLedger(...paths)
-  const [file, adopted] = [newPath('all.ndjson'), newPath()]
-  await succeeds(Export, ...paths, ...COMMITTED, '--output', file)
-  expectRecords(readFileSync(file, 'utf8'))
-  await succeeds(Adopt, ...paths, '--into', adopted)
-  await expectLedger(adopted)
-})
+test.each(['1 2 3', ...part(['1 2', '3 1', '2 3'], 3)])(
+  'the nodes %s agree with the ledger',
+  async (ids) => {
+    const paths = ids.split(' ').map((id) => join(untouched, `node-${id}`))
+    await expectLedger(...paths)
+    const [file, adopted] = [newPath('all.ndjson'), newPath()]
+    await succeeds(Export, ...paths, ...COMMITTED, '--output', file)
+    expectRecords(readFileSync(file, 'utf8'))
+    await succeeds(Adopt, ...paths, '--into', adopted)
+    await expectLedger(adopted)
+  },
+)
 
 test('an export that began with what only the stale node has continues', async () => {
   const file = newPath('all.ndjson')

@@ -274,7 +274,9 @@ test('the keys of many partitions cost one fetch from each leader', async () => 
   for (const id of [1, 2, 3]) cluster.broker(id).intercept('Fetch', () => void fetchedFrom.push(id))
   const stdout = await succeeds(Append, ...to, '--key=user-7', '--value=new')
   expect(fetchedFrom.sort()).toEqual([1, 2, 3])
-  expect(stdout).toContain(`users-${partitionByHash('fnv1a', Buffer.from('user-7'), MANY_PARTITIONS)}:`)
+  expect(stdout).toContain(
+    `users-${partitionByHash('fnv1a', Buffer.from('user-7'), MANY_PARTITIONS)}:`,
+  )
 })
 
 test('transaction markers at the ends of the partitions do not hide the keys', async () => {
@@ -300,7 +302,9 @@ test.each([
   const stdout = await succeeds(Append, ...to, ...flags, '--value=new')
   expect(fetchCount).toBe(count)
   if (count > 0)
-    expect(stdout).toContain(`users-${partitionByHash('crc32', Buffer.from('user-7'), MANY_PARTITIONS)}:`)
+    expect(stdout).toContain(
+      `users-${partitionByHash('crc32', Buffer.from('user-7'), MANY_PARTITIONS)}:`,
+    )
 })
 
 test('an exported row is checked and placed with one fetch', async () => {

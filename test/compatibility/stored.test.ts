@@ -104,36 +104,36 @@ function unpacked(archive: string): (...path: string[]) => string {
   return (...path) => join(folder, ...path)
 }
 
-  test.each(ARCHIVES)('the partitions in %s have their records and transactions', async (archive) => {
- const at = unpacked(archive)
-    for (const codec of CODECS) expect(await read(at(`plain/${codec}-0`))).toMatchObject(RECORDS)
-    const committed = await read(at('plain/txn-0'), '--isolation', 'read_committed')
-    expect(committed.map(({ value }) => value)).toEqual(['a', 'b', 'd'])
-    await stdoutOf(Verify, [at('plain'), '--deep', '--fail-on', 'warning'])
-  })
+test.each(ARCHIVES)('the partitions in %s have their records and transactions', async (archive) => {
+  const at = unpacked(archive)
+  for (const codec of CODECS) expect(await read(at(`plain/${codec}-0`))).toMatchObject(RECORDS)
+  const committed = await read(at('plain/txn-0'), '--isolation', 'read_committed')
+  expect(committed.map(({ value }) => value)).toEqual(['a', 'b', 'd'])
+  await stdoutOf(Verify, [at('plain'), '--deep', '--fail-on', 'warning'])
+})
 
 test('a mirror of 0.6.0, which has no replicas, restores and continues', async () => {
-      newStateDirectory()
-      const at = unpacked('0.6.0.tar.gz')
-      const [root, dir] = [at('mirror'), at('stopped')]
-      const orders = () =>
-        readMirrorState(diskFileSystem, root)?.topics.find(({ topic }) => topic === 'orders')
-      const restoredCount = async () => {
-        const target = await newTarget()
-        expect((await target.restore(root)).exitStatus).toBe(0)
-        return (await target.values('orders')).length
-      }
-      const before = orders()
-      expect([before?.records, before?.replicationFactor]).toEqual(['complete', undefined])
-      expect(await restoredCount()).toBe(30)
-      const source = await newTarget({ dir })
-      await source.broker.seed('orders', [{ value: 'later' }])
-      await once(source.broker, root)
-      expect(orders()).toMatchObject({
-        startTimestamp: before?.startTimestamp,
-        replicationFactor: 1,
-      })
-      expect(await restoredCount()).toBe(31)
+  newStateDirectory()
+  const at = unpacked('0.6.0.tar.gz')
+  const [root, dir] = [at('mirror'), at('stopped')]
+  const orders = () =>
+    readMirrorState(diskFileSystem, root)?.topics.find(({ topic }) => topic === 'orders')
+  const restoredCount = async () => {
+    const target = await newTarget()
+    expect((await target.restore(root)).exitStatus).toBe(0)
+    return (await target.values('orders')).length
+  }
+  const before = orders()
+  expect([before?.records, before?.replicationFactor]).toEqual(['complete', undefined])
+  expect(await restoredCount()).toBe(30)
+  const source = await newTarget({ dir })
+  await source.broker.seed('orders', [{ value: 'later' }])
+  await once(source.broker, root)
+  expect(orders()).toMatchObject({
+    startTimestamp: before?.startTimestamp,
+    replicationFactor: 1,
+  })
+  expect(await restoredCount()).toBe(31)
 })
 
 describe.each(ARCHIVES)('what the release in %s stored', (archive) => {
