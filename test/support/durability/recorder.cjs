@@ -220,7 +220,8 @@ function record({ root, journal, native, claims, withBytes = false, isFailing })
     (Worker) =>
       class extends Worker {
         constructor(entry, options) {
-          super(entry, { ...options, execArgv: [...process.execArgv, '--require', __filename] })
+          // The flags of this process stay out, because a worker refuses those for V8.
+          super(entry, { ...options, execArgv: ['--require', __filename] })
         }
       },
   )
