@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
+import { CsvReader } from '../../../src/formats/input/csv/reader.ts'
 import type { TextOptions } from '../../../src/formats/input/formats.ts'
 import { MAX_COLUMNS, MAX_NAMES_BYTES, MAX_ROW_BYTES } from '../../../src/formats/input/limits.ts'
 import { readText } from '../../support/input.ts'
@@ -7,7 +8,7 @@ import { EXHAUSTIVE } from '../../support/part.ts'
 /** The records as `key=value`, and all notes in one text. */
 async function read(
   text: string | Buffer,
-  options: Partial<TextOptions> & { readonly chunkBytes?: number } = {},
+  options: Partial<TextOptions> = {},
 ): Promise<{ readonly rows: string[]; readonly notes: string }> {
   const { records, notes } = await readText(text, 'csv', options)
   return {
@@ -179,17 +180,34 @@ test.each([
   })
 })
 
-test('a first row and any other have a limit', async () => {
+describe('the limit', () => {
   const long = (start: string, bytes: number): Buffer =>
     Buffer.alloc(bytes + 100, 'x').fill(start, 0, start.length)
-  // A row that arrives in one chunk is scanned only once.
-  const options = { csv: { delimiter: ',' }, ...(!EXHAUSTIVE && { chunkBytes: 2 * MAX_ROW_BYTES }) }
-  await expect(read(long('x', MAX_NAMES_BYTES), options)).rejects.toThrow(
-    'line 1: it has more than 16 MiB',
-  )
-  await expect(read(long('value\n1\n2\n"', MAX_ROW_BYTES), EXHAUSTIVE ? {} : options)).rejects.toThrow(
-    'line 4: it has more than 128 MiB',
-  )
+
+  test('of the first row holds', async () => {
+    await expect(read(long('x', MAX_NAMES_BYTES), { csv: { delimiter: ',' } })).rejects.toThrow(
+      'line 1: it has more than 16 MiB',
+    )
+  })
+
+  test('of any other row holds', async () => {
+    const maxRowBytes = 1024 * 1024
+    const original = Reflect.get(CsvReader.prototype, 'read')
+    using spy = vi.spyOn(CsvReader.prototype, 'read')
+    spy.mockImplementation(function (this: CsvReader, ...args) {
+      original.apply(Object.assign(this, { maxRowBytes }), args)
+    })
+    await expect(read(long('value\n1\n2\n"', maxRowBytes))).rejects.toThrow(
+      'line 4: it has more than 1 MiB',
+    )
+  })
+
+  // So long a row takes seconds to scan.
+  test.runIf(EXHAUSTIVE)('of any other row is 128 MiB', async () => {
+    await expect(read(long('value\n1\n2\n"', MAX_ROW_BYTES))).rejects.toThrow(
+      'line 4: it has more than 128 MiB',
+    )
+  })
 })
 
 test('a byte that is not UTF-8 in a text that is names its line', async () => {

@@ -5,6 +5,7 @@ import Diff from '../../../src/commands/diff.ts'
 import Recover from '../../../src/commands/recover.ts'
 import { verify } from '../../../src/operations/index.ts'
 import { threeNodes } from '../../support/folders/three-nodes.ts'
+import { partOfRow } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 import { writable } from '../../support/folders/writable.ts'
@@ -25,8 +26,8 @@ async function problemsOf(disks: string, node: string, topic?: string): Promise<
 test('an in-sync replica without its directory is an error, however it is named', async () => {
   const disks = disksWithout('node-1/quiet-0')
   const lost = 'K40-replica-lost node-1/quiet-0'
-  for (const node of ['', 'node-1'])
-    for (const topic of [undefined, 'quiet'])
+  for (const [row, node] of ['', 'node-1'].entries())
+    for (const topic of partOfRow(row, [undefined, 'quiet'], 2))
       expect(await problemsOf(disks, node, topic)).toEqual([lost])
   expect(await problemsOf(disks, '', 'late')).toEqual([])
   mkdirSync(join(disks, 'node-1/quiet-0'))

@@ -16,7 +16,13 @@ let first: string
 let second: string
 let original: string
 beforeEach(() => {
-  first = partOfRoot('keyed-0', 'payments-0')
+  first = partOfRoot('payments-0', 'trimmed-0')
+  // Otherwise reindex would note that the partitions of the other topics are missing.
+  appendCopies(first, ({ type, value }) =>
+    type === 'TopicRecord' && !['payments', 'trimmed'].includes(value.name)
+      ? { type: 'RemoveTopicRecord', value: { topicId: value.topicId } }
+      : undefined,
+  )
   second = `${first}-b`
   mkdirSync(second)
   renameSync(join(first, 'payments-0'), join(second, 'payments-0'))
@@ -74,7 +80,7 @@ it('log directories that disagree about the cluster get the id of one of them', 
 })
 
 it('log directories with the same partition are of two nodes, and keep their ids apart', async () => {
-  const copy = partOfRoot('keyed-0', 'payments-0')
+  const copy = partOfRoot('payments-0', 'trimmed-0')
   rmSync(join(copy, META))
   writeFileSync(join(first, META), original.replace(CLUSTER, OTHER_CLUSTER))
   expect((await runCommand(Reindex, [copy, first])).exitStatus).toBe(0)

@@ -69,7 +69,7 @@ describe.each(TIERED_SETS)('%s', (name) => {
   }
 
   it('gives the records of a Kafka consumer from a log directory and its bucket', async () => {
-    await expectTruth(['--remote', set.bucket], set, ISOLATIONS)
+    await expectTruth(['--remote', set.bucket], set, isTurn(1) ? ISOLATIONS : SOME_ISOLATIONS)
   })
 
   inTurn(0)('gives them through S3', async () => {
@@ -83,7 +83,10 @@ describe.each(TIERED_SETS)('%s', (name) => {
     await expectTruth(['--remote', `s3://${name}/bucket`, '--s3-endpoint', rclone.endpoint])
   })
 
-  it.skipIf(name === 'aiven-cluster')('gives them without __remote_log_metadata', async () => {
+  // The bucket of LocalTieredStorage has a layout of its own.
+  const isWithout = name === 'local-tiered-storage' || isTaken(TIERED_SETS.indexOf(name), 3)
+
+  it.runIf(isWithout && name !== 'aiven-cluster')('gives them without __remote_log_metadata', async () => {
     const without = new TieredSet(name)
     for (const n of [0, 1, 2])
       rmSync(without.path(`broker-1/__remote_log_metadata-${n}`), { recursive: true })
