@@ -7,6 +7,8 @@ import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { lacksHardLinks } from '../../base/platform/system.ts'
 import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
+import { findLayer } from '../files/forwarding.ts'
+import { OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { dryRunOf } from './dry-run-locks.ts'
 import {
   isInOtherContainer,
@@ -133,7 +135,8 @@ export class PartitionLock {
       }
     }
     if (written === undefined) throw justLocked(dir, path)
-    stuckPaths.delete(path)
+    // A trial replaces the lock only in memory, and the stuck one stays on the disk.
+    if (findLayer(fs, OverlayFileSystem) === undefined) stuckPaths.delete(path)
     const lock = new PartitionLock(fs, path, written)
     try {
       if (written.needsHolding === true) lock.#hold(owner)
