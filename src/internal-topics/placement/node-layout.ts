@@ -332,9 +332,11 @@ export class NodeLayout {
 
   #layersOf(topic: string): ConfigLayers {
     const byBroker = (this.#state() ?? this.#formerConfigs)?.brokerConfigs
+    // Most clusters have no configs for single brokers, so meta.properties is not needed.
+    const nodeId = byBroker?.keys().some((id) => id !== '') === true ? this.nodeId : undefined
     return {
       configs: this.configsOf(topic),
-      brokerConfigs: this.nodeId === undefined ? undefined : byBroker?.get(String(this.nodeId)),
+      brokerConfigs: nodeId === undefined ? undefined : byBroker?.get(String(nodeId)),
       clusterConfigs: byBroker?.get(''),
     }
   }

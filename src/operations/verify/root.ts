@@ -92,7 +92,7 @@ export class RootFiles implements PlacedRoot {
   /** Undefined for a root of KRaft. */
   readonly #olderReleases: string | undefined
   readonly #expired: string[] = []
-  /** Names of the checkpoints that this user may not read. */
+  /** Names of the checkpoints whose read has failed. */
   readonly #denied = new Set<string>()
   /** Paths of the checkpoints that could not be read for any reason. */
   readonly #unread = new Set<string>()
@@ -120,11 +120,13 @@ export class RootFiles implements PlacedRoot {
     this.#logStarts = this.#read(LOG_START_OFFSET_CHECKPOINT_NAME)
     const startsPath = join(dir, LOG_START_OFFSET_CHECKPOINT_NAME)
     const hasStarts = !this.#unread.has(startsPath) && !isBlankCheckpoint(fileSystem, startsPath)
-    this.#salvagedStarts = hasStarts ? undefined : salvagedStarts(fileSystem, dir)
+    const isDenied = this.#denied.has(LOG_START_OFFSET_CHECKPOINT_NAME)
+    this.#salvagedStarts = hasStarts || isDenied ? undefined : salvagedStarts(fileSystem, dir)
     this.#highWatermarks = this.#read(REPLICATION_OFFSET_CHECKPOINT_NAME)
     this.#cleaned = this.#read(CLEANER_OFFSET_CHECKPOINT_NAME)
     this.isBrokers = isDataRoot(fileSystem, dir)
-    this.#mode = modeAmong(fileSystem, dir, named)
+    // The files that tell the mode are checked by themselves, which reports a failed read.
+    this.#mode = bestEffort(() => modeAmong(fileSystem, dir, named)) ?? 'unknown'
     this.meta = this.#readMeta(named)
     this.#olderReleases = this.isBrokers
       ? zooKeeperReleases(fileSystem, dir, { mode: this.#mode, meta: this.meta })
@@ -330,7 +332,7 @@ export class RootFiles implements PlacedRoot {
   }
 
   #checkSalvagedStart({ partition, firstBaseOffset }: PartitionReport): void {
-    if (!this.isBrokers || this.#denied.has(LOG_START_OFFSET_CHECKPOINT_NAME)) return
+    if (!this.isBrokers) return
     const offset = this.#salvagedStarts?.get(checkpointName(partition))
     if (offset === undefined || offset <= (firstBaseOffset ?? offset)) return
     // A new broker writes the file only after a minute.

@@ -16,6 +16,7 @@ import {
   FindingReporter,
   type Instead,
   isAtLeast,
+  reportDenied,
   reportMacOsFiles,
   reportUnreadable,
   type UnprovenFinding,
@@ -45,6 +46,7 @@ import {
 } from '../../sources/start-checks/data-root.ts'
 import { compareRoots } from '../../sources/start-checks/log-directories.ts'
 import {
+  loadMetadata,
   metadataLogs,
   type MetadataLogs,
   readableMetadata,
@@ -195,7 +197,17 @@ class VerifyRun {
   readonly #topics = new Map<string, { readonly topic: string; readonly dir: string }>()
   readonly #totals = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
   /** The log directories around the partitions that are named one by one. */
-  readonly #around = memoized((root: string | undefined) => this.#rootOf(root, this.#reporter))
+  readonly #around = memoized((root: string | undefined) => {
+    const files = this.#rootOf(root, this.#reporter)
+    try {
+      // The metadata log is not among the checked partitions, so nothing else reports its failed read.
+      if (files !== undefined && files.metadata === undefined)
+        loadMetadata(this.#options.fileSystem, files.dir)
+    } catch (error) {
+      reportUnreadable(this.#reporter, root ?? '', error)
+    }
+    return files
+  })
   /** The same around named `.log` files, which the findings of a log directory do not concern. */
   readonly #aroundFile = memoized((root: string | undefined) =>
     bestEffort(() => this.#rootOf(root, new FindingReporter(() => undefined))),
@@ -555,13 +567,12 @@ class VerifyRun {
     }
     const brokers = disks.filter((root) => root.isBrokers)
     for (const roots of isOneBroker ? [brokers] : brokers.map((root) => [root])) {
-      checkPlacement(
-        this.#options.fileSystem,
-        roots,
-        this.#logs,
-        this.#reporter,
-        this.#options.layouts,
-      )
+      const { fileSystem, layouts } = this.#options
+      try {
+        checkPlacement(fileSystem, roots, this.#logs, this.#reporter, layouts)
+      } catch (error) {
+        if (!reportDenied(this.#reporter, roots[0]?.dir ?? '', error)) throw error
+      }
     }
   }
 }

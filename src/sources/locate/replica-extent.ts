@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import {
   logFileName,
@@ -81,7 +82,8 @@ function readExtent(partition: PartitionPath, read: Depth): ReplicaExtent {
   const { fs, dir } = context
   const bases = segmentBases(fs, dir)
   if (bases.length === 0) return NO_EXTENT
-  const state = rootStateOf(partition, 'last-read')
+  // The metadata log is in no checkpoint.
+  const state = partition.name === METADATA_FOLDER ? undefined : rootStateOf(partition, 'last-read')
   const known = highest(0n, bases.at(-1), state?.recoveryPoint, state?.highWatermark)
   const { last, end } = withoutFalseGap(tailOf(context, bases, read), known)
   const logEndOffset = highest(0n, last?.nextOffset, bases.at(-1))

@@ -5,6 +5,7 @@ import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import { type LogWalk, openWalk, type WalkRange } from './log-walk.ts'
 import type { OffsetPosition } from './offset-index.ts'
 import type { LogSegment } from './segment.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 
 /** The batch of the last index entry may be torn, and a walk may skip that entry. */
 const TRIED_ENTRIES = 3
@@ -18,7 +19,8 @@ export function openEndWalk(
   options: Omit<WalkRange, 'start' | 'end'>,
   needsPredecessor = false,
 ): LogWalk {
-  const entries = lastEntriesOf(segment, needsPredecessor ? 1 : 0)
+  // The index only shortens the walk.
+  const entries = bestEffort(() => lastEntriesOf(segment, needsPredecessor ? 1 : 0)) ?? []
   const walk = openWalk(segment.file, { ...options, end: segment.size })
   try {
     walk.seek(entries.find((entry) => isConfirmed(walk, entry))?.position ?? 0)
