@@ -94,9 +94,7 @@ it('the broker keeps the proof of a loss while it cannot judge the gap', async (
   for (const suffix of ['.log', '.index', '.timeindex'])
     rmSync(join(root, 'orders-none-0', `00000000000000000450${suffix}`))
   const before = folderState(root)
-  const start = withEio(/0900\.snapshot$/, () =>
-    startBroker({ dir: root, port: 0 }),
-  )
+  const start = withEio(/0900\.snapshot$/, () => startBroker({ dir: root, port: 0 }))
   await expect(start).rejects.toMatchObject({ name: 'StorageIoError' })
   expect(folderState(root)).toEqual(before)
 })

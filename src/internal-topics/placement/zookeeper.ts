@@ -59,8 +59,7 @@ export function metadataModeOf(
       .map(({ path }) => path)
       .find(hasLog)
   const known =
-    state ??
-    (withLog === undefined ? undefined : ifIntact(() => readDamagedMetadata(fs, withLog)))
+    state ?? (withLog === undefined ? undefined : ifIntact(() => readDamagedMetadata(fs, withLog)))
   const brokers = [...(known?.brokers.values() ?? [])].filter(
     ({ brokerId }) => brokerId === (own.meta?.nodeId ?? brokerId),
   )
@@ -123,9 +122,8 @@ export function unlessRolledBack(
   const topicConfigs = new Map<string, ReadonlyMap<string, string>>()
   let later: string | undefined
   for (const root of roots.filter((each) => isOfZooKeeper(fs, each, state))) {
-    for (const name of ifIntact(() => partitionFoldersIn(fs, root))?.filter(
-      isCheckpointedFolder,
-    ) ?? []) {
+    for (const name of ifIntact(() => partitionFoldersIn(fs, root))?.filter(isCheckpointedFolder) ??
+      []) {
       const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
       const id = topicIdIn(fs, join(root, name)) ?? image.topics.get(topic)?.topicId ?? ''
       if (state.topics.get(id)?.partitions.has(partition) === true)
