@@ -125,7 +125,7 @@ const LOSSES: readonly (readonly [string, (root: string) => void, string])[] = [
 
 describe.each(LOSSES)('after the loss of %s', (_, lose, offsets) => {
   const lost = (): string => {
-    const root = partOfRoot('keyed-0', 'orders-none-0')
+    const root = partOfRoot('orders-none-0', 'trimmed-0')
     lose(root)
     return root
   }
