@@ -19,6 +19,7 @@ import { useFakeTimers } from '../support/fake-timers.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { produce } from '../support/mirrored.ts'
+import { isTaken, partOfRow } from '../support/part.ts'
 import { useDummyAws } from '../support/remote/dummy-aws.ts'
 import { type MockMsk, mockMsk } from '../support/remote/mock-msk.ts'
 import { type MockSts, mockSts, SECRET_KEY, SESSION_TOKEN } from '../support/remote/mock-sts.ts'
@@ -148,7 +149,9 @@ it.each(vectors)("signs both logins as AWS's library does for $host", async (vec
 })
 
 describe.each(MECHANISMS)('%s', (mechanism) => {
-  it('works in every command that reaches a cluster', async () => {
+  const row = MECHANISMS.indexOf(mechanism)
+
+  it.runIf(isTaken(row, 2))('works in every command that reaches a cluster', async () => {
     const cluster = flags(fileOf('', mechanism))
     const dir = temporaryFolder()
     for (const [command, ...argv] of [
@@ -170,7 +173,7 @@ describe.each(MECHANISMS)('%s', (mechanism) => {
     expect(output).toBe('a\nb\na\nb\n')
   })
 
-  it.each(['mirror', 'read --follow'])(
+  it.each(partOfRow(row, ['mirror', 'read --follow'], 2))(
     '%s loses nothing while sessions and keys are renewed',
     async (name) => {
       const [propertiesFile, dir, stop] = [

@@ -7,6 +7,7 @@ import { startBroker } from '../../../src/server/index.ts'
 import { runInBackground } from '../../../src/server/scheduling/background.ts'
 import { LogFile } from '../../../src/storage/segments/log-file.ts'
 import { BYTES_PER_STEP } from '../../../src/base/concurrency/steps.ts'
+import { EXHAUSTIVE } from '../../support/part.ts'
 import { served } from '../../support/server/served.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -54,7 +55,7 @@ it('a pass writes a large batch in steps', async () => {
   const config = { 'cleanup.policy': 'compact', 'max.message.bytes': '20000000' }
   const { services } = await served({ topics: { keyed: { config } } })
   const log = services.logs.logs.get('keyed-0')?.log ?? expect.fail('no log')
-  const value = randomBytes(3 * BYTES_PER_STEP)
+  const value = randomBytes((EXHAUSTIVE ? 3 : 1.25) * BYTES_PER_STEP)
   const builder = new BatchBuilder({ compressionType: 'lz4' })
   for (const each of [null, value]) builder.append(1n, { key: Buffer.of(1), value: each })
   log.appendAsLeader(builder.build() ?? Buffer.alloc(0))

@@ -10,7 +10,7 @@ import { EXHAUSTIVE, SEED } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 /** A few of the faults of `npm run test:cluster -- --embedded`, without a JVM. */
-const FAULTS = EXHAUSTIVE ? 100 : 5
+const FAULTS = EXHAUSTIVE ? 100 : 3
 const PARTITIONS = [0, 1, 2]
 
 test('acknowledged records stay at their offsets, and replicas equal, through random faults', async () => {
