@@ -49,14 +49,17 @@ describe.each(SPELLINGS)('a password in %s', (spelling, encode) => {
     await expect(read(...store('trust', trusted, 'pásswört€'))).rejects.toThrow('is wrong')
   })
 
-  test.each(partOfRow(row, OPENSSL_STORES, 3))('opens a store of openssl with %s %s', async (password, flags) => {
-    const { certFile, keyFile, cert } = makeCertificate(temporaryFolder())
-    const command = `pkcs12 -export ${flags}`.trim().split(' ')
-    const parts = ['-in', certFile, '-inkey', keyFile, '-passout', `file:${saved(password)}`]
-    const path = saved(execFileSync('openssl', [...command, ...parts]))
-    const found = await read(...store('key', path, password), ...store('trust', path, password))
-    expect([String(found.tlsCa), found.certificate?.cert]).toEqual([String(cert), String(cert)])
-  })
+  test.each(partOfRow(row, OPENSSL_STORES, 3))(
+    'opens a store of openssl with %s %s',
+    async (password, flags) => {
+      const { certFile, keyFile, cert } = makeCertificate(temporaryFolder())
+      const command = `pkcs12 -export ${flags}`.trim().split(' ')
+      const parts = ['-in', certFile, '-inkey', keyFile, '-passout', `file:${saved(password)}`]
+      const path = saved(execFileSync('openssl', [...command, ...parts]))
+      const found = await read(...store('key', path, password), ...store('trust', path, password))
+      expect([String(found.tlsCa), found.certificate?.cert]).toEqual([String(cert), String(cert)])
+    },
+  )
 
   test('opens a key in PEM', async () => {
     const { key, cert } = makeCertificate(temporaryFolder())

@@ -147,21 +147,24 @@ const MIRRORS = [
   { policy: 'compact,delete' },
 ]
 
-it.each(part(MIRRORS, 3))('copies a topic anew that has missed a tombstone, with %o', async (options) => {
-  const { root, put, run, compact } = await mirrored(options)
-  await put('a b=2')
-  await compact()
-  const { notes } = await run(LATE)
-  const [aside, ...others] = copiesAside(root)
-  expect([notes, others]).toEqual([[expect.stringContaining(aside)], []])
-  expect(await recordsIn(root)).toBe('b=2 c=1 z=1 z=1')
-  expect(await recordsIn(aside)).toBe('a=1 b=1 b=2 c=1 z=1 z=1')
-  expect(committed(root, 'billing')).toBe(2n)
-  expect(readMirrorState(diskFileSystem, root).isComplete).toBe(true)
-  expect([root, aside].map((each) => stateOf(each).mayLackTombstones)).toEqual([false, true])
-  for (const dir of [root, aside]) await succeeds(Verify, dir, '--fail-on=warning')
-  expect(await run(at(9000))).toEqual({ notes: [], reread: [] })
-})
+it.each(part(MIRRORS, 3))(
+  'copies a topic anew that has missed a tombstone, with %o',
+  async (options) => {
+    const { root, put, run, compact } = await mirrored(options)
+    await put('a b=2')
+    await compact()
+    const { notes } = await run(LATE)
+    const [aside, ...others] = copiesAside(root)
+    expect([notes, others]).toEqual([[expect.stringContaining(aside)], []])
+    expect(await recordsIn(root)).toBe('b=2 c=1 z=1 z=1')
+    expect(await recordsIn(aside)).toBe('a=1 b=1 b=2 c=1 z=1 z=1')
+    expect(committed(root, 'billing')).toBe(2n)
+    expect(readMirrorState(diskFileSystem, root).isComplete).toBe(true)
+    expect([root, aside].map((each) => stateOf(each).mayLackTombstones)).toEqual([false, true])
+    for (const dir of [root, aside]) await succeeds(Verify, dir, '--fail-on=warning')
+    expect(await run(at(9000))).toEqual({ notes: [], reread: [] })
+  },
+)
 
 it.each([
   // The next marker of the producer would commit the aborted records.

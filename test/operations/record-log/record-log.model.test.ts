@@ -123,9 +123,7 @@ it.each(part(SEEDS, 3))('a compacted log agrees with a map, seed %d', async (see
   }
 })
 
-it.each(
-  SEEDS_OF_SLOW_MODELS.flatMap((seed) => [[seed, undefined] as const, [seed, 1] as const]),
-)(
+it.each(SEEDS_OF_SLOW_MODELS.flatMap((seed) => [[seed, undefined] as const, [seed, 1] as const]))(
   'the reads of a compacted log keep their end and their keys while it is appended to, seed %d, timer %s',
   async (seed, cleanupIntervalMs) => {
     const below = dice(seed)

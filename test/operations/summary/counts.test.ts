@@ -13,7 +13,14 @@ import { part } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 const RELEASES = readdirSync(join(FIXTURES, 'releases')).map((name) => `releases/${name}`)
-const ROOTS = ['broker-4.1.0', 'cleaner-mid', 'crash', 'legacy', 'share-groups', ...part(RELEASES, 3)]
+const ROOTS = [
+  'broker-4.1.0',
+  'cleaner-mid',
+  'crash',
+  'legacy',
+  'share-groups',
+  ...part(RELEASES, 3),
+]
 
 type Counts = Readonly<Record<string, number>>
 

@@ -86,15 +86,18 @@ describe.each(TIERED_SETS)('%s', (name) => {
   // The bucket of LocalTieredStorage has a layout of its own.
   const isWithout = name === 'local-tiered-storage' || isTaken(TIERED_SETS.indexOf(name), 3)
 
-  it.runIf(isWithout && name !== 'aiven-cluster')('gives them without __remote_log_metadata', async () => {
-    const without = new TieredSet(name)
-    for (const n of [0, 1, 2])
-      rmSync(without.path(`broker-1/__remote_log_metadata-${n}`), { recursive: true })
-    // The checkpoints would prove that those partitions are lost.
-    rmSync(without.path('broker-1/recovery-point-offset-checkpoint'))
-    rmSync(without.path('broker-1/replication-offset-checkpoint'))
-    await expectTruth(['--remote', set.bucket], without)
-  })
+  it.runIf(isWithout && name !== 'aiven-cluster')(
+    'gives them without __remote_log_metadata',
+    async () => {
+      const without = new TieredSet(name)
+      for (const n of [0, 1, 2])
+        rmSync(without.path(`broker-1/__remote_log_metadata-${n}`), { recursive: true })
+      // The checkpoints would prove that those partitions are lost.
+      rmSync(without.path('broker-1/recovery-point-offset-checkpoint'))
+      rmSync(without.path('broker-1/replication-offset-checkpoint'))
+      await expectTruth(['--remote', set.bucket], without)
+    },
+  )
 
   inTurn(1)(
     'gives the committed records from an offset in the middle of each partition',
