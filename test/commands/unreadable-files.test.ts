@@ -157,18 +157,32 @@ async function printed(name: string, named: Named): Promise<Outcome> {
 }
 
 async function readByProgram({ paths: [dir = ''] }: Named): Promise<Outcome> {
-  try {
-    await using log = await openLog(dir, { readOnly: true })
-    return (await Array.fromAsync(log.read(), ({ offset }) => offset)).join()
-  } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
-    return new Refusal(exitStatusFor(error), error.message)
-  }
+  await using log = await openLog(dir, { readOnly: true })
+  return (await Array.fromAsync(log.read(), ({ offset }) => offset)).join()
+}
+
+/** A client would wait long for the leader of a partition that is offline, so the broker is asked directly. */
+async function served({ paths: [dir = ''] }: Named): Promise<Outcome> {
+  await using broker = await startBroker({ dir, port: 0, readOnly: true })
+  if (broker.logs.offline.size > 0) return new Refusal(1, 'a partition is offline')
+  const offsets = Array.from(broker.logs.logs, ([name, { log }]) => [
+    name,
+    log.logStartOffset,
+    log.highWatermark,
+    log.logEndOffset,
+  ])
+  return [...offsets, ...broker.notes.filter((text) => !/EIO|EACCES/.test(text))].join('\n')
+}
+
+function asRefusal(error: unknown): Refusal {
+  if (!(error instanceof KafkatsError)) throw error
+  return new Refusal(exitStatusFor(error), error.message)
 }
 
 function outcomeBy(name: string, named: Named): Promise<Outcome> {
   const reader = READERS[name]
-  if (reader === undefined) return readByProgram(named)
+  if (reader === undefined) return readByProgram(named).catch(asRefusal)
+  if (name === 'serve') return served(named).catch(asRefusal)
   return SUMMARIES.includes(name) ? printed(name, named) : outcomeOf(reader, named)
 }
 
