@@ -92,21 +92,21 @@ async function programLog(): Promise<Case> {
 }
 
 const HEALTHY: Readonly<Record<string, () => Case | Promise<Case>>> = {
-  'a partition': () => logDirectory(fixture('orders-lz4-0')),
-  'a topic': () => byTopic(logDirectory(fixture('orders-lz4-0')), 'orders-lz4'),
+  'a partition': () => logDirectory(fixture('disorder-0')),
+  'a topic': () => byTopic(logDirectory(fixture('disorder-0')), 'disorder'),
   'a raised log start': () => logDirectory(fixture('trimmed-0')),
   'aborted transactions': () => logDirectory(firstPayments()),
   'a compacted partition': () => logDirectory(fixture('compacted-0')),
   'the log of a program': programLog,
 }
 
-const lostEnd = (): Case => logDirectory(fixture('orders-lz4-0'), loseSegment(-1, SEGMENT))
+const lostEnd = (): Case => logDirectory(fixture('disorder-0'), loseSegment(-1, SEGMENT))
 
 const CASES: typeof HEALTHY = {
   ...HEALTHY,
   'a lost last segment': lostEnd,
-  'a topic with a lost last segment': () => byTopic(lostEnd(), 'orders-lz4'),
-  'a lost middle segment': () => logDirectory(fixture('orders-lz4-0'), loseSegment(1, SEGMENT)),
+  'a topic with a lost last segment': () => byTopic(lostEnd(), 'disorder'),
+  'a lost middle segment': () => logDirectory(fixture('disorder-0'), loseSegment(1, SEGMENT)),
   'a compacted partition with a lost segment': () =>
     logDirectory(fixture('compacted-0'), loseSegment(0, ['.log'])),
   'an unfinished import': () => logDirectory(fixture('trimmed-0'), listAppend),
@@ -193,7 +193,8 @@ const NODE_READERS = /^(groups|metadata|serve|topics)\b/
 /** Whether the answer of a reader is known not to depend on some files. */
 function doesWithout(files: string, reader: string, title: string, code: ReadFailure): boolean {
   if (!(title in HEALTHY)) return false
-  if (files === 'indexes') return !INDEX_READERS.test(reader)
+  // Only the index before a gap tells lost records from compacted ones.
+  if (files === 'indexes') return !INDEX_READERS.test(reader) && !title.includes('compacted')
   if (files === 'the directory above') return code === 'EIO'
   return files in NEIGHBOURS && (files === 'lost+found' || !NODE_READERS.test(reader))
 }
@@ -231,13 +232,25 @@ describe.each(Object.entries(CASES).map(([title, make], row) => ({ title, make, 
   },
 )
 
+it.each(['EIO', 'EACCES'] as const)('a time is found without the indexes after %s', async (code) => {
+  const offsets = await commandNamed('offsets')
+  const argv = [fixture('disorder-0'), '--json']
+  const found = async (time: string): Promise<string> =>
+    (await runCommand(offsets, [...argv, '--timestamp', time])).output
+  const latest = await found('max')
+  const [, time = ''] = /"timestamp": (\d+)/.exec(latest) ?? []
+  const isIndex = (path: string): boolean => /\.(time)?index$/.test(path)
+  for (const each of ['max', time, '1'])
+    expect(await withFailingReads(code, isIndex, () => found(each))).toBe(await found(each))
+})
+
 describe('a writer that cannot read the proof of a loss changes nothing', () => {
   const isProof = (path: string): boolean => /(point|replication)-offset-checkpoint$/.test(path)
 
   function withOnlyCheckpoints(): { readonly dir: string; readonly root: string } {
     const { base } = lostEnd()
-    const [root, dir] = [join(base, 'root'), join(base, 'root', 'orders-lz4-0')]
-    rmSync(join(dir, '00000000000000002000.snapshot'))
+    const [root, dir] = [join(base, 'root'), join(base, 'root', 'disorder-0')]
+    rmSync(join(dir, '00000000000000000600.snapshot'))
     return { dir, root }
   }
 

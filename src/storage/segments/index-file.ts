@@ -38,10 +38,12 @@ export interface IndexOptions {
   readonly maxIndexBytes?: number
   /** It takes more entries than fit, and keeps them at any size; Kafka refuses both. False by default. */
   readonly grows?: boolean
+  /** @internal A read-only index is opened as if its file were absent. */
+  readonly ignoresFile?: boolean
 }
 
 /** What {@link openIndexFile} found or made, for the constructor of an index. */
-export interface OpenedIndex extends Required<IndexOptions> {
+export interface OpenedIndex extends Required<Omit<IndexOptions, 'ignoresFile'>> {
   readonly fileSystem: FileSystem
   readonly path: string
   /** Undefined if a read-only index is absent. */
@@ -57,7 +59,7 @@ export function openIndexFile(
   options: IndexOptions,
 ): OpenedIndex {
   const { baseOffset, writable, maxIndexBytes = DEFAULT_MAX_INDEX_BYTES, grows = false } = options
-  const exists = fileSystem.exists(path)
+  const exists = options.ignoresFile !== true && fileSystem.exists(path)
   const opened = { baseOffset, writable, maxIndexBytes, grows, fileSystem, path, isNew: !exists }
   if (!writable) return { file: exists ? fileSystem.open(path, 'read') : undefined, ...opened }
   if (exists) return { file: fileSystem.open(path, 'read-write'), ...opened }

@@ -1,5 +1,6 @@
 import { CorruptIndexError, LossNotAcceptedError, StorageIoError } from '../../base/errors.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
+import type { FileSystem } from '../files/file-system.ts'
 import {
   CLEANED_SUFFIX,
   offsetIndexFileName,
@@ -36,16 +37,12 @@ export class SegmentIndexes {
   }
 
   get offset(): OffsetIndex {
-    return (this.#offset ??= OffsetIndex.open(
-      this.#context.fs,
-      this.#path(offsetIndexFileName),
-      this.#options(),
-    ))
+    return (this.#offset ??= this.#open(OffsetIndex, this.#path(offsetIndexFileName)))
   }
 
   get time(): TimeIndex {
     if (this.#time === undefined) {
-      this.#time = TimeIndex.open(this.#context.fs, this.#path(timeIndexFileName), this.#options())
+      this.#time = this.#open(TimeIndex, this.#path(timeIndexFileName))
       if (this.#reservesTime) this.#time.reserve(this.#context.config.segmentIndexBytes)
     }
     return this.#time
@@ -65,6 +62,20 @@ export class SegmentIndexes {
       throw error
     }
     return (this.#txn = index)
+  }
+
+  /** A reader does without an offset or time index that the disk does not deliver, and scans the log as it does if one is missing. */
+  #open<Index>(
+    type: { open(fs: FileSystem, path: string, options: IndexOptions): Index },
+    path: string,
+  ): Index {
+    const { fs, readOnly } = this.#context
+    try {
+      return type.open(fs, path, this.#options())
+    } catch (error) {
+      if (!readOnly || !(error instanceof StorageIoError && isFailedRead(error))) throw error
+      return type.open(fs, path, { ...this.#options(), ignoresFile: true })
+    }
   }
 
   #options(): IndexOptions {
