@@ -39,8 +39,13 @@ interface Tracked {
   readonly firstOffset: Int64
   producerEpoch: number
   lastOffset: Int64
-  outcome?: CompletedTransaction['outcome'] | undefined
+  outcome: CompletedTransaction['outcome'] | undefined
+  /** How many transactions have begun before this one. */
+  readonly rank: number
 }
+
+/** Ended transactions are dropped when they outnumber the open ones by so many. */
+const MAX_ENDED = 64
 
 /** All markers share one cursor, because a new one costs more than reading a marker. */
 const cursor = new RecordCursor(Buffer.alloc(0), 0, {})
@@ -70,9 +75,12 @@ export function outcomeOf(batch: Batch): CompletedTransaction['outcome'] | undef
   return type === 'ABORT' ? 'abort' : undefined
 }
 
-/** Pairs the first batch of each transaction with its marker. Only the open transactions are in memory. */
+/** Pairs the first batch of each transaction with its marker. Its memory grows only with the open transactions. */
 export class OpenTransactions {
+  /** The last transaction of each producer. An ended one stays for a while, because a deletion at each marker slows a read. */
   readonly #byProducer = new Map<Int64, Tracked>()
+  #openCount = 0
+  #begunCount = 0
 
   /** @param ongoing the transactions that are open where the observed batches begin */
   constructor(ongoing: Iterable<OngoingTransaction> = []) {
@@ -86,32 +94,33 @@ export class OpenTransactions {
   }
 
   get size(): number {
-    return this.#byProducer.size
+    return this.#openCount
   }
 
   /** The offset at which the oldest open transaction begins; `MAX_INT64` if none is open. */
   get firstOffset(): bigint {
     let oldest: Int64 = MAX_INT64
-    for (const { firstOffset } of this.#byProducer.values())
-      if (firstOffset < oldest) oldest = firstOffset
+    for (const { firstOffset, outcome } of this.#byProducer.values())
+      if (outcome === undefined && firstOffset < oldest) oldest = firstOffset
     return BigInt(oldest)
   }
 
   /** The open transaction of a producer. Later batches do not change the result. */
   get(producerId: bigint): OngoingTransaction | undefined {
-    const open = this.#byProducer.get(int64From(producerId))
+    const open = this.#find(int64From(producerId))
     return open && ongoingOf(open)
   }
 
-  /** All open transactions. Later batches do not change the result. */
+  /** All open transactions, in the order in which they were met. Later batches do not change the result. */
   values(): OngoingTransaction[] {
-    return Array.from(this.#byProducer.values(), ongoingOf)
+    const open = [...this.#byProducer.values()].filter(({ outcome }) => outcome === undefined)
+    return open.sort((a, b) => a.rank - b.rank).map(ongoingOf)
   }
 
   /** Whether a batch has records of a transaction that is open. */
   has(batch: TransactionPart): boolean {
     if (!batch.isTransactional || batch.isControl) return false
-    const open = this.#byProducer.get(producerIdOf(batch))
+    const open = this.#find(producerIdOf(batch))
     return open !== undefined && open.firstOffset <= baseOffsetOf(batch)
   }
 
@@ -131,11 +140,11 @@ export class OpenTransactions {
     if (!batch.isTransactional || !batch.hasProducerId) return undefined
     const producerId = producerIdOf(batch)
     const lastOffset = lastOffsetOf(offsets)
-    const open = this.#byProducer.get(producerId)
+    const open = this.#find(producerId)
     if (batch.isControl) {
       const outcome = outcomeOf(batch)
       if (outcome === undefined || open === undefined) return undefined
-      this.#byProducer.delete(producerId)
+      this.#openCount--
       open.outcome = outcome
       open.lastOffset = lastOffset
       return open
@@ -151,12 +160,25 @@ export class OpenTransactions {
 
   /** Ends a producer's transaction without a marker, and returns whether it had one open. */
   end(producerId: bigint): boolean {
-    return this.#byProducer.delete(int64From(producerId))
+    const open = this.#find(int64From(producerId))
+    if (open === undefined) return false
+    this.#openCount--
+    return this.#byProducer.delete(open.producerId)
+  }
+
+  #find(producerId: Int64): Tracked | undefined {
+    const last = this.#byProducer.get(producerId)
+    return last?.outcome === undefined ? last : undefined
   }
 
   #begin(producerId: Int64, firstOffset: Int64, producerEpoch: number, lastOffset: Int64): void {
-    const open = { producerId, firstOffset, producerEpoch, lastOffset, outcome: undefined }
-    this.#byProducer.set(producerId, open)
+    const all = this.#byProducer
+    if (all.size > 2 * this.#openCount + MAX_ENDED)
+      for (const each of all.values()) if (each.outcome !== undefined) all.delete(each.producerId)
+    this.#openCount++
+    const rank = this.#begunCount++
+    const open = { producerId, firstOffset, producerEpoch, lastOffset, outcome: undefined, rank }
+    all.set(producerId, open)
   }
 }
 
