@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
@@ -24,7 +25,9 @@ async function source(): Promise<string> {
 
 function contentsOf(dir: string): Record<string, string> {
   const names = readdirSync(dir, { recursive: true, encoding: 'utf8' })
-  const contentOf = (path: string) => (statSync(path).isFile() ? readFileSync(path, 'hex') : 'dir')
+  // The indexes of an unfinished copy have megabytes, so each file is represented by a hash.
+  const contentOf = (path: string) =>
+    statSync(path).isFile() ? hash('sha1', readFileSync(path)) : 'dir'
   return Object.fromEntries(names.map((name) => [name, contentOf(join(dir, name))]))
 }
 

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import Copy from '../../src/commands/copy.ts'
 import Export from '../../src/commands/export.ts'
 import Read from '../../src/commands/read.ts'
-import { copyFixture } from '../support/fixtures.ts'
+import { partOfRoot } from '../support/folders/part-of-root.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
@@ -14,7 +14,7 @@ const NOTE = /reading of payments-0 stops at offset (\d+): the log ends at 2642/
 
 /** A log with transactions, all of which have ended. */
 function logWith(highWatermark: number): string {
-  const root = copyFixture('broker-4.1.0')
+  const root = partOfRoot('payments-0', '__transaction_state-0')
   const checkpoint = join(root, 'replication-offset-checkpoint')
   const text = readFileSync(checkpoint, 'utf8')
   writeFileSync(checkpoint, text.replace(`payments 0 ${LOG_END}`, `payments 0 ${highWatermark}`))

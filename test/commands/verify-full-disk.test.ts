@@ -6,8 +6,8 @@ import Info from '../../src/commands/info.ts'
 import Retain from '../../src/commands/retain.ts'
 import Verify from '../../src/commands/verify.ts'
 import { info, verify } from '../../src/operations/index.ts'
+import { partOfRoot } from '../support/folders/part-of-root.ts'
 import { tearLastBatch } from '../support/folders/torn.ts'
-import { copyFixture } from '../support/fixtures.ts'
 import { runCommand, shellWords } from '../support/run-command.ts'
 
 const STARTS = 'A broker can start'
@@ -15,7 +15,7 @@ const FULL = /^The disk of .* is full/
 
 /** Mounting a small file system would need privileges. */
 function rootOnDisk(stats: Partial<fs.StatsFs>, accessCode?: string): string {
-  const root = copyFixture('broker-4.1.0')
+  const root = partOfRoot('orders-none-0')
   const own = fs.statfsSync(root)
   vi.spyOn(fs, 'statfsSync').mockImplementation(() => Object.assign(own, stats))
   if (accessCode !== undefined)

@@ -14,7 +14,7 @@ import {
   ROOT,
   shownCommands,
 } from '../support/shown-commands.ts'
-import { bundledScript } from '../support/folders/bundled-script.ts'
+import { bundledScripts } from '../support/folders/bundled-script.ts'
 import { BIN } from '../support/run-bin.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { needLinux } from '../support/linux.ts'
@@ -56,6 +56,20 @@ const WRITES = process.env['WRITE_DOCS'] === '1'
 
 const textOf = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 
+const EXAMPLES_THAT_RUN = [
+  ...['ledger', 'withdraw', 'outbox', 'follow'],
+  ...['append', 'broker', 'retention', 'compact', 'engine', 'registry', 'backup', 'cursor'],
+]
+
+let bundles: ReturnType<typeof bundledScripts> | undefined
+
+/** The first call bundles all scripts, which takes much less time than one after the other. */
+async function bundled(script: string): Promise<string> {
+  const examples = EXAMPLES_THAT_RUN.map((name) => `docs/examples/${name}.ts`)
+  bundles ??= bundledScripts([...examples, 'scripts/picture.ts'])
+  return (await bundles)(script)
+}
+
 /** The name of a backup depends on the clock, and the figures of a benchmark and their widths on the machine. */
 function withoutChance(command: string, output: string): string {
   if (command.startsWith('kafkats bench '))
@@ -76,10 +90,7 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   const folder = WITH_EXAMPLE_DATA.includes(page) ? exampleFolder() : new PageFolder()
   if (page === 'docs/library.md')
     for (const name of ['ledger', 'withdraw', 'outbox'])
-      symlinkSync(
-        await bundledScript(`docs/examples/${name}.ts`),
-        join(folder.folder, `${name}.mjs`),
-      )
+      symlinkSync(await bundled(`docs/examples/${name}.ts`), join(folder.folder, `${name}.mjs`))
   let text = textOf(page)
   for (const { command, output, source } of commands) {
     const printed = await folder.run(command)
@@ -102,7 +113,7 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   }
   if (WRITES) writeFileSync(join(ROOT, page), text)
   if (page === 'docs/library.md') {
-    const follow = await bundledScript('docs/examples/follow.ts')
+    const follow = await bundled('docs/examples/follow.ts')
     expect(await folder.run(`node '${follow}'`)).toBe('cash -30\nrent 30\ncash -5\nsavings 5')
   }
   if (WITH_EXAMPLE_DATA.includes(page)) {
@@ -162,7 +173,7 @@ test.each([
   ['engine.ts', '0n\n0n first\n'],
   ['registry.ts', "[ '127.0.0.1:PORT' ] http://127.0.0.1:PORT\n"],
 ])('docs/examples/%s runs as it stands', async (name, printed) => {
-  const outfile = await bundledScript(`docs/examples/${name}`)
+  const outfile = await bundled(`docs/examples/${name}`)
   // kafkajs sets a timer with a negative delay, of which newer releases of Node warn.
   const flags = name === 'broker.ts' ? ['--disable-warning=TimeoutNegativeWarning'] : []
   const { stdout, stderr, status } = spawnSync(process.execPath, [...flags, outfile], {
@@ -180,7 +191,7 @@ test.each([
 // Above 1,024 lines, readline pauses its input, and resumes it even after it was closed.
 it.each([0, 1100])('the outbox stops cleanly on SIGTERM with %d jobs waiting', async (waiting) => {
   needLinux()
-  const [outfile, cwd] = [await bundledScript('docs/examples/outbox.ts'), temporaryFolder()]
+  const [outfile, cwd] = [await bundled('docs/examples/outbox.ts'), temporaryFolder()]
   const jobs = Array.from({ length: 1 + waiting }, (_, n) => `${n}\n`)
   const child = spawn(process.execPath, [outfile], { cwd })
   child.stdout.once('data', () => child.kill('SIGTERM'))
@@ -196,7 +207,7 @@ it.each([0, 1100])('the outbox stops cleanly on SIGTERM with %d jobs waiting', a
 
 it.each(['backup.ts', 'cursor.ts'])('docs/examples/%s reads a key from a backup', async (name) => {
   needLinux()
-  const outfile = await bundledScript(`docs/examples/${name}`)
+  const outfile = await bundled(`docs/examples/${name}`)
   const cwd = exampleFolder('backup').folder
   const { stdout, stderr, status } = spawnSync(process.execPath, [outfile], {
     cwd,
@@ -207,7 +218,7 @@ it.each(['backup.ts', 'cursor.ts'])('docs/examples/%s reads a key from a backup'
 })
 
 it('the picture shows what the commands print now', async () => {
-  const argv = [await bundledScript('scripts/picture.ts'), '--check']
+  const argv = [await bundled('scripts/picture.ts'), '--check']
   const { stderr, status } = spawnSync(process.execPath, argv, { encoding: 'utf8' })
   expect({ stderr, status }).toEqual({ stderr: '', status: 0 })
 })

@@ -1,6 +1,6 @@
 import { build, type Plugin } from 'esbuild'
 import { readFileSync, symlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { temporaryFolder } from './temporary.ts'
 
@@ -27,17 +27,29 @@ const keepPlaces: Plugin = {
  * @param script path below the project's directory
  */
 export async function bundledScript(script: string): Promise<string> {
-  const folder = temporaryFolder()
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), 'dir')
-  const outfile = join(folder, 'script.mjs')
+  return (await bundledScripts([script]))(script)
+}
+
+/**
+ * Bundles scripts with different names at once, so that the sources which they share are parsed once.
+ *
+ * @returns a function that gives the file of each script
+ */
+export async function bundledScripts(
+  scripts: readonly string[],
+): Promise<(script: string) => string> {
+  const outdir = temporaryFolder()
+  symlinkSync(join(ROOT, 'node_modules'), join(outdir, 'node_modules'), 'dir')
+  const stemOf = (script: string): string => join(basename(script, '.ts'), 'script')
   await build({
-    entryPoints: [join(ROOT, script)],
-    outfile,
+    entryPoints: scripts.map((script) => ({ in: join(ROOT, script), out: stemOf(script) })),
+    outdir,
+    outExtension: { '.js': '.mjs' },
     bundle: true,
     format: 'esm',
     platform: 'node',
     packages: 'external',
     plugins: [keepPlaces],
   })
-  return outfile
+  return (script) => join(outdir, `${stemOf(script)}.mjs`)
 }
