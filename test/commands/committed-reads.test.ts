@@ -13,6 +13,7 @@ import { logFileName } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { copyFixture } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { skipUnlessTaken } from '../support/part.ts'
 import { withPieces } from '../support/pieces.ts'
 import { type CommandRun, runCommand } from '../support/run-command.ts'
 import { served } from '../support/server/served.ts'
@@ -140,6 +141,7 @@ describe.each(['a cluster', 'the directory of its broker'])('following %s', (pla
     ['--last 0', 'debit other credit '],
     ['--last 1', 'earlier debit other credit '],
   ])('with %s shows the whole of a transaction that is open', async (flags, keys) => {
+    skipUnlessTaken(2)
     const dir = temporaryFolder()
     const broker = await served({ dir, topics: { pay: {} } })
     const bootstrap = broker.bootstrapServers.join()

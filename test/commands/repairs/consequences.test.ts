@@ -1,6 +1,6 @@
 import { cpSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { crc32c } from '../../../src/base/bytes/checksum.ts'
 import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import { groups, recover } from '../../../src/operations/index.ts'
@@ -16,7 +16,7 @@ import {
   storedBatches,
   writeReplica,
 } from '../../support/folders/written-replicas.ts'
-import { part } from '../../support/part.ts'
+import { part, skipUnlessTaken } from '../../support/part.ts'
 import { runLine } from '../../support/readers.ts'
 
 async function succeeds(line: string): Promise<string> {
@@ -65,6 +65,8 @@ describe.each([
   'erase DIR --offset 0 --accept-loss',
   'truncate DIR --before-offset 1 --accept-loss',
 ])('%s', (line) => {
+  beforeEach(() => skipUnlessTaken(2))
+
   it('names a group beyond the end of a torn log, and the command moves it', async () => {
     const { root, dir } = torn('orders-none-0')
     const text = await succeeds(line.replace('DIR', shellQuoted(dir)))

@@ -13,6 +13,7 @@ import { diskFileSystem, storageIoError } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { skipUnlessTaken } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { succeeds } from '../../support/succeeds.ts'
 
@@ -46,6 +47,7 @@ describe.each([
     ['SIGTERM', () => void process.emit('SIGTERM', 'SIGTERM'), 143],
     ['the disk is full', fillDisk, 1],
   ])('leaves nothing after %s, and can be repeated', async (cause, disturb, exitStatus) => {
+    skipUnlessTaken(2)
     for (const name of ['new', '.']) {
       const folder = temporaryFolder()
       const argv = [...SOURCES, ...flag, join(folder, name)]
