@@ -186,7 +186,7 @@ function outcomeBy(name: string, named: Named): Promise<Outcome> {
   return SUMMARIES.includes(name) ? printed(name, named) : outcomeOf(reader, named)
 }
 
-const INDEX_READERS = /^(adopt|dump|dump-index|info|recover|report|segments|serve|verify)\b/
+const INDEX_READERS = /^(adopt|dump|dump-index|info|recover|redact|report|segments|serve|verify)\b/
 /** These readers take no single partition, so they get the whole log directory. */
 const NODE_READERS = /^(groups|metadata|serve|topics)\b/
 
@@ -211,7 +211,8 @@ describe.each(Object.entries(CASES).map(([title, make], row) => ({ title, make, 
     it.each(readers)('%s gives the same answer, or fails if it needs them', async (reader) => {
       const { base, named: own } = await made(title)
       const named = NODE_READERS.test(reader) ? { paths: [join(base, 'root')] } : own
-      const below = (path: string): string => (path.startsWith(base) ? path.slice(base.length) : '?')
+      const below = (path: string): string =>
+        path.startsWith(base) ? path.slice(base.length) : '?'
       const touched = new Set<string>()
       const note = (path: string): boolean => (touched.add(below(path)), false)
       const whole = await withFailingReads('EACCES', note, () => outcomeBy(reader, named))
@@ -232,17 +233,20 @@ describe.each(Object.entries(CASES).map(([title, make], row) => ({ title, make, 
   },
 )
 
-it.each(['EIO', 'EACCES'] as const)('a time is found without the indexes after %s', async (code) => {
-  const offsets = await commandNamed('offsets')
-  const argv = [fixture('disorder-0'), '--json']
-  const found = async (time: string): Promise<string> =>
-    (await runCommand(offsets, [...argv, '--timestamp', time])).output
-  const latest = await found('max')
-  const [, time = ''] = /"timestamp": (\d+)/.exec(latest) ?? []
-  const isIndex = (path: string): boolean => /\.(time)?index$/.test(path)
-  for (const each of ['max', time, '1'])
-    expect(await withFailingReads(code, isIndex, () => found(each))).toBe(await found(each))
-})
+it.each(['EIO', 'EACCES'] as const)(
+  'a time is found without the indexes after %s',
+  async (code) => {
+    const offsets = await commandNamed('offsets')
+    const argv = [fixture('disorder-0'), '--json']
+    const found = async (time: string): Promise<string> =>
+      (await runCommand(offsets, [...argv, '--timestamp', time])).output
+    const latest = await found('max')
+    const [, time = ''] = /"timestamp": (\d+)/.exec(latest) ?? []
+    const isIndex = (path: string): boolean => /\.(time)?index$/.test(path)
+    for (const each of ['max', time, '1'])
+      expect(await withFailingReads(code, isIndex, () => found(each))).toBe(await found(each))
+  },
+)
 
 describe('a writer that cannot read the proof of a loss changes nothing', () => {
   const isProof = (path: string): boolean => /(point|replication)-offset-checkpoint$/.test(path)

@@ -7,11 +7,7 @@ import type { PartitionState } from '../../internal-topics/metadata/partition-st
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
-import {
-  type FileSystem,
-  META_PROPERTIES_NAME,
-  readMetaProperties,
-} from '../../storage/index.ts'
+import { type FileSystem, META_PROPERTIES_NAME, readMetaProperties } from '../../storage/index.ts'
 import type { NodePaths } from '../../sources/locate/nodes.ts'
 import { isChosen, requireChosen, type TopicChoice } from '../../sources/locate/source.ts'
 import type { Quorum } from '../../internal-topics/metadata/quorum.ts'

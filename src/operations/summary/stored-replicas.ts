@@ -1,6 +1,7 @@
 /** Finds in log directories the sizes that their brokers would report. */
 import { join } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { systemErrorReason } from '../../base/platform/system-errors.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { NodeInCluster } from '../../internal-topics/placement/cluster-layout.ts'
 import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
@@ -104,7 +105,11 @@ export function* measureReplicas(
         if (suffix !== undefined && !isFuture) unreported.push(path)
         else if (!isMirror && node.isStray(path, () => topicIdOf(path))) unreported.push(path)
         else if (path.denial !== undefined)
-          obstacles.push({ part: path.shown, reason: 'permission denied', cause: path.denial })
+          obstacles.push({
+            part: path.shown,
+            reason: systemErrorReason(path.denial.cause),
+            cause: path.denial,
+          })
         else if (path.hasLog) {
           const bytes = knownBytesOf(dir) ?? replicaBytesOf(path, node)
           replicas.push({ topic, partition, bytes, isFuture })

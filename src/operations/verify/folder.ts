@@ -166,9 +166,7 @@ export function listPartition(
   const byOffset = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0)
   // A finished `.swap` file replaces the segments that it was merged from.
   const kept =
-    swaps.size === 0
-      ? undefined
-      : ifIntact(() => new Set(SwapView.over(fileSystem, dir).list(dir)))
+    swaps.size === 0 ? undefined : ifIntact(() => new Set(SwapView.over(fileSystem, dir).list(dir)))
   const isReplaced = (name: string): boolean => present.has(name) && kept?.has(name) === false
   const segments = [...logs]
     .filter((baseOffset) => !isReplaced(logFileName(baseOffset)))

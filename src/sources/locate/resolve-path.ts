@@ -9,7 +9,6 @@ import {
   inStoredCase,
   isDataRoot,
   isFolder,
-  isPermissionDenied,
   isSegmentFile,
   LOG_SUFFIX,
   logFileName,
@@ -31,6 +30,7 @@ import {
   nodeLookup,
 } from '../../internal-topics/placement/node-layout.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
+import { isFailedRead } from '../../base/machine-failure.ts'
 import { mountsOf } from './source-mounts.ts'
 import { type LogPlace, logPlace } from './log-place.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
@@ -65,7 +65,7 @@ export interface PartitionPath extends LogPlace {
   readonly otherNames: readonly string[]
   /** All paths of the command. A broker may move the partition into another log directory among them. */
   readonly namedPaths: readonly string[]
-  /** Why this user may not list the directory; undefined if that is allowed. */
+  /** Why the directory cannot be listed, such as EACCES or EIO; undefined if it can. */
   readonly denial: StorageIoError | undefined
   /** @internal See {@link withTopicId}. */
   readonly topicId?: string | undefined
@@ -402,12 +402,12 @@ function listedIn(fs: FileSystem, dir: string, names: ReturnType<typeof namesIn>
   }
 }
 
-/** None in a directory that a broker has just deleted; the error if this user may not list it. */
+/** Returns no names for a directory that a broker has just deleted, and the error if the listing fails. */
 function namesIn(fs: FileSystem, dir: string): readonly string[] | StorageIoError {
   try {
     return fs.list(dir)
   } catch (error) {
-    if (error instanceof StorageIoError && isPermissionDenied(error)) return error
+    if (error instanceof StorageIoError && isFailedRead(error)) return error
     if (osErrorCode(error) !== 'ENOENT' && isFolder(fs, dir)) throw error
     return []
   }
