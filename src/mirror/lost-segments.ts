@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { highest } from '../base/collections/highest.ts'
 import type { BatchFetcher } from '../client/batch-fetcher.ts'
-import { ifIntact } from '../base/machine-failure.ts'
 import { GAP_MARK_MODIFIED_MS } from '../internal-topics/placement/compaction.ts'
 import type { Batch } from '../records/batch.ts'
 import { MAX_OFFSET_DELTA } from '../records/layout.ts'
@@ -10,8 +9,7 @@ import {
   CLEANED_SUFFIX,
   diskFileSystem as fs,
   type EpochEntry,
-  LEADER_EPOCH_CHECKPOINT_NAME,
-  LeaderEpochs,
+  knownEpochs,
   logFileName,
   offsetIndexFileName,
   type OpenFile,
@@ -43,8 +41,7 @@ export class LostSegments {
   constructor(dir: string, gapStart: bigint) {
     this.#dir = dir
     this.#gapStart = gapStart
-    const path = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
-    this.#epochs = ifIntact(() => LeaderEpochs.read(fs, path).entries) ?? []
+    this.#epochs = knownEpochs(fs, dir)
   }
 
   /**

@@ -1,8 +1,7 @@
-import { basename, dirname, join, resolve } from 'node:path'
+import { basename, dirname, resolve } from 'node:path'
 import {
   checkpointedName,
-  LEADER_EPOCH_CHECKPOINT_NAME,
-  LeaderEpochs,
+  knownEpochs,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   parsePartitionFolder,
   segmentBases,
@@ -74,7 +73,6 @@ function startsOf(node: NodeLayout, dir: string, firstBase: bigint): Starts | un
   const name = basename(path)
   const folder = parsePartitionFolder(name)
   if (folder === undefined || folder.suffix !== undefined) return undefined
-  const epochs = join(path, LEADER_EPOCH_CHECKPOINT_NAME)
   const checkpoints = node
     .viewOf(dirname(path))
     .renewed(node.fs)
@@ -82,8 +80,7 @@ function startsOf(node: NodeLayout, dir: string, firstBase: bigint): Starts | un
   return {
     topic: folder.topic,
     checkpoint: checkpoints.get(checkpointedName(name)),
-    firstEpochStart: () =>
-      ifIntact(() => LeaderEpochs.read(node.fs, epochs))?.entries[0]?.startOffset,
+    firstEpochStart: () => knownEpochs(node.fs, path)[0]?.startOffset,
     firstBase,
   }
 }

@@ -6,10 +6,10 @@ import { walkOnListings } from '../../sources/locate/live-partition.ts'
 import { extentOf } from '../../sources/locate/replica-extent.ts'
 import { type PartitionPath, shownOn } from '../../sources/locate/resolve-path.ts'
 import { resultOf } from '../../sources/operation.ts'
-import { knownEpochs } from '../../sources/scan/header-check.ts'
 import {
   type EpochEntry,
   hasMounts,
+  knownEpochs,
   LeaderEpochs,
   matchingOffset,
   topicIdIn,

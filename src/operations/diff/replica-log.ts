@@ -1,11 +1,17 @@
 import { highest } from '../../base/collections/highest.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
-import { type EpochEntry, offsetOfFileName, segmentBases, SwapView } from '../../storage/index.ts'
+import {
+  type EpochEntry,
+  knownEpochs,
+  offsetOfFileName,
+  segmentBases,
+  SwapView,
+} from '../../storage/index.ts'
 import { type Absence as MissingRange, reasonOf } from '../../sources/losses/absence.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import type { Replica } from '../../sources/locate/replicas.ts'
-import { HeaderCheck, knownEpochs } from '../../sources/scan/header-check.ts'
+import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { type BatchPlace, type DamagedBytes, ReplicaCursor } from './replica-cursor.ts'
 import { MAX_DAMAGE } from './replica-diff.ts'
 

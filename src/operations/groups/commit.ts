@@ -6,13 +6,13 @@ import {
   consentHintOfRecover,
   diskFileSystem,
   dryRunOf,
+  knownEpochs,
   parseLogConfig,
   PartitionWriter,
   type PartitionWriterOptions,
 } from '../../storage/index.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { topicSettings } from '../../sources/locate/topic-settings.ts'
-import { knownEpochs } from '../../sources/scan/header-check.ts'
 import { appendLosses } from '../append/losses.ts'
 import type { GroupToReset, ResetOffset } from './plan.ts'
 

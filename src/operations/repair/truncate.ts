@@ -11,6 +11,7 @@ import {
   type FileSystem,
   identifyBatch,
   isCheckpointedFolder,
+  knownEpochs,
   type Log,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   type Permitted,
@@ -23,7 +24,6 @@ import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { withWriter } from './writer-pass.ts'
 import { targetTiering } from './tiered.ts'
 import type { Tiering } from '../../internal-topics/placement/tiering.ts'
-import { knownEpochs } from '../../sources/scan/header-check.ts'
 import { removeLaterSnapshots } from './metadata-snapshots.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 

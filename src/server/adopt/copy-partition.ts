@@ -2,12 +2,12 @@ import { linkSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { closeAfter } from '../../base/close-after.ts'
-import { ifIntact } from '../../base/machine-failure.ts'
 import {
   asideName,
   diskFileSystem,
   type FileSystem,
   hasMounts,
+  knownEpochs,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
   LOG_SUFFIX,
@@ -62,7 +62,7 @@ export function* copyFiles(
   // Earlier epochs, as tiered storage keeps them, would look like those of a lost segment.
   const [firstBase = 0n] = segmentBases(SwapView.over(fs, aside), aside)
   const epochs = join(aside, LEADER_EPOCH_CHECKPOINT_NAME)
-  const [first] = ifIntact(() => LeaderEpochs.read(fs, epochs).entries) ?? []
+  const [first] = knownEpochs(fs, aside)
   if (first !== undefined && first.startOffset < firstBase)
     LeaderEpochs.open(fs, epochs).truncateFromStart(firstBase)
   writePartitionMetadata(fs, join(aside, PARTITION_METADATA_NAME), {

@@ -10,6 +10,7 @@ import {
   DELETED_SUFFIX,
   type EpochEntry,
   type FileSystem,
+  knownEpochs,
   LOG_SUFFIX,
   logFileName,
   OFFSET_INDEX_SUFFIX,
@@ -27,7 +28,6 @@ import {
   timeIndexFileName,
   type TimestampOffset,
 } from '../../storage/index.ts'
-import { knownEpochs } from '../scan/header-check.ts'
 import { unlisted } from '../scan/partition-listing.ts'
 import type { PartitionDir } from './log-place.ts'
 

@@ -2,7 +2,7 @@
 import { highest, lowest } from '../../base/collections/highest.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
-import { knownEpochs } from '../scan/header-check.ts'
+import { knownEpochs } from '../../storage/index.ts'
 import type { IsrMembership } from './isr.ts'
 import type { NodePaths } from './nodes.ts'
 import type { ReplicaExtent } from './replica-extent.ts'

@@ -1,13 +1,13 @@
 import { join } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import {
+  knownEpochs,
   OWN_CHECKPOINT_NAME,
   readConfirmedOffsets,
   readStoredStart,
   segmentBases,
   storedOffsetsOf,
 } from '../../storage/index.ts'
-import { knownEpochs } from '../scan/header-check.ts'
 import { PartitionListing, type StoredOffsets, unlisted } from '../scan/partition-listing.ts'
 import type { PartitionDir } from './log-place.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'

@@ -9,12 +9,13 @@ import { ifIntact } from '../../base/machine-failure.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import {
+  knownEpochs,
   logFileName,
   type LogWalkOptions,
   segmentBases,
   type SegmentContext,
 } from '../../storage/index.ts'
-import { claimOf, HeaderCheck, knownEpochs } from '../scan/header-check.ts'
+import { claimOf, HeaderCheck } from '../scan/header-check.ts'
 import { readOnlyContext } from '../scan/partition-walk.ts'
 import { MissingOffsets } from '../losses/missing-offsets.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'

@@ -7,11 +7,11 @@ import {
   hasWriterFiles,
   isInEmptyFolder,
   isLogFolder,
+  knownEpochs,
   logFileName,
   offsetOfFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { knownEpochs } from '../scan/header-check.ts'
 import { segmentEndOf } from '../scan/segment-probes.ts'
 import { isInSnapshotOrTrash } from './below.ts'
 import { findBatch, withoutSpares } from './free-logs.ts'

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
-import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 import {
@@ -9,8 +9,7 @@ import {
   type FileSystem,
   isDataRoot,
   isFolder,
-  LEADER_EPOCH_CHECKPOINT_NAME,
-  LeaderEpochs,
+  knownEpochs,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   parsePartitionFolder,
   readRootCheckpoint,
@@ -71,7 +70,6 @@ export class TieredPartitions {
         ? (bucket.partitionsByName(folder.topic).get(name) ?? [])
         : bucket.partitionsOfId(topicId).filter(({ partition }) => partition === folder.partition)
     if (stored.length === 0 && remoteOffsetsOf(this.node, dir) === undefined) return undefined
-    const epochs = ifIntact(() => LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
     const source = {
       name,
       bucket: bucket.name,
@@ -79,7 +77,7 @@ export class TieredPartitions {
       local: {
         logStartOffset: this.#logStartOffsets.get(checkpointedName(name)),
         firstBaseOffset,
-        history: epochs?.entries ?? [],
+        history: knownEpochs(fs, dir),
         metadata: topicId === undefined ? undefined : this.#metadata?.of(topicId, folder.partition),
       },
     }

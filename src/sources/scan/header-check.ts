@@ -1,15 +1,14 @@
 import { join } from 'node:path'
 import { countWhile, firstAbove, positionAmong } from '../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import {
   type EpochEntry,
   type FileSystem,
-  LEADER_EPOCH_CHECKPOINT_NAME,
-  LeaderEpochs,
+  knownEpochs,
   LOG_SUFFIX,
   logFileName,
   offsetsOfFiles,
@@ -262,12 +261,6 @@ function lengthOf({ baseOffset, lastOffset }: BatchClaim): bigint {
 
 function doubt({ baseOffset, lastOffset }: BatchClaim, neighbour: string): OffsetDoubt {
   return { kind: 'doubt', text: `offsets ${baseOffset} to ${lastOffset} overlap ${neighbour}` }
-}
-
-/** What `leader-epoch-checkpoint` lists; nothing if it is absent or damaged. A failed read is thrown. */
-export function knownEpochs(fs: FileSystem, dir: string): readonly EpochEntry[] {
-  const path = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
-  return ifIntact(() => LeaderEpochs.read(fs, path).entries) ?? []
 }
 
 /** Reads the fields of a header that no checksum covers. */

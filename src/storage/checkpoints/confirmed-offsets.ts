@@ -7,11 +7,11 @@ import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { LEADER_EPOCH_CHECKPOINT_NAME, logFileName, OWN_CHECKPOINT_NAME } from '../files/names.ts'
+import { logFileName, OWN_CHECKPOINT_NAME } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { segmentBases } from '../files/segment-bases.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
-import { LeaderEpochs } from './leader-epochs.ts'
+import { knownEpochs } from './leader-epochs.ts'
 import {
   type BatchIdentity,
   MAX_OWN_CHECKPOINT_BYTES,
@@ -70,8 +70,7 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
 function isStartWithoutBatch(fs: FileSystem, dir: string, start: bigint): boolean {
   const bases = segmentBases(fs, dir)
   if (bases.every((base) => base >= start)) return true
-  const epochs = ifIntact(() => LeaderEpochs.read(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
-  return epochs?.entries[0]?.startOffset === start && bases.some((base) => base >= start)
+  return knownEpochs(fs, dir)[0]?.startOffset === start && bases.some((base) => base >= start)
 }
 
 /**

@@ -1,5 +1,7 @@
+import { join } from 'node:path'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import {
   type CheckpointLine,
   encodeCheckpoint,
@@ -12,6 +14,7 @@ import {
   writeCheckpoint,
 } from './text-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
+import { LEADER_EPOCH_CHECKPOINT_NAME } from '../files/names.ts'
 
 /** From `startOffset` on, batches carry `epoch`. A line `epoch startOffset` of `leader-epoch-checkpoint`. */
 export interface EpochEntry {
@@ -272,6 +275,12 @@ export class LeaderEpochs {
     this.#entries = []
     this.#save()
   }
+}
+
+/** What `leader-epoch-checkpoint` lists; nothing if it is absent or damaged. A failed read is thrown. */
+export function knownEpochs(fs: FileSystem, dir: string): readonly EpochEntry[] {
+  const path = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
+  return ifIntact(() => LeaderEpochs.read(fs, path).entries) ?? []
 }
 
 function fieldsOf({ epoch, startOffset }: EpochEntry): readonly [number, bigint] {

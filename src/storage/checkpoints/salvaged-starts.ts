@@ -7,16 +7,11 @@ import { closeAfter } from '../../base/close-after.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import {
-  checkpointedName,
-  isCheckpointedFolder,
-  LEADER_EPOCH_CHECKPOINT_NAME,
-  logFileName,
-} from '../files/names.ts'
+import { checkpointedName, isCheckpointedFolder, logFileName } from '../files/names.ts'
 import { segmentBases } from '../files/segment-bases.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import type { OffsetLookup } from './checkpoint-contents.ts'
-import { LeaderEpochs } from './leader-epochs.ts'
+import { knownEpochs } from './leader-epochs.ts'
 import { LOG_START_OFFSET_CHECKPOINT_NAME, readOffsetCheckpoint } from './offset-checkpoint.ts'
 import { readCheckpointBytes } from './text-checkpoint.ts'
 
@@ -82,7 +77,7 @@ export function wholeLinesOf(fs: FileSystem, path: string): Map<string, bigint> 
  */
 export function findStartInEpochs(fs: FileSystem, dir: string): bigint | undefined {
   return ifIntact(() => {
-    const [first] = LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME)).entries
+    const [first] = knownEpochs(fs, dir)
     if (first === undefined || first.startOffset === 0n) return undefined
     const base = segmentBases(fs, dir).findLast((each) => each < first.startOffset)
     if (base === undefined) return undefined

@@ -130,10 +130,6 @@ export class LossProof {
     return { ...loss, file: pathIn(this.#dir, logFileName(segment)), message }
   }
 
-  wasClosedBelow(offset: bigint): boolean {
-    return (this.#closedAt ?? offset) < offset
-  }
-
   /** Removes the indexes of the lost segments that a writer's log has left behind, so that they prove nothing. */
   removeIndexes(isOutside: (base: bigint) => boolean): void {
     for (const base of this.#lostSegments.filter(isOutside)) {

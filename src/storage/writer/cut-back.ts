@@ -7,7 +7,7 @@ import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts
 import { ifIntact } from '../../base/machine-failure.ts'
 import { isPlain } from '../../base/text/options.ts'
 import { END_CHECKPOINT_NAMES } from '../checkpoints/end-checkpoints.ts'
-import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
+import { knownEpochs, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -222,7 +222,7 @@ function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): vo
   const isIndex = ({ kind, baseOffset }: PartitionFileName): boolean =>
     isCut && baseOffset === segment && (kind === 'offset-index' || kind === 'time-index')
   const epochs = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
-  const last = ifIntact(() => LeaderEpochs.read(fs, epochs).entries.at(-1))
+  const last = knownEpochs(fs, dir).at(-1)
   for (const file of files) if (isLater(file) || isIndex(file)) fs.remove(file.path)
   fs.syncDirectory(dir)
   if (last !== undefined && last.startOffset > endOffset)

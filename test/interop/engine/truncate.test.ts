@@ -7,11 +7,11 @@ import { OffsetOutOfRangeError } from '../../../src/base/errors.ts'
 import { truncatePartition, type TruncateGoal } from '../../../src/operations/repair/truncate.ts'
 import type { RepairResult } from '../../../src/operations/repair/result.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
+import { knownEpochs } from '../../../src/storage/index.ts'
 import { partitionFixture, PARTITIONS, RECOVERY_NOW } from '../../support/fixtures.ts'
 import { folderBytes, restored } from '../../support/folders/repaired.ts'
 import { int64, KafkaOracle } from '../../support/kafka/oracle.ts'
 import { KAFKA_VERSION } from './differential/engine.ts'
-import { knownEpochs } from '../../../src/sources/scan/header-check.ts'
 
 /** RUNS=300 for a campaign; SEED repeats one. */
 const runs = Number(process.env['RUNS'] ?? 60)

@@ -10,8 +10,12 @@ import { copyPartition } from '../../../src/operations/copy/partition.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { PARTITION_LEADER_EPOCH_POSITION } from '../../../src/records/layout.ts'
 import { Source } from '../../../src/sources/locate/source.ts'
-import { knownEpochs } from '../../../src/sources/scan/header-check.ts'
-import { type EpochEntry, LEADER_EPOCH_CHECKPOINT_NAME, Log } from '../../../src/storage/index.ts'
+import {
+  type EpochEntry,
+  knownEpochs,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  Log,
+} from '../../../src/storage/index.ts'
 import { permitForAnyLoss, permitWithoutCuts } from '../../../src/storage/opening/consent.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { rebooted } from '../../support/folders/dozen-partitions.ts'

@@ -5,8 +5,12 @@ import type { PartitionState } from '../../../internal-topics/metadata/partition
 import { isrMembership } from '../../../sources/locate/isr.ts'
 import { topicsCreated } from '../../../sources/locate/metadata-history.ts'
 import { currentPartitions, type PartitionPath } from '../../../sources/locate/resolve-path.ts'
-import { knownEpochs } from '../../../sources/scan/header-check.ts'
-import { CLEAN_SHUTDOWN_NAME, partitionFolderName, topicIdIn } from '../../../storage/index.ts'
+import {
+  CLEAN_SHUTDOWN_NAME,
+  knownEpochs,
+  partitionFolderName,
+  topicIdIn,
+} from '../../../storage/index.ts'
 import type { RevivalPlan } from './plan.ts'
 import { byTopicAndNumber } from '../../../internal-topics/internal-topics.ts'
 

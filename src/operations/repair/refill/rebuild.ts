@@ -8,6 +8,7 @@ import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   encodeCheckpoint,
   type FileSystem,
+  knownEpochs,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -22,7 +23,6 @@ import {
 import { checkpointedEnd, type LostPartition } from '../../../sources/losses/lost-partitions.ts'
 import { ranked } from '../../../sources/locate/replicas.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
-import { knownEpochs } from '../../../sources/scan/header-check.ts'
 import type { RepairOptions } from '../run.ts'
 import { targetTiering } from '../tiered.ts'
 import { Coverage } from './coverage.ts'

@@ -9,6 +9,7 @@ import { SIZE_POSITION } from '../../../records/layout.ts'
 import {
   type EpochEntry,
   type FileSystem,
+  knownEpochs,
   logFileName,
   offsetOfFileName,
   type SegmentContext,
@@ -19,7 +20,7 @@ import type { PartitionDir } from '../../../sources/locate/log-place.ts'
 import { FormerLog } from '../../../sources/locate/former-log.ts'
 import type { IsrMembership } from '../../../sources/locate/isr.ts'
 import type { BatchClaim } from '../../../sources/scan/false-offsets.ts'
-import { type BatchPlace, HeaderCheck, knownEpochs } from '../../../sources/scan/header-check.ts'
+import { type BatchPlace, HeaderCheck } from '../../../sources/scan/header-check.ts'
 import { PartitionWalk, readOnlyContext } from '../../../sources/scan/partition-walk.ts'
 import type { RepairTarget } from '../result.ts'
 
