@@ -94,8 +94,6 @@ export interface GroupsOfRoot {
   readonly errors: readonly KafkatsError[]
   /** Records of the two topics that a newer Kafka wrote, or that are not valid. */
   readonly unreadable: number
-  /** The root has partitions of `__consumer_offsets`. */
-  readonly hasOffsets: boolean
   /** Why groups may be missing, one sentence each. */
   readonly notes: readonly string[]
   readonly ends: Pick<LogEnds, 'absenceAt'>
@@ -210,7 +208,7 @@ export function* groupsOf(
     ...absenceNotes(absent).map((text) => `${text}; the groups that are kept there are left out`),
   ]
   const unreadable = replay.unreadable + shareState.unreadable
-  return { groups, errors, unreadable, hasOffsets, ends, notes: [...notes, ...doubts] }
+  return { groups, errors, unreadable, ends, notes: [...notes, ...doubts] }
 }
 
 export function keepsGroups({ topic }: Place): boolean {

@@ -50,11 +50,8 @@ export function destinationOf(
  * Throws InvalidArgumentError if the partitions of a new topic would lie inside a log, where no command would read them with it.
  * The last word of a shell's pattern becomes such a destination if the real one is forgotten.
  */
-export function refuseTopicInLog(
-  root: string,
-  topic: string,
-  fs: FileSystem = diskFileSystem,
-): void {
+export function refuseTopicInLog(root: string, topic: string): void {
+  const fs = diskFileSystem
   let dir = resolve(root)
   while (!fs.exists(dir) && dir !== dirname(dir)) dir = dirname(dir)
   if (!isFolder(fs, dir) || isDataRoot(fs, dir)) return
@@ -93,10 +90,8 @@ function refusalOf(fs: FileSystem, path: string, dir: string): NameRefusal | und
  * copied there, or the place for a new log. Undefined for a path that it refuses, and for one that is
  * named like a partition.
  */
-export function freelyNamed(
-  path: string,
-  fs: FileSystem = diskFileSystem,
-): 'log' | 'segments' | 'new' | undefined {
+export function freelyNamed(path: string): 'log' | 'segments' | 'new' | undefined {
+  const fs = diskFileSystem
   const dir = resolve(path)
   if (isPartitionName(dir) || refusalOf(fs, path, dir) !== undefined) return undefined
   if (!holdsSegments(fs, dir)) return 'new'

@@ -28,12 +28,8 @@ export interface EarlyDeletion {
  * What the next retention check of a broker takes from a log that it has loaded, although records are young enough to stay.
  * Without settings of the topic Kafka's defaults apply; internal topics have others.
  */
-export function earlyDeletion(
-  fs: FileSystem,
-  dir: string,
-  log: Log,
-  now = BigInt(Date.now()),
-): EarlyDeletion | undefined {
+export function earlyDeletion(fs: FileSystem, dir: string, log: Log): EarlyDeletion | undefined {
+  const now = BigInt(Date.now())
   const { configs } = settingsOf(fs, dir)
   const isInternal = parsePartitionFolder(basename(resolve(dir)))?.topic.startsWith('__') === true
   const config = retentionByTime(configs)

@@ -18,7 +18,8 @@ import { readConfirmedOffsets } from '../checkpoints/confirmed-offsets.ts'
  * a complete batch, and if there is data a producer snapshot covers all of it. A writer that dies leaves at
  * least one of these otherwise; a broker's log directory has a separate file for it.
  */
-export function wasClosedCleanly(fs: FileSystem, dir: string, names = fs.list(dir)): boolean {
+export function wasClosedCleanly(fs: FileSystem, dir: string): boolean {
+  const names = fs.list(dir)
   const logs = offsetsOfFiles(names, LOG_SUFFIX)
   const last = logs.at(-1)
   if (last === undefined) return true
