@@ -1,3 +1,4 @@
+import { ifIntact } from '../../base/machine-failure.ts'
 import { readGroupRecord } from '../../protocol/coordinator-record.ts'
 import type { Message } from '../../protocol/message.ts'
 import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../protocol/messages/consumer-protocol-assignment.ts'
@@ -366,12 +367,9 @@ export function embeddedMessage<T>(
   message: Message<T>,
   bytes: Buffer,
 ): { readonly version: number; readonly value: T } | undefined {
-  try {
+  return ifIntact(() => {
     const reader = new ProtocolReader(bytes)
     const version = reader.int16()
     return { version, value: message.read(reader, version) }
-  } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
-    return undefined
-  }
+  })
 }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { KafkatsError } from '../../base/errors.ts'
@@ -322,12 +323,8 @@ export function differingSettings(
 ): Readonly<Record<string, string>> {
   const differing = [...(settings ?? [])].filter(([name, value]) => {
     if (!LOG_SETTINGS.test(name)) return value !== defaultOf(name)
-    try {
-      return !isDeepStrictEqual(parseLogConfig({ [name]: value }), LOG_DEFAULTS)
-    } catch (error) {
-      if (error instanceof KafkatsError) return true
-      throw error
-    }
+    const config = ifIntact(() => parseLogConfig({ [name]: value }))
+    return !isDeepStrictEqual(config, LOG_DEFAULTS)
   })
   return Object.fromEntries(differing.sort(([a], [b]) => (a < b ? -1 : 1)))
 }

@@ -2,7 +2,7 @@ import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
 import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { TransactionLogValue } from '../../protocol/messages/transaction-log-value.ts'
 import type { KafkatsError } from '../../base/errors.ts'
-import { isDataError } from '../../base/machine-failure.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { intactBatches } from '../../sources/locate/intact-batches.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
@@ -58,11 +58,9 @@ function replay(
   found: Map<string, TransactionLogValue>,
   record: { readonly key: Buffer; readonly value: Buffer | null },
 ): void {
-  try {
+  ifIntact(() => {
     const { key, value } = readTransactionRecord(record)
     if (value === null) found.delete(key.transactionalId)
     else found.set(key.transactionalId, value)
-  } catch (error) {
-    if (!isDataError(error)) throw error
-  }
+  })
 }

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { type Assignment, NOTHING_ASSIGNED } from '../../assignors/assignment.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
-import { KafkatsError } from '../../base/errors.ts'
+import { ifIntact } from '../../base/machine-failure.ts'
 import { CONSUMER_PROTOCOL_TYPE } from '../groups/classic-group.ts'
 import { readAssignment } from '../groups/consumer/embedded-protocol.ts'
 import { type Partition, partitionKey } from '../replicas/partition.ts'
@@ -152,13 +152,8 @@ function assignedPartitions({
 }
 
 function decoded(assignment: Buffer, { metadata }: BrokerServices): Assignment {
-  try {
-    return readAssignment(assignment, metadata.image).assignment
-  } catch (error) {
-    // A group's leader may send any bytes, and they must not fail a wait for another group or a reset.
-    if (error instanceof KafkatsError) return NOTHING_ASSIGNED
-    throw error
-  }
+  // A group's leader may send any bytes, and they must not fail a wait for another group or a reset.
+  return ifIntact(() => readAssignment(assignment, metadata.image).assignment) ?? NOTHING_ASSIGNED
 }
 
 function stateText(groupId: string, { state, members: { length } }: FoundGroup): string {
