@@ -5,7 +5,7 @@ import {
   type FileSystem,
   ForwardingFile,
   type OpenFile,
-  storageIoError,
+  systemError,
 } from '../../storage/index.ts'
 import type { HeldFiles } from '../scan/held-files.ts'
 
@@ -56,7 +56,7 @@ export class HeldFolder {
   open(name: string, path: string): OpenFile {
     const shown = this.#files.get(name)
     if (shown === undefined)
-      throw storageIoError('open', path, Object.assign(new Error('ENOENT'), { code: 'ENOENT' }))
+      throw systemError('open', path, 'ENOENT')
     const { size, inode } = shown.stat()
     const file = openSame(this.#held, join(this.#dir, shown.heldName), inode)
     return new FixedFile(file, path, size, shown.isBlank === true)

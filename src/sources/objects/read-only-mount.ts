@@ -8,7 +8,7 @@ import {
   type OpenFile,
   type OpenMode,
   readWhole,
-  storageIoError,
+  systemError,
 } from '../../storage/index.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
 
@@ -188,9 +188,4 @@ function readOnlyError(path: string): StorageIoError {
   return new StorageIoError(`cannot change ${path}: buckets and archives are only read`, {
     file: path,
   })
-}
-
-/** As the disk would fail, because callers tell failures apart by their codes. */
-function systemError(action: string, path: string, code: string): StorageIoError {
-  return storageIoError(action, path, Object.assign(new Error(code), { code }))
 }

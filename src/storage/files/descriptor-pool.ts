@@ -6,7 +6,7 @@ import { DeferredSyncs } from './deferred-syncs.ts'
 import type { FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { replaceFileAside, syncAside, tryOpen } from './file-operations.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
-import { isOutOfDescriptors } from './io-errors.ts'
+import { isOutOfDescriptors, tryChange } from './io-errors.ts'
 import { replacesAnother } from './names.ts'
 import type { WriteJob, Writer } from './writer.ts'
 import { WriterThread } from './writer-thread.ts'
@@ -504,12 +504,8 @@ class PooledFile implements OpenFile {
 
   close(): void {
     if (this.#isClosed) return
-    try {
-      this.takeBack()
-    } catch (error) {
-      // Only a log that is given up closes a file in that state, and its recovery checks what stays.
-      if (!(error instanceof StorageIoError)) throw error
-    }
+    // Only a log that is given up closes a file in that state, and its recovery checks what stays.
+    tryChange(() => this.takeBack())
     this.#ahead = undefined
     this.#isClosed = true
     this.#pool.close(this, this.#file)

@@ -5,7 +5,7 @@ import { StorageIoError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
 import { nextTurn } from '../../base/platform/timers.ts'
-import { isPermissionDenied } from './io-errors.ts'
+import { isPermissionDenied, tryChange } from './io-errors.ts'
 import { TMP_SUFFIX } from './names.ts'
 import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
 
@@ -152,11 +152,7 @@ export async function syncFolderAside(fileSystem: FileSystem, dir: string): Prom
 
 /** Gives a file or directory the time of its last change again. Only its owner may: for others the time stays new. */
 export function restoreModified(fileSystem: FileSystem, path: string, mtimeMs: number): void {
-  try {
-    fileSystem.setModified(path, mtimeMs)
-  } catch (error) {
-    if (!(error instanceof StorageIoError)) throw error
-  }
+  tryChange(() => fileSystem.setModified(path, mtimeMs))
 }
 
 /** Reads all of a file that was just opened, and closes it. Throws StorageIoError if it has more than `maxBytes`. */

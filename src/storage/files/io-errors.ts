@@ -35,6 +35,11 @@ export function storageIoError(action: string, path: string, cause: unknown): St
   return new StorageIoError(`cannot ${action} ${path}: ${named}`, { file: path, hint, cause })
 }
 
+/** The error that the operating system would have given, because callers tell failures apart by their codes. */
+export function systemError(action: string, path: string, code: string): StorageIoError {
+  return storageIoError(action, path, Object.assign(new Error(code), { code }))
+}
+
 /** A sync has failed, so what was written before it must not be acknowledged. */
 export class SyncError extends StorageIoError {
   override readonly name = 'StorageIoError'
@@ -52,6 +57,15 @@ export function attempt<T>(action: string, path: string, operation: () => T): T 
     return operation()
   } catch (error) {
     throw error instanceof StorageIoError ? error : storageIoError(action, path, error)
+  }
+}
+
+/** Makes a change that the caller can do without if the disk refuses it. */
+export function tryChange(change: () => void): void {
+  try {
+    change()
+  } catch (error) {
+    if (!(error instanceof StorageIoError)) throw error
   }
 }
 

@@ -5,7 +5,7 @@ import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { writeEach } from './forwarding.ts'
-import { storageIoError } from './io-errors.ts'
+import { systemError } from './io-errors.ts'
 import type { FileStat, FileSystem, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
 
@@ -187,14 +187,14 @@ export class OverlayFileSystem implements FileSystem {
     if (node === undefined) {
       const there = this.stat(absolute)
       if (there?.isFile === false) this.below.open(absolute, 'read').close() // which refuses it
-      if (mode === 'read' || mode === 'read-write') throw refusal('open', path, 'ENOENT')
-      if (!this.#isFolder(dirname(absolute))) throw refusal('open', path, 'ENOENT')
+      if (mode === 'read' || mode === 'read-write') throw systemError('open', path, 'ENOENT')
+      if (!this.#isFolder(dirname(absolute))) throw systemError('open', path, 'ENOENT')
       node = newNode({ isDirectory: false })
       this.#put(absolute, node)
     } else if (node.isDirectory) {
-      throw refusal('open', path, 'EISDIR')
+      throw systemError('open', path, 'EISDIR')
     } else if (mode === 'create-new') {
-      throw refusal('open', path, 'EEXIST')
+      throw systemError('open', path, 'EEXIST')
     }
     return new OverlayFile(this.below, path, node, mode !== 'read')
   }
@@ -244,7 +244,7 @@ export class OverlayFileSystem implements FileSystem {
   list(dir: string): string[] {
     const absolute = resolve(dir)
     const isNew = this.#names.get(absolute)?.isDirectory === true
-    if (!isNew && this.#names.has(absolute)) throw refusal('list', dir, 'ENOENT')
+    if (!isNew && this.#names.has(absolute)) throw systemError('list', dir, 'ENOENT')
     const listed = this.#listings.get(absolute)
     if (listed !== undefined) return (listed.sorted ??= [...listed.names].sort()).slice()
     const names = new Set(isNew ? [] : this.below.list(absolute))
@@ -260,7 +260,7 @@ export class OverlayFileSystem implements FileSystem {
     const absolute = resolve(dir)
     if (this.#isFolder(absolute)) return
     const there = this.stat(absolute)
-    if (there !== undefined) throw refusal('create directory', dir, 'EEXIST')
+    if (there !== undefined) throw systemError('create directory', dir, 'EEXIST')
     this.makeDirectory(dirname(absolute))
     this.#put(absolute, newNode({ isDirectory: true }))
   }
@@ -268,14 +268,14 @@ export class OverlayFileSystem implements FileSystem {
   rename(from: string, to: string): void {
     if (this.stat(from)?.isDirectory === true) return this.#renameFolder(from, to)
     const node = this.#node(resolve(from))
-    if (node === undefined) throw refusal(`rename to ${to}`, from, 'ENOENT')
+    if (node === undefined) throw systemError(`rename to ${to}`, from, 'ENOENT')
     this.#put(resolve(from), undefined)
     this.#put(resolve(to), node)
   }
 
   #renameFolder(from: string, to: string): void {
-    if (this.exists(to)) throw refusal(`rename to ${to}`, from, 'EEXIST')
-    if (!this.#isFolder(dirname(resolve(to)))) throw refusal(`rename to ${to}`, from, 'ENOENT')
+    if (this.exists(to)) throw systemError(`rename to ${to}`, from, 'EEXIST')
+    if (!this.#isFolder(dirname(resolve(to)))) throw systemError(`rename to ${to}`, from, 'ENOENT')
     this.#put(resolve(to), newNode({ isDirectory: true }))
     for (const name of this.list(from)) {
       const { isFile = false, isDirectory = false } = this.stat(join(from, name)) ?? {}
@@ -287,39 +287,39 @@ export class OverlayFileSystem implements FileSystem {
 
   remove(path: string): void {
     const absolute = resolve(path)
-    if (this.stat(absolute)?.isDirectory === true) throw refusal('remove', path, 'EISDIR')
+    if (this.stat(absolute)?.isDirectory === true) throw systemError('remove', path, 'EISDIR')
     if (this.exists(absolute)) this.#put(absolute, undefined)
   }
 
   removeDirectory(dir: string): void {
     if (!this.exists(dir)) return
-    if (this.list(dir).length > 0) throw refusal('remove directory', dir, 'ENOTEMPTY')
+    if (this.list(dir).length > 0) throw systemError('remove directory', dir, 'ENOTEMPTY')
     this.#put(resolve(dir), undefined)
   }
 
   link(from: string, to: string): void {
     const node = this.#node(resolve(from))
-    if (node === undefined) throw refusal(`link to ${to}`, from, 'ENOENT')
-    if (this.exists(to)) throw refusal(`link to ${to}`, from, 'EEXIST')
+    if (node === undefined) throw systemError(`link to ${to}`, from, 'ENOENT')
+    if (this.exists(to)) throw systemError(`link to ${to}`, from, 'EEXIST')
     this.#put(resolve(to), node)
   }
 
   copy(from: string, to: string): void {
     const node = this.#node(resolve(from))
-    if (node === undefined) throw refusal(`copy to ${to}`, from, 'ENOENT')
-    if (this.exists(to)) throw refusal(`copy to ${to}`, from, 'EEXIST')
+    if (node === undefined) throw systemError(`copy to ${to}`, from, 'ENOENT')
+    if (this.exists(to)) throw systemError(`copy to ${to}`, from, 'EEXIST')
     const pages = new Map(Array.from(node.pages, ([page, bytes]) => [page, Buffer.from(bytes)]))
     this.#put(resolve(to), { ...node, pages })
   }
 
   setModified(path: string, mtimeMs: number): void {
     const node = this.#node(resolve(path))
-    if (node === undefined) throw refusal('set the time of', path, 'ENOENT')
+    if (node === undefined) throw systemError('set the time of', path, 'ENOENT')
     node.mtimeMs = mtimeMs
   }
 
   syncDirectory(dir: string): void {
-    if (!this.exists(dir)) throw refusal('sync directory', dir, 'ENOENT')
+    if (!this.exists(dir)) throw systemError('sync directory', dir, 'ENOENT')
   }
 }
 
@@ -337,11 +337,6 @@ function newNode(
     pages: new Map(),
     isModified: false,
   }
-}
-
-/** The error that the operating system would have given. */
-function refusal(action: string, path: string, code: string): StorageIoError {
-  return storageIoError(action, path, Object.assign(new Error(code), { code }))
 }
 
 /** Whether one of `length` bytes from `position` on was written. */
@@ -381,7 +376,7 @@ class OverlayFile implements OpenFile {
 
   #changing(action: string): Node {
     const node = this.#opened(action)
-    if (!this.#writable) throw refusal(action, this.path, 'EBADF')
+    if (!this.#writable) throw systemError(action, this.path, 'EBADF')
     node.isModified = true
     node.version = undefined
     node.mtimeMs = Date.now()

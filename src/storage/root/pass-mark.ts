@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { StorageIoError } from '../../base/errors.ts'
+import { tryChange } from '../files/io-errors.ts'
 import { passMarkName } from '../files/names.ts'
 import type { Log } from '../log/log.ts'
 
@@ -19,14 +19,6 @@ export function markPass({ fs, dir }: Log, firstUncleanableOffset: bigint): () =
 /** {@link markPass} for a broker, whose compaction must not depend on the mark. */
 export function tryToMarkPass(log: Log, firstUncleanableOffset: bigint): () => void {
   const path = join(log.dir, passMarkName(firstUncleanableOffset))
-  tryTo(() => markPass(log, firstUncleanableOffset))
-  return () => tryTo(() => log.fs.remove(path))
-}
-
-function tryTo(change: () => void): void {
-  try {
-    change()
-  } catch (error) {
-    if (!(error instanceof StorageIoError)) throw error
-  }
+  tryChange(() => markPass(log, firstUncleanableOffset))
+  return () => tryChange(() => log.fs.remove(path))
 }

@@ -2,12 +2,13 @@ import { strict as assert } from 'node:assert'
 import { statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { crc32 } from '../../base/bytes/checksum.ts'
-import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../../base/errors.ts'
+import { InvalidArgumentError, PartitionLockedError } from '../../base/errors.ts'
 import { isPlain } from '../../base/text/options.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { DeferredSyncs, FileSystemWithoutSyncs, MANY_PARTITIONS } from '../files/deferred-syncs.ts'
 import { isFolder, makeDurableDirectory, replaceFile } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
+import { tryChange } from '../files/io-errors.ts'
 import { refuseOtherCase } from '../files/letter-case.ts'
 import {
   isInEmptyFolder,
@@ -319,12 +320,13 @@ export class NewPartitions {
     this.#syncs.close()
     if (!this.#isAdoption || this.#lock !== undefined)
       for (const staged of this.#staged.values()) tryRemoveTree(fs, staged)
-    if (this.#isFinishing) unlessFailing(() => this.#undoPlacing())
+    // Another command may have begun to use a directory, and a copy that stays keeps its list.
+    if (this.#isFinishing) tryChange(() => this.#undoPlacing())
     this.#isFinishing = false
     this.#forgetLists()
-    unlessFailing(() => this.#lock?.release())
+    tryChange(() => this.#lock?.release())
     this.#lock = undefined
-    unlessFailing(() => {
+    tryChange(() => {
       for (const dir of this.#created) removeIfEmpty(fs, dir)
     })
   }
@@ -334,18 +336,9 @@ export class NewPartitions {
     // A list that was removed before its sync failed must be back before the first partition goes.
     // If the disk refuses it, they go all the same, because the repeated command would add to them.
     if (this.#named.size > 0 && [...this.#lists].some((list) => !fs.exists(list)))
-      unlessFailing(() => this.writeList())
+      tryChange(() => this.writeList())
     for (const list of this.#lists) fs.remove(list + TMP_SUFFIX)
     this.#removeUnfinished()
-  }
-}
-
-/** Another command may have begun to use a directory, and a copy that stays keeps its list. */
-function unlessFailing(change: () => void): void {
-  try {
-    change()
-  } catch (error) {
-    if (!(error instanceof StorageIoError)) throw error
   }
 }
 

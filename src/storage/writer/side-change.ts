@@ -1,8 +1,8 @@
 /** Writes the files beside the segments of a partition from a plan, without opening its log. */
 import { closeAfter } from '../../base/close-after.ts'
-import { StorageIoError } from '../../base/errors.ts'
 import { writeFileAgain } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
+import { tryChange } from '../files/io-errors.ts'
 import { LOG_SUFFIX, OFFSET_INDEX_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
 
 export interface SideFile {
@@ -80,12 +80,10 @@ export function nameSideFiles(fs: FileSystem, step: readonly SideFile[]): void {
 
 /** Removes the drafts of a change that has failed, as far as the disk allows. */
 export function removeDrafts(fs: FileSystem, change: SideChange): void {
-  try {
+  tryChange(() => {
     for (const { path, bytes } of namingSteps(change).flat())
       if (bytes !== undefined) fs.remove(path + TMP_SUFFIX)
-  } catch (error) {
-    if (!(error instanceof StorageIoError)) throw error
-  }
+  })
 }
 
 /** Makes the whole change, and syncs each of its files. */
