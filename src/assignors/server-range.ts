@@ -6,6 +6,7 @@ import {
   type SubscribedGroup,
   type SubscribedMember,
 } from './assignment.ts'
+import { compareText } from './client.ts'
 
 const TOPICS_PER_STEP = 1000
 
@@ -65,11 +66,7 @@ export function* assignRangesInSteps(group: SubscribedGroup): AssignorSteps {
 
 /** By instance id, then the dynamic members by id, in UTF-16 order. */
 function staticFirst(a: SubscribedMember, b: SubscribedMember): number {
-  if (a.instanceId !== null && b.instanceId !== null) return compare(a.instanceId, b.instanceId)
+  if (a.instanceId !== null && b.instanceId !== null) return compareText(a.instanceId, b.instanceId)
   if (a.instanceId !== null) return -1
-  return b.instanceId === null ? compare(a.memberId, b.memberId) : 1
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
+  return b.instanceId === null ? compareText(a.memberId, b.memberId) : 1
 }

@@ -1,8 +1,10 @@
 /** What the first bytes of a file say. The engine asks this too, so it loads no package. */
 
+export const GZIP_MAGIC = [0x1f, 0x8b, 0x08] as const
+
 /** Whether these first bytes of a file are those of gzip. */
 export function isGzip(bytes: Uint8Array): boolean {
-  return bytes[0] === 0x1f && bytes[1] === 0x8b && bytes[2] === 0x08
+  return GZIP_MAGIC.every((byte, at) => bytes[at] === byte)
 }
 
 /** What to say of a file that Kafka reads too, if it begins with a byte order mark. Kafka takes the mark for text. */

@@ -2,6 +2,7 @@ import { closeSync, createReadStream, fstatSync, openSync, ReadStream, readSync 
 import { pipeline, Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
+import { GZIP_MAGIC } from '../../base/bytes/signatures.ts'
 import { yieldEvery } from '../../base/concurrency/yield-every.ts'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
@@ -18,7 +19,7 @@ const YIELD_EVERY_MS = 50
 const COMPRESSIONS = [
   {
     codec: 'gzip',
-    magic: [0x1f, 0x8b, 0x08],
+    magic: GZIP_MAGIC,
     open: () => createGunzip({ chunkSize: CHUNK_BYTES }),
   },
   {

@@ -17,7 +17,6 @@ import {
   consentHintOfRecover,
   corruptionOf,
   dataRootOf,
-  ensureNoBroker,
   type FileChange,
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
@@ -35,6 +34,7 @@ import {
   readSnapshotFile,
   readStoredStart,
   replaceFile,
+  RootSession,
   segmentBases,
   SNAPSHOT_SUFFIX,
   snapshotFileName,
@@ -156,7 +156,7 @@ function afterRootFiles(
   const { fs, dryRun } = options
   const root = dataRootOf(fs, target.dir)
   if (root === undefined) return refusal
-  guardRoot(fs, root, options)
+  RootSession.refuseBroker(fs, root, options)
   const overlay = new OverlayFileSystem(fs)
   const rebuilt: RebuiltSideFiles = new Map()
   rebuildRootCheckpoints(target, overlay, rebuilt)
@@ -195,7 +195,7 @@ function rebuild(
   const { dir } = target
   const { verifiedLogs, sideFiles } = options
   const root = dataRootOf(overlay, dir)
-  if (root !== undefined) guardRoot(overlay, root, options)
+  if (root !== undefined) RootSession.refuseBroker(overlay, root, options)
   rebuildRootCheckpoints(target, overlay, sideFiles)
   rebuildMetaProperties(target, overlay, sideFiles, options)
   const damage = rebuildPartitionMetadata(target, overlay, sideFiles, options)
@@ -305,13 +305,6 @@ function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem, losses: WriterL
   return records === 0
     ? advice`${kafkats('recover', { dirs: [shown] })} repairs the log and its indexes`
     : advice`${salvageHint(shown)}; --accept-loss in place of --salvage truncates the log at the damage`
-}
-
-function guardRoot(fs: FileSystem, root: string, options: RepairOptions): void {
-  ensureNoBroker(fs, root, {
-    brokerIsStopped: options.brokerIsStopped,
-    ...(options.lockProbe !== undefined && { probe: options.lockProbe }),
-  })
 }
 
 interface Bounds {

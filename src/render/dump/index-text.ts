@@ -1,7 +1,6 @@
 import type { IndexDump } from '../../operations/dump/source-indexes.ts'
 import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
-import { formatCount, plural } from '../format.ts'
-import { formatTime } from './text.ts'
+import { formatCount, formatTime, plural } from '../format.ts'
 import type { IndexCheck, IndexProblem } from '../../operations/verify/indexes.ts'
 import type { IndexMap } from '../../operations/dump/index-map.ts'
 import type { IndexRow } from '../../operations/dump/index-rows.ts'

@@ -14,7 +14,7 @@ import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format
 import type { DumpedBatch } from '../../operations/dump/log.ts'
 import type { DumpKind, DumpTarget } from '../../sources/locate/file-target.ts'
 import { decodedToText } from '../record-text.ts'
-import { plural } from '../format.ts'
+import { formatTime, plural } from '../format.ts'
 import { escapeLine, escapeText } from '../../base/text/escape.ts'
 import { ByteEscapes } from '../../base/text/text-buffer.ts'
 
@@ -277,14 +277,4 @@ function propertyText(value: unknown): string {
 
 function orDash(value: bigint | number): string {
   return value < 0 ? '-' : String(value)
-}
-
-/** The greatest time a `Date` holds, in milliseconds. */
-const MAX_DATE_MS = 8_640_000_000_000_000n
-
-/** ISO 8601 in UTC; `none` for -1, and what no calendar holds stays a number. */
-export function formatTime(ms: bigint): string {
-  if (ms === -1n) return 'none'
-  if (ms > MAX_DATE_MS || ms < -MAX_DATE_MS) return `${ms} ms`
-  return new Date(Number(ms)).toISOString()
 }

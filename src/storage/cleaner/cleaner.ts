@@ -6,6 +6,7 @@ import { batchAt } from '../../records/batches.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { LogFlusher } from '../flush/log-flusher.ts'
+import { sizeOfSegments } from '../segments/segments.ts'
 import {
   filterBatch,
   RECORDS_PER_STEP,
@@ -138,7 +139,7 @@ export class Cleaner {
     yield* this.#buildOffsetMap()
     const endOffset = this.#map.latestOffset + 1n
     const before = [...segments.range(0n, endOffset)]
-    const bytesBefore = sizeOf(before)
+    const bytesBefore = sizeOfSegments(before)
     const transactions = new CleanedTransactions()
     let bytesAfter = 0
     let segmentsAfter = 0
@@ -419,10 +420,6 @@ export class Cleaner {
     }
     this.#refuseLoss(source, check.nextOffset)
   }
-}
-
-function sizeOf(segments: readonly LogSegment[]): number {
-  return segments.reduce((sum, { size }) => sum + size, 0)
 }
 
 interface CleanerFilterParams extends Pick<CleanParams, 'removesBelow' | 'keepsTombstonesFrom'> {

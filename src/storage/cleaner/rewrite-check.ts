@@ -1,8 +1,6 @@
-import { CorruptBatchError } from '../../base/errors.ts'
-import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
-import type { BatchScanner } from '../segments/batch-scanner.ts'
+import { type BatchScanner, beyondSegmentError, damageError } from '../segments/batch-scanner.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
@@ -37,20 +35,12 @@ export class RewriteCheck {
           ? `reach into the next segment, which begins at ${limit}`
           : undefined
     if (problem !== undefined)
-      throw damage(`a batch's offsets ${baseOffset} to ${lastOffset} ${problem}`, batch.place)
+      throw damageError(`a batch's offsets ${baseOffset} to ${lastOffset} ${problem}`, batch.place)
     this.nextOffset = lastOffset + 1n
   }
 
   /** Call it when the scanner finds no further batch. The copy would lack all that follows. */
   ensureEnded({ position, end }: BatchScanner): void {
-    if (position < end)
-      throw damage('a batch reaches beyond the end of its segment', { file: this.#file, position })
+    if (position < end) throw beyondSegmentError(this.#file, position)
   }
-}
-
-function damage(message: string, place: Batch['place']): CorruptBatchError {
-  return new CorruptBatchError(message, {
-    ...place,
-    ...advice`${kafkats('verify')} shows how much of the file is intact`,
-  })
 }

@@ -2,7 +2,7 @@ import { CorruptBatchError } from '../../base/errors.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
-import type { BatchScanner } from '../segments/batch-scanner.ts'
+import { type BatchScanner, beyondSegmentError, damageError } from '../segments/batch-scanner.ts'
 import type { LossProof, ProvenLoss } from '../segments/loss-proof.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { eventAfter, isTornTail } from '../segments/log-walk.ts'
@@ -64,7 +64,7 @@ export class CheckedBatches {
   #checkHeader(batch: Batch, lastOffset: bigint, position: number): void {
     const { magic } = batch
     if (magic < 0 || magic > MAGIC_VALUE_V2)
-      throw damage(`a batch has magic ${magic}; Kafka knows 0, 1 and 2`, batch.place)
+      throw damageError(`a batch has magic ${magic}; Kafka knows 0, 1 and 2`, batch.place)
     // The first offset of a compressed message would cost a decompression.
     const baseOffset = magic === MAGIC_VALUE_V2 ? batch.baseOffset : lastOffset
     const expected = this.#nextOffset
@@ -75,7 +75,7 @@ export class CheckedBatches {
       problem = `reach into the next segment, which begins at ${limit}`
     else if (baseOffset > expected) problem = this.#problemAfterGap(batch, position)
     if (problem !== undefined)
-      throw damage(`a batch's offsets ${baseOffset} to ${lastOffset} ${problem}`, batch.place)
+      throw damageError(`a batch's offsets ${baseOffset} to ${lastOffset} ${problem}`, batch.place)
   }
 
   /** Compaction leaves gaps too, so only what follows the batch can show that it has moved. */
@@ -111,17 +111,6 @@ export function lossError({ file, message }: ProvenLoss): CorruptBatchError {
   return new CorruptBatchError(message, {
     file,
     ...advice`${kafkats('verify')} names the repair`,
-  })
-}
-
-export function beyondSegmentError(file: string, position: number): CorruptBatchError {
-  return damage('a batch reaches beyond the end of its segment', { file, position })
-}
-
-function damage(message: string, place: Batch['place']): CorruptBatchError {
-  return new CorruptBatchError(message, {
-    ...place,
-    ...advice`${kafkats('verify')} shows how much of the file is intact`,
   })
 }
 

@@ -1,4 +1,5 @@
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { sizeOfSegments } from '../segments/segments.ts'
 import type { Log } from './log.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
@@ -48,8 +49,8 @@ export function cleanableRange(
   const wanted = bound > firstDirtyOffset ? bound : firstDirtyOffset
   const firstUncleanable = inactive.find((_, index) => nextBase(segments, index) > wanted) ?? active
   const firstUncleanableOffset = firstUncleanable?.baseOffset ?? wanted
-  const cleanBytes = sizeOf(segments.filter(({ baseOffset }) => baseOffset < firstDirtyOffset))
-  const cleanableBytes = sizeOf(
+  const cleanBytes = sizeOfSegments(segments.filter(({ baseOffset }) => baseOffset < firstDirtyOffset))
+  const cleanableBytes = sizeOfSegments(
     dirty.filter(({ baseOffset }) => baseOffset < firstUncleanableOffset),
   )
   const bytes = cleanBytes + cleanableBytes
@@ -116,8 +117,4 @@ function dirtyPart(
 
 function nextBase(segments: readonly LogSegment[], index: number): bigint {
   return segments[index + 1]?.baseOffset ?? MAX_INT64
-}
-
-function sizeOf(segments: readonly LogSegment[]): number {
-  return segments.reduce((sum, { size }) => sum + size, 0)
 }

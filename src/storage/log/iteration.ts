@@ -3,15 +3,11 @@ import type { Batch } from '../../records/batch.ts'
 import { copyOfBatch } from '../../records/batches.ts'
 import type { IterateOptions, UncheckedOptions } from '../opening/options.ts'
 import { AbortedFilter } from '../segments/aborted-filter.ts'
+import { beyondSegmentError } from '../segments/batch-scanner.ts'
 import { collectAbortedTxns } from '../segments/fetch.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { abortedTxnAt } from '../segments/txn-index.ts'
-import {
-  beginsAtOrAbove,
-  beyondSegmentError,
-  CheckedBatches,
-  lossError,
-} from './checked-batches.ts'
+import { beginsAtOrAbove, CheckedBatches, lossError } from './checked-batches.ts'
 import type { LogState } from './state.ts'
 
 type Batches = Generator<Batch, void, void>

@@ -34,7 +34,7 @@ export class LogSegments {
   }
 
   get sizeInBytes(): number {
-    return this.#segments.reduce((sum, segment) => sum + segment.size, 0)
+    return sizeOfSegments(this.#segments)
   }
 
   /** Adds a segment; one with the same base is replaced, and returned. */
@@ -105,4 +105,8 @@ export class LogSegments {
     }
     return low - 1
   }
+}
+
+export function sizeOfSegments(segments: readonly LogSegment[]): number {
+  return segments.reduce((sum, { size }) => sum + size, 0)
 }
