@@ -55,8 +55,7 @@ export class HeldFolder {
 
   open(name: string, path: string): OpenFile {
     const shown = this.#files.get(name)
-    if (shown === undefined)
-      throw systemError('open', path, 'ENOENT')
+    if (shown === undefined) throw systemError('open', path, 'ENOENT')
     const { size, inode } = shown.stat()
     const file = openSame(this.#held, join(this.#dir, shown.heldName), inode)
     return new FixedFile(file, path, size, shown.isBlank === true)

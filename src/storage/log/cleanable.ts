@@ -49,7 +49,9 @@ export function cleanableRange(
   const wanted = bound > firstDirtyOffset ? bound : firstDirtyOffset
   const firstUncleanable = inactive.find((_, index) => nextBase(segments, index) > wanted) ?? active
   const firstUncleanableOffset = firstUncleanable?.baseOffset ?? wanted
-  const cleanBytes = sizeOfSegments(segments.filter(({ baseOffset }) => baseOffset < firstDirtyOffset))
+  const cleanBytes = sizeOfSegments(
+    segments.filter(({ baseOffset }) => baseOffset < firstDirtyOffset),
+  )
   const cleanableBytes = sizeOfSegments(
     dirty.filter(({ baseOffset }) => baseOffset < firstUncleanableOffset),
   )
