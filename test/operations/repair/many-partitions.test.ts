@@ -22,6 +22,7 @@ import { CheckpointContents } from '../../../src/storage/checkpoints/checkpoint-
 import { recoverPartition } from '../../../src/operations/repair/recover.ts'
 import { reindexPartition } from '../../../src/operations/repair/reindex.ts'
 import { verify } from '../../../src/operations/verify/run.ts'
+import { setCheckpointedOffsets } from '../../../src/storage/checkpoints/parsed-checkpoints.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   diskFileSystem,
@@ -30,7 +31,6 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME as POINTS,
   rereadOffsetCheckpoint,
   RootSession,
-  setCheckpointedOffsets,
   writeOffsetCheckpoint,
 } from '../../../src/storage/index.ts'
 import { CountingFileSystem } from '../../support/counting-file-system.ts'

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import type { AppendOutcome, Log, LogAppend } from '../../../src/storage/index.ts'
+import type { Log, LogAppend } from '../../../src/storage/index.ts'
+import type { AppendOutcome } from '../../../src/storage/log/append.ts'
 import { FaultFileSystem, type PowerLoss } from '../../support/fault-file-system.ts'
 import { openAfterHoles } from '../../support/open-after-holes.ts'
 
