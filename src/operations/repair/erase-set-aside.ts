@@ -24,9 +24,7 @@ export function earlierPartitions(source: Source, byOffset: boolean): PartitionP
     return topics
       .chosenOf(ifIntact(() => fs.list(join(root.dir, REPLACED_TOPICS_FOLDER))) ?? [])
       .flatMap((topic) => earlierTopics(fs, root.dir, topic))
-      .flatMap(
-        (dir) => ifIntact(() => partitionsAt(resolvePath(join(root.shown, dir), fs))) ?? [],
-      )
+      .flatMap((dir) => ifIntact(() => partitionsAt(resolvePath(join(root.shown, dir), fs))) ?? [])
       .filter((each) => source.chooses(each) && (!byOffset || ids.has(topicIdIn(fs, each.dir))))
   })
 }
