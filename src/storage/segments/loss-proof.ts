@@ -1,5 +1,5 @@
 import { closeAfter } from '../../base/close-after.ts'
-import { firstAbove } from '../../base/collections/count-while.ts'
+import { countWhile, firstAbove } from '../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -149,9 +149,11 @@ export class LossProof {
     expectedOffset: bigint,
   ): boolean {
     const rightEnd = expectedOffset + batch.lastOffset - batch.baseOffset + 1n
-    if (batch.baseOffset <= expectedOffset || rightEnd !== this.#closedAt) return false
+    if (batch.baseOffset <= expectedOffset || rightEnd !== this.#newestSnapshot) return false
     // A truncation inside a batch leaves a gap and a snapshot too, and a writer continues there.
-    if (this.#isWrittenSinceClosing(segment, batch.maxTimestamp)) return false
+    const mayBeNew =
+      this.#closedAt === undefined || this.#isWrittenSinceClosing(segment, batch.maxTimestamp)
+    if (mayBeNew && !this.#hasTimeEntry(segment, batch.maxTimestamp, rightEnd - 1n)) return false
     // That writer may have closed the log since the names were listed.
     return offsetsOfFiles(this.#fs.list(this.#dir), SNAPSHOT_SUFFIX).at(-1) === rightEnd
   }
@@ -161,6 +163,21 @@ export class LossProof {
     const path = pathIn(this.#dir, timeIndexFileName(segment))
     const isOpen = ifIntact(() => endsInZeroSlot(this.#fs, path, TIME_INDEX_ENTRY_BYTES))
     return isOpen === true || (this.#lastTime(segment)?.timestamp ?? timestamp) < timestamp
+  }
+
+  /** Whether a time index, trimmed or not, has an entry. The entry that closing has added stays when a writer reopens the log. */
+  #hasTimeEntry(baseOffset: bigint, timestamp: bigint, offset: bigint): boolean {
+    const path = pathIn(this.#dir, timeIndexFileName(baseOffset))
+    const hasEntry = (index: TimeIndex): boolean => {
+      const count = countWhile(index.usedSlotsBound, (n) => {
+        const own = index.entry(n).timestamp
+        return own > 0n && own <= timestamp
+      })
+      const entry = count === 0 ? undefined : index.entry(count - 1)
+      return entry?.timestamp === timestamp && entry.offset === offset
+    }
+    const open = (): TimeIndex => TimeIndex.open(this.#fs, path, { baseOffset, writable: false })
+    return readIndex(open, hasEntry) === true
   }
 
   /** A writer may have changed the names while they were listed, so they are asked for again, in the order in which it changes them. */

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
 import {
@@ -11,7 +11,11 @@ import {
 } from '../../../src/index.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
-import { logFileName, offsetIndexFileName } from '../../../src/storage/files/names.ts'
+import {
+  logFileName,
+  offsetIndexFileName,
+  timeIndexFileName,
+} from '../../../src/storage/files/names.ts'
 import { permitFor } from '../../../src/storage/opening/consent.ts'
 import { NO_EVIDENCE, Trial } from '../../../src/storage/opening/trial.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
@@ -152,6 +156,22 @@ describe.each([
     log.close()
   })
 })
+
+test.each([true, false])(
+  'a last batch that has moved up is refused after a writer has died with the log, lock left: %s',
+  (isLocked) => {
+    const dir = join(temporaryFolder(), 'orders-0')
+    const log = Log.open(closed(), { config: { 'segment.index.bytes': '1024' } })
+    cpSync(log.dir, dir, { recursive: true })
+    log.close()
+    truncateSync(join(dir, timeIndexFileName(5n)), 1020)
+    if (!isLocked) rmSync(join(dir, '.lock'))
+    overwrite(join(dir, logFileName(5n)), 407, [0x49])
+    const lock = { isAlive: () => false }
+    expect(() => Log.open(dir, { lock })).toThrow('contradict the producer snapshot')
+    expect(endAfterOpening(dir, { lock, acceptLoss: true })).toBe(9n)
+  },
+)
 
 test.each(['crashed', 'closed'])('a log manager leaves a log offline that was %s', (state) => {
   const dir = crashed(state === 'crashed' ? 'damaged' : 'torn')
