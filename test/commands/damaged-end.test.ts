@@ -28,13 +28,16 @@ const SIZE: Harm = (batch) => void batch.writeInt32BE(batch.length, SIZE_POSITIO
 const CHECKSUM: Harm = (batch) => void batch.fill(0x55, batch.length - 2)
 const TORN: Harm = (batch) => batch.length - 5
 
-/** A crash leaves no file that shows how far the log has reached. */
-function damaged(stop: 'closed' | 'crashed', harm: Harm): string {
+/**
+ * A crash leaves no file that shows how far the log has reached.
+ * @param back counts the batches from the end
+ */
+function damaged(stop: 'closed' | 'crashed', harm: Harm, back = 1): string {
   const root = smallRoot()
   const dir = join(root, 'payments-0')
   const path = join(dir, logFileName(LAST_SEGMENT))
   const bytes = readFileSync(path)
-  const start = bytes.length - ([...batchesIn(bytes)].at(-1)?.sizeInBytes ?? 0)
+  const start = [...batchesIn(bytes)].slice(0, -back).reduce((sum, it) => sum + it.sizeInBytes, 0)
   const kept = harm(bytes.subarray(start)) ?? bytes.length - start
   writeFileSync(path, bytes.subarray(0, start + kept))
   if (stop === 'closed') return dir
@@ -109,6 +112,12 @@ describe('every writer', () => {
     const dir = damaged(stop, harm)
     expect(await outcomesOf(dir, false)).toEqual(forAll('refused'))
     expect(await outcomesOf(dir, true)).toEqual(forAll(LAST_BATCH))
+  })
+
+  test('cuts a batch that has moved above the last one only with consent', async () => {
+    const dir = damaged('crashed', (batch) => void batch.writeBigInt64BE(200n), 2)
+    expect(await outcomesOf(dir, false)).toEqual(forAll('refused'))
+    expect(await outcomesOf(dir, true)).toEqual(forAll(LAST_BATCH - 1n))
   })
 
   test('refuses a closed log whose last batch has the magic of an old format', async () => {

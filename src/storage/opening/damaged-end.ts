@@ -79,7 +79,10 @@ interface LastSegment {
   readonly checksCrc: boolean
 }
 
-/** A damaged batch does not count if a good one follows it, because the loader finds the right log end all the same. */
+/**
+ * A damaged batch does not count if a good one follows it, because the loader finds the right log end all the same. One that has moved
+ * above the last batch does count, because every read at the log end would meet it first.
+ */
 function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEnd | undefined {
   const { dir, segment, nextBase, proof, checksCrc } = end
   using walk = openEndWalk(segment, { read, trustSizes: true }, true)
@@ -88,6 +91,8 @@ function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEn
   let next = walk.position === 0 ? segment.baseOffset : undefined
   let leastNext = segment.baseOffset
   let damage: DamagedEnd | undefined
+  // A batch after a gap is the damage if the last batch begins below its end.
+  let ifOverlapped: DamagedEnd | undefined
 
   const offsetProblem = (batch: Batch): string | undefined => {
     const [first, last] = offsetsOf(batch)
@@ -127,8 +132,18 @@ function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEn
       damage ??= damageAt(position, `a batch's offsets ${first} to ${last} ${problem}`, batch)
     } else if (checksCrc && walk.position === walk.end && !walk.isIntact(batch)) {
       damage ??= damageAt(position, 'the checksum of the last batch differs')
+    } else if (ifOverlapped && walk.position === walk.end && first < (next ?? first)) {
+      return ifOverlapped
     } else {
       damage = undefined
+      ifOverlapped =
+        first === (next ?? first)
+          ? undefined
+          : damageAt(
+              position,
+              `a batch's offsets ${first} to ${last} overlap the last batch`,
+              batch,
+            )
       leastNext = first === (next ?? first) ? last + 1n : leastNext + last - first + 1n
       next = last + 1n
     }
