@@ -20,6 +20,7 @@ import {
   wordsOf,
 } from '../support/readers.ts'
 import { runCommand } from '../support/run-command.ts'
+import { appendHex } from '../support/schema-log.ts'
 import { stemsIn } from '../support/segment-losses.ts'
 import { adopt } from '../support/whole-steps.ts'
 
@@ -247,6 +248,24 @@ it.each(['EIO', 'EACCES'] as const)(
       expect(await withFailingReads(code, isIndex, () => found(each))).toBe(await found(each))
   },
 )
+
+it.each(['_schemas-0', 'files'])('no value is left undecoded after EIO in %s', async (place) => {
+  const root = temporaryFolder()
+  const [dir, schemas] = [join(root, 'orders-0'), join(root, place)]
+  const hex = (json: object): string => Buffer.from(JSON.stringify(json)).toString('hex')
+  const version = { subject: 'orders-value', version: 1 }
+  const key = hex({ keytype: 'SCHEMA', ...version, magic: 1 })
+  await appendHex(join(root, '_schemas-0'), `${key}:${hex({ ...version, id: 7, schema: '"int"' })}`)
+  mkdirSync(join(root, 'files'))
+  writeFileSync(join(root, 'files', '7.avsc'), '"int"')
+  await appendHex(dir, '00:000000000754')
+  const read = await commandNamed('read')
+  const argv = [dir, '--json', '--value-decoder=avro', '--value-schema', schemas]
+  expect((await runCommand(read, argv)).stdout).toContain('"value":42')
+  const isSchema = (path: string): boolean => path.startsWith(schemas) && /\.(log|avsc)$/.test(path)
+  const run = await withFailingReads('EIO', isSchema, () => runCommand(read, argv))
+  expect([run.exitStatus, run.output]).toEqual([1, expect.stringContaining('EIO')])
+})
 
 describe('a writer that cannot read the proof of a loss changes nothing', () => {
   const isProof = (path: string): boolean => /(point|replication)-offset-checkpoint$/.test(path)

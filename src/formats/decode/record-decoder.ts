@@ -1,5 +1,5 @@
 import { InvalidInputError } from '../../base/errors.ts'
-import { throwIfMachineFailure } from '../../base/machine-failure.ts'
+import { isFailedRead, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { DEFAULT_MAX_DECOMPRESSED_BYTES } from '../../records/compression.ts'
 import type { RecordTable } from '../../records/record-table.ts'
@@ -178,6 +178,7 @@ export class RecordDecoder {
   #failed({ offset }: DecodedRecord, name: string, error: unknown, hasSchema: boolean): void {
     // The record is not at fault, and a search without it would give a wrong result.
     if (error instanceof SchemaRegistryError || error instanceof WrongRecordsError) throw error
+    if (isFailedRead(error)) throw error
     // A key that only looks like Avro, such as a long, must not end a search of values.
     if (error instanceof NoSchemasError && name === 'value') throw error
     throwIfMachineFailure(error)

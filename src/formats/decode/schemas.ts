@@ -3,9 +3,10 @@ import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { findFile, ifReachable } from '../../base/platform/file-identity.ts'
 import { ifIntact, throwIfMachineFailure } from '../../base/machine-failure.ts'
-import { messageOf } from '../../base/platform/system-errors.ts'
+import { isSystemError, messageOf } from '../../base/platform/system-errors.ts'
 import { decodeText, readSmallFile, readTextFile } from '../../base/text/text-file.ts'
 import type { Schema } from '../../schema-types/schema.ts'
+import { storageIoError } from '../../storage/index.ts'
 import { type FoundSchema, isDescriptorSet } from './schema-type.ts'
 
 /**
@@ -56,7 +57,12 @@ export function schemasIn(
   if (!statSync(path).isDirectory()) return () => read(path)
   return (id) => {
     const name = readdirSync(path).find((each) => each.replace(/\.[^.]*$/, '').toLowerCase() === id)
-    if (name !== undefined) return read(join(path, name))
+    if (name !== undefined) {
+      const file = join(path, name)
+      return read(file).catch((error: unknown) => {
+        throw isSystemError(error) ? storageIoError('read', error.path ?? file, error) : error
+      })
+    }
     throw new InvalidArgumentError(
       id === undefined ? 'it names no schema' : `${path} has no schema with the id ${id}`,
       { file: path, hint: 'name files by their id, such as 7.avsc' },
