@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { format, resolveConfig } from 'prettier'
 import ts from 'typescript'
+import { formatted } from './formatted.ts'
 
 /**
  * Writes `schemas/COMMAND.json`, the JSON schema of what each command prints with `--json`, from the type that its `run` returns,
@@ -140,13 +140,12 @@ const program = ts.createProgram(
   options,
 )
 const checker = program.getTypeChecker()
-const style = await resolveConfig(join(SCHEMAS, 'x.json'))
 const stale: string[] = []
 mkdirSync(SCHEMAS, { recursive: true })
 
 async function write(id: string, title: string, content: Schema): Promise<void> {
   const schema = { $schema: 'http://json-schema.org/draft-07/schema#', title, ...content }
-  const text = await format(JSON.stringify(schema), { ...style, parser: 'json' })
+  const text = await formatted('schema.json', JSON.stringify(schema))
   const path = join(SCHEMAS, `${id}.json`)
   if (existsSync(path) && readFileSync(path, 'utf8') === text) return
   stale.push(id)

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
-import { format } from 'prettier'
+import { formatted } from '../../scripts/formatted.ts'
 import { clearScratch, scratch, type Bench, type Group } from './cases.ts'
 import { LineServer } from './processes.ts'
 import type { CaseResult, GroupResult, Sample } from './results.ts'
@@ -88,5 +88,5 @@ function rounded(sample: Sample): Sample {
 }
 
 export async function writeJson(path: string, results: object): Promise<void> {
-  writeFileSync(path, await format(JSON.stringify(results), { parser: 'json', printWidth: 100 }))
+  writeFileSync(path, await formatted('results.json', JSON.stringify(results)))
 }

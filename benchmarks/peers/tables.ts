@@ -1,5 +1,5 @@
-import { format } from 'prettier'
 import { renderTable } from '../../src/render/table.ts'
+import { formatted } from '../../scripts/formatted.ts'
 import { compareAll, LIMIT_MB, memoryRows, ROWS, type Comparison } from './rows.ts'
 import { EMBEDDED_WORKS, PEER_PACKAGES, STORES } from './embedded.ts'
 import {
@@ -242,7 +242,7 @@ export function renderPage(page: string, results: Results): Promise<string> {
 }
 
 /**
- * A page whose text between `<!-- MARK NAME -->` and `<!-- /MARK -->` is replaced, in the format of Prettier.
+ * A page whose text between `<!-- MARK NAME -->` and `<!-- /MARK -->` is replaced, laid out as `npm run format` would.
  * Throws for a name that there is not, and for a page without any mark.
  */
 export async function fillPage(
@@ -261,5 +261,5 @@ export async function fillPage(
     },
   )
   if (count === 0) throw new Error('the page has no marks')
-  return format(filled, { parser: 'markdown', printWidth: 100, semi: false, singleQuote: true })
+  return formatted('page.md', filled)
 }

@@ -9,7 +9,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { format } from 'prettier'
+import { formatted } from '../../scripts/formatted.ts'
 import { describeMachine } from '../peers/machine.ts'
 import {
   CrashedFolder,
@@ -348,7 +348,7 @@ async function measure(): Promise<ServeResults> {
 }
 
 async function writeJson(path: string, results: ServeResults): Promise<void> {
-  writeFileSync(path, await format(JSON.stringify(results), { parser: 'json', printWidth: 100 }))
+  writeFileSync(path, await formatted('results.json', JSON.stringify(results)))
 }
 
 async function writePage(results: ServeResults): Promise<void> {
