@@ -21,6 +21,8 @@ export default defineConfig(({ mode }) => ({
       // A worker holds all of the code, so each collection of its garbage is long. With this room there are few of them.
       '--initial-old-space-size=512',
       '--min-semi-space-size=32',
+      // Otherwise every 64 MB of new buffers start such a collection.
+      '--external-memory-accounted-in-global-limit',
     ],
     globalSetup: ['test/support/before-all.ts', 'test/support/bundle-ahead.ts'],
     setupFiles: ['test/support/setup.ts', 'test/support/bundled-workers.ts'],
