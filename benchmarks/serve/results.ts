@@ -34,7 +34,9 @@ export type FigureName = keyof typeof FIGURES
 
 /** A ratio kafkats / Kafka. */
 export type Target =
-  { readonly atLeast: number } | { readonly atMost: number } | { readonly below: number }
+  | { readonly atLeast: number }
+  | { readonly atMost: number }
+  | { readonly below: number }
 
 const TENTH: Target = { atMost: 0.1 }
 const QUARTER: Target = { atMost: 0.25 }

@@ -10,7 +10,8 @@ const KEY_PASSWORD = 'ssl.key.password'
 
 /** What a store holds, or why it cannot be opened. */
 export type JksContents =
-  { readonly pem: string } | { readonly problem: string; readonly needsConversion?: boolean }
+  | { readonly pem: string }
+  | { readonly problem: string; readonly needsConversion?: boolean }
 
 /** A trusted certificate, or a key with its chain. */
 interface Entry {

@@ -228,7 +228,8 @@ function configsIn(all: readonly CreatableTopicConfigs[]): TopicConfigs {
 /** @param operation the ACL that the request needs */
 function ensureAccepted(
   result:
-    { readonly errorCode: number; readonly errorMessage?: string | null | undefined } | undefined,
+    | { readonly errorCode: number; readonly errorMessage?: string | null | undefined }
+    | undefined,
   what: string,
   operation: string,
 ): void {

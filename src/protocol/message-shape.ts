@@ -2,7 +2,13 @@ import { UnsupportedVersionError } from '../base/errors.ts'
 
 /** What a message is for: the `type` of its schema. */
 export type MessageType =
-  'request' | 'response' | 'header' | 'data' | 'metadata' | 'coordinator-key' | 'coordinator-value'
+  | 'request'
+  | 'response'
+  | 'header'
+  | 'data'
+  | 'metadata'
+  | 'coordinator-key'
+  | 'coordinator-value'
 
 /** A message without its codec: what the reader and the writer have to know of it. */
 export interface MessageShape {

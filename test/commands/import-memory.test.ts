@@ -32,11 +32,14 @@ const LARGE_ROWS = [
   ['csv', 'timestampType,value,valueEncoding\nCreateTime,', ',base64\n'],
 ] as const
 
-test.each(part(LARGE_ROWS, 2))('a row of an export in %s may be larger than others', async (format, start, end) => {
-  const base64 = Buffer.alloc(MAX_ROW_BYTES + 2 ** 20, '/')
-  const { records } = await readText(
-    Buffer.concat([Buffer.from(start), base64, Buffer.from(end)]),
-    format,
-  )
-  expect(records[0]?.value?.equals(Buffer.alloc(base64.length * 0.75, 0xff))).toBe(true)
-})
+test.each(part(LARGE_ROWS, 2))(
+  'a row of an export in %s may be larger than others',
+  async (format, start, end) => {
+    const base64 = Buffer.alloc(MAX_ROW_BYTES + 2 ** 20, '/')
+    const { records } = await readText(
+      Buffer.concat([Buffer.from(start), base64, Buffer.from(end)]),
+      format,
+    )
+    expect(records[0]?.value?.equals(Buffer.alloc(base64.length * 0.75, 0xff))).toBe(true)
+  },
+)

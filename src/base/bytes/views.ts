@@ -7,7 +7,8 @@ type BufferClass = new (memory: ArrayBufferLike, offset: number, length: number)
 
 /** Node's own class for views, which `subarray` and `Buffer.from` call after their checks. Another runtime may not show it. */
 const BufferView = Object.getOwnPropertyDescriptor(Buffer, Symbol.species)?.get?.call(Buffer) as
-  BufferClass | undefined
+  | BufferClass
+  | undefined
 
 /** A part of some memory as a Buffer, in less than half the time of `subarray`. */
 export function bufferIn(memory: ArrayBufferLike, offset: number, length: number): Buffer {

@@ -29,7 +29,8 @@ import { redpandaNote } from '../../sources/locate/below.ts'
 
 /** Totals, and the error that ended the append early if there was one. */
 export type AppendResult =
-  AppendedTotals | { readonly error: ErrorJson; readonly result: AppendedTotals }
+  | AppendedTotals
+  | { readonly error: ErrorJson; readonly result: AppendedTotals }
 
 /** How a command writes to a directory. */
 type Writing = Omit<RootAppendOptions, 'onNote'> & {

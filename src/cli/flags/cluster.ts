@@ -183,7 +183,8 @@ export interface Connection extends Pick<Credentials, 'tlsCa'> {
   readonly tlsProtocol: string | undefined
   /** Without a mechanism, the file may name it. */
   readonly sasl:
-    (Omit<Login, 'mechanism'> & { readonly mechanism: Mechanism | undefined }) | undefined
+    | (Omit<Login, 'mechanism'> & { readonly mechanism: Mechanism | undefined })
+    | undefined
   readonly retryTimeoutMs: number | undefined
   readonly onNote: (text: string) => void
 }

@@ -17,7 +17,14 @@ import { parseS3Url, refuseStore } from '../../sources/mount/store-paths.ts'
  *   text        data, a name or a setting                             is left to the command
  */
 export type Role =
-  'directory' | 'output' | 'pattern' | 'header' | 'secret' | 'source' | 'input' | 'text'
+  | 'directory'
+  | 'output'
+  | 'pattern'
+  | 'header'
+  | 'secret'
+  | 'source'
+  | 'input'
+  | 'text'
 
 /** What oclif has parsed. */
 export interface CommandLine {

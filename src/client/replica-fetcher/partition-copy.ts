@@ -30,7 +30,8 @@ export interface CopyOptions {
   readonly rollsAtLogEnd?: boolean
   /** Does the slow part of a truncation to an offset (−1 for the whole log), and may already truncate some of it. */
   readonly prepareTruncation?:
-    ((offset: bigint, isWanted: () => boolean) => Promise<void> | undefined) | undefined
+    | ((offset: bigint, isWanted: () => boolean) => Promise<void> | undefined)
+    | undefined
   /** Called before the copy is truncated to an offset, because the leader has other records there. */
   readonly beforeTruncation?: ((offset: bigint) => void) | undefined
   /** Called when the leader had deleted what follows `offset`, up to its own start. */

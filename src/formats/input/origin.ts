@@ -32,7 +32,8 @@ export interface TableOrigin {
   readonly isTyped?: boolean | undefined
   /** Only CSV and TSV have this. The sample holds the cells of the first rows. */
   readonly text?:
-    { readonly delimiter: string; readonly sample: readonly (readonly string[])[] } | undefined
+    | { readonly delimiter: string; readonly sample: readonly (readonly string[])[] }
+    | undefined
 }
 
 export interface RowOrigin extends InputPlace {

@@ -35,7 +35,8 @@ export interface KnownConfig {
 
 /** A broker takes an unknown config from its `server.properties`, which no log directory has, or else from Kafka's defaults. */
 export type EffectiveConfig =
-  KnownConfig | { readonly value: undefined; readonly origin: 'unknown' }
+  | KnownConfig
+  | { readonly value: undefined; readonly origin: 'unknown' }
 
 /** The one place that decides which value of a config holds for a topic. Kafka: server/DynamicBrokerConfig.scala */
 export class TopicConfigs {

@@ -11,7 +11,8 @@ import {
 } from '../../storage/index.ts'
 
 type Target =
-  { readonly dir: string } | { readonly root: string; readonly topic: string | undefined }
+  | { readonly dir: string }
+  | { readonly root: string; readonly topic: string | undefined }
 
 /** Throws InvalidArgumentError if an append would write into what it reads, which could go on until the disk is full. */
 export function refuseOwnInput(target: Target, inputs: Inputs, hint: string): void {

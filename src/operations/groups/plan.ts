@@ -31,7 +31,8 @@ interface ScopedGoal {
 
 /** Which offsets are to move, and where to. */
 export type ResetChoice = { readonly groupIds: readonly string[] | 'all' } & (
-  ScopedGoal | { readonly file: OffsetsFile }
+  | ScopedGoal
+  | { readonly file: OffsetsFile }
 )
 
 /** The time that has to be looked up in the logs, if any. */

@@ -42,7 +42,8 @@ export interface RepairObservers extends EachObservers {
    * @internal
    */
   readonly consequences?:
-    { addTo(result: RepairResult, partition: PartitionPath): RepairResult } | undefined
+    | { addTo(result: RepairResult, partition: PartitionPath): RepairResult }
+    | undefined
 }
 
 interface EachChoice<O extends RepairOptions> {

@@ -67,7 +67,9 @@ export async function connectTo(
 
 /** The destination of a stream. */
 export type StreamTarget =
-  { readonly host: string; readonly port: number } | { readonly path: string } | Writable
+  | { readonly host: string; readonly port: number }
+  | { readonly path: string }
+  | Writable
 
 /**
  * Sends what was planned: to a stream, which stays open, or over a separate connection, which is closed when its reader has

@@ -62,7 +62,13 @@ export interface GroupOffset {
    * transaction markers, or of aborted records too, and no committed record is left to read.
    */
   readonly problem:
-    'orphaned' | 'expired' | 'deleted-records' | 'elsewhere' | 'uncommitted' | WithoutRecords | null
+    | 'orphaned'
+    | 'expired'
+    | 'deleted-records'
+    | 'elsewhere'
+    | 'uncommitted'
+    | WithoutRecords
+    | null
   /** The log ends before the offset, so a consumer is reset, or skips records once the log has grown. */
   readonly isBeyondLogEnd?: true
 }

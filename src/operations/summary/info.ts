@@ -53,7 +53,13 @@ import { survey } from '../../sources/locate/survey.ts'
 
 /** Values of facts, by what they measure. */
 export type Fact =
-  string | number | bigint | boolean | null | Readonly<Record<string, string>> | readonly string[]
+  | string
+  | number
+  | bigint
+  | boolean
+  | null
+  | Readonly<Record<string, string>>
+  | readonly string[]
 
 /** What a path is, in one screen. */
 export interface PathInfo {

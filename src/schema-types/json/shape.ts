@@ -38,7 +38,8 @@ export interface Rules {
 
 /** The values that a schema accepts. `anyOf` without parts accepts none. */
 export type Shape =
-  Rules | { readonly kind: 'all' | 'anyOf' | 'oneOf'; readonly parts: readonly Shape[] }
+  | Rules
+  | { readonly kind: 'all' | 'anyOf' | 'oneOf'; readonly parts: readonly Shape[] }
 
 export const EVERYTHING: Rules = rulesOf(
   { json: true, draft: 'draft-07', base: '', inner: new Map() },

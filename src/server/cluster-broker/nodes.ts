@@ -22,7 +22,8 @@ export class ClusterNodes implements Nodes {
   readonly #listenerName: string
   /** The list of brokers is cached, because every Metadata response needs it. */
   #listed:
-    { readonly brokers: ClusterImage['brokers']; readonly nodes: readonly BrokerNode[] } | undefined
+    | { readonly brokers: ClusterImage['brokers']; readonly nodes: readonly BrokerNode[] }
+    | undefined
 
   constructor(now: () => ClusterImage, listenerName: string) {
     this.#now = now

@@ -7,13 +7,16 @@ const OLDEST_TLS = ['TLSv1.2', 'TLSv1.3'] as const
 
 /** Where the authorities are that a broker trusts, in PEM; undefined for those that everybody trusts. */
 export type Truststore =
-  { readonly location: string } | { readonly certificates: string } | undefined
+  | { readonly location: string }
+  | { readonly certificates: string }
+  | undefined
 
 /** Where the key and the certificate of a listener are, in PEM. */
 export interface Keystore {
   /** A file, or the text itself. */
   readonly source:
-    { readonly location: string } | { readonly certificateChain: string; readonly key: string }
+    | { readonly location: string }
+    | { readonly certificateChain: string; readonly key: string }
   readonly passphrase: string | undefined
 }
 

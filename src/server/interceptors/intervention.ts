@@ -47,7 +47,8 @@ export type Decision = 'pass' | 'close' | 'close-after' | { readonly error: Erro
 
 /** An {@link Intervention} with its defaults, and with Kafka's name of its error. */
 export type CheckedIntervention =
-  Decision | { readonly delayMs: number; readonly then: CheckedIntervention }
+  | Decision
+  | { readonly delayMs: number; readonly then: CheckedIntervention }
 
 const ANY: OptionType = { expected: 'anything', accepts: () => true }
 const FIELDS = { delayMs: ANY, error: ANY, then: ANY }

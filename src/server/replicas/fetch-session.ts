@@ -49,7 +49,9 @@ export interface FetchSessionRequest {
 
 /** Top-level errors of a fetch. */
 export type FetchSessionError =
-  'FETCH_SESSION_ID_NOT_FOUND' | 'INVALID_FETCH_SESSION_EPOCH' | 'FETCH_SESSION_TOPIC_ID_ERROR'
+  | 'FETCH_SESSION_ID_NOT_FOUND'
+  | 'INVALID_FETCH_SESSION_EPOCH'
+  | 'FETCH_SESSION_TOPIC_ID_ERROR'
 
 /** One fetch within its session: the partitions to read, and which of them to answer. */
 export interface FetchContext {

@@ -4,7 +4,8 @@ export interface SeedRecord {
   readonly value?: Uint8Array | string | null | undefined
   /** An array repeats its header. */
   readonly headers?:
-    Readonly<Record<string, SeedRecord['value'] | readonly SeedRecord['value'][]>> | undefined
+    | Readonly<Record<string, SeedRecord['value'] | readonly SeedRecord['value'][]>>
+    | undefined
   /** By default the partition that Kafka's Java client chooses for the key, or 0 without a key. */
   readonly partition?: number | undefined
   /** A Date, or milliseconds since 1970, which may be a string of digits as in kafkajs; the present by default. */

@@ -108,7 +108,8 @@ export interface PartitionWalkOptions {
   readonly doubtsBelow?: bigint | undefined
   /** Whether the caller knows that the offsets of a batch are false. @param expected the offset after the batch before */
   readonly isMisplaced?:
-    ((claim: BatchClaim, place: BatchPlace, expected: bigint) => boolean) | undefined
+    | ((claim: BatchClaim, place: BatchPlace, expected: bigint) => boolean)
+    | undefined
   /** The base offsets of all segments, from a caller that makes many walks. By default the directory is listed. */
   readonly bases?: readonly bigint[] | undefined
   /** From such a caller too. The walk only takes what this check has read of the directory. */

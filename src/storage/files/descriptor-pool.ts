@@ -318,7 +318,8 @@ class PooledFile implements OpenFile {
   /** Why closing its descriptor has failed. A new one may know nothing of that. */
   #failure: unknown
   #ahead:
-    { readonly bytes: Uint8Array; readonly position: number; readonly job: WriteJob } | undefined
+    | { readonly bytes: Uint8Array; readonly position: number; readonly job: WriteJob }
+    | undefined
 
   constructor(pool: DescriptorPool, path: string, mode: OpenMode, file: OpenFile) {
     this.#pool = pool

@@ -12,7 +12,8 @@ import type { Sendfile, Sent } from './sendfile.ts'
 
 /** What is sent: a range of a file by its descriptor, or bytes of memory. */
 export type SendfilePart =
-  { readonly fd: number; readonly position: number; readonly length: number } | Uint8Array
+  | { readonly fd: number; readonly position: number; readonly length: number }
+  | Uint8Array
 
 /** Orders to the loop. Descriptors stay open until the end of the job is reported. Bytes belong to the loop, which frees them. */
 export type SendfileOrder =

@@ -8,7 +8,8 @@ import { workerEntry } from '../../base/platform/worker-entry.ts'
 
 /** How a job ended; `died`: how far it came is unknown. */
 export type ThreadEnd =
-  SendfileEnd | { readonly outcome: 'died'; readonly cause: unknown; readonly bytesSent: 0 }
+  | SendfileEnd
+  | { readonly outcome: 'died'; readonly cause: unknown; readonly bytesSent: 0 }
 
 /** A job that is under way. */
 export interface SendfileJob {

@@ -302,7 +302,8 @@ it.each([0, 1, 2])('ElectLeaders elects no other leader, version %d', async (ver
   const client = await connected(broker)
   const elect = async (
     topicPartitions:
-      readonly { readonly topic: string; readonly partitions: readonly number[] }[] | null,
+      | readonly { readonly topic: string; readonly partitions: readonly number[] }[]
+      | null,
     electionType = 0,
   ): Promise<unknown> => {
     const { replicaElectionResults } = await client.call(

@@ -126,16 +126,14 @@ function commandsIn(
   { hint = '', file }: Pick<Finding, 'hint' | 'file'>,
   root: string,
 ): readonly string[][] {
-  return (
-    [...hint.matchAll(/"kafkats ([^"]+)"( on the log directory)?/g)]
-      // These directories have no replica. The tests of "recover --from" follow that hint.
-      .filter(([line]) => !line.includes('--from REPLICA'))
-      .map(([, line = '', onRoot]) => {
-        const [name = '', ...words] = shellWords(line).map((word) => WORDS[word] ?? word)
-        if (words[0] !== undefined && !words[0].startsWith('--')) return [name, ...words]
-        const isFolder = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true
-        const partition = isFolder ? file : dirname(file)
-        return [name, onRoot === undefined ? partition : root, ...words]
-      })
-  )
+  return [...hint.matchAll(/"kafkats ([^"]+)"( on the log directory)?/g)]
+    // These directories have no replica. The tests of "recover --from" follow that hint.
+    .filter(([line]) => !line.includes('--from REPLICA'))
+    .map(([, line = '', onRoot]) => {
+      const [name = '', ...words] = shellWords(line).map((word) => WORDS[word] ?? word)
+      if (words[0] !== undefined && !words[0].startsWith('--')) return [name, ...words]
+      const isFolder = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true
+      const partition = isFolder ? file : dirname(file)
+      return [name, onRoot === undefined ? partition : root, ...words]
+    })
 }

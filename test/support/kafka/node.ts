@@ -90,14 +90,12 @@ export class KafkaNode {
 
   /** Lines of the log at WARN or ERROR that are about the given topics. */
   complaints(topics: readonly string[]): string[] {
-    return (
-      this.#output
-        .split('\n')
-        .filter((line) => /\b(WARN|ERROR)\b/.test(line))
-        .filter((line) => topics.some((topic) => line.includes(topic)))
-        // It was stopped before it had loaded them.
-        .filter((line) => !line.includes('Stopped loading records'))
-    )
+    return this.#output
+      .split('\n')
+      .filter((line) => /\b(WARN|ERROR)\b/.test(line))
+      .filter((line) => topics.some((topic) => line.includes(topic)))
+      // It was stopped before it had loaded them.
+      .filter((line) => !line.includes('Stopped loading records'))
   }
 
   async #end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {

@@ -41,7 +41,8 @@ export interface SourceTopic {
   readonly partitions: readonly PartitionPath[]
   /** Undefined if no metadata log has the topic. */
   readonly layout:
-    { readonly partitionCount: number; readonly replicationFactor: number } | undefined
+    | { readonly partitionCount: number; readonly replicationFactor: number }
+    | undefined
   readonly configs: ConfigProperties
   /** `unread`: a mirror has recorded that it lacks them. `unknown`: nothing tells whether the topic had any. */
   readonly configState: 'known' | 'unread' | 'unknown'

@@ -18,7 +18,8 @@ export interface Goal {
   readonly isHeld: (topicId: string, partition: number) => boolean
   /** What the member says that it has; null if it did not say. */
   readonly owned:
-    readonly { readonly topicId: string; readonly partitions: readonly number[] }[] | null
+    | readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
+    | null
 }
 
 /**

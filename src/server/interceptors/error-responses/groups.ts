@@ -73,13 +73,10 @@ export const GROUP_ERRORS = {
       heartbeatIntervalMs: 0,
     }),
   ),
-  LeaveGroup: failing(
-    LEAVE_GROUP_REQUEST,
-    LEAVE_GROUP_RESPONSE,
-    ({ members }, { errorCode, is }) =>
-      members.length > 0 && is('FENCED_INSTANCE_ID', 'UNKNOWN_MEMBER_ID')
-        ? { errorCode: 0, members: members.map((member) => ({ ...member, errorCode })) }
-        : { errorCode, members: [] },
+  LeaveGroup: failing(LEAVE_GROUP_REQUEST, LEAVE_GROUP_RESPONSE, ({ members }, { errorCode, is }) =>
+    members.length > 0 && is('FENCED_INSTANCE_ID', 'UNKNOWN_MEMBER_ID')
+      ? { errorCode: 0, members: members.map((member) => ({ ...member, errorCode })) }
+      : { errorCode, members: [] },
   ),
   OffsetCommit: failing(
     OFFSET_COMMIT_REQUEST,
