@@ -312,3 +312,19 @@ it.each(Object.entries(NEIGHBOURS))('a writer and the broker do without %s', asy
     },
   )
 })
+
+it('adopt of one partition does without another topic, also if no checkpoint has the log starts', async () => {
+  const { base, named } = logDirectory(fixture('trimmed-0'))
+  rmSync(join(base, 'root', 'log-start-offset-checkpoint'))
+  const into = temporaryFolder()
+  const command = await commandNamed('adopt')
+  const run = await withFailingReads(
+    'EACCES',
+    (path) => /appendtime-0\/./.test(path),
+    () => runCommand(command, [...named.paths, '--into', into]),
+  )
+  expect(run.exitStatus, run.output).toBe(0)
+  expect(await printed('offsets', { paths: [join(into, 'trimmed-0')] })).toMatch(
+    /"logStartOffset": 137/,
+  )
+})

@@ -66,7 +66,7 @@ export class DirectoryView {
       get recoveryPoint() {
         return recoveryPoints.get(name)
       },
-      logStartOffset: this.#logStarts().get(name),
+      logStartOffset: this.logStarts().get(name),
       get highWatermark() {
         return highWatermarks.get(name)
       },
@@ -90,7 +90,8 @@ export class DirectoryView {
     }
   }
 
-  #logStarts(): OffsetLookup {
+  /** The checkpoint of log starts. If it is missing or damaged, each start is salvaged when it is asked for. */
+  logStarts(): OffsetLookup {
     const stored = this.checkpoint(LOG_START_OFFSET_CHECKPOINT_NAME)
     if (stored !== NO_OFFSETS) return stored
     return (this.#salvaged.starts ??= salvagedStarts(this.#fs, this.#root))
