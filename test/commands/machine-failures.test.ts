@@ -79,6 +79,8 @@ function run(line: string, dir: string): Promise<CommandRun> {
   return runCommand(command ?? expect.fail(line), argv)
 }
 
+const untimed = ({ output }: CommandRun): string => output.replace(/ in [\d.]+ m?s\b/, '')
+
 function logsIn(dir: string): Buffer {
   const names = readdirSync(dir).filter((name) => name.endsWith('.log'))
   return Buffer.concat(names.sort().map((name) => readFileSync(join(dir, name))))
@@ -166,7 +168,7 @@ test.each([
   for (failing = Math.abs(SEED) % step; failing < total; failing += step) {
     calls = 0
     const result = await run(line, dir)
-    if (result.exitStatus === 0) expect.soft(result.output).toBe(healthy.output)
+    if (result.exitStatus === 0) expect.soft(untimed(result)).toBe(untimed(healthy))
     else expectFailure(result, 'too many files are open')
   }
 })
