@@ -17,7 +17,7 @@ export function readRootCheckpoint(
 ): Map<string, bigint> {
   const path = join(root, name)
   if (!fs.exists(path)) return new Map()
-  return ifIntact(() => readOffsetCheckpoint(fs, path)) ?? new Map()
+  return ifIntact(() => readOffsetCheckpoint(fs, path)) ?? new Map<string, bigint>()
 }
 
 /** Before the first change of a log in a locked root: a crash from here on must be one for the next opening. */

@@ -43,9 +43,9 @@ test('a log is whole only with the files of its writer, unless a repair says so'
 test('the origin of a renamed file is known through any wrappers', async () => {
   const file = join(temporaryFolder(), 'saved.bin')
   copyFileSync(join(FIXTURES, PAYMENTS, logFileName(20n)), file)
-  const source = await openSource([file], { runWalk: async (walk) => resultOf(walk) })
+  const source = await openSource([file], { runWalk: (walk) => Promise.resolve(resultOf(walk)) })
   onTestFinished(() => void source.close())
-  const [{ partition }] = source.logs()
+  const { partition } = source.logs()[0] ?? expect.fail('no log')
   const log = logPlace({ fs: wrapped(source.fs), dir: partition.dir })
   expect(log.origin.looseFile?.shown).toBe(file)
   expect(log.completeness()).toBe('uncertain')

@@ -1,6 +1,7 @@
 import { generateKeyPairSync } from 'node:crypto'
 import { readFileSync, rmSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
+import { memoized } from '../../../src/base/collections/memoized.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { VerifyResult } from '../../../src/operations/verify/source.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -75,12 +76,12 @@ const DAMAGES: readonly (readonly [
 ]
 
 /** Each set is unpacked once, and each test puts back the object that it has harmed. */
-const SETS = new Map<string, TieredSet>()
+const setNamed = memoized((name: string) => new TieredSet(name))
 
 it.each(DAMAGES)(
   'names the object with %s, and reads on when asked to',
   async (_, name, suffix, harm, cause) => {
-    const set = SETS.getOrInsertComputed(name, () => new TieredSet(name))
+    const set = setNamed(name)
     const object = set.object('orders', 78, suffix)
     const [bytes, { atime, mtime }] = [readFileSync(object), statSync(object)]
     onTestFinished(() => {
