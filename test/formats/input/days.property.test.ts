@@ -96,6 +96,7 @@ async function recordsOf(path: string, columns: ColumnChoice): Promise<KeptRecor
 
 test('a file that is imported as a whole gives the same records day by day', async () => {
   const folder = temporaryFolder()
+  const numRuns = EXHAUSTIVE ? 6000 : 200
   let accepted = 0
   await fc.assert(
     fc.asyncProperty(input, async ({ file, names, days, columns }) => {
@@ -117,9 +118,9 @@ test('a file that is imported as a whole gives the same records day by day', asy
       accepted++
       expect(together).toEqual(whole)
     }),
-    { numRuns: EXHAUSTIVE ? 6000 : 200 },
+    { numRuns },
   )
-  expect(accepted).toBeGreaterThan(200)
+  expect(accepted).toBeGreaterThan(numRuns / 3)
 })
 
 /** A day may be refused only if no object has a named field, or if it ends with the sums of its rows. */
