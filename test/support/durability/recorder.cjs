@@ -231,7 +231,8 @@ function record({ root, journal, native, claims, withBytes = false, isFailing })
     /** Records all of `root`. */
     note: (event) => write({ ...event, nodes: treeOf(root) }),
     stop() {
-      for (const each of undo.splice(0)) each()
+      // Some functions have two wrappers, and the outer one must go first.
+      for (const each of undo.splice(0).reverse()) each()
       syncBuiltinESMExports()
       for (const fd of held.values()) closeSync(fd)
       held.clear()

@@ -83,3 +83,9 @@ it('sees what a worker syncs and renames', async () => {
   )
   expect(unsynced).toEqual(['content of draft before the rename to old', 'name of old at the end'])
 })
+
+it('leaves no wrapper behind, which would slow the writes of all later tests', async () => {
+  const before = { ...fs }
+  await found(() => undefined)
+  expect({ ...fs }).toEqual(before)
+})
