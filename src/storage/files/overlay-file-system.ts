@@ -352,14 +352,14 @@ function hasPage(node: Node, position: number, length: number): boolean {
 class OverlayFile implements OpenFile {
   readonly path: string
   readonly fd = -1
-  readonly below: FileSystem
+  readonly #below: FileSystem
   readonly #node: Node
   readonly #writable: boolean
   #source: ReturnType<FileContents['open']> | undefined
   #isOpen = true
 
   constructor(below: FileSystem, path: string, node: Node, writable: boolean) {
-    this.below = below
+    this.#below = below
     this.path = path
     this.#node = node
     this.#writable = writable
@@ -407,7 +407,7 @@ class OverlayFile implements OpenFile {
     const { source, pages } = this.#opened('read')
     if (source === undefined || pages.size > 0) return [range]
     return closeAfter(
-      this.below.open(source, 'read'),
+      this.#below.open(source, 'read'),
       (file) => file.dataRanges?.(range) ?? [range],
     )
   }
@@ -418,7 +418,7 @@ class OverlayFile implements OpenFile {
     const wanted = Math.max(0, Math.min(length, sourceBytes - position))
     let read = 0
     if (wanted > 0) {
-      this.#source ??= source === undefined ? contents?.open() : this.below.open(source, 'read')
+      this.#source ??= source === undefined ? contents?.open() : this.#below.open(source, 'read')
       read = this.#source?.read(target, targetStart, wanted, position) ?? 0
     }
     target.fill(0, targetStart + read, targetStart + length)
