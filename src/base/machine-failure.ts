@@ -66,6 +66,11 @@ export function isFailedRead(error: unknown): error is StorageIoError | StoreErr
   return code !== undefined && !ABSENT_CODES.includes(code)
 }
 
+/** Whether an error shows that a file is absent or damaged, which neither a failed read nor a failure of the machine does. */
+export function isAbsenceOrDamage(error: unknown): error is KafkatsError {
+  return isDataError(error) && !isFailedRead(error)
+}
+
 /**
  * Returns undefined if a file is absent or damaged, which is for `verify` to report. A failed read is thrown, because it says nothing
  * about what the file holds.
@@ -74,7 +79,7 @@ export function ifIntact<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch (error) {
-    if (isDataError(error) && !isFailedRead(error)) return undefined
+    if (isAbsenceOrDamage(error)) return undefined
     throw error
   }
 }

@@ -1,6 +1,6 @@
 import { int64At } from '../../base/bytes/int64.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
-import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
+import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2, MAX_OFFSET_DELTA } from '../../records/layout.ts'
@@ -87,7 +87,7 @@ export function* walkMetadataFileInSteps(
       try {
         batch = soundBatch(scanner, endOffset, gapsBelow)
       } catch (error) {
-        if (!isDataError(error) || isFailedRead(error)) throw error
+        if (!isAbsenceOrDamage(error)) throw error
         return { endOffset, position, fault: error, ...judged(file, position, endOffset, budget) }
       }
       if (batch === undefined) {

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
-import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
+import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import {
   damageOf,
   diskFileSystem,
@@ -71,7 +71,7 @@ export function readReadableMetadata(
     const log = known ?? readMetadataLog(fs, root, { withoutQuorumState: true })
     return { found: foundIn(log, properties), notes, error: undefined }
   } catch (error) {
-    if (!isDataError(error) || isFailedRead(error)) throw error
+    if (!isAbsenceOrDamage(error)) throw error
     return { found: undefined, notes, error }
   }
 }

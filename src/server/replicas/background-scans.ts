@@ -1,5 +1,5 @@
 import { CorruptObjectError, KafkatsError } from '../../base/errors.ts'
-import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
+import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import { hasMounts, type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
@@ -122,8 +122,7 @@ export function loadMountedProducers(logs: Iterable<{ readonly log: Log }>): voi
       runToCompletion(log.loadProducerState())
     } catch (error) {
       // A fetch meets the damage of a batch itself.
-      if (error instanceof CorruptObjectError || isFailedRead(error) || !isDataError(error))
-        throw error
+      if (error instanceof CorruptObjectError || !isAbsenceOrDamage(error)) throw error
     }
   }
 }

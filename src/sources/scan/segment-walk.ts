@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
-import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
+import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import {
   type DamagedBatch,
   type FileSystem,
@@ -50,7 +50,7 @@ export function* walkSegment(
     }
     return walk.fault && earlyEndAt(walk.fault)
   } catch (error) {
-    if (!isDataError(error) || isFailedRead(error)) throw error
+    if (!isAbsenceOrDamage(error)) throw error
     return { kind: 'damage', error }
   }
 }

@@ -2,7 +2,7 @@ import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
-import { bestEffort, isDataError, isFailedRead } from '../../base/machine-failure.ts'
+import { bestEffort, isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { isSnapshotFooter, isSnapshotHeader } from '../../internal-topics/metadata/kraft-control.ts'
@@ -235,7 +235,7 @@ export function readRecords(
       return result()
     })
   } catch (error) {
-    if (isDataError(error) && !isFailedRead(error)) return result(error)
+    if (isAbsenceOrDamage(error)) return result(error)
     throw error
   }
 }

@@ -6,7 +6,7 @@
  */
 import { join } from 'node:path'
 import { parseUuid } from '../../base/bytes/uuid.ts'
-import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
+import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { RemoteLogRecord } from '../../protocol/messages/remote-log-records.ts'
 import { readFramedRecord, REMOTE_LOG_CODECS } from '../../protocol/metadata-record.ts'
@@ -102,7 +102,7 @@ export class RemoteLogMetadata {
       }
       return segments
     } catch (error) {
-      if (!isDataError(error) || isFailedRead(error)) throw error
+      if (!isAbsenceOrDamage(error)) throw error
       return new Map() // damaged, so the manifests decide
     } finally {
       log?.close()

@@ -1,4 +1,4 @@
-import { isDataError, isFailedRead } from '../../base/machine-failure.ts'
+import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type {
   FileStat,
@@ -47,7 +47,7 @@ function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Ste
     return new RecoveredView(fs, disk)
   } catch (error) {
     log?.abandon()
-    if (!isDataError(error) || isFailedRead(error)) throw error
+    if (!isAbsenceOrDamage(error)) throw error
     return disk
   }
 }
