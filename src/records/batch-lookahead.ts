@@ -1,3 +1,7 @@
+/**
+ * Read-ahead for the codec pool (records/codec-pool.ts). While a reader works through a buffer of
+ * batches, worker threads already decompress or recompress the batches that follow.
+ */
 import type { CodecSlots } from './codec-slots.ts'
 import { RESULT_SIZE_BYTES } from './codec-tasks.ts'
 import type { CompressionType } from './compression.ts'
@@ -10,27 +14,40 @@ import {
 } from './layout.ts'
 import type { RecordBatch } from './record-batch.ts'
 
-/** A job takes batches until it has so many bytes, because handing it over costs as much as a small batch. */
+/**
+ * Batches are added to a job until it has this many bytes, because handing a job to a worker costs
+ * as much as a small batch.
+ */
 const JOB_BYTES = 32 * 1024
 const MAX_JOBS = 12
-/** A reader that passes more than this has left out records, and not only transaction markers. */
+/**
+ * A reader that skips more bytes than this has left out records, and not only transaction markers.
+ * That counts as a jump.
+ */
 const MAX_GAP_BYTES = 1024
 
+/** A run of consecutive batches that was copied into one slot of the pool's shared memory. */
 interface Job {
   readonly slot: number
   readonly input: Buffer
-  /** Where the input lay in the reader's buffer. */
+  /** The position in the reader's buffer from which `input` was copied. */
   readonly start: number
   result?: Buffer
-  /** Where the batch that was asked for last begins, in the input and in the result. */
+  /**
+   * The position in `input` of the batch that was requested last. `resultAt` is the position of its
+   * entry in `result`.
+   */
   at: number
   resultAt: number
 }
 
 /**
- * Gives the pool the batches that follow in a reader's buffer. Nothing has checked them, and the buffer may be filled again at any
- * time, so a result counts only for a batch with exactly the job's bytes. It goes no further ahead than the reader has come without
- * a jump, so little is wasted on a merge, or on a reader that leaves out batches.
+ * Submits the batches that follow the current one in a reader's buffer to the codec pool.
+ *
+ * Those batches have not been validated, and the reader may refill the buffer at any time, so a
+ * result is used only for a batch whose bytes equal the job's input. The read-ahead goes no further
+ * than the distance that the reader has covered without a jump, so little work is wasted on a merge
+ * of logs, or on a reader that skips batches.
  */
 export class BatchLookahead {
   readonly #slots: CodecSlots
@@ -46,7 +63,11 @@ export class BatchLookahead {
     this.#slots = slots
   }
 
-  /** The records of a batch in a codec, valid until the next call. Undefined if the caller has to make them. */
+  /**
+   * Returns the records of `batch` encoded with `codec` (decompressed, for `none`), and submits
+   * later batches. The result is valid until the next call. Returns undefined if no job has
+   * produced it, and the caller must then do the work itself.
+   */
   recordsOf(batch: RecordBatch, codec: CompressionType): Buffer | undefined {
     const { source, start, end } = batch
     const isOther = source !== this.#source || codec !== this.#codec
@@ -87,7 +108,10 @@ export class BatchLookahead {
     return true
   }
 
-  /** A batch without records is left to the caller, because it has no stream. */
+  /**
+   * Finds the batch's entry in the job's result. Returns undefined if the entry is missing or the
+   * bytes have changed, and also for a batch without records, which has no compressed stream.
+   */
   #resultFor({ source, start, end }: RecordBatch, job: Job): Buffer | undefined {
     const { input } = job
     const result = (job.result ??= this.#slots.resultOf(job.slot))
@@ -106,7 +130,7 @@ export class BatchLookahead {
   }
 }
 
-/** The size of what looks like a whole v2 batch, or else 0. */
+/** Returns the size of the batch at `at` if it looks like a whole v2 batch, and otherwise 0. */
 function sizeAt(bytes: Buffer, at: number): number {
   if (bytes[at + MAGIC_POSITION] !== MAGIC_VALUE_V2) return 0
   const size = LOG_OVERHEAD_BYTES + bytes.readInt32BE(at + SIZE_POSITION)

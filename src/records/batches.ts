@@ -14,10 +14,11 @@ import {
 } from './layout.ts'
 
 /**
- * The batches in memory, one after the other: views of `buffer`. An incomplete last batch ends the walk silently, as
- * in Kafka.
+ * Yields the consecutive batches in `buffer`, as views of it. An incomplete last batch ends the
+ * iteration silently, as in Kafka.
  *
- * Throws CorruptBatchError for a size no batch can have and for a magic that is not 0, 1 or 2.
+ * Throws CorruptBatchError for a size that no batch can have, and for a magic that is not 0, 1 or
+ * 2.
  *
  * Kafka: common/record/ByteBufferLogInputStream.java
  */
@@ -58,14 +59,17 @@ export function offsetAfter(batch: Batch): bigint {
   return BigInt.asIntN(64, batch.lastOffset + 1n)
 }
 
-/** A view of the batch that begins at the start of `buffer`; the magic decides which. Magic 3 and above read as 2. */
+/**
+ * Returns a view of the batch at the start of `buffer`. The magic decides its class, and a magic of
+ * 3 or more is read as 2.
+ */
 export function batchAt(buffer: Buffer, file?: string, position?: number): Batch {
   return buffer.readInt8(MAGIC_POSITION) < MAGIC_VALUE_V2
     ? new LegacyBatch(buffer, file, position)
     : new RecordBatch(buffer, file, position)
 }
 
-/** A batch with bytes of its own. */
+/** Returns a copy of the batch that shares no memory with it. */
 export function copyOfBatch({ buffer, place, isProven }: Batch): Batch {
   const copy = batchAt(Buffer.from(buffer), place.file, place.position)
   copy.isProven = isProven

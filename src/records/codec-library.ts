@@ -2,7 +2,10 @@ import { loadPackage } from '../base/platform/lazy-packages.ts'
 import { CodecUnavailableError } from '../base/errors.ts'
 import { throwIfMachineFailure } from '../base/machine-failure.ts'
 
-/** `require` looks a loaded module up by its path, which takes longer than to decompress a small batch. */
+/**
+ * The packages that have been loaded, by name. `require` has a cache too, but its lookup by path
+ * takes longer than decompressing a small batch.
+ */
 const libraries = new Map<string, unknown>()
 
 /**

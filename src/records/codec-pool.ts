@@ -2,30 +2,44 @@ import { type CodecTask, compressFor } from './codec-tasks.ts'
 import type { CompressionType } from './compression.ts'
 import type { RecordBatch } from './record-batch.ts'
 
-/** Fewer bytes are compressed sooner than a worker wakes up. */
+/**
+ * The smallest input that is handed to a worker. A smaller one is compressed in less time than a
+ * worker takes to wake up.
+ */
 const MIN_JOB_BYTES = 2048
 
-/** lz4 and snappy are so fast that a second thread gains less than 15%. */
+/**
+ * Whether a codec is worth running on other threads. lz4 and snappy are so fast that a second
+ * thread gains less than 15%.
+ */
 export function isSlowCodec(codec: CompressionType): boolean {
   return codec === 'gzip' || codec === 'zstd'
 }
 
-/** What the pool passes its calls to once it has workers. The library does not load that code. */
+/**
+ * The part of the pool to which it delegates once it has workers. It is implemented in
+ * records/codec-threads.ts, which the library does not load.
+ */
 export type PoolThreads = Omit<CodecPool, 'open'>
 
 /**
- * Runs codecs on several cores, for callers that stay synchronous. It turns bytes into bytes and decides nothing: the caller repeats
- * a job that fails, is too large or is not answered, so results, errors and limits do not depend on the number of threads.
+ * Runs compression and decompression on several cores, for callers that stay synchronous.
  *
- * The jobs lie in shared memory, so the caller can run one itself instead of waiting. Whoever gives jobs calls {@link finish}
- * before using their results.
+ * The pool only turns bytes into bytes, and makes no decisions. The calling thread repeats any job
+ * that fails, is too large or times out, so results, errors and limits do not depend on the number
+ * of threads. The jobs are in shared memory (records/codec-slots.ts), so the calling thread can run
+ * one itself instead of waiting. A caller that submits jobs must call {@link finish} before it
+ * relies on their results.
  */
 class CodecPool {
   #threads: PoolThreads | undefined
   #start: (() => PoolThreads | undefined) | undefined
   #bytesLeft = 0
 
-  /** Allows workers until {@link close}. @param start is called when the codecs have had so many bytes */
+  /**
+   * Allows workers until {@link close}. `start` is called to start them once `bytes` bytes have
+   * passed through the codecs, and returns undefined if there are to be none.
+   */
   open(bytes: number, start: () => PoolThreads | undefined): void {
     this.#bytesLeft = bytes
     this.#start = start
@@ -38,8 +52,9 @@ class CodecPool {
   }
 
   /**
-   * Calls `take` now or in a later call, in the order of the jobs, and in {@link finish} at the latest. The caller may change `bytes`
-   * at once, and `take` has to copy what it keeps.
+   * Compresses `bytes`, and passes the result to `onResult`, either at once or during a later call,
+   * and in {@link finish} at the latest. Results are delivered in the order of the jobs. The caller
+   * may change `bytes` at once, and `onResult` must copy any bytes that it keeps.
    */
   compress(task: CodecTask, bytes: Buffer, take: (compressed: Buffer) => void): void {
     const isSlow = bytes.length >= MIN_JOB_BYTES && isSlowCodec(task.codec)
@@ -58,8 +73,10 @@ class CodecPool {
   }
 
   /**
-   * The records of a batch in another codec, if they were made ahead. They are valid until the next call.
-   * @param maxBytes the caller's limit for the decompressed records
+   * Returns the records of `batch` encoded with `codec` (decompressed, for `none`), if the
+   * read-ahead (records/batch-lookahead.ts) has prepared them, and otherwise undefined. They are
+   * valid until the next call.
+   *  @param maxBytes the caller's limit for the size of the decompressed records
    */
   recordsOf(batch: RecordBatch, codec: CompressionType, maxBytes?: number): Buffer | undefined {
     // Decompressing gzip ahead gains nothing.
@@ -75,5 +92,8 @@ class CodecPool {
   }
 }
 
-/** There is one pool, because the cores belong to the process. Only commands open it, so a program gets no threads from it. */
+/**
+ * The process's only pool, because all its work shares the same cores. Only commands open it, so it
+ * starts no threads in a program that uses the library.
+ */
 export const codecPool: CodecPool = new CodecPool()

@@ -1,13 +1,24 @@
+/**
+ * The shared memory of the codec pool (records/codec-pool.ts). It begins with a control area of
+ * int32 words, `SLOT_WORDS` for each slot and two for the whole pool. One data area for each slot
+ * follows, which holds a job's input and then its result.
+ */
 import { type CodecTask, copyShared, runTask } from './codec-tasks.ts'
 import { compressionTypeForId, compressionTypeId } from './compression.ts'
 
 const SLOTS = 24
-/** A slot holds the input and the result of a job, which may be a batch of Kafka's default limit. Untouched pages cost nothing. */
+/**
+ * The size of a slot's data area. It holds both the input and the result of a job, which may be a
+ * batch of Kafka's default maximum size. Pages that are never touched cost no memory.
+ */
 export const SLOT_BYTES = 2.5 * 1024 * 1024
-/** After this time the caller does a job itself. It is synchronous, so it cannot hear that a worker has died. */
+/**
+ * How long the calling thread waits for a worker before it does the job itself. It blocks while it
+ * waits, so it would not get the event that the worker has died.
+ */
 const PATIENCE_MS = 1000
 
-/** The words of a slot. */
+/** The indexes of a slot's control words. `JOB_NUMBER` orders the jobs by age. */
 const STATE = 0
 const NUMBER = 1
 const CODEC = 2
@@ -17,23 +28,30 @@ const INPUT_BYTES = 5
 const RESULT_BYTES = 6
 const IS_GZIP_PART = 7
 const SLOT_WORDS = 16
-/** This word counts the jobs, and idle workers wait on it. */
+/** The index of the word that counts the submitted jobs. Idle workers wait for it to change. */
 const GIVEN = SLOTS * SLOT_WORDS
 const IS_CLOSED = GIVEN + 1
 const CONTROL_BYTES = 4096
 
-/** The states of a slot. Only the thread that has made it `RUNNING` writes the result. */
+/**
+ * The values of a slot's `STATE` word. An `IDLE` slot is unused, or its job is finished. Only the
+ * thread that has changed the state to `RUNNING` may write the result.
+ */
 const IDLE = 0
 const WAITING = 1
 const RUNNING = 2
 
+/** The value of the `LEVEL` word for a task without a compression level. */
 const NO_LEVEL = 2 ** 31 - 1
 
-/** The jobs of the codec pool in shared memory. One thread gives them, and all threads run them, the oldest first. */
+/**
+ * The job queue of the codec pool, in shared memory. One thread submits jobs, and all threads run
+ * them, the oldest first.
+ */
 export class CodecSlots {
   readonly shared: SharedArrayBuffer
   readonly #words: Int32Array
-  /** The slots that were given a job, and not released yet. */
+  /** The slots that have a job, and that the submitting thread has not released yet. */
   readonly #held = new Set<number>()
 
   constructor(shared = new SharedArrayBuffer(CONTROL_BYTES + SLOTS * SLOT_BYTES)) {
@@ -41,7 +59,10 @@ export class CodecSlots {
     this.#words = new Int32Array(shared, 0, CONTROL_BYTES / 4)
   }
 
-  /** Copies a job into a slot, which the caller has to release. Returns undefined if none is free, or the input is too large. */
+  /**
+   * Copies a job into a free slot, and returns that slot, which the caller must release. Returns
+   * undefined if no slot is free, or the input is too large.
+   */
   give(task: CodecTask, input: Buffer): number | undefined {
     if (input.length > SLOT_BYTES / 2) return undefined
     const words = this.#words
@@ -72,7 +93,11 @@ export class CodecSlots {
     return this.#part(slot, 0, this.#word(slot, INPUT_BYTES))
   }
 
-  /** Runs waiting jobs until this one is done. The result is valid until the slot is released, and empty if there is none. */
+  /**
+   * Returns the result of the job in `slot`, and runs waiting jobs until it is done. The result is
+   * valid until the slot is released. It is empty if the job failed or the wait for a worker timed
+   * out.
+   */
   resultOf(slot: number): Buffer {
     while (!this.isDone(slot)) {
       if (this.#run(slot) || this.#runOldest()) continue
@@ -82,13 +107,16 @@ export class CodecSlots {
     return this.#part(slot, this.#word(slot, INPUT_BYTES), this.#word(slot, RESULT_BYTES))
   }
 
-  /** Cancels a job that still waits. If a worker runs it, the slot is free once that is done. */
+  /**
+   * Frees a slot, and cancels its job if that is still waiting. If a worker is running the job, the
+   * slot becomes free when it finishes.
+   */
   release(slot: number): void {
     Atomics.compareExchange(this.#words, slot * SLOT_WORDS + STATE, WAITING, IDLE)
     this.#held.delete(slot)
   }
 
-  /** The loop of a worker, which ends after {@link close}. */
+  /** Runs jobs until {@link close} is called. This is the main loop of a worker. */
   work(afterJob: () => void): void {
     for (;;) {
       const given = Atomics.load(this.#words, GIVEN)
@@ -104,7 +132,10 @@ export class CodecSlots {
     Atomics.notify(this.#words, GIVEN)
   }
 
-  /** Returns false if no job waits. */
+  /**
+   * Runs the oldest waiting job, unless another thread takes it first. Returns false if no job is
+   * waiting.
+   */
   #runOldest(): boolean {
     let oldest = -1
     for (let slot = 0; slot < SLOTS; slot++) {
@@ -115,7 +146,10 @@ export class CodecSlots {
     return oldest >= 0
   }
 
-  /** Returns false if another thread has taken the job. */
+  /**
+   * Runs the job in `slot`. Returns false if it is not waiting, because another thread has taken
+   * it.
+   */
   #run(slot: number): boolean {
     const words = this.#words
     const at = slot * SLOT_WORDS

@@ -1,3 +1,7 @@
+/**
+ * The work that a job of the codec pool (records/codec-pool.ts) does. The same code runs in the
+ * workers and in the calling thread.
+ */
 import { compress, compressionTypeForId, decompress, type CompressionType } from './compression.ts'
 import { writeGzipPart } from './gzip.ts'
 import {
@@ -9,27 +13,43 @@ import {
 } from './layout.ts'
 import { readSmallZstd } from './zstd.ts'
 
-/** What a job of the codec pool does with its bytes. */
+/** Describes how a job converts its input bytes. */
 export interface CodecTask {
   /** The codec of the result. */
   readonly codec: CompressionType
   readonly level?: number | undefined
-  /** The input is a series of v2 batches. The result has the records of each in the codec, after an int32 with their size. */
+  /**
+   * Whether the input is a series of v2 batches. For each batch, the result then has an int32 size,
+   * followed by the batch's records in `codec`.
+   */
   readonly isBatches?: boolean
-  /** The result is a part of a gzip member's body. */
+  /**
+   * Whether the result is only a part of a gzip member's body, without header and trailer
+   * (`writeGzipPart` in records/gzip.ts).
+   */
   readonly isGzipPart?: boolean
 }
 
-/** The result of a task that is not on batches. */
+/** Returns the result of a task whose input is plain bytes, and not batches. */
 export function compressFor(task: CodecTask, input: Buffer): Buffer {
   return task.isGzipPart === true ? writeGzipPart(input) : compress(task.codec, input, task)
 }
 
+/**
+ * The length of the int32 size that precedes each batch's records in the result of a task on
+ * batches.
+ */
 export const RESULT_SIZE_BYTES = 4
-/** A larger frame would mostly be decompressed twice, because its content is not small. */
+/**
+ * `readSmallZstd` is tried only on frames below this size. A larger frame usually has too much
+ * content for it, and would be decompressed twice.
+ */
 const SMALL_BYTES = 8 * 1024
 
-/** Writes the result into `output`, and returns its size. It lacks what fails or does not fit, so 0 stands for no result. */
+/**
+ * Runs a task, writes the result into `output`, and returns its size. The result ends before the
+ * first part that fails or does not fit, so 0 means that there is no result.
+ */
 export function runTask(task: CodecTask, input: Buffer, output: Buffer): number {
   let length = 0
   try {
@@ -42,7 +62,8 @@ export function runTask(task: CodecTask, input: Buffer, output: Buffer): number 
       length = copyShared(result, output, length + RESULT_SIZE_BYTES)
     }
   } catch {
-    // The caller repeats what is missing, and reports the error with its own limits and place.
+    // The calling thread repeats the missing part, and reports the error with its own limits and
+    // the batch's file and position.
   }
   return length
 }
@@ -58,8 +79,9 @@ function payloadOf(batch: Buffer, { codec }: CodecTask, maxBytes: number): Buffe
 }
 
 /**
- * Copies from or to shared memory, where `set` moves single bytes unless both sides are aligned. Returns the index after the copy,
- * and throws RangeError if it does not fit.
+ * Copies `bytes` to the position `at` of `target`, and returns the position after the copy. It uses
+ * `fill`, because on shared memory `set` moves single bytes unless both sides are aligned. Throws
+ * RangeError if the bytes do not fit.
  */
 export function copyShared(bytes: Uint8Array, target: Buffer, at: number): number {
   if (bytes.length > 0) target.fill(bytes, at, at + bytes.length)

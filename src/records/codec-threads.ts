@@ -1,3 +1,7 @@
+/**
+ * Starts the worker threads of the codec pool (records/codec-pool.ts), and passes jobs to them
+ * through shared memory (records/codec-slots.ts). Only commands load this file.
+ */
 import { OptionalWorkers } from '../base/platform/optional-workers.ts'
 import { allowedThreads, THREAD_JOBS } from '../base/platform/thread-budget.ts'
 import { BatchLookahead } from './batch-lookahead.ts'
@@ -7,9 +11,13 @@ import type { CompressionType } from './compression.ts'
 import type { RecordBatch } from './record-batch.ts'
 import { codecPool, type PoolThreads } from './codec-pool.ts'
 
-/** By default the workers start only when the codecs have had so many bytes, so that a small job pays nothing. */
+/**
+ * By default the workers start only after this many bytes have passed through the codecs, so that a
+ * small run does not pay for their start.
+ */
 const THREADS_FROM_BYTES = 2 * 1024 * 1024
 
+/** A submitted job whose result has yet to be passed to its callback. */
 interface Compression {
   readonly slot: number
   readonly task: CodecTask
@@ -17,8 +25,8 @@ interface Compression {
 }
 
 /**
- * Lets the codec pool use several cores. Close what it returns.
- * @param threads includes the caller's; if it is given, the workers start with the first job
+ * Lets the codec pool use several cores. The caller must close the returned pool.
+ *  @param threads the number of threads, including the caller's; if it is given, the workers start with the first job
  */
 export function openCodecPool(threads?: number): Pick<typeof codecPool, 'close'> {
   codecPool.open(threads === undefined ? THREADS_FROM_BYTES : 0, () =>
@@ -39,7 +47,7 @@ function startThreads(threads: number): CodecThreads | undefined {
   }
   const workers = new OptionalWorkers('codec')
   for (const worker of workers.start(count)) {
-    // It ends by itself when the slots are closed.
+    // A worker ends by itself when the slots are closed.
     worker.unref()
     worker.postMessage(slots.shared)
   }
@@ -76,7 +84,8 @@ export class CodecThreads implements PoolThreads {
   }
 
   recordsOf(batch: RecordBatch, codec: CompressionType, maxBytes = Infinity): Buffer | undefined {
-    // A job may accept what a lower limit would refuse.
+    // A job decompresses up to the size of its slot, so it could accept a batch that a lower limit
+    // must refuse.
     return maxBytes < SLOT_BYTES ? undefined : this.#lookahead.recordsOf(batch, codec)
   }
 
@@ -85,7 +94,11 @@ export class CodecThreads implements PoolThreads {
     this.#workers?.release()
   }
 
-  /** A job whose repetition throws stays the oldest, so no later result is taken in its place. */
+  /**
+   * Delivers the result of the oldest job, and returns false if there is no job. A job without a
+   * result is repeated on this thread. If that throws, the job stays the oldest, so no later result
+   * is delivered in its place.
+   */
   #finishOldest(): boolean {
     const [oldest] = this.#waiting
     if (oldest === undefined) return false

@@ -11,20 +11,27 @@ import { readSnappy, writeSnappy } from './snappy-framing.ts'
 import { readZstd, writeZstd, ZSTD_LEVELS } from './zstd.ts'
 
 /**
- * The codecs of a batch. A v2 batch compresses its records area as one stream, a v0 or v1 wrapper message its value.
+ * Compresses and decompresses the records of a batch with Kafka's codecs. A v2 batch compresses all
+ * its records as one stream, and a v0 or v1 wrapper message compresses its value.
  *
  * Kafka: common/record/CompressionType.java, common/compress/Compression.java
  */
 
-/** Kafka's names; the index is the id in bits 0-2 of a batch's attributes. */
+/**
+ * Kafka's names of the codecs. The index of a name is the id in bits 0-2 of a batch's attributes.
+ */
 export const COMPRESSION_TYPES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
 export type CompressionType = (typeof COMPRESSION_TYPES)[number]
 
-/** The default limit of what one stream may decompress to. */
+/** The default limit of the size to which one stream may decompress. */
 export const DEFAULT_MAX_DECOMPRESSED_BYTES = 128 * 1024 * 1024
 
-/** Below that limit, each block, chunk or frame beyond the first few needs so much room. Writers fill 32 KiB or more. */
+/**
+ * If a caller lowers that limit, the number of pieces (blocks, chunks or frames) of a stream is
+ * limited too, because each costs time: to one for each `LIMIT_BYTES_PER_PIECE` of the limit, but
+ * at least `MIN_ALLOWED_PIECES`. Real writers put 32 KiB or more in a piece.
+ */
 const PIECE_BYTES = 2048
 const FEW_PIECES = 100
 
@@ -37,7 +44,10 @@ interface Levels {
 }
 
 interface Codec {
-  /** Absent: the codec has no levels, and a level given is ignored. */
+  /**
+   * The codec's compression levels. If they are absent, the codec has none, and ignores a given
+   * level.
+   */
   readonly levels?: Levels
   write(bytes: Buffer, options: { level: number; magic: number }): Buffer[]
   read(bytes: Buffer, magic: number, output: DecompressedOutput): void
@@ -65,7 +75,10 @@ const CODECS: Record<Exclude<CompressionType, 'none'>, Codec> = {
   },
 }
 
-/** The name for an id of 0..4; throws {@link UnsupportedCompressionError} for any other. */
+/**
+ * Returns the codec's name for an id from 0 to 4, and throws {@link UnsupportedCompressionError}
+ * for any other id.
+ */
 export function compressionTypeForId(id: number, place: Place = {}): CompressionType {
   const type = COMPRESSION_TYPES[id]
   if (type === undefined) {
@@ -84,14 +97,19 @@ export function compressionTypeId(type: CompressionType): number {
 export interface CompressOptions {
   /** Kafka's level of gzip (1..9, -1), lz4 (1..17) or zstd (-131072..22); Kafka's default if absent. */
   readonly level?: number | undefined
-  /** Of the message that will hold the stream: 0 changes lz4's header checksum. */
+  /**
+   * The magic of the message that will hold the stream, 2 by default. Magic 0 has a different lz4
+   * header checksum.
+   */
   readonly magic?: number | undefined
 }
 
 /**
- * One stream over all of `bytes`: a records area, or the message set inside a v0 or v1 wrapper. `none` returns `bytes` itself.
- * Throws {@link InvalidArgumentError} for a level that Kafka does not allow, {@link UnsupportedCompressionError} for
- * zstd below magic 2.
+ * Compresses all of `bytes` as one stream: the records of a v2 batch, or the message set inside a
+ * v0 or v1 wrapper. With `none`, it returns `bytes` itself.
+ *
+ * Throws {@link InvalidArgumentError} for a level that Kafka does not allow, and
+ * {@link UnsupportedCompressionError} for zstd below magic 2.
  */
 export function compress(
   type: CompressionType,
@@ -102,7 +120,10 @@ export function compress(
   return (pieces.length === 1 ? pieces[0] : undefined) ?? Buffer.concat(pieces)
 }
 
-/** {@link compress} for a caller that copies the stream anyway. A piece may be a view of `bytes`. */
+/**
+ * Like {@link compress}, but returns the stream as consecutive pieces, for a caller that copies it
+ * anyway. A piece may be a view of `bytes`.
+ */
 export function compressInPieces(
   type: CompressionType,
   bytes: Buffer,
@@ -118,20 +139,25 @@ export function compressInPieces(
 }
 
 export interface DecompressOptions {
-  /** Limit of the decompressed size, {@link DEFAULT_MAX_DECOMPRESSED_BYTES} if absent. */
+  /** The limit of the decompressed size; {@link DEFAULT_MAX_DECOMPRESSED_BYTES} by default. */
   readonly maxBytes?: number | undefined
-  /** Of the message that holds the stream: 0 leaves lz4's header checksum unverified. */
+  /**
+   * The magic of the message that holds the stream, 2 by default. With magic 0, lz4's header
+   * checksum is not verified.
+   */
   readonly magic?: number | undefined
-  /** The place of the stream, for errors. */
+  /** The file, position and offset of the stream's batch, for error messages. */
   readonly place?: Place | undefined
 }
 
 /**
- * The whole decompressed stream; of `none`, `bytes` itself. It may share memory with `bytes`: treat both as read-only.
+ * Returns the whole decompressed stream, or with `none`, `bytes` itself. The result may share
+ * memory with `bytes`, so treat both as read-only.
  *
- * Throws CompressionFailedError for bytes that are not a stream of `type`, DecompressedTooLargeError as soon as the output would
- * pass `maxBytes` and before memory of that size is set aside, {@link UnsupportedCompressionError} for zstd below magic 2.
- * `none` has no limit: its bytes are in memory already.
+ * Throws CompressionFailedError for bytes that are not a stream of `type`, and
+ * {@link UnsupportedCompressionError} for zstd below magic 2. Throws DecompressedTooLargeError as
+ * soon as the output would exceed `maxBytes`, before memory of that size is allocated. `none` has
+ * no limit, because its bytes are in memory already.
  */
 export function decompress(
   type: CompressionType,
@@ -164,7 +190,10 @@ function checkMagic(type: CompressionType, magic: number, place: Place): void {
   }
 }
 
-/** Whether a level changes what is written. Kafka has levels for lz4 too, but {@link writeLz4} has one compressor. */
+/**
+ * Whether the compression level changes the output of a codec. Kafka has levels for lz4 too, but
+ * {@link writeLz4} has only one compressor.
+ */
 export function usesLevel(type: CompressionType): boolean {
   return type === 'gzip' || type === 'zstd'
 }

@@ -3,10 +3,12 @@ import { zeroedBuffer } from '../base/platform/allocation.ts'
 import type { LogRecord } from './record.ts'
 
 /**
- * Control records: the log's notes about itself. The key is int16 version, int16 type; the value depends on the type.
+ * The types of control records, indexed by their id. A control record holds information about the
+ * log, and not a producer's data. Its key is an int16 version and an int16 type, and its value
+ * depends on the type:
  *
- *   0 ABORT, 1 COMMIT   int16 version 0, int32 coordinatorEpoch
- *   2 LEADER_CHANGE, 3 SNAPSHOT_HEADER, 4 SNAPSHOT_FOOTER, 5 KRAFT_VERSION, 6 KRAFT_VOTERS   of KRaft logs
+ *    0 ABORT, 1 COMMIT   int16 version 0, int32 coordinatorEpoch
+ *    2 LEADER_CHANGE, 3 SNAPSHOT_HEADER, 4 SNAPSHOT_FOOTER, 5 KRAFT_VERSION, 6 KRAFT_VOTERS   only in KRaft logs
  *
  * Kafka: common/record/ControlRecordType.java, EndTransactionMarker.java
  */
@@ -29,7 +31,10 @@ export interface EndTransactionMarker {
 const CONTROL_KEY_BYTES = 4
 const MARKER_VALUE_BYTES = 6
 
-/** The type in a control record's key; higher versions read as version 0, unknown types are `UNKNOWN`. */
+/**
+ * Reads the type from a control record's key. A higher version is read like version 0, and an
+ * unknown type is `UNKNOWN`.
+ */
 export function readControlRecordType(key: Buffer | null, place: Place = {}): ControlRecordType {
   if (key === null || key.length < CONTROL_KEY_BYTES) {
     throw new InvalidRecordError(
@@ -44,7 +49,10 @@ export function readControlRecordType(key: Buffer | null, place: Place = {}): Co
   return CONTROL_RECORD_TYPES[key.readInt16BE(2)] ?? 'UNKNOWN'
 }
 
-/** The marker that `record` is, undefined if it is another control record. */
+/**
+ * Decodes a control record as a transaction marker. Returns undefined if it is a control record of
+ * another type.
+ */
 export function readEndTransactionMarker(
   record: LogRecord,
   place: Place = {},
@@ -65,7 +73,10 @@ export function readEndTransactionMarker(
   return { type, coordinatorEpoch: value.readInt32BE(2) }
 }
 
-/** Key and value of a marker, as the transaction coordinator writes them. */
+/**
+ * Encodes the key and the value of a transaction marker, as the transaction coordinator writes
+ * them.
+ */
 export function encodeEndTransactionMarker(marker: EndTransactionMarker): {
   readonly key: Buffer
   readonly value: Buffer

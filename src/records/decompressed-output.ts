@@ -8,34 +8,45 @@ import {
 import { machineFailureOf } from '../base/machine-failure.ts'
 import { unpooledBuffer } from '../base/platform/allocation.ts'
 
-/** A piece takes some hundred bytes beside its own, so this many are joined if they are small. */
+/**
+ * Each piece costs some hundred bytes of memory beyond its content. So after every `JOINED_PIECES`
+ * pieces, these are joined into one buffer if their average size is at most `SMALL_PIECE_BYTES`.
+ */
 const JOINED_PIECES = 1000
 const SMALL_PIECE_BYTES = 4096
 
 /**
- * What one stream decompresses to, collected piece by piece and never above a limit.
+ * Collects the decompressed bytes of one stream, piece by piece, and enforces a limit on their
+ * size.
  *
- * A decoder calls `claim` with a size it read from the input, before anything of that size exists, then `add`
- * with the bytes. Both throw {@link DecompressedTooLargeError} as soon as the total would pass the limit.
+ * A decoder calls `claim` with a size that it has read from the input, before it allocates anything
+ * of that size, and then `add` with the bytes. Both throw {@link DecompressedTooLargeError} as soon
+ * as the total would exceed the limit.
  */
 export class DecompressedOutput {
   readonly #maxBytes: number
   readonly #place: Place
   readonly #pieces: Uint8Array[] = []
-  /** All pieces so far, if the stream says how long it is. */
+  /**
+   * The buffer that {@link expect} has allocated, into which all pieces so far were copied. It is
+   * undefined if no size was expected, or the pieces have outgrown it.
+   */
   #whole: Buffer | undefined
   #length = 0
   #keptCount = 0
   #piecesLeft: number
 
-  /** @param maxPieces more count as too large: even an empty one takes a call of the codec, and its time */
+  /**
+   * @param maxPieces a stream with more pieces counts as too large, because even an empty piece
+   * costs the time of a codec call
+   */
   constructor(maxBytes: number, place: Place, maxPieces = Infinity) {
     this.#piecesLeft = maxPieces
     this.#maxBytes = maxBytes
     this.#place = place
   }
 
-  /** Bytes that may still come. */
+  /** The number of bytes that may still be added. */
   get room(): number {
     return this.#maxBytes - this.#length
   }
@@ -46,8 +57,9 @@ export class DecompressedOutput {
   }
 
   /**
-   * Before the first piece of many: sets memory aside for all of them, so that they are not kept beside the result.
-   * @param bytes what they amount to as far as that is known, in proportion to the input
+   * Allocates one buffer for all pieces, so that they need not be kept in addition to the joined
+   * result. Call it before the first piece.
+   *  @param bytes the total size of the pieces as far as it is known; the caller keeps it in proportion to the size of the input
    */
   expect(bytes: number): void {
     this.#whole = unpooledBuffer(Math.min(bytes, this.room))
@@ -64,11 +76,12 @@ export class DecompressedOutput {
         this.#whole.set(piece, at)
         return
       }
-      // There is more than was expected.
+      // The stream is longer than expected, so continue with separate pieces.
       this.#pieces.push(this.#whole.subarray(0, at))
       this.#whole = undefined
     }
-    // node:zlib returns a view of a whole chunk; kept as it is, a stream of tiny pieces would hold far more than the limit.
+    // node:zlib returns a view of a whole chunk. Unless such views were copied, a stream of tiny
+    // pieces would retain far more memory than the limit.
     const memoryBytes = piece.buffer.byteLength
     const isOnlySmall = at === 0 && memoryBytes <= Buffer.poolSize
     const mostlyUnused = memoryBytes > 2 * piece.length && !isOnlySmall
@@ -83,7 +96,7 @@ export class DecompressedOutput {
     this.#pieces.splice(-JOINED_PIECES, JOINED_PIECES, Buffer.concat(last, bytes))
   }
 
-  /** All bytes in one buffer. */
+  /** Returns all decompressed bytes in one buffer. */
   join(): Buffer {
     if (this.#whole !== undefined) return this.#whole.subarray(0, this.#length)
     const [first] = this.#pieces
@@ -105,7 +118,10 @@ export class DecompressedOutput {
     )
   }
 
-  /** The error for input that is not a stream of `codec`, unless `cause` is a failure of the machine. */
+  /**
+   * Returns the error for input that is not a valid stream of `codec`. If `cause` is a failure of
+   * the machine, such as a lack of memory, the error for that is returned instead.
+   */
   broken(codec: string, message: string, cause?: unknown): KafkatsError {
     return (
       machineFailureOf(cause) ??

@@ -1,3 +1,9 @@
+/**
+ * A fast path of `BatchBuilder.appendRows` (records/batch-builder.ts). It encodes rows of an
+ * `InputTable` (records/input-table.ts) as v2 records with a loop in WebAssembly, which is compiled
+ * from packages/loops/records.c. The builder encodes in TypeScript any rows that the loop does not
+ * accept.
+ */
 import { encodeVarint } from '../base/bytes/varint.ts'
 import { Views } from '../base/bytes/views.ts'
 import { findLoops, type Loops } from '../base/platform/loops.ts'
@@ -10,6 +16,10 @@ import {
   VALUE,
 } from './input-table.ts'
 
+/**
+ * The functions that the WebAssembly module exports. `recordsTable` returns the address of its
+ * table of int32 numbers, which the input and output areas follow.
+ */
 interface Calls {
   readonly recordsTable: () => number
   readonly recordsEncode: (
@@ -22,7 +32,10 @@ interface Calls {
   ) => number
 }
 
-/** These sizes and indexes are those of `packages/loops/records.c`. */
+/**
+ * The sizes of the module's memory areas, and the indexes into its table of numbers. They must
+ * match packages/loops/records.c.
+ */
 const MAX_ROWS = 2048
 const INPUT_BYTES = 1024 * 1024
 const OUTPUT_BYTES = 1024 * 1024
@@ -34,27 +47,34 @@ const ROWS = 4
 const ORDER = ROWS + ROW_NUMBERS * MAX_ROWS
 const NUMBER_COUNT = ORDER + MAX_ROWS
 
-/** The attributes and the six varints of a record take at most so many bytes. */
+/** The most bytes that the attributes and the six varints of a record can take. */
 const RECORD_OVERHEAD_BYTES = 31
-/** Fewer rows are not worth their copy into the module. */
+/** The smallest number of rows that is worth copying into the module's memory. */
 const LEAST_ROWS = 16
 
 /** The rows of a table that go to one partition. */
 export interface RowsToEncode {
   readonly table: InputTable
-  /** The row at each index, which must not change. Without it, an index is a row. */
+  /**
+   * Maps each index to a row of the table, and must not change. If it is undefined, each index is
+   * the row itself.
+   */
   readonly order: readonly number[] | undefined
-  /** The index after the last. */
+  /** The index after that of the last row to encode. */
   readonly end: number
-  /** From {@link findEncodeLoop}, for a range that has these rows. */
+  /**
+   * The result of {@link findEncodeLoop} for a range that includes these rows. If it is undefined,
+   * they are encoded in TypeScript.
+   */
   readonly loop: EncodeLoop | undefined
 }
 
 let loop: EncodeLoop | undefined
 
 /**
- * The loop with these rows in its memory, which is valid until the next call. Undefined where WebAssembly cannot run, and for rows
- * that are few, large or not uniform.
+ * Copies `rows` into the memory of the one shared loop, and returns that loop, which is valid until
+ * the next call. Returns undefined where WebAssembly cannot run, and if the rows are too few, too
+ * large or not uniform (`InputTable.isUniform`).
  */
 export function findEncodeLoop(rows: InputRows): EncodeLoop | undefined {
   if (rows.end - rows.start < LEAST_ROWS || rows.end > MAX_ROWS || !rows.table.isUniform)
@@ -87,7 +107,10 @@ export class EncodeLoop {
     )
   }
 
-  /** Returns false for rows that it does not take. */
+  /**
+   * Copies the rows' common headers, keys, values and ranges into the module's memory. Returns
+   * false if the rows are too large for it.
+   */
   load(rows: InputRows): boolean {
     const { table, start, end } = rows
     const { headers, source, length } = table.commonHeaders
@@ -99,7 +122,10 @@ export class EncodeLoop {
     const numbers = this.#numbers
     let at = encodeVarint(this.#input, 0, headers.length)
     numbers[HEADERS_SIZE] = at += source.bytes.copy(this.#input, at, 0, length)
-    /** Returns the shift of the bytes. */
+    /**
+     * Copies an extent into the input area. Returns its shift, which turns a position in the source
+     * buffer into one in that area.
+     */
     const copy = ({ bytes, from, to }: Extent): number => {
       if (at + to - from <= INPUT_BYTES) bytes.copy(this.#input, at, from, to)
       return (at += to - from) - to
@@ -122,7 +148,11 @@ export class EncodeLoop {
     return at <= INPUT_BYTES
   }
 
-  /** Encodes rows from the index `start` on while they fit `room`, and returns the next index. The deltas are those of the first. */
+  /**
+   * Encodes rows from the index `start` on while they fit into `room` bytes, and returns the index
+   * of the first row that was not encoded. `offsetDelta` is that of the first row, and all rows get
+   * `timestampDelta`.
+   */
   encode(
     { end, order }: RowsToEncode,
     start: number,
@@ -142,13 +172,16 @@ export class EncodeLoop {
     )
   }
 
-  /** The records that were encoded last. */
+  /** The records that the last call of {@link encode} wrote. */
   get output(): Uint8Array {
     return this.#output.of(0, this.#numbers[OUTPUT_SIZE] ?? 0)
   }
 }
 
-/** The part of a buffer that has one field of all rows, and the sum of their lengths. */
+/**
+ * The range of a buffer, from `from` up to `to` (excluded), that contains one field of all rows.
+ * `size` is the sum of the fields' lengths.
+ */
 interface Extent {
   readonly bytes: Buffer
   readonly from: number

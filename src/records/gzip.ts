@@ -28,18 +28,25 @@ const FLAG_EXTRA = 0x04
 const FLAG_NAME = 0x08
 const FLAG_COMMENT = 0x10
 
-/** Of deflate: what a byte can become at most. */
+/** The most bytes to which one byte of deflate data can expand. */
 const MAX_EXPANSION = 1032
-/** What node:zlib sets aside at a time if the size is unknown. Its default of 16 KiB makes many pieces. */
+/**
+ * The size of the chunks that node:zlib allocates if the decompressed size is unknown. Its default
+ * of 16 KiB makes many pieces.
+ */
 const CHUNK_BYTES = 64 * 1024
 
-/** Even an empty member takes a stream of zlib, and its time: beyond the first few, each needs so much room below the limit. */
+/**
+ * Even an empty member costs the time to create a zlib stream, so the number of members is limited:
+ * to one for each `MEMBER_BYTES` of the size limit, but at least `MIN_ALLOWED_MEMBERS`.
+ * `MEMBER_BYTES` is also the smallest chunk size.
+ */
 const MEMBER_BYTES = 2048
 const FEW_MEMBERS = 100
 
 export const GZIP_LEVELS = { min: 1, max: 9, default: -1 } as const
 
-/** What the trailer says of the decompressed bytes. */
+/** The content of a member's trailer: the CRC-32 and the size of the decompressed bytes. */
 export interface GzipSum {
   readonly crc: number
   readonly size: number
@@ -50,12 +57,18 @@ export function writeGzip(bytes: Buffer, level: number): Buffer {
   return Buffer.concat([GZIP_HEADER, deflateRawSync(bytes, { level }), trailer])
 }
 
-/** A part of a body. It ends on a whole byte and refers to nothing before it, so parts can be made apart and joined. */
+/**
+ * Compresses one part of a member's body. A part ends on a whole byte and refers to no earlier
+ * data, so parts can be compressed independently and concatenated.
+ */
 export function writeGzipPart(bytes: Buffer): Buffer {
   return deflateRawSync(bytes, { finishFlush: constants.Z_SYNC_FLUSH })
 }
 
-/** What follows the last part: an empty final block, and the trailer. */
+/**
+ * Returns the bytes that follow the last part of {@link writeGzipPart}: an empty final block, and
+ * the trailer.
+ */
 export function writeGzipEnd(sum: GzipSum): Buffer {
   return Buffer.concat([deflateRawSync(Buffer.alloc(0)), trailerOf(sum)])
 }
@@ -67,7 +80,10 @@ function trailerOf({ crc, size }: GzipSum): Buffer {
   return trailer
 }
 
-/** Concatenated members are one stream; what follows a member and is not a gzip header is ignored. */
+/**
+ * Decompresses a gzip stream into `output`. Concatenated members form one stream. Bytes after a
+ * member that do not begin with a gzip header are ignored.
+ */
 export function readGzip(bytes: Buffer, output: DecompressedOutput): void {
   let at = endOfHeader(bytes, 0)
   if (at === undefined) throw output.broken('gzip', 'the stream does not start with a gzip header')
@@ -109,7 +125,10 @@ function readMember(
 
 interface Inflated {
   readonly buffer: Buffer
-  /** `bytesWritten`: input bytes that the deflate stream took. */
+  /**
+   * zlib's stream object, whose `bytesWritten` is the number of input bytes that the deflate data
+   * took.
+   */
   readonly engine: { readonly bytesWritten: number }
 }
 
@@ -134,8 +153,9 @@ function inflate(
 }
 
 /**
- * The first member gets room for all that the stream says it holds: a large one, which is the only member if Kafka wrote it, then
- * needs no second copy to join its pieces. The byte more keeps node:zlib from setting aside another piece.
+ * Returns the chunk size for the first member, which is the decompressed size that the stream's
+ * last trailer states. A large member, which is the only one if Kafka wrote the stream, then needs
+ * no second copy to join its pieces. One extra byte keeps node:zlib from allocating another chunk.
  */
 function firstChunkBytes(bytes: Buffer, output: DecompressedOutput): number {
   const stated = bytes.readUInt32LE(bytes.length - 4)

@@ -1,24 +1,37 @@
+/**
+ * Describes where in the user's input (such as a line of a CSV file) a record to be appended was
+ * read, and puts that place into the error if the record is rejected.
+ */
 import { KafkatsError } from '../base/errors.ts'
 
-/** What a message calls an input and its parts. */
+/** The name of an input and of its parts, for messages. */
 export interface InputName {
   readonly file?: string | undefined
-  /** It is absent if the whole file is one record. */
+  /**
+   * The word for the part of the input that holds one record. It is absent if the whole file is one
+   * record.
+   */
   readonly unit?: 'line' | 'record' | 'row' | 'value' | undefined
 }
 
-/** Where a record was read. */
+/** The place in an input at which a record was read. */
 export interface InputPlace extends InputName {
-  /** It counts the units from 1. */
+  /** The number of the line, or of the input's other `unit`, counted from 1. */
   readonly line: number
 }
 
-/** Such as `orders.txt, line 7`. It is empty if nothing is known. */
+/**
+ * Formats a place, such as `orders.txt, line 7`. The text is empty if neither file nor unit is
+ * known.
+ */
 export function placeText({ file, unit, line }: InputPlace): string {
   return [file, unit && `${unit} ${line}`].filter((part) => part !== undefined).join(', ')
 }
 
-/** A smaller batch does not help a record that is too large by itself. */
+/**
+ * The hints, by error code, for a single record that is too large. The usual advice to use smaller
+ * batches would not help there.
+ */
 const HINTS_FOR_ONE: Partial<Record<KafkatsError['code'], string>> = {
   KAFKATS_RECORD_TOO_LARGE:
     'raise max.message.bytes (--config max.message.bytes=…); it counts the bytes after --compression',
@@ -38,9 +51,10 @@ export function isTooLarge(error: unknown): error is KafkatsError {
 }
 
 /**
- * Makes the error of a batch that is too large or has an invalid record name the input, because the batch has no position or offset in any log.
- * Any other error stays as it is.
- * @param placeOf gets the index of a record in the batch
+ * Changes the error of a batch that is too large or has an invalid record, so that it names the
+ * place in the input. A rejected batch has no position or offset in any log to name instead.
+ * Returns the same error object, and leaves any other error unchanged.
+ *  @param placeOf returns the place of the batch's record with the given index
  */
 export function namingInput(
   error: unknown,

@@ -1,3 +1,8 @@
+/**
+ * The in-memory form of records on their way from an input, such as a CSV or JSON file, to a batch.
+ * The readers in formats/input fill an `InputTable`, and `BatchBuilder.appendRows`
+ * (records/batch-builder.ts) encodes its rows, without an object for each record.
+ */
 import { copyRange, padded } from '../base/bytes/copy-range.ts'
 import { decodeVarint, encodeVarint, sizeOfVarint } from '../base/bytes/varint.ts'
 import { asBuffer, Views } from '../base/bytes/views.ts'
@@ -8,16 +13,23 @@ import { encodeNullable, type RecordInput, sizeOfNullable } from './record.ts'
 
 export type Headers = NonNullable<RecordInput['headers']>
 
+/** `KEY`, `VALUE` and `HEADERS` identify the three fields of a row. */
 export const KEY = 0
 export const VALUE = 1
-/** The headers are encoded as in a record, without their count. */
+/** The field with a row's own headers, which are encoded as in a v2 record, without their count. */
 const HEADERS = 2
 export type Field = typeof KEY | typeof VALUE | typeof HEADERS
 const FIELD_COUNT = 3
+/**
+ * The number of entries that each row has in `InputTable.ranges`: a start and a length for each
+ * field.
+ */
 export const ROW_NUMBERS = 2 * FIELD_COUNT
 
 const MAX_ROWS = 2048
-/** A table is full with so many bytes, so that they stay in the processor's cache. */
+/**
+ * A table is full once its fields have this many bytes, so that they stay in the processor's cache.
+ */
 const WINDOW_BYTES = 256 * 1024
 const NO_BYTES = padded(Buffer.alloc(0))
 
@@ -27,7 +39,7 @@ export interface InputRecord extends RecordInput {
   readonly timestamp?: bigint | undefined
   /** The partition that it was exported from, if the input names one. */
   readonly partition?: string | undefined
-  /** See {@link InputTable.origins}. */
+  /** The way in which the record was written in the input. See {@link InputTable.origins}. */
   readonly origin?: object | undefined
   readonly place?: InputPlace | undefined
 }
@@ -46,23 +58,32 @@ export interface InputRows {
 }
 
 /**
- * The records of a window of input, a row for each. A row notes where its key, value and headers lie, mostly in the reader's own
- * buffers, so it is valid until the reader fills the table again. To add a row, set the fields of row {@link count} and call
- * {@link endRow}. Add none to a table that {@link isFull}.
+ * Holds the records of one stretch of input, with a row for each. A row stores only where its key,
+ * value and headers are, usually in the reader's own buffers, so it is valid only until the reader
+ * fills the table again.
+ *
+ * To add a row, set the fields of row {@link count} and call {@link endRow}. Add no row to a table
+ * that {@link isFull}.
  */
 export class InputTable {
   count = 0
-  /** The time of the rows that have none. */
+  /** The timestamp of the rows that have none of their own. */
   defaultTimestamp = NO_TIMESTAMP
   /** The start and the length of each field, row after row. */
   readonly ranges = new Int32Array(ROW_NUMBERS * MAX_ROWS)
-  /** All rows come from this input. */
+  /** The input from which all rows come. */
   input: InputName = {}
-  /** Where each row begins in {@link input}. */
+  /** The line (or other unit) of {@link input} at which each row begins, for messages. */
   readonly lines = new Float64Array(MAX_ROWS)
-  /** How each row was written, if a schema is to encode it. The table does not look into these. */
+  /**
+   * The way in which each row was written in the input, if a schema is to encode it
+   * (formats/input/origin.ts). These objects are opaque to the table.
+   */
   readonly origins: (object | undefined)[] = []
-  /** Most rows have a field in the same buffer, so only the exceptions are noted for each row. */
+  /**
+   * The buffer that holds each field for most rows. `#otherSources` has the exceptions, with an
+   * entry for each row and field.
+   */
   readonly #usualSources = [NO_BYTES, NO_BYTES, NO_BYTES]
   readonly #otherSources = new Array<Views | undefined>(FIELD_COUNT * MAX_ROWS).fill(undefined)
   readonly #headerCounts = new Int32Array(MAX_ROWS)
@@ -83,7 +104,10 @@ export class InputTable {
     return this.#maxRows - this.count
   }
 
-  /** Whether the rows have only keys and values, and the keys lie in one buffer, as do the values. */
+  /**
+   * Whether no row has its own headers, timestamp or partition, all keys are in one buffer, and all
+   * values are in one buffer.
+   */
   get isUniform(): boolean {
     return this.#isUniform
   }
@@ -107,7 +131,10 @@ export class InputTable {
     this.#isUniform = true
   }
 
-  /** Sets a field to bytes that stay where they are. @param length -1 for null */
+  /**
+   * Sets a field to a range of `source`, without copying it. A `length` of -1 sets the field to
+   * null.
+   */
   setRange(row: number, field: Field, source: Views, start: number, length: number): void {
     const cell = FIELD_COUNT * row + field
     this.ranges[2 * cell] = length > 0 ? start : 0
@@ -122,7 +149,11 @@ export class InputTable {
     }
   }
 
-  /** Sets a field to bytes that are valid until the next row is read. They are copied, unless they fill the table. */
+  /**
+   * Sets a field to bytes that need to stay valid only until the next row is read. They are copied,
+   * unless they are so large that they fill the table, in which case no further row is read into
+   * it.
+   */
   setBytes(row: number, field: Field, bytes: Uint8Array | null): void {
     if (bytes === null) return this.setRange(row, field, NO_BYTES, 0, -1)
     const { length } = bytes
@@ -133,7 +164,10 @@ export class InputTable {
     this.setRange(row, field, this.#copies, at, length)
   }
 
-  /** Copies the headers of a row, which otherwise has none. */
+  /**
+   * Sets the headers of a row to a copy of `headers`. A row has no headers of its own unless they
+   * are set.
+   */
   setHeaders(row: number, headers: Headers): void {
     if (headers.length === 0) return
     const length = sizeOfHeaders(headers)
@@ -142,7 +176,10 @@ export class InputTable {
     this.setEncodedHeaders(row, headers.length, this.#copies, at, length)
   }
 
-  /** Sets at least one header, from bytes that stay where they are and have the layout of a record. */
+  /**
+   * Sets the `count` headers of a row, at least one, to a range of `source` that holds them in the
+   * encoding of a v2 record. The bytes are not copied.
+   */
   setEncodedHeaders(
     row: number,
     count: number,
@@ -155,7 +192,7 @@ export class InputTable {
     this.#isUniform = false
   }
 
-  /** Every row has these headers after its own. */
+  /** Sets the headers that every row gets after its own. */
   setCommonHeaders(headers: Headers): void {
     if (headers === this.#common.headers) return
     const bytes = zeroedBuffer(sizeOfHeaders(headers))
@@ -163,7 +200,10 @@ export class InputTable {
     this.#common = { headers, source: padded(bytes), length: bytes.length }
   }
 
-  /** Returns where a copy goes. Earlier rows keep the buffer that they have. */
+  /**
+   * Reserves `length` bytes in `#copies`, and returns their position. If that buffer is full it is
+   * replaced, and earlier rows keep referring to the old one.
+   */
   #reserve(length: number): number {
     if (this.#copies === NO_BYTES || this.#copiedBytes + length > this.#copies.length) {
       this.#copies = new Views(unpooledBuffer(Math.max(length, 2 * WINDOW_BYTES)))
@@ -180,7 +220,7 @@ export class InputTable {
     this.#partitions[row] = partition
   }
 
-  /** Adds a whole row, as {@link setBytes} does. */
+  /** Adds a whole row. The key and the value are copied as by {@link setBytes}. */
   add(record: InputRecord): void {
     const { key, value, headers, timestamp, origin, place, partition } = record
     if (place !== undefined) {
@@ -195,8 +235,9 @@ export class InputTable {
   }
 
   /**
-   * Adds rows of a key and a value, in the layout of {@link ranges}.
-   * @param source has the keys and values of all rows of the table
+   * Adds rows that have only a key and a value. `ranges` has the layout of
+   * {@link InputTable.ranges}.
+   *  @param source the buffer that holds the keys and values of all rows of the table
    */
   addRanges(source: Views, ranges: Int32Array, sizeInBytes: number, hasKeys: boolean): void {
     if (hasKeys) this.#usualSources[KEY] = source
@@ -214,7 +255,7 @@ export class InputTable {
     return this.ranges[ROW_NUMBERS * row + 2 * field] ?? 0
   }
 
-  /** It is -1 for null. */
+  /** Returns the length of a field in bytes, or -1 if the field is null. */
   lengthOf(row: number, field: Field): number {
     return this.ranges[ROW_NUMBERS * row + 2 * field + 1] ?? 0
   }
@@ -229,12 +270,15 @@ export class InputTable {
     return length < 0 ? null : this.sourceOf(row, field).of(start, start + length)
   }
 
-  /** It is undefined for a row that gets {@link defaultTimestamp}. */
+  /** Returns the row's own timestamp, or undefined if the row gets {@link defaultTimestamp}. */
   timestampOf(row: number): bigint | undefined {
     return this.#timestamps[row]
   }
 
-  /** The rows from `start` up to `end`, which is excluded, get {@link defaultTimestamp}. */
+  /**
+   * Removes the timestamps of the rows from `start` up to `end`, which is excluded, so that they
+   * get {@link defaultTimestamp}.
+   */
   dropTimestamps(start: number, end: number): void {
     this.#timestamps.fill(undefined, start, end)
   }
@@ -247,7 +291,7 @@ export class InputTable {
     return { file: this.input.file, unit: this.input.unit, line: this.lines[row] ?? 0 }
   }
 
-  /** A row as an object, with Buffers of its own. */
+  /** Returns a row as an object whose buffers share no memory with the table. */
   recordAt(row: number): InputRecord & { readonly headers: Headers } {
     const bytes = Buffer.allocUnsafe(this.fieldsSize(row))
     this.encodeFields(row, new Views(bytes), 0)
@@ -279,7 +323,7 @@ export class InputTable {
     return (this.#headerCounts[row] ?? 0) + this.#common.headers.length
   }
 
-  /** The size of what {@link encodeFields} writes. */
+  /** Returns the number of bytes that {@link encodeFields} writes for a row. */
   fieldsSize(row: number): number {
     const key = this.lengthOf(row, KEY)
     const value = this.lengthOf(row, VALUE)
@@ -291,7 +335,10 @@ export class InputTable {
     )
   }
 
-  /** Writes key, value and headers as a record has them, and returns the index after them. It may overwrite bytes from there on. */
+  /**
+   * Writes a row's key, value and headers in the encoding of a v2 record, and returns the position
+   * after them. It may also overwrite bytes of `target` beyond that position.
+   */
   encodeFields(row: number, target: Views, position: number): number {
     const { bytes } = target
     let at = this.#copy(row, KEY, target, encodeVarint(bytes, position, this.lengthOf(row, KEY)))

@@ -1,8 +1,8 @@
 import { MAX_INT32 } from '../base/bytes/limits.ts'
 
-/*
- * Where each field of a batch lies, counted in bytes from the start of the batch. All integers are big-endian. Only this
- * module writes these numbers down.
+/**
+ * The position of each field of a batch, in bytes from the start of the batch. All integers are
+ * big-endian. No other module defines these numbers.
  */
 
 /**
@@ -57,7 +57,7 @@ export const PRODUCER_EPOCH_POSITION = 51
 export const BASE_SEQUENCE_POSITION = 53
 export const RECORDS_COUNT_POSITION = 57
 
-/** The second byte of the attributes, which holds every bit that means something. */
+/** The position of the second byte of the attributes, which holds all the bits that Kafka uses. */
 export const LOW_ATTRIBUTES_POSITION = ATTRIBUTES_POSITION + 1
 export const COMPRESSION_MASK = 0x07
 export const TIMESTAMP_TYPE_MASK = 0x08
@@ -88,7 +88,7 @@ export const MAX_OFFSET_DELTA = MAX_INT32
 export const LEGACY_HEADER_V0_BYTES = 18
 export const LEGACY_HEADER_V1_BYTES = 26
 export const LEGACY_CRC_POSITION = 12
-/** The CRC covers everything from here on. */
+/** The position of the first byte that the CRC of a legacy message covers. */
 export const LEGACY_CRC_FROM = MAGIC_POSITION
 export const LEGACY_ATTRIBUTES_POSITION = 17
 export const LEGACY_TIMESTAMP_POSITION = 18

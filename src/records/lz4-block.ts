@@ -1,16 +1,22 @@
 /**
- * A raw LZ4 block is a row of sequences:
+ * A decoder of raw LZ4 blocks in JavaScript, which records/lz4.ts uses for small blocks instead of
+ * the native library.
+ */
+
+/**
+ * The length of the shortest match. A raw LZ4 block is a series of sequences, each with this
+ * layout:
  *
- *   token     uint8      bits 4-7 the count of literals, bits 0-3 the length of the match minus 4
- *   count     bytes      only after 15: each is added, up to the first below 255
- *   literals  bytes      the last sequence ends here
- *   distance  uint16 LE  back to the match in the output
- *   length    bytes      like the count
+ *    token     uint8      bits 4-7 the count of literals, bits 0-3 the length of the match minus 4
+ *    count     bytes      only if the token's count is 15: each byte is added, up to the first below 255
+ *    literals  bytes      the last sequence ends here
+ *    distance  uint16 LE  how far back in the output the match begins
+ *    length    bytes      extends the length of the match in the same way as the count
  */
 export const MIN_MATCH_BYTES = 4
 const STEP_BYTES = 8
 
-/** Bytes from `start` to `end`, or room for them. */
+/** A range of `words` from `start` up to `end`, which is excluded, to be read or written. */
 export interface Span {
   readonly words: DataView
   readonly start: number
@@ -18,9 +24,12 @@ export interface Span {
 }
 
 /**
- * Decompresses a small block, for which the library's buffers cost more than the work. Returns where its content ends, or -1 if the
- * library has to judge it. It copies in steps, and so declines a block that comes within a step of the end of its room. At least one byte
- * must follow the block.
+ * Decompresses a small block into `target`, because for such a block the library's buffers cost
+ * more than the decoding. Returns the position after the content, or -1 if the block is left to the
+ * library, which then decides whether it is valid.
+ *
+ * Bytes are copied in steps of `STEP_BYTES`, so a block whose content comes within a step of the
+ * end of `target` also gives -1. At least one readable byte must follow the block.
  */
 export function readSmallBlock(block: Span, room: Span): number {
   const { words: from, end } = block
@@ -51,7 +60,10 @@ export function readSmallBlock(block: Span, room: Span): number {
   return -1
 }
 
-/** Most lengths need one step, and taking it even for 0 saves a branch that the processor cannot predict. */
+/**
+ * Copies `length` bytes in whole steps, and so may write past their end. Most lengths need one
+ * step, and taking it even for 0 saves a branch that the processor cannot predict.
+ */
 function copyInSteps(from: DataView, at: number, to: DataView, out: number, length: number): void {
   const end = at + length
   do {
