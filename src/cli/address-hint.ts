@@ -4,8 +4,10 @@ import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { isHostPort } from '../base/text/host-port.ts'
 
 /**
- * What to do about an address where a path is needed; undefined for another error.
- * @param flags of the command
+ * Returns a hint for a user who gave a broker's address (HOST:PORT) where the command expects a
+ * path. The hint names the flag that takes the address, or suggests `mirror` if the command cannot
+ * read a cluster. Returns undefined for any other error.
+ * @param flags the command's flag definitions, by name
  */
 export function addressHint(
   error: unknown,

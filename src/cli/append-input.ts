@@ -1,3 +1,7 @@
+/**
+ * Opens the input of the `append` command: the texts of `--value`, or files and stdin, read as
+ * lines, as JSON or as one value each.
+ */
 import { InvalidArgumentError } from '../base/errors.ts'
 import { valueRecords, wholeRecords } from '../operations/append/values.ts'
 import { decodeText } from '../formats/encoding.ts'
@@ -19,13 +23,27 @@ import type { OtherTools } from './other-tools.ts'
 
 interface ReadingOptions {
   readonly encodings: Encodings
+  /**
+   * Whether the topic's configs allow records above the usual size limit, so that the reader must
+   * accept longer rows.
+   */
   readonly hasLargeRows: boolean
   readonly schemas: InputSchemas | undefined
+  /**
+   * Opens an input in place of the default way. `append` uses it to spool a pipe, so that the pipe
+   * can be read twice.
+   */
   readonly open?: OpenInput | undefined
   readonly onNote: (text: string) => void
 }
 
-/** The records of `append`, and the files that they are still to be read from, which the caller closes. */
+/**
+ * Opens the records that `append` writes.
+ * @param tools tells which of kcat's flags were typed, because `-P` and `-l` change how files are
+ * read
+ * @returns the records, and the open files from which they are still to be read. The caller closes
+ * `files`, which is absent with `--value`.
+ */
 export async function openAppendInput(
   paths: readonly string[],
   flags: AppendFlags,
@@ -76,7 +94,7 @@ export async function openAppendInput(
       return !isKcatFile
     }
     try {
-      // The first value is read before the log is locked.
+      // Read the first value now, so that it is read before the log is locked.
       const { groups } = await withFirst(wholeRecords(files, reading, areSeveral, takesEmpty))
       return { files, groups }
     } catch (error) {
@@ -89,7 +107,8 @@ export async function openAppendInput(
       const file = areSeveral ? input.name : undefined
       const onNote = (text: string): void =>
         options.onNote(file === undefined ? text : `${file}: ${text}`)
-      // A pipe could not be checked earlier.
+      // `InputFiles.open` has checked the start of each regular file, but a pipe could not be
+      // checked until now.
       await checkStart(input)
       const note = checksLines && delimiter === undefined ? await otherReaderNote(input) : undefined
       if (note !== undefined) onNote(note)
@@ -100,7 +119,10 @@ export async function openAppendInput(
   return { files, groups: groups() }
 }
 
-/** Whether each file is one record, as in `kcat -P` without `-l`. Throws InvalidArgumentError for a flag that is about lines then. */
+/**
+ * Returns whether each file is one record, as in `kcat -P` without `-l`.
+ * @throws InvalidArgumentError if that is so and a flag about lines was given too
+ */
 function isFileForKcat(paths: readonly string[], flags: AppendFlags, tools: OtherTools): boolean {
   if (!tools.has('-P') || tools.has('-l input') || paths.every(isStdin)) return false
   const given = (['key-separator', 'delimiter', 'charset'] as const).find(
@@ -121,7 +143,8 @@ function recordsOf(
   const reading = { ...options, charset: flags.charset }
   if (flags.input === 'ndjson') {
     const records = textRecords(input, 'ndjson', { ...reading, columns: undefined })
-    // The reader of JSON decodes by itself, so only a marker is left to do.
+    // The JSON reader has already decoded the keys and values, so only `--null-marker` remains to
+    // be applied.
     return options.nullMarker === undefined ? records : resolvingFields(records, options)
   }
   const lines = lineRecords(input, {

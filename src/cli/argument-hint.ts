@@ -7,8 +7,12 @@ import { errorToJson } from './errors.ts'
 import type { SpelledCommand } from './flags/spellings.ts'
 
 /**
- * What to do about an argument that was meant as something else, or stands in the wrong place; undefined for another error.
+ * Returns a hint for a positional argument that was probably meant as something else, such as a
+ * topic or the value of a flag, or that stands in the wrong place. Returns undefined if no such
+ * mistake explains the error.
  * @param line.words the command line as it was typed
+ * @param line.args the positional arguments, as the parser found them
+ * @param line.isOfCluster whether `--bootstrap-server` was given
  */
 export function argumentHint(
   error: unknown,

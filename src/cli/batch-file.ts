@@ -1,6 +1,9 @@
 /**
- * On Windows npm, mvn and gradlew are batch files, which only cmd.exe runs. cross-spawn 7.0.6 is not used for them: it escapes
- * for one pass of cmd.exe, but npm.cmd makes a second, in which a quote in an argument lets the rest run as a command.
+ * Runs Windows batch files for cli/child-command.ts. On Windows, npm, mvn and gradlew are batch
+ * files, which only cmd.exe can run.
+ *
+ * cross-spawn 7.0.6 is not used for them. It escapes arguments for one pass of cmd.exe, but npm.cmd
+ * makes a second pass, in which a quote in an argument lets the rest run as a command.
  */
 import { existsSync } from 'node:fs'
 import { delimiter, extname, resolve } from 'node:path'
@@ -9,10 +12,16 @@ import { windowsQuoted } from '../base/text/shell-quoted.ts'
 
 const BATCH_EXTENSIONS = ['.bat', '.cmd']
 const EXTENSIONS = ['.com', '.exe', ...BATCH_EXTENSIONS]
-/** cmd.exe has no escape for a percent sign. An empty part of a variable after it keeps it from beginning a name. */
+/**
+ * The replacement for a percent sign, for which cmd.exe has no escape. The sign is followed by an
+ * empty substring of the variable `cd`, which keeps it from beginning a variable's name.
+ */
 const PERCENT = '%%cd:~,%'
 
-/** The path of the batch file that cmd.exe would run for a command; undefined if it would find a program, or nothing. */
+/**
+ * Returns the path of the batch file that cmd.exe would run for `command`, or undefined if cmd.exe
+ * would find an executable or nothing.
+ */
 export function findBatchFile(command: string): string | undefined {
   const searched = /[\\/]/.test(command) ? [] : (process.env['PATH'] ?? '').split(delimiter)
   const names = hasExtension(command, EXTENSIONS)
@@ -29,18 +38,21 @@ function hasExtension(path: string, extensions: readonly string[]): boolean {
 }
 
 /**
- * The verbatim arguments with which cmd.exe runs a batch file, and leaves its arguments as text.
- * @throws InvalidArgumentError for a line break, at which cmd.exe would drop the rest
+ * Returns the arguments for cmd.exe that run a batch file and pass `args` to it as literal text.
+ * They must be given to cmd.exe verbatim, without further quoting.
+ * @throws InvalidArgumentError if an argument has a line break, at which cmd.exe would drop the
+ * rest
  */
 export function cmdArguments(file: string, args: readonly string[]): string[] {
   if (args.some((word) => /[\r\n]/.test(word)))
     throw new InvalidArgumentError(
       `${file} is a batch file, which takes no argument with a line break`,
     )
-  // A batch file sees the quotes when it compares an argument, so plain words get none.
+  // A batch file sees the quotes when it compares an argument, so plain words are left unquoted.
   const words = [file, ...args].map((word) =>
     /^[\w@+:./\\-]+$/.test(word) ? word : windowsQuoted(word).replaceAll('%', PERCENT),
   )
-  // The registry could otherwise run a command first, turn off parts of variables, or turn on !NAME!.
+  // The switches override settings in the Windows registry: /d disables AutoRun commands, /e:on
+  // enables the substrings that `PERCENT` needs, and /v:off disables the expansion of !NAME!.
   return ['/d', '/e:on', '/v:off', '/s', '/c', `"${words.join(' ')}"`]
 }

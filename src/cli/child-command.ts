@@ -1,3 +1,6 @@
+/**
+ * Runs the user's program for `kafkats serve DIR -- COMMAND`, as a child process beside the broker.
+ */
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
 import { constants } from 'node:os'
 import { InvalidArgumentError } from '../base/errors.ts'
@@ -6,13 +9,20 @@ import { isWindows } from '../base/platform/system.ts'
 import { cmdArguments, findBatchFile } from './batch-file.ts'
 import { STOP_SIGNALS } from './signals.ts'
 
-/** What shells answer for a command that is not there, and for one that cannot be started. */
+/**
+ * The exit statuses that shells use for a command that does not exist (127), and for one that
+ * cannot be started (126).
+ */
 const NOT_FOUND = 127
 const NOT_STARTED = 126
-/** Added to the number of the signal that ended a command. */
+/** A shell reports this value plus the signal's number for a command that a signal has ended. */
 const SIGNALED = 128
 
-/** What belongs to a command of ours, and the command after `--`. @throws InvalidArgumentError if nothing follows */
+/**
+ * Splits a command line at the first `--` into our own arguments and the child's command, which is
+ * undefined if there is no `--`.
+ * @throws InvalidArgumentError if nothing follows the `--`
+ */
 export function splitAtDashes(argv: readonly string[]): {
   readonly own: string[]
   readonly command: readonly string[] | undefined
@@ -25,10 +35,11 @@ export function splitAtDashes(argv: readonly string[]): {
 }
 
 /**
- * Runs a command with this process's streams and more environment, and passes signals on to it. Resolves to its exit status as a
- * shell reports it: 128 and the signal's number if one ended it.
+ * Runs a command with this process's standard streams and the additional variables of `env`, and
+ * forwards stop signals to it. Resolves to its exit status as a shell reports it, which is 128 plus
+ * the signal's number if a signal ended it.
  *
- * @param onError receives why it could not be started
+ * @param onError receives the reason if the command could not be started
  */
 export function runChild(
   [command = '', ...args]: readonly string[],
@@ -41,9 +52,11 @@ export function runChild(
       env: { ...environmentOfUser(), ...env },
     })
     const pass = (signal: NodeJS.Signals): void => {
-      // On Windows every signal comes from the console, which tells the command too, and kill() would end it at once.
+      // On Windows every signal comes from the console, which sends it to the child too, and kill()
+      // would end the child at once.
       if (isWindows()) return
-      // Ctrl-C in a terminal reaches the command without us; twice would make test runners give up at once.
+      // A terminal sends Ctrl-C to the child itself. A second SIGINT from us would make test
+      // runners give up at once.
       if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal)
     }
     for (const signal of STOP_SIGNALS) process.on(signal, pass)
@@ -61,7 +74,11 @@ export function runChild(
   })
 }
 
-/** The launcher of an archive appends a directory to the library path, which is meant for its own Node alone. */
+/**
+ * Returns the environment as the user had it. The launcher of a release archive
+ * (scripts/archive/launcher.sh) appends a directory to LD_LIBRARY_PATH that is meant only for its
+ * own Node, so that directory is removed again.
+ */
 function environmentOfUser(): NodeJS.ProcessEnv {
   const { KAFKATS_LIBRARY_PATH: packed, ...env } = process.env
   if (packed === undefined) return env

@@ -1,3 +1,7 @@
+/**
+ * Lays out the help page of one command, by overriding parts of oclif's `CommandHelp`. The everyday
+ * flags, which are listed first, are those that most users need (cli/flags/everyday.ts).
+ */
 import { CommandHelp, type Command } from '@oclif/core'
 import { everydayFlags } from './flags/everyday.ts'
 import { aliasesOf } from './flags/spellings.ts'
@@ -5,7 +9,10 @@ import { FLAG_GROUPS } from './help-groups.ts'
 
 type Flag = Command.Flag.Any
 
-/** What every flag with a time accepts; see `parseTime`. */
+/**
+ * The paragraph that is added to the description of every command with a TIME flag. It must agree
+ * with `parseTime`.
+ */
 const TIME_HELP =
   'TIME is an ISO 8601 time (UTC unless it names a zone), milliseconds since 1970, or a time before now such as -1h or "2d ago".'
 
@@ -13,12 +20,18 @@ function isTime(helpValue: string | readonly string[] | undefined): boolean {
   return [helpValue ?? []].flat().some((value) => value.split('|').includes('TIME'))
 }
 
-/** A word of a shell, with the flag before it if it is a value. */
+/**
+ * Matches a part of an example that must stay on one line: a shell word, together with the
+ * preceding flag if the word is that flag's value.
+ */
 const UNBROKEN = /(?:--?[\w-]+ (?!-))?(?:'[^']*'|"[^"]*"|\S)+/g
 
-/** The page of `--help`. */
+/** The full help page, which `--help` prints. */
 export class CommandPage extends CommandHelp {
-  /** The command, its arguments and the flags that it needs; the sections below list the others. */
+  /**
+   * Returns the usage line: the command, its arguments and its required flags. The sections below
+   * it list the other flags.
+   */
   protected override usage(): string {
     const { id, args, flags, strict } = this.command
     const needed = Object.values(flags).filter(({ required, hidden }) => required && !hidden)
@@ -32,7 +45,10 @@ export class CommandPage extends CommandHelp {
     return ['$', this.config.bin, id, ...words, ...labels, '[FLAGS]'].join(' ')
   }
 
-  /** Unlike oclif, it gives every command line a prompt, and keeps a flag on the line of its value. */
+  /**
+   * Formats the examples. Unlike oclif, it gives every command line a prompt, and keeps a flag on
+   * the same line as its value.
+   */
   protected override examples(examples: Command.Example[] = []): string | undefined {
     const texts = examples.map((example) =>
       typeof example === 'string'
@@ -55,7 +71,7 @@ export class CommandPage extends CommandHelp {
     return [...lines, line].join(' \\\n')
   }
 
-  /** Without the summary, which is the first line of the page. */
+  /** Returns the description without the summary, which is already the first line of the page. */
   protected override description(): string | undefined {
     const { description, flags } = this.command
     const takesTime = Object.values(flags).some(
@@ -67,7 +83,10 @@ export class CommandPage extends CommandHelp {
     return texts.length === 0 ? undefined : this.wrap(texts.join('\n\n'))
   }
 
-  /** As oclif has them, but the default and the aliases come last. */
+  /**
+   * Formats the flags as oclif does, except that the default value and the aliases follow the
+   * summary.
+   */
   protected override flags(flags: Flag[]): [string, string | undefined][] | undefined {
     const texts = flags.map((flag) => {
       const aliases = aliasesOf(flag.name, this.command)
@@ -103,7 +122,7 @@ export class CommandPage extends CommandHelp {
 
 const SHORT_EXAMPLE_COUNT = 3
 
-/** The page of `-h`, which fits one screen. */
+/** The short help page, which `-h` prints and which fits on one screen. */
 export class ShortCommandPage extends CommandPage {
   override generate(): string {
     const { id, args, flags, examples = [] } = this.command
@@ -126,7 +145,10 @@ export class ShortCommandPage extends CommandPage {
   }
 }
 
-/** oclif gives the choices a line of their own. */
+/**
+ * Moves the allowed values of a flag into its summary, because oclif would give them a line of
+ * their own.
+ */
 function withChoicesInText(flag: Flag): Flag {
   if (flag.type !== 'option') return flag
   const { options = [], ...rest } = flag

@@ -1,3 +1,7 @@
+/**
+ * Turns the errors of commands into an exit status, and into text or JSON for the user. An error
+ * may come from kafkats, from the operating system or from oclif's parser.
+ */
 import { Errors } from '@oclif/core'
 import { inspect } from 'node:util'
 import {
@@ -23,11 +27,15 @@ import { errorCodeOf } from '../base/platform/system-errors.ts'
 import { type ErrorJson, errorJsonOf } from '../sources/error-json.ts'
 import { withoutSecrets } from './secrets.ts'
 
-/** How a command ends. Scripts depend on these, so they are a contract. */
+/** The exit statuses of all commands. Scripts depend on them, so they must not change. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, corrupt: 3, different: 4 } as const
 
 export type ExitStatus = (typeof EXIT)[keyof typeof EXIT]
 
+/**
+ * The errors that mean that the stored data is damaged, unreadable or lost. They give exit status
+ * 3.
+ */
 const DATA_ERRORS = [
   CorruptBatchError,
   InvalidRecordError,
@@ -42,14 +50,16 @@ const DATA_ERRORS = [
 ]
 
 /**
- * The exit status for an error of a command that reads. A command for which the same error means that something was
- * refused (an append) has its own `exitStatusOf`.
+ * Returns the exit status for an error of a command that reads. If the same error means that a
+ * write was refused, as in an append, the command chooses its own status, for example by overriding
+ * `BaseCommand.exitStatusOf`.
  */
 export function exitStatusFor(error: unknown): ExitStatus {
   if (error instanceof Errors.CLIError) return error.oclif.exit === 1 ? EXIT.failed : EXIT.usage
   if (isMachineFailure(error)) return EXIT.failed
   if (error instanceof InvalidArgumentError || error instanceof InvalidConfigError) {
-    // An error that names a line is about the input, and the command line was right.
+    // An error with a line number concerns the content of an input file, so it is not a usage
+    // error.
     return 'lineNumber' in error ? EXIT.failed : EXIT.usage
   }
   if (error instanceof UnsupportedReleaseError) return EXIT.failed
@@ -57,7 +67,10 @@ export function exitStatusFor(error: unknown): ExitStatus {
   return EXIT.failed
 }
 
-/** What `--json` prints of an error, which may be one of oclif's parser. */
+/**
+ * Returns the object that `--json` prints for an error, with the secrets of the command line
+ * hidden. The error may come from oclif's parser.
+ */
 export function errorToJson(error: unknown): ErrorJson {
   const json = jsonOf(error)
   const { message, file, hint } = json
@@ -70,7 +83,7 @@ export function errorToJson(error: unknown): ErrorJson {
 }
 
 function jsonOf(error: unknown): ErrorJson {
-  // A command adds hints to the errors of oclif and of the system too.
+  // A command may have added a hint to an error of oclif or of the operating system too.
   const hint =
     error instanceof Error && 'hint' in error && typeof error.hint === 'string'
       ? error.hint
@@ -84,7 +97,10 @@ function jsonOf(error: unknown): ErrorJson {
   return { ...json, ...(hint !== undefined && { hint }) }
 }
 
-/** The error in human-readable form: the fact and its place, Kafka's name for it, and on a separate line what to do. */
+/**
+ * Renders an error for the terminal: the message, its location and Kafka's name for the error, and
+ * on a separate line the hint.
+ */
 export function renderError(
   error: unknown,
   options: {
@@ -104,7 +120,8 @@ export function renderError(
   let fact = `${isNote ? 'Note' : 'Error'}: ${message}`
   if (place.length > 0) fact += ` (${place.join(', ')})`
   if (kafkaError !== undefined) fact += ` [${kafkaError}]`
-  // Only oclif lays out its messages in lines. In others a line end belongs to a name.
+  // Only oclif lays out its messages in lines. In other messages a line break is part of a name,
+  // such as a file's, and is not kept as a break.
   const lines = error instanceof Errors.CLIError ? fact.split('\n') : [fact]
   let text = lines
     .map((line) => wrap(line, width))
@@ -117,16 +134,22 @@ export function renderError(
   return `${text}\n`
 }
 
-/** Whether `text` names `part` already, and not only the beginning of a longer number. */
+/**
+ * Returns whether `text` already contains `part`. A match that is only the beginning of a longer
+ * number does not count.
+ */
 function holds(text: string, part: string): boolean {
   const at = text.indexOf(part)
   return at !== -1 && !/\d/.test(text.charAt(at + part.length))
 }
 
-/** oclif colours parts of its own messages. */
+/** Matches the colour codes that oclif puts into its own messages. */
 const OCLIF_STYLES = /\p{Cc}\[\d+m/gu
 
-/** The message without the lines that oclif puts around it, and without advice that is not true of these commands. */
+/**
+ * Removes the lines that oclif puts around a message, and its advice that does not apply to our
+ * commands. It also rewords oclif's messages about missing flags and arguments.
+ */
 function withoutFrame(message: string): string {
   return message
     .replace(/\n*See more help with --help\s*$/, '')
@@ -139,7 +162,10 @@ function withoutFrame(message: string): string {
     .replace(/^Missing \d+ required args?:\n([^]*)$/, (_, list: string) => missingArguments(list))
 }
 
-/** From oclif's list: `name  description` for each argument, and what did not fit on the line indented below it. */
+/**
+ * Turns oclif's list of missing arguments into one sentence. The list has a line `name description`
+ * for each argument, and a long description continues on indented lines.
+ */
 function missingArguments(list: string): string {
   const named = list
     .replaceAll(/\n +/g, ' ')
@@ -154,7 +180,10 @@ function missingArguments(list: string): string {
   return named.join('; ')
 }
 
-/** One line for stderr: the message, its file and Kafka's name; with DEBUG set, everything. */
+/**
+ * Describes an error in one line for a log on stderr: the message, its file and Kafka's name for
+ * it. If DEBUG is set, it returns the whole error with its stack instead.
+ */
 export function reasonOf(error: unknown): string {
   if ((process.env['DEBUG'] ?? '') !== '') return inspect(error)
   const { message, file, kafkaError } = errorToJson(error)
@@ -162,7 +191,7 @@ export function reasonOf(error: unknown): string {
   return `${message}${place}${kafkaError === undefined ? '' : ` [${kafkaError}]`}`
 }
 
-/** Whether the reader of our output has gone, as `head` does. */
+/** Returns whether the error means that the reader of our output has exited, as `head` does. */
 export function isClosedPipe(error: unknown): boolean {
   const code = errorCodeOf(error)
   return code === 'EPIPE' || code === 'ERR_STREAM_DESTROYED'

@@ -1,4 +1,12 @@
-/** The main jobs, each with a command line. The first page of the help begins with them. */
+/**
+ * The tables by which the help pages order the commands (cli/help.ts) and their flags
+ * (cli/command-page.ts).
+ */
+
+/**
+ * The most common tasks, each with an example command line. The first page of the help begins with
+ * them.
+ */
 export const JOBS: readonly (readonly [job: string, line: string])[] = [
   ['Append a record', 'append orders-0 --key ada --value paid'],
   ['Read records', 'read orders-0 --last 10'],
@@ -8,7 +16,10 @@ export const JOBS: readonly (readonly [job: string, line: string])[] = [
   ['Measure appending', 'bench write --records 10000'],
 ]
 
-/** The commands by purpose, as the first page of the help lists them. `:` separates a topic from its command. */
+/**
+ * The ids of the commands, grouped by purpose as the first page of the help lists them. In an id,
+ * `:` separates a command from its subcommand.
+ */
 export const COMMAND_GROUPS: readonly (readonly [title: string, ids: readonly string[]])[] = [
   [
     'LOOK',
@@ -48,8 +59,8 @@ export const COMMAND_GROUPS: readonly (readonly [title: string, ids: readonly st
 ]
 
 /**
- * Groups of flags, in the order in which a page shows them; the everyday flags and those without a group come first. `helpGroup` of a flag is
- * one of these.
+ * The allowed values of a flag's `helpGroup`, in the order in which a help page shows the groups.
+ * The everyday flags (cli/flags/everyday.ts) and the flags without a group come before all of them.
  */
 export const FLAG_GROUPS = [
   'TOPIC', // which topic and partition of a root or a cluster

@@ -2,7 +2,11 @@ import { Help, type Command } from '@oclif/core'
 import { CommandPage, ShortCommandPage } from './command-page.ts'
 import { COMMAND_GROUPS, JOBS } from './help-groups.ts'
 
-/** Help pages: commands by purpose on the first page, flags by group on the page of a command. `-h` asks for short ones. Loaded by oclif. */
+/**
+ * The help class that oclif loads, as package.json tells it to. The first page lists the commands
+ * by purpose, and the page of a command lists its flags by group. `-h` asks for short pages, and
+ * `--help` for full ones.
+ */
 export class KafkatsHelp extends Help {
   protected isShort = false
 

@@ -3,9 +3,16 @@ import { isEmptyLine, type RecordGroups, takenRows } from '../formats/input/reco
 import type { ReadEvent } from '../sources/read/record-pass.ts'
 import type { OtherTools } from './other-tools.ts'
 
-/** The differences from kcat that show only in the records. Each is noted at the first record that it concerns. */
+/**
+ * Handles the differences from kcat that depend on the records, for users who type kcat's flags.
+ * Each difference is noted on stderr at the first record that it affects. cli/other-tools.ts has
+ * the differences that the flags alone show.
+ */
 
-/** Notes that kcat hashes keys in another way, unless `-P` has chosen that way. */
+/**
+ * Notes that kcat would hash keys differently, if the command line looks like kcat's. With `-P` no
+ * note is needed, because that flag already chooses kcat's hash.
+ */
 export function noteOtherHash(tools: OtherTools): void {
   if (!tools.isKcat || tools.has('-P')) return
   tools.note(
@@ -14,10 +21,12 @@ export function noteOtherHash(tools: OtherTools): void {
 }
 
 /**
- * The records of lines. Empty ones are left out with `-P` and `-D` as by kcat, and with `-Z`, where they would delete the key of
- * `--key`. With `-K`, so are lines of blanks.
+ * Removes the empty lines from the input of `append`, if the flags ask for that. `-P` and `-D`
+ * leave them out as kcat does. So does `-Z`, because an empty line would become a tombstone for the
+ * key of `--key`. `-K` also leaves out lines that have only blanks.
  *
- * @param isExact the user has asked for every byte, so `-K` alone leaves nothing out
+ * @param isExact whether the user has asked for every byte with `--input lines`, in which case `-K`
+ * alone leaves nothing out
  */
 export async function* withoutEmptyLines(
   groups: RecordGroups,
@@ -37,7 +46,11 @@ export async function* withoutEmptyLines(
     yield takenRows(group, hasKeys ? isBlankLine : isEmptyLine, takes)
 }
 
-/** What notes at the first transaction that kcat counts the last records in another way; undefined if there is nothing to note. */
+/**
+ * Returns a listener for a read with kcat's `-o -N`, or undefined for any other read. At the first
+ * transactional batch, the listener notes that kcat counts the last N offsets, whereas we count
+ * records.
+ */
 export function transactionNotes(tools: OtherTools): ((event: ReadEvent) => void) | undefined {
   if (!tools.has('-o') || !tools.has('last')) return undefined
   return (event) => {

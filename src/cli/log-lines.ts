@@ -2,13 +2,21 @@ import { createWriteStream } from 'node:fs'
 import type { Writable } from 'node:stream'
 import { escapeLine } from '../base/text/escape.ts'
 
+/** The number of lines that `LogLines.log` prints in each window of `WINDOW_MS`. */
 const MAX_LINES = 20
 const WINDOW_MS = 10_000
+/** `LogLines.log` shortens a message to this many characters. */
 const MAX_LENGTH = 500
-/** Node keeps in memory what the reader of a pipe does not take. */
+/**
+ * Lines are dropped while this many bytes wait to be written. Node would otherwise buffer without
+ * limit whatever the reader of a pipe does not take.
+ */
 const MAX_UNREAD_BYTES = 8 * 1024 * 1024
 
-/** `plain` is the message alone, `text` has time and level before it, `json` is an object a line. */
+/**
+ * The values of `--log-format`. `plain` prints the message alone, `text` puts the time and the
+ * level before it, and `json` prints one object per line.
+ */
 export const LOG_FORMATS = ['plain', 'text', 'json'] as const
 
 export type LogFormat = (typeof LOG_FORMATS)[number]
@@ -16,8 +24,9 @@ export type LogFormat = (typeof LOG_FORMATS)[number]
 export type LogLevel = 'info' | 'warn' | 'error'
 
 /**
- * Lines on stderr of a command that runs indefinitely: clients must not be able to fill a disk. In ten seconds the first 20
- * lines are printed, then the number of the rest.
+ * The log that `serve` writes to stderr. It is rate-limited, because clients must not be able to
+ * fill a disk with it: in each window of ten seconds the first 20 lines are printed, and later the
+ * number of suppressed ones.
  */
 export class LogLines {
   #write: (line: string) => void
@@ -31,7 +40,11 @@ export class LogLines {
     this.#now = now
   }
 
-  /** From now on another thread writes to a terminal. Node would wait for one that stands still, after Ctrl-S or over a dead link. */
+  /**
+   * If stderr is a terminal, makes all later writes asynchronous, in another thread. Node's own
+   * writes to a terminal are synchronous, and would block the broker while the terminal is stalled
+   * by Ctrl-S or a dead connection.
+   */
   stopWaiting(): void {
     const { isTTY, fd } = process.stderr
     if (!isTTY) return
@@ -42,7 +55,10 @@ export class LogLines {
     this.#write = (line) => writeUnlessUnread(line, terminal)
   }
 
-  /** One line; line ends and control characters in it are shown as such. */
+  /**
+   * Prints one line, subject to the rate limit and the length limit. Line breaks in the text become
+   * blanks, and other control characters are escaped.
+   */
   say(text: string, level: LogLevel = 'warn'): void {
     const now = this.#now()
     if (Math.abs(now - this.#windowStart) >= WINDOW_MS) {
@@ -56,12 +72,12 @@ export class LogLines {
     this.tell(line.length > MAX_LENGTH ? `${line.slice(0, MAX_LENGTH)}…` : line, level)
   }
 
-  /** A line that is neither counted nor cut. */
+  /** Prints one line that does not count towards the rate limit, and is not shortened. */
   tell(text: string, level: LogLevel = 'info'): void {
     this.#write(`${this.#formatted(oneLine(text), level)}\n`)
   }
 
-  /** Reports what was left out, if anything was. */
+  /** Ends the current window, and prints the number of lines that were suppressed in it, if any. */
   end(): void {
     const left = this.#count - MAX_LINES
     if (left > 0) this.tell(`… and ${left} more lines like these`, 'warn')

@@ -1,14 +1,22 @@
+/**
+ * Finds the command or flag that a mistyped name most likely means, for the "did you mean" hints.
+ */
 import { editDistance } from '../base/text/edit-distance.ts'
 import { COMMAND_SYNONYMS } from './flags/spellings.ts'
 
-/** The command that a mistyped command line most likely means, and its words after the name of that command. */
+/** The command that a mistyped command line most likely means. */
 export interface NearestCommand {
-  /** With `:` between topic and command. */
+  /** The command's id, with `:` before a subcommand, as in `bench:write`. */
   readonly id: string
+  /** The words of the command line that follow the mistyped name. */
   readonly rest: readonly string[]
 }
 
-/** Undefined if no name is near. `ids` have `:` between topic and command. */
+/**
+ * Looks for a command by the table of synonyms, and then by edit distance. Returns undefined if no
+ * name is near.
+ * @param ids the ids of all commands, with `:` before a subcommand
+ */
 export function nearestCommand(
   argv: readonly string[],
   ids: readonly string[],
@@ -17,7 +25,7 @@ export function nearestCommand(
   const meant = ids.find((id) => COMMAND_SYNONYMS[id]?.includes(argv.slice(0, length).join(' ')))
   if (meant !== undefined) {
     const rest = argv.slice(length)
-    // `bench` alone measures nothing.
+    // `bench` without a subcommand measures nothing, so suggest `bench write` then.
     return { id: meant === 'bench' && !/^\w/.test(rest[0] ?? '') ? 'bench:write' : meant, rest }
   }
   let nearest: (NearestCommand & { readonly distance: number }) | undefined
@@ -25,7 +33,7 @@ export function nearestCommand(
     const words = id.split(':').length
     if (argv.length < words) continue
     const distance = editDistance(argv.slice(0, words).join(':'), id)
-    // A third of the letters may be wrong, in a short name one.
+    // A third of the letters may be wrong, and in a short name one letter.
     if (distance === 0 || distance > Math.max(1, Math.floor(id.length / 3))) continue
     if (nearest === undefined || distance < nearest.distance) {
       nearest = { id, rest: argv.slice(words), distance }
@@ -34,7 +42,11 @@ export function nearestCommand(
   return nearest && { id: nearest.id, rest: nearest.rest }
 }
 
-/** The flag that an unknown one most likely means: one that it begins with, that begins with it, or that differs in few letters. */
+/**
+ * Returns the name of the flag that an unknown flag most likely means, or undefined if there is
+ * none. A name qualifies if it differs in few letters, or if one of the two names is the beginning
+ * of the other up to a dash.
+ */
 export function nearestFlag(typed: string, names: readonly string[]): string | undefined {
   const word = typed.replace(/^-+/, '')
   if (word.length < 3) return undefined

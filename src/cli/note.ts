@@ -1,27 +1,37 @@
+/**
+ * Prints notes on stderr. A note is a message that the user should know, and that does not affect
+ * the exit status.
+ */
 import { settings } from '@oclif/core'
 import { paint } from '../render/color.ts'
 import { wrap } from '../render/wrap.ts'
 import { printText } from './terminal.ts'
 
-/** Tells the user something on stderr that is no error. */
+/** Prints "Note: " and the text on stderr, wrapped to the width of the help. */
 export function printNote(text: string): void {
   printText('stderr', wrap(`Note: ${text}`, settings.columns ?? 80))
 }
 
-/** Tells the user on stderr why the exit status is 3, where no exception describes it. */
+/**
+ * Prints "Error: " and the text on stderr. It explains a failing exit status, usually 3 for damage,
+ * when no exception describes the cause.
+ */
 export function printDamage(text: string, color: boolean): void {
   const lines = wrap(`Error: ${text}`, settings.columns ?? 80)
   printText('stderr', lines.replace('Error:', paint('red', 'Error:', color)), color)
 }
 
-/** Beyond this many sentences, which only a note for each record reaches, new ones are not remembered. */
+/**
+ * The largest number of texts that `SeenTexts` remembers. Only a note for each record reaches it,
+ * and later texts may then be printed repeatedly.
+ */
 const MAX_REMEMBERED = 10_000
 
-/** The sentences that a command has printed. */
+/** The set of notes that a command has printed, so that each is printed only once. */
 export class SaidOnce {
   readonly #said = new Set<string>()
 
-  /** Whether a sentence is still to be printed. It counts as printed from then on. */
+  /** Returns true if the text has not been printed yet, and from then on counts it as printed. */
   readonly isNew = (text: string): boolean => {
     if (this.#said.has(text)) return false
     if (this.#said.size < MAX_REMEMBERED) this.#said.add(text)

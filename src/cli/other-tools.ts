@@ -1,20 +1,38 @@
+/**
+ * Our commands accept many flags of kcat and of Kafka's own tools as aliases
+ * (cli/flags/spellings.ts). This file warns a user who types them wherever our result differs from
+ * that of the other tool.
+ */
 import { InvalidArgumentError } from '../base/errors.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 
-/** Flags that only a command line of kcat has. `-t` and `-p` are too natural a guess to tell. */
+/**
+ * The flags that identify a command line as kcat's. `-t` and `-p` are not among them, because
+ * anybody might guess those.
+ */
 const OF_KCAT = '-b -C -P -e -l -q -u -J -f -o -c -z -H -F'
 
-/** `NAME:VALUE`. The value may have an `=` as the padding of base64 or in a URL, whereas `ns:name=value` is ours. */
+/**
+ * Matches a header in the form `NAME:VALUE`, as rpk and kafkactl take it, and captures the name.
+ * The value may contain an `=` as base64 padding or in a URL. `ns:name=value` does not match,
+ * because that is our own form with a colon in the name.
+ */
 const COLON_HEADER = /^([^=:]+):(?:[^=]*|(?:[^=]{4})*[^=]{2}[^]=|[^=]*[ /?].*)$/s
 
-/** Commands, and the note for a command line of theirs whose result differs from the other tool's. */
+/**
+ * A row of `DIFFERENCES`: the ids of the commands separated by blanks, a test of the typed flags
+ * (see `OtherTools.has`), and the note to print if the test passes.
+ */
 type Difference = readonly [
   commands: string,
   applies: (has: (names: string) => boolean, flags: Readonly<Record<string, unknown>>) => boolean,
   note: string,
 ]
 
-/** `-q` leaves out the notes on what the output itself shows. */
+/**
+ * The differences that the flags alone show. `-q` suppresses the notes about differences that are
+ * visible in the output itself.
+ */
 const DIFFERENCES: readonly Difference[] = [
   [
     'read',
@@ -54,13 +72,14 @@ const DIFFERENCES: readonly Difference[] = [
 ]
 
 /**
- * Tells the user where a command line of kcat or of Kafka's tools has another result here. A note names the flag that gives
- * the other tool's.
+ * Records which flags and aliases the user has typed, and notes where such a command line of kcat
+ * or of Kafka's tools has another result here. Each note names our flag that gives the other tool's
+ * result.
  */
 export class OtherTools {
   readonly #aliases = new Set<string>()
   readonly #hasFlag: (name: string) => boolean
-  /** Prints a note, and each only once. */
+  /** Prints a note, unless the same text was printed before. */
   readonly note: (text: string) => void
 
   constructor(hasFlag: (name: string) => boolean, onNote: (text: string) => void) {
@@ -72,7 +91,11 @@ export class OtherTools {
     this.#aliases.add(name)
   }
 
-  /** Whether one of the flags was typed. Aliases are written with their dashes, and our flags without. */
+  /**
+   * Returns whether at least one of the flags was typed.
+   * @param names the flags, separated by blanks. An alias is written with its dashes, as in `-P`,
+   * and one of our own flags without, as in `format`.
+   */
   has(names: string): boolean {
     return names.split(' ').some((name) => this.#aliases.has(name) || this.#hasFlag(name))
   }
@@ -82,8 +105,10 @@ export class OtherTools {
   }
 
   /**
-   * Notes the differences that the flags alone show. `kcat-notes.ts` has those that depend on the records.
-   * Throws InvalidArgumentError for a header in rpk's form that would be written.
+   * Notes the differences that the flags alone show. cli/kcat-notes.ts has those that depend on the
+   * records.
+   * @throws InvalidArgumentError if the command would write a header that is given in rpk's form
+   * `NAME:VALUE`
    */
   checkCommandLine(id: string, flags: Readonly<Record<string, unknown>>): void {
     for (const [commands, applies, text] of DIFFERENCES) {
@@ -93,7 +118,8 @@ export class OtherTools {
     for (const header of [flags['header']].flat()) {
       const [, name] = (typeof header === 'string' && COLON_HEADER.exec(header)) || []
       if (name === undefined) continue
-      // The value may be a token, which does not belong in a script's log.
+      // The message leaves out the header's value, which may be a token that must not reach a
+      // script's log.
       const message = `a header's name ends at "=" here, and not at ":" as in rpk and kafkactl`
       const hint = `for the header ${name}, write --header ${shellQuoted(`${name}=VALUE`)}`
       if (id === 'append' || id === 'bench:write') throw new InvalidArgumentError(message, { hint })

@@ -5,7 +5,14 @@ import type { OpenedSource } from '../sources/mount/open-source.ts'
 import { STDOUT_NAME } from './output.ts'
 import { STDOUT } from './terminal.ts'
 
-/** The output that a flag names. It is undefined for stdout by any name, where no summary may follow the data. */
+/**
+ * Resolves the output file that a flag such as `--output` names. The `OutputPath`
+ * (formats/output/output-path.ts) refuses a file that the command also reads.
+ *
+ * Returns undefined if the output is stdout, whether the flag is absent, is `-` or is a path such
+ * as /dev/stdout. The caller must then print no summary after the data.
+ * @param otherInputs the files that the command reads besides its source, such as schemas
+ */
 export function outputPathOf(
   name: string | undefined,
   source: OpenedSource,

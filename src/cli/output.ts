@@ -1,3 +1,8 @@
+/**
+ * Writes the long outputs of commands to stdout, handles errors of the standard streams, and
+ * decides whether to use colour. In this file a batch is a run of buffered output bytes, and not a
+ * record batch.
+ */
 import type { Writable } from 'node:stream'
 import { StringDecoder } from 'node:string_decoder'
 import { StorageIoError } from '../base/errors.ts'
@@ -8,45 +13,67 @@ import { EXIT, isClosedPipe } from './errors.ts'
 import { escapeData, escapeLines } from '../base/text/escape.ts'
 import { printText, STDOUT } from './terminal.ts'
 
-/** As the name of a file to write, this stands for stdout. */
+/** The name that stands for stdout where a flag expects a file to write. */
 export const STDOUT_NAME = '-'
 
 const BATCH_BYTES = 64 * 1024
-/** Space for a batch and what makes it overflow. */
+/**
+ * The initial size of the buffer. It has room for a full batch and for the write that makes it
+ * overflow.
+ */
 const BLOCK_BYTES = 2 * BATCH_BYTES
+/** The largest buffer that is kept for reuse after its batch was sent. */
 const SPARE_BYTES = 1024 * 1024
-/** After so much output a pipe is enlarged. Linux limits the memory of a user's pipes, so short outputs leave theirs alone. */
+/**
+ * After this much output, the kernel's buffer of a pipe on stdout is enlarged. Linux limits the
+ * memory of a user's pipes, so short outputs leave theirs as it is.
+ */
 const LONG_OUTPUT_BYTES = 4 * 1024 * 1024
 
-/** Streams of which an {@link Output} handles the errors. */
+/**
+ * The streams whose errors an {@link Output} handles, so that `guardStandardStreams` does not
+ * report them again.
+ */
 const owned = new WeakSet<object>()
 
 /**
- * What a long output holds.
+ * The kind of content in an output, which decides whether control characters are escaped.
  *
- * - `text` is for people. Its strings are always escaped; its bytes are records that their renderer has escaped.
- * - `data` is for programs, such as JSON or CSV. It is exact in a file or a pipe, and escaped on a terminal.
- * - `raw` is what a user's template asks for, and is never escaped.
+ * - `text` is for people. Strings are always escaped. Bytes are records that their renderer has
+ *   already escaped.
+ * - `data` is for programs, such as JSON or CSV. It is exact in a file or a pipe, and escaped on a
+ *   terminal.
+ * - `raw` is the output of a user's template, and is never escaped.
  */
 export type OutputContent = 'text' | 'data' | 'raw'
 
 /**
- * Writes a long output in batches of 64 KiB and no faster than it is read. When the reader goes away, as `head` does,
- * `closed` turns true and what is written after that is dropped: long loops check it and end.
+ * Writes a long output in batches of 64 KiB, with backpressure. When the reader exits, as `head`
+ * does, `closed` becomes true and later writes are dropped. A long loop should check `closed` and
+ * end.
  */
 export class Output {
   readonly #stream: Writable
   readonly #content: OutputContent
-  /** Present for data that goes to a terminal. A character may lie across two batches. */
+  /**
+   * Decodes `data` that goes to a terminal, so that it can be escaped, and is undefined otherwise.
+   * It keeps state, because a character may span two batches.
+   */
   readonly #decoder: StringDecoder | undefined
-  /** The batch: bytes first, then text that is not yet bytes. */
+  /**
+   * The pending batch is the first `#length` bytes of this buffer, followed by `#text`, which is
+   * not encoded yet. `#size` is the approximate size of both together.
+   */
   #block: Buffer | undefined
   #length = 0
   #text = ''
   #size = 0
   #sentBytes = 0
   #closed = false
-  /** A block that went out, to be filled again. Other streams than stdout may keep what they were given. */
+  /**
+   * A buffer that has been sent, and can be filled again. Only stdout's buffers are reused, because
+   * other streams may keep the bytes that they were given.
+   */
   #spare: Buffer | undefined
 
   constructor(content: OutputContent, stream: Writable & MaybeTerminal = process.stdout) {
@@ -55,23 +82,28 @@ export class Output {
     this.#stream = stream
     if (!owned.has(stream)) {
       owned.add(stream)
-      // The write's callback has the same error; without a listener it would end the process.
+      // `#send` gets the same error in the write's callback. Without a listener, the event would
+      // end the process.
       stream.on('error', () => undefined)
     }
   }
 
-  /** The reader has gone. */
+  /** Whether a write has failed, usually because the reader has exited. */
   get closed(): boolean {
     return this.#closed
   }
 
-  /** Adds to the batch. It returns a promise if bytes went out; await that before you reuse the chunk. */
+  /**
+   * Adds a chunk to the pending batch. Returns a promise if that causes a write to the stream, and
+   * the caller must await it before reusing the chunk.
+   */
   write(chunk: string | Uint8Array): Promise<void> | undefined {
     if (this.#closed) return undefined
     if (typeof chunk === 'string') {
       this.#text += chunk
     } else if (chunk.length >= BATCH_BYTES && this.#stream === process.stdout) {
-      // A whole batch needs no copy, because stdout keeps nothing after the write.
+      // A chunk as large as a batch is sent without a copy, because stdout does not keep it after
+      // the write.
       const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
       return Promise.all([this.flush(), this.#send(bytes)]).then(() => undefined)
     } else {
@@ -82,7 +114,7 @@ export class Output {
     return this.#size >= BATCH_BYTES ? this.flush() : undefined
   }
 
-  /** Sends what is in the batch. */
+  /** Sends the pending batch, and resolves when the stream has taken it. */
   async flush(): Promise<void> {
     this.#textToBytes()
     const block = this.#block
@@ -95,7 +127,7 @@ export class Output {
     if (this.#stream === process.stdout && block.length <= SPARE_BYTES) this.#spare = block
   }
 
-  /** Sends the rest. The stream stays open: it may be the process's stdout. */
+  /** Sends the remaining output. The stream stays open, because it may be the process's stdout. */
   end(): Promise<void> {
     return this.flush()
   }
@@ -130,7 +162,7 @@ export class Output {
     if (this.#closed || bytes.length === 0) return
     const chunk = this.#decoder === undefined ? bytes : escapeData(this.#decoder.write(bytes))
     this.#countSent(bytes.length)
-    // No await before this: what is written later must not overtake it.
+    // There must be no await before this write, or a later write could overtake it.
     const error = await new Promise<Error | null | undefined>((resolve) => {
       this.#stream.write(chunk, resolve)
     })
@@ -146,11 +178,14 @@ export class Output {
 
 let guarded = false
 
-/** Ends quietly when stdout or stderr is a closed pipe, and clearly when it cannot be written; once a process. */
+/**
+ * Installs error handlers on stdout and stderr, at most once in a process. A closed pipe is
+ * ignored. Any other failure of stdout is reported, and gives exit status 1.
+ */
 export function guardStandardStreams(): void {
   if (guarded) return
   guarded = true
-  // oclif's own listener throws whatever is not EPIPE out of the event loop.
+  // oclif's own listener would throw every error but EPIPE as an uncaught exception.
   process.stdout.removeAllListeners('error')
   process.stdout.on('error', (error: Error) => {
     if (isClosedPipe(error) || owned.has(process.stdout)) return
@@ -164,7 +199,10 @@ interface MaybeTerminal {
   readonly isTTY?: boolean
 }
 
-/** Whether to colour what goes to `stream`: a terminal, without NO_COLOR (https://no-color.org) and `--no-color`. */
+/**
+ * Returns whether output to `stream` should be coloured. That needs a terminal that is not "dumb",
+ * and neither NO_COLOR (https://no-color.org) nor `--no-color`.
+ */
 export function wantsColor(
   stream: MaybeTerminal,
   env: NodeJS.ProcessEnv = process.env,

@@ -1,4 +1,7 @@
-/** The entry of a thread that makes pieces for `read` and `export`. */
+/**
+ * The entry point of a worker thread of `read` and `export`. The worker turns a piece, which is a
+ * range of a partition, into finished output (sources/read/pieces/pieces.ts).
+ */
 import { parentPort } from 'node:worker_threads'
 import { serveTasks } from '../base/platform/work-ahead.ts'
 import { PIECE_MAKERS } from '../render/printed-pieces.ts'
@@ -7,7 +10,8 @@ import { PieceMaker } from '../sources/read/pieces/maker.ts'
 
 const maker = new PieceMaker(PIECE_MAKERS)
 
-// The number of orders bounds the memory, so a result need not tell its size.
+// A result reports its size as 0, because the number of outstanding orders already bounds the
+// memory.
 serveTasks(parentPort, (order: OrderMessage) => async () => ({
   result: await maker.make(order),
   bytes: 0,

@@ -1,3 +1,4 @@
+/** Draws the progress line of a long command on stderr, if that is a terminal. */
 import type { Ora } from 'ora'
 import type { OperationOptions } from '../sources/operation.ts'
 import { formatBytes, formatDuration } from '../render/format.ts'
@@ -8,18 +9,24 @@ const SHOW_AFTER_MS = 300
 const RENDER_EVERY_MS = 80
 
 export interface Progress {
-  /** Reports how many bytes are done, and of how many if that was not known at the start. Cheap: it checks the clock and seldom draws. */
+  /**
+   * Reports the number of bytes that are done, and the total if that was not known at the start. A
+   * call is cheap, because it only checks the clock and seldom draws.
+   */
   update(doneBytes: number, totalBytes?: number): void
-  /** Takes the line away. */
+  /** Removes the line from the terminal. */
   stop(): void
 }
 
 export interface ProgressOptions {
-  /** What is being done, such as `Verifying orders-0`. */
+  /** The label of the work, such as `Verifying orders-0`. */
   readonly text: string
-  /** Bytes there are in all; absent if unknown. */
+  /** The size of all the work in bytes, or undefined if it is unknown. */
   readonly totalBytes?: number | undefined
-  /** Something else needs the terminal, such as input that is typed. */
+  /**
+   * Whether to show no line, because something else needs the terminal, such as input that is being
+   * typed.
+   */
   readonly isHidden?: boolean
   /** The stream to draw on; stderr by default. */
   readonly stream?: NodeJS.WriteStream
@@ -28,25 +35,31 @@ export interface ProgressOptions {
 const SILENT: Progress = { update: () => undefined, stop: () => undefined }
 
 export function isProgressShown({ stream = process.stderr, isHidden }: ProgressOptions): boolean {
-  // Some terminals report 0 columns (serial lines, `script`). ora divides by them and would clear endless lines.
+  // Some terminals report 0 columns (serial lines, `script`). The spinner library ora divides by
+  // that number, and would clear lines without end.
   return isHidden !== true && stream.isTTY === true && stream.columns > 0
 }
 
 /**
- * A line on stderr with bytes done of all, rate and time left, drawn when the work has taken a moment. Without a
- * terminal nothing is loaded and nothing is shown. The caller stops it, also when it fails.
+ * Starts a progress line with the bytes done, the total, the rate and the time left. The line
+ * appears only after the work has taken a moment. Without a terminal, nothing is shown and ora is
+ * not loaded. The caller must stop the line, also after a failure.
  */
 export async function startProgress(options: ProgressOptions): Promise<Progress> {
   const { stream = process.stderr } = options
   if (!isProgressShown(options)) return SILENT
   const { default: ora } = await import('ora')
   const color = wantsColor(stream) && 'cyan'
-  // The engine is synchronous, so ora's own timer would not run; drawing happens from update().
+  // The engine is synchronous, so ora's own timer would never fire. `update` draws the line
+  // instead.
   const spinner = ora({ stream, color, discardStdin: false, isEnabled: true })
   return new TerminalProgress(spinner, options)
 }
 
-/** {@link startProgress} while `work` runs. It calls what it is given with the bytes that are done. */
+/**
+ * Shows a progress line while `work` runs. `work` reports the number of bytes that are done to the
+ * callback that it gets.
+ */
 export async function withProgress<T>(
   options: ProgressOptions,
   work: (onProgress: (doneBytes: number) => void) => Promise<T>,
@@ -89,7 +102,10 @@ class TerminalProgress implements Progress {
   }
 }
 
-/** The line itself: `Verifying orders-0  1.2 GiB of 3.0 GiB  40%  850.0 MiB/s  2.1 s left`. */
+/**
+ * Formats the progress line, such as `Verifying orders-0 1.2 GiB of 3.0 GiB 40% 850.0 MiB/s 2.1 s
+ * left`.
+ */
 export function progressText(
   state: ProgressOptions & { readonly doneBytes: number; readonly elapsedMs: number },
 ): string {
@@ -114,7 +130,10 @@ export function progressText(
 
 export { yieldToEventLoop } from '../sources/operation.ts'
 
-/** {@link startProgress} while an operation runs. */
+/**
+ * Shows a progress line while `work` runs, for an operation that reports its progress and its total
+ * through `OperationOptions`.
+ */
 export async function withOperationProgress<T>(
   text: string,
   work: (options: OperationOptions) => Promise<T>,

@@ -1,15 +1,21 @@
+/** Asks the user for confirmation in a terminal, before a command removes or gives up records. */
 import { createInterface } from 'node:readline/promises'
 import { LossNotAcceptedError } from '../base/errors.ts'
 import { sentence } from '../render/format.ts'
 import { wrap } from '../render/wrap.ts'
 import { forTerminal } from '../render/color.ts'
 
-/** Whether somebody is there to answer. */
+/**
+ * Returns whether a user can answer a question, which needs a terminal on both stdin and stderr.
+ */
 export function canAsk(): boolean {
   return process.stdin.isTTY && process.stderr.isTTY
 }
 
-/** Whether a command shows its plan and asks before it removes the records that it was told to. */
+/**
+ * Returns whether a command should show its plan and ask before it removes the requested records.
+ * It should in a terminal, unless `--yes` or `--accept-loss` was given.
+ */
 export function asksFirst(flags: {
   readonly 'accept-loss'?: boolean
   readonly yes?: boolean
@@ -17,7 +23,10 @@ export function asksFirst(flags: {
   return flags['accept-loss'] !== true && flags.yes !== true && canAsk()
 }
 
-/** Asks on stderr and waits for a line. Only `y` and `yes` agree; an empty line and the end of the input do not. */
+/**
+ * Asks a question on stderr, and waits for a line. Only `y` and `yes` give true. An empty line and
+ * the end of the input give false.
+ */
 export async function agrees(question: string): Promise<boolean> {
   using lines = createInterface({ input: process.stdin, output: process.stderr })
   const ended = new Promise<string>((resolve) => lines.once('close', () => resolve('')))
@@ -25,7 +34,11 @@ export async function agrees(question: string): Promise<boolean> {
   return /^\s*y(es)?\s*$/i.test(answer)
 }
 
-/** Does some work, and asks first if valid records would go, that is not accepted yet, and somebody is there to answer. */
+/**
+ * Runs `work` with the user's `acceptLoss`. If it throws LossNotAcceptedError because valid records
+ * would be lost, and a user can answer, this shows the loss and asks `question`. After a yes,
+ * `work` runs again with true. Otherwise the error is rethrown.
+ */
 export async function withConsent<T>(
   acceptLoss: boolean | undefined,
   question: string,
@@ -40,7 +53,10 @@ export async function withConsent<T>(
   }
 }
 
-/** What is at stake, as it stands before a question. The error's own message says that nothing was changed, which is not decided yet. */
+/**
+ * Describes the loss for display before the question. The error's own message ends with "nothing
+ * was changed", which is removed because the user has yet to decide that.
+ */
 function lossText({ message }: LossNotAcceptedError): string {
   return sentence(message.replace(/; nothing was changed$/, ''))
 }

@@ -1,3 +1,6 @@
+/**
+ * The progress line of `read` and `export`, which counts the bytes of the batches that are read.
+ */
 import { fstatSync } from 'node:fs'
 import { sizeOfSources, type SourcesWrapper } from '../sources/read/record-source.ts'
 import { watchedSource } from '../sources/read/watched-source.ts'
@@ -10,24 +13,32 @@ import {
 } from './progress.ts'
 import { STDOUT } from './terminal.ts'
 
-/** The reader of a pipe may print on the same terminal, where the line of progress would be in its way. */
+/**
+ * Returns whether stdout is a pipe or a socket. Its reader may print to the same terminal, where a
+ * progress line would be in the way.
+ */
 export function isStdoutPiped(): boolean {
   const stat = fstatSync(STDOUT)
   return stat.isFIFO() || stat.isSocket()
 }
 
 interface ReadProgress {
-  /** Wraps the stored partitions, so that passes count too which find nothing or only choose the latest records. */
+  /**
+   * Wraps the partitions so that reading them advances the line. It must wrap them as they are
+   * stored, before any filter, so that a pass also counts if it finds nothing or only chooses the
+   * latest record of each key.
+   */
   readonly counted: SourcesWrapper
   stop(): void
 }
 
-/** Starts a line of progress, which is not drawn before records are read. */
+/** Starts a progress line, which is not drawn until records are read. */
 export async function startReadProgress(
   options: ProgressOptions,
   flags: Parameters<typeof isWholeRange>[0] & { readonly 'latest-per-key': boolean },
 ): Promise<ReadProgress> {
   const progress = await startProgress(options)
+  // `--latest-per-key` reads every partition twice.
   const passCount = flags['latest-per-key'] ? 2 : 1
   let doneBytes = 0
   const counted: SourcesWrapper = (sources) => {
@@ -38,7 +49,8 @@ export async function startReadProgress(
         if (event.kind === 'batch') doneBytes += event.batch.sizeInBytes
         else if (event.kind === 'passed') doneBytes += event.bytes
         progress.update(doneBytes, size && size * passCount)
-        // The spinner catches Ctrl-C to show the cursor again, which needs the event loop.
+        // The spinner catches Ctrl-C in order to show the cursor again, and its handler runs only
+        // if the event loop does.
         return yieldToEventLoop()
       }),
     )

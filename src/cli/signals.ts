@@ -1,20 +1,28 @@
+/**
+ * Handles SIGINT, SIGTERM and SIGHUP for commands. A command that writes defers them with an
+ * `Interruption`, so that it can stop at a point where its files are consistent.
+ */
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pendingSignals } from '../base/concurrency/yield-every.ts'
 import { KafkatsError } from '../base/errors.ts'
 
-/** `timeout` sends its signal twice: to the process and, at once, to its group. */
+/**
+ * Signals within this time of the first count as the same one. `timeout` sends its signal twice, to
+ * the process and at once to its process group.
+ */
 const SAME_SIGNAL_MS = 5
+/** The time that `abandonedSoonAfter` gives work to end after a signal. */
 const LAST_OUTPUT_MS = 2000
 
 export const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 type StopSignal = (typeof STOP_SIGNALS)[number]
 
-/** The reason with which a signal aborts a command's work. */
+/** The abort reason of a command's work that a signal has interrupted. */
 export class InterruptedError extends KafkatsError {
-  /** As a shell shows it. */
+  /** The status that a shell reports for the signal: 128 plus its number. */
   readonly exitStatus: number
 
   constructor(signal: StopSignal) {
@@ -32,8 +40,10 @@ function signalOf(status: unknown): StopSignal | undefined {
 }
 
 /**
- * Keeps a signal from ending the process while that would leave files half written. Between {@link hold} and {@link release} the
- * first one only aborts {@link signal}, and the next one ends the process. Synchronous work notices neither before it has ended.
+ * Defers stop signals while ending the process would leave files half written. Between
+ * {@link deferSignals} and {@link release}, the first signal only aborts {@link signal}, and a
+ * second one ends the process. Signal handlers run in the event loop, so synchronous work notices
+ * neither until it has returned.
  */
 export class Interruption {
   readonly #stop = new AbortController()
@@ -44,18 +54,22 @@ export class Interruption {
     this.#names = names
   }
 
-  /** Its reason is an {@link InterruptedError}. */
+  /** Is aborted by the first deferred signal, with an {@link InterruptedError} as its reason. */
   get signal(): AbortSignal {
     return this.#stop.signal
   }
 
+  /** Starts to defer signals, unless it already does, and returns {@link signal}. */
   hold(): AbortSignal {
     if (!this.#isHeld) for (const name of this.#names) process.on(name, this.#onSignal)
     this.#isHeld = true
     return this.signal
   }
 
-  /** A signal that came during synchronous work is taken first. */
+  /**
+   * Lets signals end the process again. A signal that arrived during synchronous work is handled
+   * first, and so still aborts {@link signal}.
+   */
   async release(): Promise<void> {
     if (!this.#isHeld) return
     await pendingSignals()
@@ -73,7 +87,10 @@ export class Interruption {
   }
 }
 
-/** For a command that has its own exit status after SIGINT and SIGTERM. */
+/**
+ * Runs `work` with an AbortSignal that SIGINT or SIGTERM aborts. It is for a command that chooses
+ * its own exit status after those signals.
+ */
 export async function withSignal<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const interruption = new Interruption(['SIGINT', 'SIGTERM'])
   try {
@@ -83,7 +100,10 @@ export async function withSignal<T>(work: (signal: AbortSignal) => Promise<T>): 
   }
 }
 
-/** {@link withSignal} for work that only prints. If the reader of the output keeps it from ending, the signal ends the process after all. */
+/**
+ * Like {@link withSignal}, for work that only prints. If the work does not end soon after the
+ * signal, because the reader of its output is stalled, the signal ends the process after all.
+ */
 export function withFinalSignal<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   return withSignal((signal) =>
     abandonedSoonAfter(signal, work(signal), () =>
@@ -93,8 +113,9 @@ export function withFinalSignal<T>(work: (signal: AbortSignal) => Promise<T>): P
 }
 
 /**
- * Gives work a short time to end after the signal of an {@link Interruption}. Then it calls
- * `onAbandoned`, and rejects with the signal's reason.
+ * Waits for `work`, but only for {@link LAST_OUTPUT_MS} after the signal of an {@link Interruption}
+ * has been aborted. If the work has not ended by then, this calls `onAbandoned` and rejects with
+ * the signal's reason.
  */
 export function abandonedSoonAfter<T>(
   signal: AbortSignal,
@@ -118,20 +139,30 @@ export function abandonedSoonAfter<T>(
   })
 }
 
-/** Resolves at the first of {@link STOP_SIGNALS}, once the next one would end the process. */
+/**
+ * Resolves after the first of {@link STOP_SIGNALS}, as soon as a second signal would end the
+ * process.
+ */
 export async function stopSignal(): Promise<void> {
   await once(new Interruption().hold(), 'abort')
   await sleep(SAME_SIGNAL_MS)
 }
 
-/** Lets an interrupted command end by its signal after all. A shell leaves a loop only then, and not for the same exit status. */
+/**
+ * If the exit status is that of a stop signal, makes the process die of that signal when it exits.
+ * A shell leaves a loop only if its command died of the signal, and not if it merely exited with
+ * the same status.
+ */
 export function endBySignal(): void {
   const signal = signalOf(process.exitCode)
   if (signal !== undefined)
     process.once('exit', () => process.removeAllListeners(signal).kill(process.pid, signal))
 }
 
-/** Tools that rotate logs send SIGUSR1, at which Node would open its debugger to all users of the machine. */
+/**
+ * Makes the process ignore SIGUSR1. Tools that rotate logs send that signal, at which Node would
+ * open its debugger to all users of the machine.
+ */
 export function keepDebuggerClosed(): void {
   if (process.listenerCount('SIGUSR1') === 0) process.on('SIGUSR1', () => undefined)
 }

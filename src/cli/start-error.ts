@@ -10,7 +10,12 @@ import { BrokerMayRunError, WriterMayRunError } from '../base/lock-errors.ts'
 
 const LISTEN_CALLS = ['listen', 'bind', 'getaddrinfo']
 
-/** The error to report for a broker that did not start: what its address, its certificate or another broker caused gets a hint. */
+/**
+ * Turns the error of a broker that did not start into the error to report. An unusable certificate,
+ * a log directory that another broker has locked, and an address that cannot be bound each get a
+ * hint. Any other error is returned as it is.
+ * @param flag the flag or config that names the address, for the hint
+ */
 export function startError(error: unknown, address: HostPort, flag = '--listen'): unknown {
   if (/^ERR_(OSSL|TLS|SSL)_/.test(errorCodeOf(error) ?? '')) {
     const reason = messageOf(error)
@@ -18,7 +23,7 @@ export function startError(error: unknown, address: HostPort, flag = '--listen')
       hint: 'give the certificate to --tls-cert and its key to --tls-key, both as PEM',
     })
   }
-  // A lock that may be a dead one's keeps the advice to remove it.
+  // A lock that a crashed process may have left keeps its advice to remove the file.
   if (error instanceof PartitionLockedError && !(error instanceof WriterMayRunError)) {
     const mayBeDead = error instanceof BrokerMayRunError
     return new PartitionLockedError(error.message, {

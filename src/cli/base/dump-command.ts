@@ -3,9 +3,13 @@ import { yieldToEventLoop } from '../../sources/operation.ts'
 import { Output } from '../output.ts'
 import { ReadingCommand } from './reading-command.ts'
 
-/** A command that prints files while it reads them. */
+/** The base class of `dump` and `dump-index`, which print files while they read them. */
 export abstract class DumpCommand extends ReadingCommand {
-  /** Prints the pieces until the reader has gone. A problem is reported after what was printed before it. */
+  /**
+   * Prints the parts of a dump in order, and stops if the reader of stdout exits. A part is a text,
+   * a promise to wait for, or an error. The output is flushed before an error is reported, so that
+   * the error appears in its place.
+   */
   protected async printPieces(pieces: Iterable<Dumped>, format: string): Promise<void> {
     const output = new Output(format === 'text' ? 'text' : 'data')
     try {
