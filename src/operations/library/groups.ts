@@ -4,7 +4,10 @@ import { type ReadingOptions, withSource } from './source.ts'
 
 export interface GroupsOptions extends ReadingOptions, ListGroupsOptions {}
 
-/** The groups in the log directories of a node or a cluster, with their lag. Rejects with InvalidArgumentError for other paths. */
+/**
+ * Lists the consumer groups in the log directories of a node or a cluster, with their lag. Rejects
+ * with InvalidArgumentError for other paths.
+ */
 export async function groups(
   path: string | readonly string[],
   options: GroupsOptions = {},

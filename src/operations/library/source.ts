@@ -1,3 +1,8 @@
+/**
+ * Opens and closes the source of a call of `kafkats/operations`: the logs that the call's paths
+ * name. Closing turns each omission, which is a part of the source that the answer lacks
+ * (sources/omission.ts), into a rejection or a call of `onError`.
+ */
 import { KafkatsError } from '../../base/errors.ts'
 import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
 import { type OpenedSource, openSource } from '../../sources/mount/open-source.ts'
@@ -11,14 +16,17 @@ import { checkedPaths, type FunctionName } from './options.ts'
 import { entryTest } from '../verify/named-paths.ts'
 import { errorOf, Omissions } from '../../sources/omission.ts'
 
-/** Options of every function that reads. Its paths may lead into archives, S3 and the buckets of tiered storage. */
+/**
+ * The options of every function that reads. The paths of such a function may lead into archives, S3
+ * and the buckets of tiered storage.
+ */
 export interface ReadingOptions extends OperationOptions {
   /**
-   * Only this topic of a log directory. `readRecords`, `exportRecords` and `topics` take an RE2
-   * expression too.
+   * Read only this topic of a log directory. `readRecords`, `exportRecords` and `topics` take an
+   * RE2 expression too.
    */
   readonly topic?: string | undefined
-  /** Only this partition of `topic`. */
+  /** Read only this partition of `topic`. */
   readonly partition?: number | undefined
   /** Read older segments from this tiered storage: a directory, an archive or `s3://BUCKET/PREFIX`. */
   readonly remote?: string | undefined
@@ -30,10 +38,11 @@ export interface ReadingOptions extends OperationOptions {
   readonly noSignRequest?: boolean | undefined
 }
 
-/** The options `O` of a function, with several names or expressions. */
+/** The options `O`, in which `topic` may also be a list of names or expressions. */
 export type WithTopics<O> = Omit<O, 'topic'> & {
   /**
-   * Only these topics. Each is a name, or an RE2 expression that leaves out the internal topics.
+   * Read only these topics. Each is a name, or an RE2 expression, which never matches the internal
+   * topics.
    */
   readonly topic?: string | readonly string[] | undefined
 }
@@ -43,17 +52,26 @@ export interface Call {
   readonly name: FunctionName
   readonly path: string | readonly string[]
   readonly options: WithTopics<ReadingOptions> & { readonly allReplicas?: boolean | undefined }
-  /** What the option `topic` chooses, for a function that takes several. */
+  /** The topics that the option `topic` selects, for a function that takes several. */
   readonly topics?: TopicSelection | undefined
-  /** Reading continues after a damaged object. Without it that damage is thrown. */
+  /**
+   * Whether reading continues after a damaged object of a bucket or an archive, which otherwise
+   * throws. By default it does with `acceptsPartial` or `onError`.
+   */
   readonly skipsDamage?: boolean | undefined
-  /** The user's `skipDamaged`, by which a part of the records will do. */
+  /**
+   * Whether the user has given `skipDamaged`. Records that are damaged, lost or stored elsewhere
+   * then cause only a note.
+   */
   readonly takesPart?: boolean | undefined
-  /** The user's callback, which takes each omission in place of a rejection. */
+  /**
+   * The user's callback, which receives the error of each omission, so that the call does not
+   * reject.
+   */
   readonly onError?: SummaryOptions['onError']
 }
 
-/** Opens what the arguments of a call name. Close it with {@link closeSource}. */
+/** Opens the logs that the arguments of a call name. Close the result with {@link closeSource}. */
 export async function sourceOfCall(call: Call): Promise<OpenedSource> {
   const { name, path, options, topics, takesPart = false, onError } = call
   const paths = checkedPaths(path)
@@ -75,7 +93,7 @@ export async function sourceOfCall(call: Call): Promise<OpenedSource> {
     skipsInternal: isOfRecords,
     takesFreeLogs: name === 'verify' ? 'apart' : isOfRecords,
     byNameOnly: name === 'verify' ? entryTest(paths) : () => name === 'recover',
-    // An unset variable of the environment often arrives as an empty string.
+    // An unset environment variable often arrives as an empty string.
     remote: remote || undefined,
     s3Endpoint: s3Endpoint || undefined,
     allReplicas: options.allReplicas,
@@ -87,15 +105,19 @@ export async function sourceOfCall(call: Call): Promise<OpenedSource> {
 }
 
 /**
- * Closes the source of a call, and throws its first omission unless `onError` takes them.
- * @param isDone false if the call ends with another error
+ * Closes the source of a call, and throws the error of its first omission, unless `onError`
+ * receives them all.
+ * @param isDone false if the call is already ending with another error
  */
 export function closeSource(source: OpenedSource, { onError }: Call, isDone: boolean): void {
   const errors = source.close(!isDone).map((each) => source.shownError(errorOf(each)))
   if (isDone || onError !== undefined) passErrors(errors, { onError })
 }
 
-/** Runs an operation on the source of a call. */
+/**
+ * Opens the source of a call, runs `work` on it, and closes it. Errors name the paths as the user
+ * gave them.
+ */
 export async function withSource<T>(
   call: Call,
   work: (source: OpenedSource) => Promise<T>,

@@ -1,4 +1,8 @@
-/** Checks the arguments of `openLog` and of its log, because a program may have no compiler. */
+/**
+ * Checks the arguments of the public function `openLog` and of the methods of the log that it
+ * returns, and converts them to their internal form. The checks run at run time, because a
+ * JavaScript caller has no compiler to do them. All of them throw InvalidArgumentError.
+ */
 import { types } from 'node:util'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { queueMicrotask } from '../../base/platform/timers.ts'
@@ -42,11 +46,13 @@ export type LogSettings = {
   >
 } & { readonly config: ConfigProperties; readonly cleanupIntervalMs: number | undefined }
 
+/** The checked options of `RecordLog.read`. */
 export interface Selection extends SourceSelection {
   readonly startAt: bigint | undefined
   readonly follow: boolean
 }
 
+/** Where a truncation makes the log end: at an offset, or after a leader epoch. */
 export type EndGoal = Extract<TruncateGoal, { kind: 'to-offset' | 'to-epoch' }>
 
 const OPEN_TYPES: OptionTypes<OpenLogOptions> = {
@@ -55,7 +61,7 @@ const OPEN_TYPES: OptionTypes<OpenLogOptions> = {
   config: OBJECT,
   cleanupIntervalMs: {
     expected: `a number from 1 to ${MAX_INT32}`,
-    // Node takes a longer interval for 1 ms.
+    // Node's timers treat a longer interval as 1 ms.
     accepts: (value) => typeof value === 'number' && value >= 1 && value <= MAX_INT32,
   },
   readOnly: BOOLEAN,
@@ -85,7 +91,8 @@ export function settingsOf(dir: string, options: OpenLogOptions): LogSettings {
     Object.entries(given).map(([name, value]) => [name, String(value)]),
   )
   parseLogConfig(config)
-  // A program's function runs outside the log's work, so that its error cannot interrupt that.
+  // The caller's `onNote` runs in a later microtask, so that an error in it cannot interrupt the
+  // log's work.
   const noteLater = (text: string): void => queueMicrotask(() => onNote(text))
   return { sync, compression, config, cleanupIntervalMs, readOnly, acceptLoss, onNote: noteLater }
 }
@@ -128,8 +135,12 @@ export function newStartOf(options: DeleteRecordsOptions): bigint {
 }
 
 /**
- * The condition among the arguments of `append` after the first. Records and other options are
- * refused there, but not what a caller of callbacks passes.
+ * Returns the option `expectedOffset` from the arguments of `append` after the first, or undefined
+ * if it is not given.
+ *
+ * Further records and unknown options are refused, because they would be dropped silently. The
+ * extra arguments that `map`, `forEach` or a stream pass to a callback are ignored, so that
+ * `append` can be used as one.
  */
 export function expectedOffsetOf(first: unknown, further: readonly unknown[]): bigint | undefined {
   const [second, third] = further
@@ -151,27 +162,39 @@ export function expectedOffsetOf(first: unknown, further: readonly unknown[]): b
   return BigInt(expectedOffset)
 }
 
+/**
+ * Whether an extra argument of `append` looks like a record or an option, which the caller expects
+ * to have an effect.
+ */
 function wouldBeDropped(argument: unknown, first: unknown): boolean {
-  // An offset without its name is meant as a condition.
+  // A bare bigint was probably meant as `expectedOffset`.
   if (typeof argument === 'bigint') return true
   if (typeof argument !== 'object' || argument === null) return false
   if (Array.isArray(argument)) return true
   const prototype: unknown = Object.getPrototypeOf(argument)
-  // An object literal of another realm, as in Jest, has another `Object.prototype`.
+  // The test avoids `Object.prototype`, because an object literal of another realm, as in Jest, has
+  // a different one.
   const isLiteral = prototype === null || Object.getPrototypeOf(prototype) === null
-  // The methods of a stream pass its signal.
+  // The methods of a stream, such as `forEach`, pass `{ signal }` to their callback.
   if (isLiteral) return Object.keys(argument).some((name) => name !== 'signal')
-  // A program's records may be instances of its own class.
+  // An instance of the same class as the first argument is probably another record.
   return prototype === Object.getPrototypeOf(first ?? 0)
 }
 
-/** The other fields of the records that our readers yield. The log assigns them anew. */
+/**
+ * The fields that `read` and `readRecords` add to a record. They are ignored when such a record is
+ * appended, because the log assigns them anew.
+ */
 const IGNORED_FIELDS = new Set([
   ...['topic', 'partition', 'offset', 'timestampType', 'partitionLeaderEpoch'],
   ...['producerId', 'producerEpoch', 'sequence', 'isTransactional'],
 ])
 
-/** An unknown field is refused, because an event that is passed as a record would be stored empty. */
+/**
+ * Converts a caller's record into the input of a batch builder. An unknown field is refused,
+ * because an application's event that is passed in place of a record would be stored as an empty
+ * record.
+ */
 export function inputOf(record: RecordToAppend): RecordInput {
   if (record?.value === undefined) refuseOther(record)
   for (const name in record) {
@@ -190,7 +213,10 @@ export function inputOf(record: RecordToAppend): RecordInput {
     : { key, value, headers: headersOf(headers) }
 }
 
-/** An iterator or a promise has no fields of its own, and would be stored as an empty record. */
+/**
+ * Throws unless a record without a value is a plain object. An iterator or a promise has no fields
+ * of its own, and would be stored as an empty record.
+ */
 function refuseOther(record: object): void {
   const members = ['then', 'next', Symbol.iterator, Symbol.asyncIterator]
   if (isPlain(record) && !members.some((name) => name in record)) return

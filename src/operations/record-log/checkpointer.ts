@@ -10,17 +10,30 @@ import {
   syncAside,
 } from '../../storage/index.ts'
 
-/** The recovery point rises after so many bytes. A smaller log has none, and is checked whole. */
+/**
+ * The recovery point is raised after this many appended bytes. A smaller log stores no recovery
+ * point, and recovery checks all of it.
+ */
 const INTERVAL_BYTES = 16 * 1024 * 1024
-/** Recovery syncs several files for each segment, which takes as long as checking so many bytes. */
+/**
+ * The cost of one segment in a recovery, in bytes. Recovery syncs several files for each segment,
+ * which takes as long as checking this many bytes.
+ */
 const SEGMENT_COST_BYTES = 1024 * 1024
 
-/** Stores the offsets of a program's log, one change at a time, beside the appends. */
+/**
+ * Stores the recovery point, the log start offset and the cleaner offset of a log that was opened
+ * with `openLog`. It writes one change at a time, in the background, while appends continue.
+ * Raising the recovery point regularly bounds the time of a recovery after a crash.
+ */
 export class Checkpointer {
   readonly #writer: PartitionWriter
   readonly #onNote: (text: string) => void
   readonly #queue = new SerialQueue()
-  /** What a recovery would have to check. */
+  /**
+   * The work that a recovery would have to do: the bytes after the recovery point, plus
+   * `SEGMENT_COST_BYTES` for each later segment.
+   */
   #uncheckedBytes = 0
 
   constructor(writer: PartitionWriter, onNote: (text: string) => void) {
@@ -28,14 +41,18 @@ export class Checkpointer {
     this.#onNote = onNote
   }
 
-  /** Resolves when nothing is being stored, and never rejects. */
+  /**
+   * A promise that resolves when all queued changes are stored, and never rejects; undefined if
+   * none is queued.
+   */
   get drained(): Promise<void> | undefined {
     return this.#queue.drained
   }
 
   /**
-   * Makes the stored offsets describe the log as an opening or a truncation has left it.
-   * @param creates the partition's own checkpoint is written even if it has none yet
+   * Brings the stored offsets up to date after the log was opened or truncated.
+   * @param creates whether the checkpoint file in the partition directory is written even if there
+   * is none yet
    */
   async renew(creates = false): Promise<void> {
     const { log, offsets } = this.#writer
@@ -52,7 +69,11 @@ export class Checkpointer {
       await this.#queue.enqueue(() => this.#store({})).catch(this.#note)
   }
 
-  /** @returns what the next append must wait for, because the disk is a whole interval behind */
+  /**
+   * Counts an append, and begins to raise the recovery point if that is due.
+   * @returns a promise that the next append must wait for if the previous checkpoint is still being
+   * stored, and otherwise undefined
+   */
   onAppended(bytes: number, newSegments: number): Promise<void> | undefined {
     this.#uncheckedBytes += bytes + newSegments * SEGMENT_COST_BYTES
     if (this.#uncheckedBytes < INTERVAL_BYTES) return undefined
@@ -78,13 +99,16 @@ export class Checkpointer {
     })
   }
 
-  /** A file whose sync has failed also fails its later syncs, so the writer learns of that too. */
+  /**
+   * Syncs the active segment, and then stores the changes. A failure here also reaches the log's
+   * writer, because a file whose sync has failed fails its later syncs too.
+   */
   #store(changes: OffsetChanges): Promise<void> {
     const { log, offsets } = this.#writer
     return offsets.store(changes, async () => {
       const active = log.segments.at(-1) as LogSegment
       const files = changes.recoveryPoint === undefined ? [active.file] : active.filesToFlush()
-      // The earlier segments are synced by their rolls.
+      // Earlier segments are synced when they are rolled, so it is enough to wait for those syncs.
       while (log.pending !== undefined) await log.pending
       for (const file of files) if (file.isClosed !== true) await syncAside(file)
     })

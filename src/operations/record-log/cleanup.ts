@@ -1,3 +1,9 @@
+/**
+ * Runs retention and compaction for a log that was opened with `openLog`. A pass is one run of
+ * Kafka's log cleaner over a range of the log. Reads that follow the log can limit a pass with
+ * their pins (operations/record-log/read-holds.ts). A note is a message for the `onNote` callback
+ * of the application.
+ */
 import { lowest } from '../../base/collections/highest.ts'
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import {
@@ -18,7 +24,7 @@ import type { LogSettings } from './arguments.ts'
 import type { Checkpointer } from './checkpointer.ts'
 import { type ReadHold, ReadHolds } from './read-holds.ts'
 
-/** Whether a program's configs ask for retention or compaction. */
+/** Whether the configs that were given to `openLog` ask for retention or compaction. */
 export function asksForCleanup(config: ConfigProperties): boolean {
   const limits = [config['retention.ms'], config['retention.bytes']]
   return asksForCompaction(config) || limits.some((limit) => Number(limit) >= 0)
@@ -28,7 +34,10 @@ export function asksForCompaction(config: ConfigProperties): boolean {
   return config['cleanup.policy']?.includes('compact') === true
 }
 
-/** A pass of the cleaner lets the program's other work run at least this often. */
+/**
+ * The bounds of the time for which the cleaner runs before it lets the application's other work
+ * run.
+ */
 const SHORTEST_SLICE_MS = 2
 const LONGEST_SLICE_MS = 50
 
@@ -36,28 +45,44 @@ const LONGEST_SLICE_MS = 50
 interface RequestedPass {
   /** The offset below which the pass may compact. */
   readonly endOffset: bigint
-  /** Resolves to how far the pass got before its map of keys was full, or to undefined if it was ended. */
+  /**
+   * Resolves to the offset that the pass reached, which is below `endOffset` if its offset map
+   * filled up, or to undefined if the pass was stopped.
+   */
   readonly cleanerOffset: Promise<bigint | undefined>
 }
 
 /**
- * Runs the retention and the compaction that a program has asked for. Their failure is a note,
- * because it belongs to no append. Only a pass of `compact()` rejects instead.
+ * Runs the retention and the compaction that the application has asked for. A failure is reported
+ * as a note, because there is no call to reject. The exception is a pass that `compact()` has
+ * requested, which rejects that call.
  */
 export class Cleanup {
   readonly #writer: PartitionWriter
   readonly #checkpointer: Checkpointer
   readonly #settings: LogSettings
   readonly holds: ReadHolds
-  /** The last pass of the cleaner. It never rejects. */
+  /**
+   * The latest pass of the cleaner. The promise resolves when the pass has ended, and never
+   * rejects.
+   */
   pass: Promise<unknown> = Promise.resolve()
-  /** The last failure. It is not noted again if the timer meets it again. */
+  /**
+   * The latest failure, or undefined. It is not reported again if the next run fails with the same
+   * message.
+   */
   failure: unknown
   #isStopped = false
-  /** The log start at which damage was found. Until records are removed, a pass would only find it again. */
+  /**
+   * The log start offset at the time when damage was found. No pass begins until the log start
+   * changes or the cleanup is stopped, because it would only find the damage again.
+   */
   #damagedAt: bigint | undefined
 
-  /** @param onDue asks for another {@link begin} where no timer does, because a read that has limited a pass has ended */
+  /**
+   * @param onDue asks the writer to call {@link begin} again, because a read that limited a pass
+   * has ended. It is not called if a timer runs the cleanup anyway.
+   */
   constructor(
     writer: PartitionWriter,
     checkpointer: Checkpointer,
@@ -76,7 +101,10 @@ export class Cleanup {
     return this.#settings.cleanupIntervalMs !== undefined
   }
 
-  /** Runs retention, and begins a {@link pass} if one is due. Nothing else may change the log until it resolves. */
+  /**
+   * Runs retention, and begins a {@link pass} if one is due. The caller must not change the log
+   * until the returned promise resolves.
+   */
   async begin(now: bigint): Promise<void> {
     this.#isStopped = false
     try {
@@ -92,9 +120,10 @@ export class Cleanup {
   }
 
   /**
-   * Like {@link begin}, but it rolls a segment that has records below `goal`, and begins a pass
-   * however little of the log is dirty.
-   * @returns undefined if a read forbids the pass for now
+   * Runs retention and begins a pass for `compact()`. Unlike {@link begin}, it first rolls the
+   * active segment if that has records below `goal`, and it begins a pass however little of the log
+   * is dirty.
+   * @returns undefined if the pin of a read forbids the pass for now
    */
   async beginRequested(goal: bigint, now: bigint): Promise<RequestedPass | undefined> {
     const { log, offsets } = this.#writer
@@ -113,7 +142,8 @@ export class Cleanup {
       return undefined
     }
     const request = {
-      // A pass ends with its dirty part, so a clean log needs one to lose its expired tombstones.
+      // The cleaner stops at the end of the dirty range. A clean log therefore gets a dirty range
+      // of one offset, or its expired tombstones would not be removed.
       firstDirtyOffset: lowest(range.firstDirtyOffset, endOffset - 1n),
       firstUncleanableOffset: endOffset,
       removesBelow: log.logStartOffset,
@@ -124,7 +154,10 @@ export class Cleanup {
     return { endOffset, cleanerOffset }
   }
 
-  /** Ends the pass before a truncation or the close. The segments that it has replaced stay compacted. */
+  /**
+   * Stops the running pass, before a truncation or the close. The segments that the pass has
+   * already replaced stay compacted.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true
     await this.pass
@@ -137,13 +170,16 @@ export class Cleanup {
     yield log.pending
   }
 
+  /** Runs retention, and returns the range to compact, or undefined if no pass is due. */
   *#prepare(now: bigint): Steps<CleanableRange | undefined> {
     const { log, offsets, root } = this.#writer
     yield* this.#retain()
     const { logStartOffset, segments } = log
     if (!asksForCompaction(this.#settings.config) || this.#damagedAt === logStartOffset)
       return undefined
-    // While the cleaner moves the other batches, only one in the active segment confirms the log start.
+    // Outside a log directory, the stored log start is confirmed by the position of a batch. The
+    // cleaner moves all batches but those of the active segment, so compaction waits until that
+    // segment has one.
     const hidesRecords = root === undefined && logStartOffset > (segments[0]?.baseOffset ?? 0n)
     if (hidesRecords && segments.at(-1)?.size === 0) return undefined
     const activeBase = segments.at(-1)?.baseOffset ?? 0n
@@ -165,7 +201,8 @@ export class Cleanup {
 
   *#prepareRewrite(endOffset: bigint): Steps<void> {
     if (!this.#settings.acceptLoss) refuseLoss(this.#writer.log)
-    // A recovery of compacted segments would miss the markers that have expired.
+    // The recovery point must pass the segments first. A recovery of compacted segments would miss
+    // the transaction markers that have expired.
     yield* awaitInSteps(this.#checkpointer.raiseRecoveryPoint({ compactedBelow: endOffset }))
   }
 
@@ -176,14 +213,17 @@ export class Cleanup {
     )
   }
 
-  /** @returns the new cleaner offset, or undefined if the pass was ended */
+  /**
+   * Runs one pass of the cleaner, and then stores the recovery point and the cleaner offset.
+   * @returns the new cleaner offset, or undefined if the pass was stopped
+   */
   async #compact(
     request: Parameters<Log['cleanInSteps']>[0],
     now: bigint,
     isBesideAppends: boolean,
   ): Promise<bigint | undefined> {
     this.holds.beginPass(request.firstUncleanableOffset, now)
-    // With these the cleaner also leaves its syncs to other threads.
+    // With codec workers, the cleaner also leaves its syncs to other threads.
     const codecs = isBesideAppends ? new BatchWorkers() : undefined
     let cleanerOffset: bigint | undefined
     try {
@@ -196,7 +236,11 @@ export class Cleanup {
     }
   }
 
-  /** The steps get as much time as the program has just taken, so that they keep up with its appends. */
+  /**
+   * Runs steps in time slices, between which the event loop runs. Each slice is as long as the
+   * application's work before it, within the bounds, so that the cleanup keeps up with the appends.
+   * Returns undefined if the cleanup is stopped meanwhile.
+   */
   async #run<Result>(steps: Steps<Result | undefined>): Promise<Result | undefined> {
     let sliceEndMs = performance.now() + SHORTEST_SLICE_MS
     for (;;) {
@@ -220,7 +264,10 @@ export class Cleanup {
   }
 }
 
-/** The cleaner would merge the segments around lost offsets, which then look compacted. */
+/**
+ * Throws CorruptBatchError if offsets between two segments are lost. The cleaner would merge the
+ * segments around them, and the loss would then look like compaction.
+ */
 function refuseLoss({ fs, dir }: Log): void {
   const absences = new MissingOffsets({ fs, dir, isCleaned: true }).within()
   const lost = absences.find(({ fate, where }) => fate === 'lost' && where === 'between')

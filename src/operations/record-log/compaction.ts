@@ -8,22 +8,26 @@ import type { LogSettings } from './arguments.ts'
 import { asksForCompaction, type Cleanup } from './cleanup.ts'
 import { forProgram } from './hints.ts'
 
-/** A compaction that waits for a read looks this often how far the read has got. */
+/** The interval at which a compaction that is blocked by a read checks that read's progress. */
 const POLL_MS = 20
 
-/** What the calls of `compact()` need of the log's writer. */
+/** The parts of `LogWriter` that the calls of `compact()` need. */
 interface CompactedWriter {
   readonly log: Log
   readonly cleanup: Cleanup | undefined
-  /** Runs work between the appends. It rejects instead if the log has failed. */
+  /**
+   * Runs `work` in the writer's queue, between two appends. It rejects without running it if the
+   * log has failed.
+   */
   readonly inTurn: <Result>(work: (now: bigint) => Promise<Result>) => Promise<Result>
-  /** Gives up the log if this error has left it unusable. */
+  /** Releases the log and its lock if this error has left it unusable. */
   readonly onFailure: (error: unknown) => Promise<void>
 }
 
 /**
- * Answers a program's calls of `compact()`, with as many passes of the cleaner as they need. A pass
- * begins between two appends and then runs beside them. It begins again if a removal ends it.
+ * Implements `compact()` of a log that was opened with `openLog`, with as many passes (runs of the
+ * log cleaner) as a call needs. A pass begins between two appends and then runs concurrently with
+ * them. If a truncation or a deletion stops a pass, another one begins.
  */
 export class RequestedCompactions {
   readonly #writer: CompactedWriter
@@ -38,7 +42,10 @@ export class RequestedCompactions {
     this.#settings = settings
   }
 
-  /** Resolves when the calls so far have ended, and never rejects; undefined if there are none. */
+  /**
+   * A promise that resolves when all calls so far have ended, and never rejects; undefined if there
+   * are none.
+   */
   get drained(): Promise<void> | undefined {
     return this.#queue.drained
   }
@@ -57,7 +64,7 @@ export class RequestedCompactions {
     }
     return (this.#next ??= this.#queue.enqueue(async () => {
       this.#next = undefined
-      // The threads that unpack large batches do not keep the process alive.
+      // The timer keeps the process alive, which the threads that decompress large batches do not.
       const keepAlive = setTimeout(() => undefined, MAX_INT32)
       try {
         await this.#compact(cleanup)
@@ -70,7 +77,10 @@ export class RequestedCompactions {
     }))
   }
 
-  /** Lets the calls finish. One that would wait for a read rejects, because the program may be closing the log to end that read. */
+  /**
+   * Waits for the pending calls. A call that would have to wait for a read rejects, because the
+   * application may be closing the log in order to end that read.
+   */
   async close(): Promise<void> {
     this.#isClosing = true
     await this.drained
@@ -101,7 +111,10 @@ export class RequestedCompactions {
     }
   }
 
-  /** Tells the program where replaced records may still be on the disk. */
+  /**
+   * Reports where replaced records may still be on the disk after a compaction. An open transaction
+   * is an error, whereas `min.compaction.lag.ms` and backups cause a note.
+   */
   #reportRest(reached: bigint, goal: bigint): void {
     const { dir, fs, lastStableOffset } = this.#writer.log
     const { onNote } = this.#settings

@@ -1,4 +1,7 @@
-/** Copies records out of a reader's buffers, so that a program can keep them. */
+/**
+ * Copies records out of a reader's buffers, which are reused, so that the caller of
+ * `RecordLog.read` or `get` can keep them.
+ */
 import { bufferIn } from '../../base/bytes/views.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { ConsumeOptions } from '../../sources/read/consume.ts'
@@ -6,13 +9,19 @@ import type { RecordWindow } from '../../sources/read/record-window.ts'
 import { windowOf } from '../../sources/read/selected-records.ts'
 import type { StoredRecord } from './record-log.ts'
 
-/** Neighbours share a copy of this size, which is all that a small record keeps in memory. */
+/**
+ * Neighbouring records share one copy of about this size. A small record that the caller keeps
+ * therefore retains no more memory than this.
+ */
 const COPY_BYTES = 16 * 1024
-/** Reading stops once it has so many bytes of records, after decompression. */
+/** Reading ahead stops after this many bytes of decompressed records. */
 const READ_AHEAD_BYTES = 64 * 1024
 const NO_HEADERS: StoredRecord['headers'] = Object.freeze([])
 
-/** The options with which `consume` adds the next records to a list, and then stops. */
+/**
+ * Returns the options that make `consume` (sources/read/consume.ts) append copies of the next
+ * records to `records`, and then stop.
+ */
 export function copyingInto(
   records: StoredRecord[],
 ): Pick<ConsumeOptions, 'take' | 'takeWindow' | 'onPassed' | 'yieldToEventLoop'> {
@@ -35,6 +44,10 @@ export function copyingInto(
   }
 }
 
+/**
+ * Appends copies of the selected records of a window, which holds the records of consecutive
+ * batches as rows of one buffer.
+ */
 function copyWindow(window: RecordWindow, records: StoredRecord[]): void {
   const { table } = window
   const { buffer, byteOffset } = table.bytes

@@ -1,7 +1,10 @@
+/**
+ * The checks and the segment removal of `deleteRecords`, for a log that was opened with `openLog`.
+ */
 import { OffsetOutOfRangeError, PolicyViolationError } from '../../base/errors.ts'
 import type { Log } from '../../storage/index.ts'
 
-/** Throws where Kafka refuses to raise the log start. */
+/** Throws if Kafka's DeleteRecords would refuse to raise the log start to `offset`. */
 export function ensureDeletable(log: Log, offset: bigint): void {
   const { dir: file, logEndOffset } = log
   if (!log.config.delete) {
@@ -21,7 +24,10 @@ export function ensureDeletable(log: Log, offset: bigint): void {
   }
 }
 
-/** Removes the segments that lie wholly below an offset, and none that only retention would. */
+/**
+ * Removes the segments that lie wholly below `offset`. Later segments stay, even if retention would
+ * remove them.
+ */
 export function deleteSegmentsBelow(log: Log, offset: bigint): void {
   const most = log.segments.findLastIndex(({ baseOffset }) => baseOffset <= offset)
   if (most <= 0) return

@@ -6,18 +6,22 @@ import { inputOf, timeOf } from './arguments.ts'
 import type { RecordToAppend } from './record-log.ts'
 
 const MEMORY_BYTES = 1024 * 1024
-/** With less room than this, the next batch gets new memory. */
+/** When less than this is left of the shared buffer, the next batch gets a new buffer. */
 const LEAST_ROOM_BYTES = 16 * 1024
 
+/** The batches of one `append` call. */
 export interface EncodedCall {
   readonly batches: readonly Buffer[]
-  /** The records have the present time and need no keys, so the log need not check them. */
+  /**
+   * Whether the log may skip validating the records, because they all have the current time and the
+   * topic needs no keys.
+   */
   readonly trustsRecords: boolean
 }
 
 /**
- * Turns the records of each call into batches. They lie one after the other in shared memory,
- * because an allocation costs more than a small batch.
+ * Encodes the records of each `append` call of `openLog` as batches. The batches lie one after the
+ * other in a shared buffer, because an allocation costs more than encoding a small batch.
  */
 export class CallEncoder {
   readonly #compressionType: CompressionType
@@ -26,7 +30,10 @@ export class CallEncoder {
   readonly #needsKeys: boolean
   #memory = new ArrayBuffer(MEMORY_BYTES)
   #usedBytes = 0
-  /** The calls of one millisecond share its bigint. */
+  /**
+   * The current time as a number and as a bigint, so that the calls of one millisecond share the
+   * bigint.
+   */
   #time = { ms: 0, now: 0n }
 
   constructor(config: LogConfig, compression: CompressionType) {
@@ -37,7 +44,11 @@ export class CallEncoder {
     this.#maxBatchBytes = Math.min(config.maxMessageBytes, config.segmentBytes)
   }
 
-  /** Throws InvalidArgumentError. A record that is too large gets a batch, which the log refuses. */
+  /**
+   * Encodes records into as few batches as the size limit allows. Throws InvalidArgumentError for
+   * an invalid record. A record that is too large gets a batch of its own, which the log then
+   * refuses.
+   */
   encode(records: readonly RecordToAppend[]): EncodedCall {
     const ms = Date.now()
     if (ms !== this.#time.ms) this.#time = { ms, now: BigInt(ms) }
@@ -56,13 +67,14 @@ export class CallEncoder {
       }
       const batch = builder.build() as Buffer
       const excess = batch.length - this.#maxBatchBytes
-      // A codec makes random bytes a little longer, so that fewer records may fit.
+      // A codec makes incompressible bytes a little longer, so the batch is built again with fewer
+      // records.
       if (excess > 0 && builder.count > 1) {
         maxBytes = builder.uncompressedSize - excess
         continue
       }
       if (this.#compressionType === 'none') this.#usedBytes += batch.length
-      // Most calls have one batch, and a list that grows would set aside room for many.
+      // Most calls have one batch. The literal saves the spare room that `push` would allocate.
       if (builder.count === records.length) return { batches: [batch], trustsRecords }
       batches.push(batch)
       start += builder.count
@@ -70,7 +82,9 @@ export class CallEncoder {
     return { batches, trustsRecords }
   }
 
-  /** Lets the next batches overwrite all earlier ones. */
+  /**
+   * Lets the next batches overwrite all earlier ones. Call it only when those have been written.
+   */
   reuseMemory(): void {
     this.#usedBytes = 0
   }

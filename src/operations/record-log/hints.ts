@@ -1,9 +1,16 @@
+/**
+ * Rewrites the hints of errors for the callers of `openLog`. A hint is the advice that comes with
+ * an error, and most hints name flags of the command line, which an application does not have.
+ */
 import { type ErrorCode, KafkatsError } from '../../base/errors.ts'
 import { finishHint } from '../../sources/hints.ts'
 import { isOutOfSpace } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
-/** These take the place of hints that name the flags of a command. */
+/**
+ * The hints for callers of `openLog`, by error code. They replace hints that name the flags of a
+ * command.
+ */
 const HINTS: Partial<Record<ErrorCode, string>> = {
   KAFKATS_LOSS_NOT_ACCEPTED:
     '"kafkats verify" on the directory names the repair; readOnly: true reads up to the damage, and acceptLoss: true accepts the loss',
@@ -14,14 +21,20 @@ const HINTS: Partial<Record<ErrorCode, string>> = {
   KAFKATS_OFFSET_OUT_OF_RANGE: 'logStartOffset and logEndOffset give the offsets of the log',
 }
 
-/** Words the hint of an error of opening, appending or reading for a program. */
+/**
+ * Gives an error from opening, appending or reading the hint that suits an application, and returns
+ * the same error.
+ */
 export function forProgram(error: unknown): Error {
   if (!(error instanceof KafkatsError)) return error as Error
   finishHint(error, {})
   return Object.assign(error, { hint: HINTS[error.code] ?? error.hint })
 }
 
-/** Retention cannot make room before the log is open. */
+/**
+ * Like {@link withLibraryHint}, with a special hint for a full disk, because retention cannot free
+ * space before the log is open.
+ */
 export function forOpening(error: unknown, dir: string): Error {
   if (!isOutOfSpace(error)) return forProgram(error)
   const hint = `opening needs about 2 MiB for the lock, the indexes and a backup of an incomplete batch, and runs retention only then; free that much, or remove old segments with "kafkats retain ${shellQuoted(dir)} --config retention.bytes=… --no-backup"`

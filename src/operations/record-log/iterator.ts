@@ -1,11 +1,13 @@
 import type { LogReader } from './reader.ts'
 import type { StoredRecord } from './record-log.ts'
 
+/** Ends the read of each iterator that is garbage collected. */
 const DROPPED = new FinalizationRegistry<LogReader>((reader) => reader.onDropped())
 
 /**
- * A read as its program holds it. The log refers only to the reader behind it, so the garbage
- * collector finds an iterator that the program has dropped, and its read ends.
+ * The iterator that `RecordLog.read` returns. It only forwards to a `RecordLogReader`. The log
+ * refers to that reader and never to this wrapper, so the garbage collector can collect an iterator
+ * that the application has dropped, and the read then ends and closes its files.
  */
 export class RecordIterator implements AsyncIterableIterator<StoredRecord> {
   readonly #reader: LogReader

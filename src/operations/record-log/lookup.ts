@@ -1,3 +1,8 @@
+/**
+ * The fast path of `RecordLog.get`, which finds one record through the offset index of the open
+ * log. Anything unusual is left to the general reader (operations/record-log/reader.ts), which
+ * handles damage, lost offsets and transactions.
+ */
 import { countWhile } from '../../base/collections/count-while.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
@@ -5,16 +10,20 @@ import { BatchScanner, type Log, type LogSegment } from '../../storage/index.ts'
 import { copyRecord } from './copies.ts'
 import type { StoredRecord } from './record-log.ts'
 
-/** The first read of a walk takes so much beyond one interval of the index. */
+/** The first read of a scan from an index entry covers one index interval plus this many bytes. */
 const EXTRA_BYTES = 1024
-/** A larger size may be a damaged one, for which no memory is to be allocated. */
+/**
+ * The largest batch that is read here. A larger size field may be damaged, and must not cause a
+ * large allocation.
+ */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024
 /** Offsets below this are exact as numbers. */
 const MAX_OFFSET = 2n ** 52n
 
 /**
- * Finds a record through the writer's index. It judges nothing: for a missing record, and for a
- * batch that is unusual in any way, it returns undefined, and the caller reads the offset.
+ * Finds the record at `offset` through the writer's offset index. Returns undefined if the record
+ * is missing, or if its batch is unusual in any way. That proves nothing: the caller must then read
+ * the offset with the general reader.
  */
 export function findOrdinaryRecord(log: Log, offset: bigint): StoredRecord | undefined {
   const { segments } = log
@@ -30,8 +39,9 @@ export function findOrdinaryRecord(log: Log, offset: bigint): StoredRecord | und
 }
 
 /**
- * Each large batch has an entry with its last offset, so the batch is the one of the entry after
- * `slot`. This saves reading the batch before it.
+ * Looks for the record in the batch that the index entry after `slot` points to. Each large batch
+ * has an entry of its own with its last offset, so in a log of large batches this saves reading the
+ * preceding batch. Returns undefined if the record is not there.
  */
 function inNextEntry(
   log: Log,
@@ -59,7 +69,10 @@ function inNextEntry(
   }
 }
 
-/** @param slot -1 for the start of the segment */
+/**
+ * Looks for the record by scanning the batch headers from an index entry on.
+ * @param slot the number of the entry, or -1 for the start of the segment
+ */
 function walkFromEntry(
   log: Log,
   segment: LogSegment,
@@ -91,6 +104,10 @@ function scannerOf({ file, size }: LogSegment, start: number, readTo: number): B
   return new BatchScanner(file, { start, readTo, end: size, read: 'headers', readsAtOnce: true })
 }
 
+/**
+ * Whether the leader epoch in a batch's header, which no checksum covers, is the one that the epoch
+ * cache has for its offsets.
+ */
 function hasListedEpoch(
   { leaderEpochs }: Log,
   { lastOffset, partitionLeaderEpoch }: RecordBatch,
@@ -101,7 +118,11 @@ function hasListedEpoch(
   )
 }
 
-/** @param place.expected the offset after the batch before */
+/**
+ * Returns the record at `offset` from a batch, or undefined if the batch is transactional, too
+ * large, or has a doubtful header. Throws for a wrong checksum.
+ * @param place.expected the offset after the preceding batch
+ */
 function recordIn(
   log: Log,
   scanner: BatchScanner,
@@ -121,14 +142,15 @@ function recordIn(
   batch.ensureValid()
   const found = recordAt(batch, Number(offset - baseOffset))
   if (baseOffset === expected) return found
-  // No checksum covers a base offset, so after a gap the next batch has to agree.
+  // No checksum covers a base offset. After a gap it is trusted only if the next batch begins above
+  // this one's end.
   const next = scanner.nextLazy()
   return next instanceof RecordBatch && next.baseOffset > lastOffset ? found : undefined
 }
 
 function recordAt(batch: RecordBatch, offsetDelta: number): StoredRecord | undefined {
   const cursor = batch.cursor()
-  // Unless a compaction has removed records, the delta is the number of those before it.
+  // Unless compaction has removed records from the batch, a record's offset delta is its index.
   if (batch.count === batch.lastOffsetDelta + 1) cursor.skip(offsetDelta)
   while (cursor.next()) {
     if (cursor.offsetDelta !== offsetDelta) continue

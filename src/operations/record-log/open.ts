@@ -1,3 +1,8 @@
+/**
+ * The entry of the public function `openLog`, and the `RecordLog` that it returns. That object only
+ * checks arguments and delegates: changes go to a `LogWriter`, and each read is a
+ * `RecordLogReader`. A read-only log has no writer.
+ */
 import { InvalidArgumentError, LogClosedError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import { damageNotes } from '../../sources/locate/damage-notes.ts'
 import { notesOnPartition } from '../../sources/locate/passed-over-note.ts'
@@ -22,7 +27,7 @@ import { StoredLog, partitionAt } from './stored-log.ts'
 import { findOrdinaryRecord } from './lookup.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 
-/** `openLog`, on any file system. */
+/** Implements `openLog` of index.ts, on any file system. */
 export async function openRecordLog(
   path: string,
   options: OpenLogOptions = {},
@@ -96,6 +101,9 @@ class OpenRecordLog implements RecordLog {
     return found
   }
 
+  /**
+   * The slow path of `get`, which uses the general reader and so reports damage and lost offsets.
+   */
   async #readOne(offset: bigint): Promise<StoredRecord | undefined> {
     try {
       for await (const record of new LogReader(this.#log, { offset, untilOffset: offset + 1n }))

@@ -1,3 +1,7 @@
+/**
+ * Opens the partition directory of a writable `openLog`: it refuses unsuitable paths, takes the
+ * lock, recovers the log, and reports what recovery has removed.
+ */
 import { basename, dirname } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
@@ -16,10 +20,14 @@ import type { LogSettings } from './arguments.ts'
 import { asksForCleanup, asksForCompaction } from './cleanup.ts'
 import { placeNotes } from './place-notes.ts'
 
-/** All logs of a program share these descriptors, and leave the others to its own work. */
+/**
+ * The maximum number of file descriptors that all logs of `openLog` share. The other descriptors
+ * are left to the application.
+ */
 const MAX_OPEN_FILES = 128
 const POOLS = new WeakMap<FileSystem, DescriptorPool>()
 
+/** Returns the pool of file descriptors that all logs on a file system share. */
 export function poolOn(fs: FileSystem): DescriptorPool {
   const pool =
     POOLS.get(fs) ?? new DescriptorPool(fs, Math.min(MAX_OPEN_FILES, descriptorShares().logs / 2))
@@ -27,7 +35,10 @@ export function poolOn(fs: FileSystem): DescriptorPool {
   return pool
 }
 
-/** Opens or creates a program's partition as `append` does, and makes all that is in it durable. */
+/**
+ * Opens or creates a partition directory as the `append` command does, and syncs everything that is
+ * already in it.
+ */
 export function openDurably(
   fs: FileSystem,
   path: string,
@@ -59,7 +70,8 @@ export function openDurably(
   })
   const { log, cut } = leader.writer
   try {
-    // A process that was killed may have left records and names that are not on the disk yet.
+    // A writer that was killed may have left records and directory entries that are only in the
+    // page cache.
     log.flush()
     fs.syncDirectory(dir)
     if (log.logEndOffset === 0n) fs.syncDirectory(dirname(dir))

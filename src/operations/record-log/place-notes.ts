@@ -4,7 +4,11 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import { isAsideNameOf, STRAY_FOLDER_SUFFIX } from '../../storage/index.ts'
 import type { Leader } from '../append/leader.ts'
 
-/** What a broker has done to a program's partition in a log directory. */
+/**
+ * Returns a message for the caller of `openLog` if its partition is empty because a broker has
+ * retired an earlier directory of the same name, by renaming it to `-stray`. The message says how
+ * to bring that log back. The list is empty otherwise, and outside a broker's log directory.
+ */
 export function placeNotes({ place: { fs, dir, node }, writer }: Leader): string[] {
   if (node === undefined) return []
   const root = dirname(dir)

@@ -1,3 +1,7 @@
+/**
+ * Polls a partition directory for changes by another process, so that a read-only `openLog` can
+ * follow the log.
+ */
 import { dirname, join } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import { clearInterval, setInterval } from '../../base/platform/timers.ts'
@@ -5,15 +9,18 @@ import { logNamesIn } from '../../sources/scan/partition-listing.ts'
 import { type FileSystem, REPLICATION_OFFSET_CHECKPOINT_NAME } from '../../storage/index.ts'
 
 const POLL_MS = 50
-/** Two changes within one tick of the file system's clock look like one, so a change is reported again after so many polls. */
+/**
+ * The numbers of unchanged polls after which the last change is reported again, because two changes
+ * within one tick of the file system's clock look like one.
+ */
 const REPEATS_AFTER = [1, 42]
 
 const POLLS = new WeakMap<FileSystem, Map<string, Poll>>()
 
 /**
- * Calls a function whenever another process may have changed a partition directory. All who watch
- * one directory share a poll, which does not keep the process alive.
- * @returns ends the calls
+ * Calls `onChange` whenever another process may have changed a partition directory. All watchers of
+ * one directory share a timer, which does not keep the process alive.
+ * @returns a function that stops the calls
  */
 export function watchPartition(fs: FileSystem, dir: string, onChange: () => void): () => void {
   const polls = POLLS.get(fs) ?? new Map<string, Poll>()
@@ -33,7 +40,12 @@ class Poll {
   readonly #fs: FileSystem
   readonly #dir: string
   #lastLog = ''
+  /**
+   * The inode, size and modification time of the watched paths at the last poll; undefined if that
+   * poll failed.
+   */
   #seen: string | undefined
+  /** The number of polls since the last change. */
   #quietCount = 0
 
   constructor(fs: FileSystem, dir: string) {
@@ -43,7 +55,8 @@ class Poll {
 
   #look(): void {
     const [fs, dir] = [this.#fs, this.#dir]
-    // The slash follows a link, and the high watermark bounds read_committed.
+    // The trailing slash makes `stat` follow a symbolic link. The checkpoint is watched because its
+    // high watermark bounds `read_committed`.
     const paths = [
       `${dir}/`,
       join(dir, this.#lastLog),
@@ -59,7 +72,8 @@ class Poll {
       this.#seen = seen
       this.#lastLog = logNamesIn(fs.list(dir)).at(-1) ?? ''
     } catch (error) {
-      // The readers meet the same failure, and decide what it means.
+      // The listeners are called anyway. Their reads run into the same failure, and decide what it
+      // means.
       if (!(error instanceof KafkatsError)) throw error
       this.#seen = undefined
     }

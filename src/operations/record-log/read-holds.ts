@@ -1,33 +1,49 @@
+/**
+ * Read pins, which keep the log cleaner of `openLog` from removing records that a read of the same
+ * log still needs. Each read with `follow` has a pin. A pass is one run of the cleaner
+ * (operations/record-log/cleanup.ts).
+ */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { performance } from '../../base/platform/timers.ts'
 
-/** A read that has been behind the log end for so long gets a note if it holds a pass back. */
+/** A read that has been behind the log end for this long causes a warning if it blocks a pass. */
 export const LONG_HOLD_MS = 60_000
 
-/** What a read has yet to take from the disk. */
+/** The part of the log that a read has not yet fetched from the disk. */
 export interface Unread {
   readonly nextOffset: bigint
-  /** Undefined if it follows the log without an end. */
+  /** The exclusive end of the read; undefined if it follows the log without an end. */
   readonly endOffset: bigint | undefined
-  /** It also leaves out the records from a time on, whose offsets are not known. */
+  /** Whether the read also has an end time, whose offset is not known. */
   readonly endsByTime: boolean
 }
 
-/** The claim of one read that follows on the records that it has yet to take. */
+/** The pin of one read that follows the log, on the records that it has not yet fetched. */
 export class ReadHold {
   readonly unread: () => Unread
-  /** When the read began, or last had every record of the log. */
+  /**
+   * The time, by `performance.now()`, at which the read began or was last caught up with the log
+   * end.
+   */
   behindSinceMs = performance.now()
-  /** The passes beside the read have marked tombstones below this offset, the first at this time. */
+  /**
+   * The tombstones that passes have marked for removal during this read: all are below the offset
+   * `below`, and the first were marked at the time `at`. Undefined if no pass has run.
+   */
   marked: { readonly below: bigint; readonly at: bigint } | undefined
   hasLimitedPass = false
+  /** Whether the application was warned that this read blocks compaction. */
   isNoted = false
 
   constructor(unread: () => Unread) {
     this.unread = unread
   }
 
-  /** A record from this offset on must replace none that the read has yet to take. */
+  /**
+   * The offset up to which a pass may compact; undefined if there is no limit. A record from this
+   * offset on must not replace one that the read has yet to fetch, because the read would then get
+   * neither.
+   */
   get end(): bigint | undefined {
     const { nextOffset, endOffset, endsByTime } = this.unread()
     return endsByTime ? nextOffset : endOffset
@@ -40,13 +56,14 @@ interface Pass {
 }
 
 /**
- * Keeps a writer's cleaner from removing what the writer's own followers need. A read that does not follow holds its files
- * instead, which a follower cannot do, because the segments that it waits for do not exist yet.
+ * The pins of all reads that follow one log. A read that does not follow keeps its files open
+ * instead (sources/scan/held-files.ts). A following read cannot do that, because the segments that
+ * it waits for do not exist yet.
  *
- * - A pass takes no record beyond the end of such a read. If that read ends by time, a pass takes
- *   only the records that the read has passed.
- * - A pass removes no tombstone ahead of a read that may have yielded the key's earlier value.
- *   That is the only claim of a read without an end.
+ * - A pass does not compact beyond the end offset of a pinned read. If that read has an end time, a
+ *   pass compacts only the records that the read has already fetched.
+ * - A pass removes no tombstone ahead of a read that may have yielded the key's earlier value. This
+ *   is the only limit that a read without an end imposes.
  */
 export class ReadHolds {
   readonly #holds = new Set<ReadHold>()
@@ -69,7 +86,10 @@ export class ReadHolds {
     if (this.#holds.delete(hold) && hold.hasLimitedPass) this.#onFreed()
   }
 
-  /** How far the reads let a pass go that would otherwise end at an offset. */
+  /**
+   * Returns the offset up to which the pins allow a pass that would otherwise end at `endOffset`.
+   * Each pin that lowers it is flagged with `hasLimitedPass`.
+   */
   limit(endOffset: bigint, now: bigint): bigint {
     let least = endOffset
     for (const hold of this.#holds) {
@@ -81,7 +101,10 @@ export class ReadHolds {
     return least
   }
 
-  /** The reads that are long behind, keep a pass from an offset, and have had no note yet. */
+  /**
+   * Returns the pins that keep a pass from reaching `endOffset`, whose reads have been behind for
+   * over `LONG_PIN_MS`, and for which no warning was given yet.
+   */
   longHolds(endOffset: bigint, now: bigint): ReadHold[] {
     return [...this.#holds].filter(
       (hold) =>
@@ -91,12 +114,15 @@ export class ReadHolds {
     )
   }
 
-  /** Whether a read forbids a pass up to an offset even if that pass keeps the tombstones. */
+  /** Whether a pin forbids a pass up to `endOffset`, even if that pass keeps all tombstones. */
   anyEndsBefore(endOffset: bigint): boolean {
     return this.#holds.values().some(({ end = endOffset }) => end < endOffset)
   }
 
-  /** The offset from which reads need tombstones that a pass might remove now; undefined if they need none. */
+  /**
+   * Returns the offset from which reads still need tombstones that have expired, and that a pass
+   * would therefore remove; undefined if they need none.
+   */
   neededTombstonesFrom(now: bigint): bigint | undefined {
     let least: bigint | undefined
     for (const hold of this.#holds)
@@ -127,7 +153,10 @@ export class ReadHolds {
   }
 }
 
-/** A pass removes the values before a tombstone, and marks it for removal by a later pass. */
+/**
+ * Records in a pin that a pass marks tombstones. A pass removes the values before a tombstone, and
+ * marks the tombstone for removal by a later pass, after `delete.retention.ms`.
+ */
 function mark(hold: ReadHold, { endOffset, now }: Pass): void {
   const { below = 0n, at = now } = hold.marked ?? {}
   hold.marked = {

@@ -3,8 +3,8 @@ import type { CompressionType } from '../../records/compression.ts'
 
 export interface OpenLogOptions {
   /**
-   * Whether an append waits until its records are on the disk; true by default. Without that they
-   * survive the process, but not a power cut.
+   * Whether an append waits until its records are on the disk; true by default. With false,
+   * appended records survive a crash of the process, but not a power cut.
    */
   readonly sync?: boolean | undefined
   /** The codec of new batches; `none` by default. */
@@ -24,8 +24,8 @@ export interface OpenLogOptions {
   /** Opens a damaged log even if its recovery removes valid records, and reads past lost segments. */
   readonly acceptLoss?: boolean | undefined
   /**
-   * Takes each note, such as what opening has removed. By default a note is a process warning with
-   * the code `KAFKATS_LOG_NOTE`.
+   * Receives each note, which is a message that is no error, such as a report of the bytes that
+   * recovery has removed. By default a note is a process warning with the code `KAFKATS_LOG_NOTE`.
    */
   readonly onNote?: ((text: string) => void) | undefined
 }
@@ -36,7 +36,7 @@ export type RecordField = string | Uint8Array | null | undefined
 export interface RecordToAppend {
   readonly key?: RecordField
   readonly value?: RecordField
-  /** In a list, a name can occur more than once. */
+  /** The headers, as an object or as a list. In a list, a name can occur more than once. */
   readonly headers?:
     | Readonly<Record<string, RecordField>>
     | Iterable<
@@ -59,32 +59,35 @@ export interface StoredRecord {
 }
 
 export interface AppendLogOptions {
-  /** The offset that the first record must get. Earlier calls count even if they have not finished. */
+  /**
+   * The offset that the first record must get. Earlier calls of `append` count even if they have
+   * not finished.
+   */
   readonly expectedOffset?: bigint | number | undefined
 }
 
 export interface AppendedOffsets {
   readonly firstOffset: bigint
-  /** It is included. For an empty list it is one below `firstOffset`. */
+  /** The offset of the last appended record. For an empty list it is one below `firstOffset`. */
   readonly lastOffset: bigint
 }
 
 export interface ReadLogOptions {
   /** Begin at this offset; at the log start by default. */
   readonly offset?: bigint | number | undefined
-  /** Begin so many records before the end, in place of `offset` and `timestamp`. */
+  /** Begin this many records before the end. It cannot be combined with `offset` or `timestamp`. */
   readonly last?: bigint | number | undefined
   /** Stop before this offset. */
   readonly untilOffset?: bigint | number | undefined
-  /** Only records of this time or later. */
+  /** Read only records of this time or later. */
   readonly timestamp?: bigint | number | Date | undefined
-  /** Only records before this time. */
+  /** Read only records before this time. */
   readonly untilTimestamp?: bigint | number | Date | undefined
   /** By default all committed records are read. `read_uncommitted` adds the others, and `read_committed` ends at the last stable offset. */
   readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
   /** Wait for new records until the loop is left, the log is closed or the signal aborts. */
   readonly follow?: boolean | undefined
-  /** Its abort rejects the read with its reason. */
+  /** A signal whose abort rejects the read with the signal's reason. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -111,7 +114,10 @@ export interface RecordLog extends AsyncDisposable {
    * fit `max.message.bytes`, they are one batch, which survives a crash whole or not at all.
    */
   append(records: RecordToAppend | readonly RecordToAppend[]): Promise<AppendedOffsets>
-  /** Appends on a condition. If that does not hold, it rejects with OffsetConflictError and writes nothing. */
+  /**
+   * Appends only if the first record gets `options.expectedOffset`. Otherwise it rejects with
+   * OffsetConflictError and writes nothing.
+   */
   append(
     records: RecordToAppend | readonly RecordToAppend[],
     options: AppendLogOptions | undefined,

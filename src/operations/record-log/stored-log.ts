@@ -1,3 +1,7 @@
+/**
+ * Gives the readers of `openLog` the offsets and the files of their log, whether its writer is in
+ * this process or in another one.
+ */
 import { NotAPartitionError, type KafkatsError } from '../../base/errors.ts'
 import { HeldTopics } from '../../sources/locate/held-topics.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
@@ -18,12 +22,19 @@ import { watchPartition } from './poll.ts'
 import type { LogWriter } from './writer.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 
-/** The files of one read. Its passes share those that the first one has held, so close it. */
+/**
+ * The files of one read. The read's first pass pins them, which keeps them open
+ * (sources/scan/held-files.ts), and its later passes share them. Close it to release them.
+ */
 export interface LogFiles extends Pick<RecordSource, 'isBeingWritten'> {
   readonly reader: FolderReader
   close(): void
 }
 
+/**
+ * Resolves a path that must be a partition directory with a log, and throws NotAPartitionError
+ * otherwise.
+ */
 export function partitionAt(fs: FileSystem, path: string): PartitionPath {
   const found = resolvePath(path, fs)
   if (found.kind === 'partition') return needLog(found)
@@ -33,10 +44,13 @@ export function partitionAt(fs: FileSystem, path: string): PartitionPath {
   })
 }
 
-/** A program's log as its readers find it. Without a writer in this process, the files are asked each time. */
+/**
+ * A log as its readers see it. With a writer in this process, the offsets come from that writer.
+ * Otherwise they are read from the files at each access.
+ */
 export class StoredLog {
   readonly dir: string
-  /** Undefined if the log is read-only. */
+  /** The log's writer; undefined if the log is read-only. */
   readonly writer: LogWriter | undefined
   readonly #fs: FileSystem
   readonly #isCleaned: boolean
@@ -63,12 +77,15 @@ export class StoredLog {
     )
   }
 
-  /** The compaction of this process, which the reads that follow hold back; undefined if there is none. */
+  /**
+   * The cleanup of this process if it compacts the log, so that reads with `follow` must pin their
+   * records; undefined otherwise.
+   */
   get ownCompaction(): Cleanup | undefined {
     return this.#isCleaned ? this.writer?.cleanup : undefined
   }
 
-  /** Lists the directory as it is now. */
+  /** Lists the directory as it is now, for one read. */
   openFiles(): LogFiles {
     const { dir, writer } = this
     if (writer?.log.isOpen === true) writer.log.ensureInPlace()
@@ -81,11 +98,19 @@ export class StoredLog {
     }
   }
 
-  /** The log's own writer leaves no incomplete batch, so its readers take one as damage. */
+  /**
+   * Whether the incomplete batch that an error names is the torn end that a killed writer leaves,
+   * and not damage. A writer in this process leaves no incomplete batch, so with one the answer is
+   * always false.
+   */
   readonly isTorn = ({ file = '', position = 0 }: KafkatsError): boolean =>
     this.writer === undefined && (position > 0 || beginsLikeLog(this.#fs, file))
 
-  /** Reports the changes of another process. The log's own writer tells its readers itself. */
+  /**
+   * Calls `onChange` when another process may have changed the log, and returns a function that
+   * stops that. Returns undefined if the writer is in this process, which notifies its readers
+   * directly.
+   */
   watch(onChange: () => void): (() => void) | undefined {
     return this.writer === undefined ? watchPartition(this.#fs, this.dir, onChange) : undefined
   }

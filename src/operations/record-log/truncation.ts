@@ -1,3 +1,7 @@
+/**
+ * The two steps of `truncate` for a log that was opened with `openLog`: finding the new log end,
+ * and removing the records after it.
+ */
 import { highest } from '../../base/collections/highest.ts'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import type { Log, PartitionWriter } from '../../storage/index.ts'
@@ -5,8 +9,9 @@ import { cutEnd, endOfEpoch } from '../repair/truncate.ts'
 import type { EndGoal } from './arguments.ts'
 
 /**
- * The offset of a goal. Throws where Kafka would remove more than was asked for.
- * @param epoch that of new batches, which may have no records yet
+ * Returns the offset at which the log is to end. Throws where Kafka would remove more than was
+ * asked for: for an offset below the log start, or inside a batch.
+ * @param epoch the leader epoch of new batches, which may have no records yet
  */
 export function truncationOffset(log: Log, goal: EndGoal, epoch: number): bigint {
   const { dir: file, logEndOffset } = log
@@ -39,7 +44,10 @@ export function truncationOffset(log: Log, goal: EndGoal, epoch: number): bigint
   )
 }
 
-/** Truncates a log that stays open, so that a crash may follow at any time. */
+/**
+ * Truncates a log that stays open. No clean close follows, so the stored offsets are kept valid for
+ * a crash at any time.
+ */
 export function truncateOpenLog(
   writer: PartitionWriter,
   offset: bigint,

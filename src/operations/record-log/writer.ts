@@ -30,38 +30,45 @@ import { truncateOpenLog, truncationOffset } from './truncation.ts'
 import { Checkpointer } from './checkpointer.ts'
 import { ensureDeletable, deleteSegmentsBelow } from './deletion.ts'
 
+/** A queued call of `append`. */
 interface AppendCall extends EncodedCall {
   readonly expectedOffset: bigint | undefined
   readonly resolve: (offsets: AppendedOffsets) => void
   readonly reject: (error: unknown) => void
   /**
-   * It is set at the call's turn, and delivered after the sync. So the caller of a conflict can read
-   * the records that came first, and learns of their failure instead if they are not stored.
+   * The outcome of the call; undefined until it is written, and for a call that the log has
+   * refused. It is delivered only after the sync. The caller of a conflict can therefore read the
+   * records that came first, and gets their failure instead if they could not be stored.
    */
   result: AppendedOffsets | OffsetConflictError | undefined
 }
 
-/** Appends that follow each other and share a write and a sync, or other work that never rejects. */
+/**
+ * One entry of the writer's queue: consecutive appends, which share a write and a sync, or a
+ * function that never rejects.
+ */
 type Job = AppendCall[] | (() => Promise<void>)
 
-/** What the readers of a log have to learn. */
+/** A change of the log that the writer reports to its readers. */
 export type LogChange = 'appended' | 'truncated' | 'deleted' | 'failed'
 
 /**
- * Runs the calls that change a program's log, one job at a time.
+ * The writer of a log that was opened with `openLog`. It queues the calls that change the log, and
+ * runs one job at a time. Appends that are queued together are written and synced as a group.
  *
  * - An append syncs only the active segment's `.log`. A roll syncs the older segment, and recovery
  *   rebuilds the indexes from the recovery point on.
- * - Storing the recovery point, and the timer's compaction, run beside the jobs. A truncation and
- *   the close end them first.
- * - The passes of `compact()` run beside the jobs too, and the close waits for them.
- * - A failure releases the lock at once, so that the program can open the log again.
+ * - Storing the recovery point, and the compaction that the timer starts, run concurrently with the
+ *   jobs. A truncation and the close end them first.
+ * - The cleaner's passes for `compact()` also run concurrently with the jobs, and the close waits
+ *   for them.
+ * - A failure releases the lock at once, so that the application can open the log again.
  */
 export class LogWriter {
   readonly log: Log
   /** The offset after the last append that has finished. */
   endOffset: bigint
-  /** Undefined if the program has asked for neither retention nor compaction. */
+  /** Retention and compaction; undefined if the configs ask for neither. */
   readonly cleanup: Cleanup | undefined
   readonly compactions: RequestedCompactions
   readonly #leader: Leader
@@ -74,7 +81,10 @@ export class LogWriter {
   readonly #jobs: Job[] = []
   #isRunning = false
   #leaderEpoch: number
-  /** The log's clock stands still while calls are checked and written, so that both agree. */
+  /**
+   * The log's clock. It is set at the start of each job, so that the check of a call and its write
+   * see the same time.
+   */
   #now = BigInt(Date.now())
   #hasUnsyncedAppends = false
   #failure: unknown
@@ -120,10 +130,11 @@ export class LogWriter {
     )
   }
 
-  /** Finishes the opening. */
+  /** Finishes the opening: it updates the stored offsets, and runs the first cleanup. */
   start(): Promise<void> {
     return this.#inTurn(async () => {
-      // A lost log start is noted only once.
+      // If the stored log start was lost, the checkpoint is written anew, so that the next opening
+      // does not report that again.
       await this.#writing(() => this.#checkpointer.renew(this.#leader.hasLostStart))
       await this.#cleanUp()
       this.ensureSound()
@@ -141,7 +152,10 @@ export class LogWriter {
     })
   }
 
-  /** Throws for a record that cannot be encoded. Every other outcome goes to one of the functions. */
+  /**
+   * Encodes the records and queues their append. Throws for a record that cannot be encoded. Every
+   * other outcome goes to `resolve` or `reject`.
+   */
   append(
     records: readonly RecordToAppend[],
     expectedOffset: bigint | undefined,
@@ -178,7 +192,8 @@ export class LogWriter {
       const { log } = this
       this.ensureSound()
       ensureDeletable(log, offset)
-      // Only a batch in the active segment would confirm the log start beside a compaction.
+      // The stored log start is confirmed by the position of a batch, and a compaction moves all
+      // batches but those of the active segment. If that has none, the compaction is stopped first.
       if (this.#activeSegment.size === 0) await this.#endBackgroundWork()
       await this.#writing(async () => {
         if (offset > log.logStartOffset) await this.#raiseLogStart(offset)
@@ -188,7 +203,10 @@ export class LogWriter {
     })
   }
 
-  /** On a full disk the segments go first, to make room for the checkpoint. */
+  /**
+   * Stores a new log start. On a full disk the segments are deleted first, to make room for the
+   * checkpoint.
+   */
   async #raiseLogStart(offset: bigint): Promise<void> {
     try {
       await this.#checkpointer.raiseLogStart(offset)
@@ -204,7 +222,10 @@ export class LogWriter {
     return this.#inTurn(() => this.#writing(() => this.#syncResolved()))
   }
 
-  /** After a failure it rejects only if a resolved append may not be on the disk. */
+  /**
+   * Waits for the queued calls, syncs the log and releases its lock. After a failure it rejects
+   * only if an append that has resolved may not be on the disk.
+   */
   async close(): Promise<void> {
     await this.compactions.close()
     return this.#inTurn(async () => {
@@ -217,12 +238,16 @@ export class LogWriter {
     })
   }
 
-  /** Runs retention and compaction. With the timer, the compaction continues beside the next jobs. */
+  /**
+   * Runs retention and compaction. With `cleanupIntervalMs`, the compaction continues concurrently
+   * with the next jobs, and then sets the timer for the next run.
+   */
   async #cleanUp(): Promise<void> {
     const { cleanup } = this
     const { cleanupIntervalMs } = this.#settings
     if (cleanup === undefined || !this.log.isOpen) return
-    // The cleaner makes one pass at a time, and the appends must not wait for that of `compact()`.
+    // The cleaner runs one pass at a time, and appends must not wait for a pass of `compact()`. The
+    // cleanup is therefore queued again after those passes.
     const { drained } = this.compactions
     if (drained !== undefined) return void drained.then(() => this.#enqueue(() => this.#cleanUp()))
     await cleanup.begin(this.#now)
@@ -246,12 +271,13 @@ export class LogWriter {
     await this.#releaseIfFailed()
   }
 
-  /** Work that belongs to no call may have left the log unusable. */
+  /** Releases the log if background work, which has no call to reject, has left it unusable. */
   async #releaseIfFailed(cause = this.cleanup?.failure): Promise<void> {
     while (this.log.pending !== undefined) await this.log.pending
     if (!this.log.isOpen) await this.#fail(cause)
   }
 
+  /** Queues `work` as a job, and returns its result. */
   #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => this.#enqueue(() => work().then(resolve, reject)))
   }
@@ -263,7 +289,10 @@ export class LogWriter {
     nextTick(this.#runNext)
   }
 
-  /** A tick comes after all promise callbacks, so the callers of one job can all join the next. */
+  /**
+   * Runs the next job. `nextTick` comes after all pending promise callbacks, so the callers that
+   * one job has resolved can all add their appends to the next.
+   */
   readonly #runNext = (): void => {
     const pause = yieldToEventLoop()
     if (pause !== undefined) return void pause.then(this.#runNext)
@@ -274,6 +303,7 @@ export class LogWriter {
     void (Array.isArray(job) ? this.#commit(job) : job()).then(() => nextTick(this.#runNext))
   }
 
+  /** Writes and syncs a group of appends, and then resolves or rejects each call. */
   async #commit(calls: readonly AppendCall[]): Promise<void> {
     const { log } = this
     const segment = this.#activeSegment
@@ -309,14 +339,20 @@ export class LogWriter {
     }
   }
 
-  /** Lets other threads sync what a roll or the first batch of an epoch has to wait for. */
+  /**
+   * Starts the background syncs that a roll or the first batch of an epoch has to wait for. Returns
+   * undefined if none is needed.
+   */
   #prepare(bytes: number): Promise<void> | undefined {
     return this.log
       .prepareAppend({ bytes, leaderEpoch: this.#leaderEpoch, isWanted: () => true })
       ?.then(() => this.#settle())
   }
 
-  /** The log may refuse any call, so a condition is checked only after all earlier calls are written. */
+  /**
+   * Writes the calls in order, and checks each `expectedOffset`. The log may refuse any call, so
+   * that check is made only after all earlier calls are written.
+   */
   #writeInTurn(calls: readonly AppendCall[]): void {
     let start = 0
     for (let at = 0; at < calls.length; at++) {
@@ -340,7 +376,10 @@ export class LogWriter {
     if (start < calls.length) this.#write(start === 0 ? calls : calls.slice(start))
   }
 
-  /** Gives the calls their offsets, rejects those that the log refuses, and throws for a failure. */
+  /**
+   * Appends the batches of the calls, and sets each call's `result`. It rejects the calls that the
+   * log refuses, and throws if the log itself fails.
+   */
   #write(calls: readonly AppendCall[]): void {
     const { log } = this
     const leaderEpoch = this.#leaderEpoch
@@ -392,6 +431,7 @@ export class LogWriter {
     }
   }
 
+  /** Syncs the appends that have resolved without a sync, as they do with `sync: false`. */
   async #syncResolved(): Promise<void> {
     if (this.#hasUnsyncedAppends) await this.#sync()
     this.#hasUnsyncedAppends = false
@@ -403,6 +443,7 @@ export class LogWriter {
     if (this.#failure !== undefined) throw this.#failure as Error
   }
 
+  /** Runs work that writes to the disk, and fails the log if the work throws. */
   async #writing(work: () => Promise<void>): Promise<void> {
     this.ensureSound()
     try {
@@ -414,6 +455,10 @@ export class LogWriter {
     }
   }
 
+  /**
+   * Gives up the log after a failure: it stops the background work, rolls back the unfinished
+   * appends and releases the lock.
+   */
   async #fail(error: unknown): Promise<void> {
     if (this.#isAbandoned) return
     this.#isAbandoned = true
@@ -422,7 +467,8 @@ export class LogWriter {
     await this.#endBackgroundWork()
     clearTimeout(this.#timer)
     const { writer } = this.#leader
-    // A stored recovery point beyond the log end would prove a loss.
+    // The failed log is rolled back to its last finished append, but not below the stored recovery
+    // point. A recovery point beyond the log end would later be taken as proof of a loss.
     const vouchedEnd = (writer.offsets.recoveryPoint?.batch.lastOffset ?? -1n) + 1n
     this.log.failFrom(highest(this.endOffset, vouchedEnd))
     try {

@@ -1,16 +1,23 @@
 import type { Int64 } from './int64.ts'
 
-/** Below so many transactions, forgetting is not worth a pass over the producers. */
+/** The number of transactions below which `forgetBelow` is not worth a loop over all producers. */
 const LEAST_TO_FORGET = 16_384
+/** The length from which a producer's list of offsets moves to a typed array. */
 const MOST_IN_HEAP = 1024
 
-/** The offsets of aborted transactions, at two numbers for each. */
+/**
+ * The offset ranges of aborted transactions, by producer. Readers ask it whether a transactional
+ * batch was aborted. Each transaction takes only two numbers, because a log may have millions.
+ */
 export class AbortedRanges {
   readonly #byProducer = new Map<Int64, ProducerRanges>()
   #count = 0
   #forgetsAt = LEAST_TO_FORGET
 
-  /** Takes the transactions of each producer in the order of the log. */
+  /**
+   * Adds an aborted transaction, where `lastOffset` is the offset of its marker. The transactions
+   * of each producer must be added in the order of the log.
+   */
   add(producerId: Int64, firstOffset: Int64, lastOffset: Int64): void {
     const ranges = this.#byProducer.get(producerId)
     if (ranges !== undefined) ranges.add(firstOffset, lastOffset)
@@ -23,8 +30,10 @@ export class AbortedRanges {
   }
 
   /**
-   * Drops the transactions that have ended below an offset, whenever their number has doubled.
-   * @returns whether it has, after which {@link has} must not be asked for an earlier offset
+   * Drops the transactions that ended below `offset`, but only if the number of transactions has
+   * doubled since the last time.
+   * @returns whether it has dropped them. If so, {@link has} must not be asked for an offset below
+   * `offset`.
    */
   forgetBelow(offset: Int64): boolean {
     if (this.#count < this.#forgetsAt) return false
@@ -39,9 +48,11 @@ export class AbortedRanges {
   }
 }
 
+/** The aborted transactions of one producer, in rising order. */
 class ProducerRanges {
   /**
-   * The first offset and the marker of each transaction in turn. A long list leaves the heap, unless it has a bigint.
+   * The first offset and the marker's offset of each transaction, in turn. A long list becomes a
+   * `Float64Array`, which lies outside the heap, unless it contains a bigint.
    */
   #offsets: Int64[] | Float64Array
   #count = 1
@@ -82,7 +93,10 @@ class ProducerRanges {
     )
   }
 
-  /** `countWhile` would take a closure for each batch of a read. */
+  /**
+   * Returns how many transactions ended below `offset`. The binary search is written out, because
+   * `countWhile` would allocate a closure for each batch of a read.
+   */
   #countEnded(offset: Int64): number {
     let low = 0
     for (let high = this.#count; low < high;) {

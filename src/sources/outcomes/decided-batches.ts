@@ -6,7 +6,14 @@ import type { PartitionPath } from '../locate/resolve-path.ts'
 import { doubtText, markerBytes } from './lost-marker.ts'
 import { TransactionOutcomes } from './transaction-outcomes.ts'
 
-/** {@link intactBatches} with a replacement for each lost marker. Transactions in doubt are noted. */
+/**
+ * Yields the intact batches of a partition, like {@link intactBatches}, and inserts a replacement
+ * for each transaction marker that is lost. A reader that replays the log, such as that of group
+ * offsets, thus sees each transaction end as it really did
+ * (sources/outcomes/transaction-outcomes.ts).
+ * @param errors receives the error of each damaged range
+ * @param onNote receives a message for each transaction whose outcome nothing proves
+ */
 export function* decidedBatches(
   partition: PartitionPath,
   errors: KafkatsError[],

@@ -1,3 +1,8 @@
+/**
+ * Gathers the evidence from which sources/outcomes/marker-search.ts decides a transaction whose
+ * marker may be lost. It comes from the side files, which are the producer snapshots, indexes and
+ * checkpoints beside the `.log` files.
+ */
 import { countUpTo } from '../../base/collections/count-while.ts'
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { Absence } from '../losses/absence.ts'
@@ -8,24 +13,39 @@ import type { OngoingTransaction } from './open-transactions.ts'
 import { ListedAborts } from './listed-aborts.ts'
 import { findProducersAt } from './side-files.ts'
 
-/** What the later producer snapshots say of a transaction. */
+/** The bounds that later producer snapshots put on the offset of a transaction's marker. */
 export interface SnapshotBounds {
-  /** Its marker is not below this offset. */
+  /**
+   * The last offset at which the transaction is known to be open. Its marker is not below this
+   * offset.
+   */
   readonly openAt: bigint
-  /** Its marker is below this offset. */
+  /**
+   * An offset that the marker lies below; undefined if no snapshot shows that the transaction has
+   * ended.
+   */
   readonly endedBy: bigint | undefined
-  /** A snapshot here lacks its producer. That expires only after its transaction, but Kafka also writes snapshots that are empty. */
+  /**
+   * The offset of the first later snapshot that lacks the producer, if any. This is weak evidence:
+   * a producer expires only after its transaction has ended, but Kafka also writes empty snapshots.
+   */
   readonly forgottenAt: bigint | undefined
 }
 
 type Producers = ReadonlyMap<bigint, ProducerSnapshotEntry>
 
-/** What the files beside a log say of its transactions. Each is read when it is first needed. */
+/**
+ * The evidence of a log's side files on its transactions. Each file is read when it is first
+ * needed.
+ */
 export class TransactionEvidence {
   readonly missing: MissingOffsets
   readonly #log: LogPlace
   readonly #former: FormerLog
-  /** By offset; undefined for a snapshot that is damaged. */
+  /**
+   * The producer snapshots that were read, by offset. The value is undefined for a damaged
+   * snapshot.
+   */
   readonly #snapshots = new Map<bigint, Producers | undefined>()
   #aborts: ListedAborts | undefined
   #completeness: Completeness | undefined
@@ -44,21 +64,31 @@ export class TransactionEvidence {
     return (this.#aborts ??= new ListedAborts(this.#former))
   }
 
-  /** The part of the offsets between two batches that lies between segments, if any. */
+  /**
+   * Returns the part of a gap between two batches that lies before the later batch's segment;
+   * undefined if the gap is inside one segment.
+   */
   betweenSegments({ from, to }: OffsetSpan): OffsetSpan | undefined {
     const { bases } = this.#former
     const base = bases[countUpTo(bases, to) - 1]
     return base !== undefined && base > from ? { from, to: base } : undefined
   }
 
-  /** The offsets after the last intact batch. A later snapshot shows them even if damage hides where the last segment ends. */
+  /**
+   * Returns the offsets that are missing after the last intact batch, or undefined if none are. A
+   * later snapshot proves them even if damage hides where the last segment ends.
+   */
   afterEnd(logEndOffset: bigint, isDamaged = false): Absence | undefined {
     const absence = this.missing.atEnd(logEndOffset, isDamaged)
     const hasLaterSnapshot = (this.#former.snapshots.at(-1) ?? 0n) > logEndOffset
     return absence ?? (hasLaterSnapshot ? this.missing.atEnd(logEndOffset, true) : undefined)
   }
 
-  /** Reads no snapshot after the first one that has the transaction open beyond the missing offsets. */
+  /**
+   * Returns the bounds of the marker of a transaction that is open where the missing offsets `from`
+   * to `to` (exclusive) begin. It stops at the first snapshot that shows the transaction ended, or
+   * still open after those offsets.
+   */
   boundsOf(transaction: OngoingTransaction, { from, to }: OffsetSpan): SnapshotBounds {
     const { producerId, producerEpoch, lastOffset } = transaction
     const { snapshots } = this.#former
@@ -72,7 +102,8 @@ export class TransactionEvidence {
         if (producers !== undefined) forgottenAt ??= offset
         continue
       }
-      // After a truncation, Kafka may repeat an older state.
+      // After a truncation, Kafka may write a snapshot with an older state of the producer, which
+      // proves nothing.
       if (entry.lastOffset < lastOffset && entry.producerEpoch <= producerEpoch) continue
       const first = entry.currentTxnFirstOffset
       if (first < 0n || first > lastOffset)

@@ -14,14 +14,19 @@ import { ongoingIn, OpenTransactions, type TransactionPart } from './open-transa
 import { findProducersAt, readTxnIndex } from './side-files.ts'
 
 /**
- * The aborted transactions of segments that are too costly to walk ahead of the reader, from their transaction indexes. An abort is
- * noted in the segment that has its marker, which may come much later. So indexes are read until an entry, or a producer snapshot,
- * shows that every transaction which began up to the batch in question has ended.
+ * Finds aborted transactions in the transaction indexes, for segments that are too costly to scan
+ * for markers ahead of the reader, such as remote ones. An abort is listed in the index of the
+ * segment that has its marker, which may come much later than its records. Indexes are therefore
+ * read until an entry or a producer snapshot shows that every transaction that began up to the
+ * batch in question has ended.
  *
  * Kafka: RemoteLogManager.collectAbortedTransactions
  */
 export class IndexedAborts {
-  /** The markers below this offset are found here. */
+  /**
+   * The exclusive end of the offsets for which the indexes are used. The caller decides later
+   * batches by their markers.
+   */
   readonly endOffset: bigint
   readonly #context: SegmentContext
   readonly #bases: readonly bigint[]
@@ -29,7 +34,7 @@ export class IndexedAborts {
   /** Batches from `#from` up to but excluding `#decidedTo` need no further index. */
   #from: bigint | undefined
   #decidedTo = 0n
-  /** The number of the segment whose index is read next. */
+  /** The position in `#bases` of the segment whose index is read next. */
   #next = 0
 
   constructor(context: SegmentContext, endOffset: bigint) {
@@ -42,7 +47,11 @@ export class IndexedAborts {
     this.#bases = [...bases].sort((a, b) => (a < b ? -1 : 1))
   }
 
-  /** @param batch has records of a transaction */
+  /**
+   * Whether the transaction of a batch was aborted. Returns false for a batch at or above
+   * `endOffset`.
+   * @param batch a transactional batch that is not a marker
+   */
   isAborted({ producerId, baseOffset }: TransactionPart): boolean {
     if (baseOffset >= this.endOffset) return false
     if (this.#from === undefined || baseOffset < this.#from) this.#startAt(baseOffset)
@@ -78,7 +87,11 @@ export class IndexedAborts {
     if (decided > this.#decidedTo) this.#decidedTo = decided
   }
 
-  /** Where the oldest transaction that is open at an offset begins; undefined without a snapshot there. */
+  /**
+   * Returns the last stable offset according to the producer snapshot at `offset`: the start of the
+   * oldest open transaction, or else `offset`. Returns undefined if there is no intact snapshot
+   * there.
+   */
   #stableOffsetAt(offset: bigint): bigint | undefined {
     if (!this.#exists(snapshotFileName(offset))) return undefined
     const producers = findProducersAt(this.#context, offset)?.producers

@@ -1,10 +1,15 @@
+/**
+ * Reads the offsets and producer ids of batches without allocating bigints, for the loops that
+ * track transactions.
+ */
 import type { Batch } from '../../records/batch.ts'
 import { OFFSET_POSITION, PRODUCER_ID_POSITION } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 
 /**
- * An int64 that is a bigint only where a number would round it. A bigint for each batch would cost more than reading
- * it.
+ * A 64-bit integer that is a number if that is exact, and a bigint otherwise. Allocating a bigint
+ * for each batch would cost more than reading the batch. Each value has only one form, so it can be
+ * the key of a map.
  */
 export type Int64 = number | bigint
 

@@ -1,3 +1,8 @@
+/**
+ * Reads the transaction indexes of a log, and judges where they are complete.
+ * sources/outcomes/marker-search.ts needs both for a transaction whose marker is lost: a complete
+ * index lists every abort, so a transaction that it does not list was committed.
+ */
 import { join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countUpTo, countWhile, positionAmong } from '../../base/collections/count-while.ts'
@@ -16,22 +21,29 @@ import { readOnlyContext } from '../scan/partition-walk.ts'
 import { RepeatedWalks } from '../scan/repeated-walks.ts'
 import { readTxnIndex } from './side-files.ts'
 
-/** What a walk over a segment finds. */
+/** The result of reading all batches of one segment. */
 interface Walked {
-  /** The offset after its last intact batch. */
+  /** The offset after the segment's last intact batch. */
   endOffset: bigint
   endsInDamage: boolean
+  /** Whether the segment has an abort marker that no transaction index lists. */
   hasUnlistedAbort: boolean
 }
 
-/** The aborts in the transaction indexes of a log, also in those of lost segments, and where they may be incomplete. */
+/**
+ * The aborted transactions that the transaction indexes of a log list, including the indexes that
+ * lost segments have left behind.
+ */
 export class ListedAborts {
   readonly #former: FormerLog
   /** The base offsets of present and lost segments, rising. */
   readonly #bases: readonly bigint[]
-  /** By base offset; undefined for an index that is damaged. */
+  /**
+   * The entries of each transaction index, by base offset. The value is undefined for a damaged
+   * index.
+   */
   readonly #indexes = new Map<bigint, readonly AbortedTxn[] | undefined>()
-  /** In the order of their markers. */
+  /** The entries of all intact indexes, in the order of their markers. */
   readonly #all: readonly AbortedTxn[]
   readonly #byProducer: ReadonlyMap<bigint, readonly AbortedTxn[]>
   readonly #walked = new Map<bigint, Walked>()
@@ -49,12 +61,12 @@ export class ListedAborts {
     this.#byProducer = Map.groupBy(this.#all, ({ producerId }) => producerId)
   }
 
-  /** The offset after the last abort marker. */
+  /** The offset after the last listed abort marker, or 0 if none is listed. */
   get endOffset(): bigint {
     return (this.#all.at(-1)?.lastOffset ?? -1n) + 1n
   }
 
-  /** The first abort of a producer whose marker is not below an offset. */
+  /** Returns the producer's first listed abort whose marker is at or above `lastOffset`, if any. */
   next({
     producerId,
     lastOffset,
@@ -63,27 +75,37 @@ export class ListedAborts {
     return own[countWhile(own.length, (n) => (own[n]?.lastOffset ?? 0n) < lastOffset)]
   }
 
-  /** The offset of the first abort marker at which the last stable offset had passed an offset. */
+  /**
+   * Returns the offset of the first abort marker whose entry has a last stable offset above
+   * `offset`, if any. A transaction that was open at `offset` had ended by then.
+   */
   stableAt(offset: bigint): bigint | undefined {
     const all = this.#all
     return all[countWhile(all.length, (n) => (all[n]?.lastStableOffset ?? 0n) <= offset)]
       ?.lastOffset
   }
 
-  /** Whether the segment that has an offset has an index with entries, which nothing contradicts. */
+  /**
+   * Whether the segment that contains `offset` has a transaction index that has entries and is
+   * complete.
+   */
   hasEntriesAt(offset: bigint): boolean {
     const base = this.#segmentOf(offset)
     return (this.#indexes.get(base)?.length ?? 0) > 0 && this.#isComplete(base)
   }
 
-  /** Whether an abort marker among some missing offsets would be listed. */
+  /**
+   * Whether the indexes are certain to list any abort marker that was among the missing offsets of
+   * `span`.
+   */
   covers(span: OffsetSpan): boolean {
     return this.#everySegment(span, (base) => this.#isComplete(base))
   }
 
   /**
-   * Whether nothing suggests that an index of some missing offsets is lost, although that is not proven: the whole log has no abort,
-   * or a lost segment has left its other indexes.
+   * A weaker form of {@link covers}: whether nothing suggests that an index for the missing offsets
+   * is lost, although that is not proven. That is also so if the whole log has no abort, or if a
+   * lost segment has left its other indexes but no transaction index.
    */
   probablyCovers(span: OffsetSpan): boolean {
     const lacksOnlyLog = (base: bigint): boolean =>
@@ -98,7 +120,10 @@ export class ListedAborts {
     ))
   }
 
-  /** False also if it is unknown which segment had some of the offsets. */
+  /**
+   * Whether `test` is true for the base offset of every segment that had offsets of the span. It is
+   * also false if it is unknown which segment had some of the offsets.
+   */
   #everySegment({ from, to }: OffsetSpan, holds: (base: bigint) => boolean): boolean {
     // A snapshot may be all that is left of a segment.
     const starts = [this.#bases, this.#former.snapshots].flatMap((offsets) =>
@@ -114,7 +139,10 @@ export class ListedAborts {
     return this.#bases[countUpTo(this.#bases, offset) - 1] ?? -1n
   }
 
-  /** Whether an offset was in a segment, and not in a later one that is lost with all its indexes. */
+  /**
+   * Whether the segment at `base` is known to have contained `offset`. The offset might otherwise
+   * belong to a later segment that is lost with all its indexes.
+   */
   #hasReached(base: bigint, offset: bigint): boolean {
     const { bases, snapshots } = this.#former
     if (base < 0n) return false
@@ -125,7 +153,11 @@ export class ListedAborts {
     return offset < endOffset || (endsInDamage && !snapshots.includes(offset))
   }
 
-  /** Kafka creates the index with a segment's first abort, so an absent one means no abort unless it may have been lost. */
+  /**
+   * Whether all aborts of the segment at `base` are listed. Kafka creates the index at a segment's
+   * first abort, so an absent index means that there was none, unless there is a sign that the file
+   * was lost.
+   */
   #isComplete(base: bigint): boolean {
     const { fs, dir, bases } = this.#former
     const isListed = this.#indexes.get(base) !== undefined
@@ -143,7 +175,8 @@ export class ListedAborts {
     const options = { read: 'whole', startOffset: base, toSegment: base + 1n } as const
     let open = new OpenTransactions()
     for (const event of this.#walks.begin(options)) {
-      // A marker after damage may have ended no transaction, and then it has no entry.
+      // The open transactions are forgotten at damage, because a marker after it may have ended no
+      // transaction, and then has no index entry.
       if (event.kind === 'damage') open = new OpenTransactions()
       walked.endsInDamage = event.kind !== 'batch'
       if (event.kind !== 'batch') continue
@@ -156,7 +189,10 @@ export class ListedAborts {
     return walked
   }
 
-  /** An index has no checksum, so one impossible entry discredits all. */
+  /**
+   * Reads the transaction index of a segment; undefined if it is damaged. An index has no checksum,
+   * so one impossible entry discredits all of them.
+   */
   #read(base: bigint): AbortedTxn[] | undefined {
     const { bases } = this.#former
     const entries: AbortedTxn[] = []

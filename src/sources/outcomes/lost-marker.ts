@@ -1,3 +1,8 @@
+/**
+ * The results of deciding a transaction whose commit or abort marker is missing from the log, and
+ * the marker that replaces the missing one. sources/outcomes/transaction-outcomes.ts explains how
+ * they are found.
+ */
 import { NO_TIMESTAMP } from '../../records/batch.ts'
 import { buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import type { Log } from '../../storage/index.ts'
@@ -5,10 +10,13 @@ import { offsetsAre } from '../finding.ts'
 import type { CompletedTransaction } from './open-transactions.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 
-/** The end of a transaction whose marker is lost. No intact batch has its `lastOffset`, and another lost marker only in a gap between collected files. */
+/**
+ * The end of a transaction whose marker is lost. `lastOffset` is an offset that no intact batch
+ * has. Two lost markers share one only in a gap between files that the user has picked.
+ */
 export interface LostMarker extends CompletedTransaction {
   readonly producerEpoch: number
-  /** Nothing proves the outcome. */
+  /** Whether the outcome is a guess that nothing proves. */
   readonly isInDoubt: boolean
 }
 
@@ -16,16 +24,21 @@ export interface LostMarker extends CompletedTransaction {
 export interface TransactionInDoubt {
   readonly producerId: bigint
   readonly firstOffset: bigint
-  /** Included. */
+  /** The offset of the last of these records. */
   readonly lastOffset: bigint
   /**
-   * A transaction that has ended among the missing offsets counts as aborted if an index seems to be lost there, and otherwise as
-   * committed. One that may reach across them follows its producer's next marker, or stays open if there is none.
+   * How the records are treated. A transaction that ended among the missing offsets counts as
+   * aborted if a transaction index seems to be lost there, and otherwise as committed. A
+   * transaction that may continue after the missing offsets takes the outcome of its producer's
+   * next marker, or stays open if there is none.
    */
   readonly countsAs: 'committed' | 'aborted' | 'open'
 }
 
-/** @param partition its name, unless the text stands under it */
+/**
+ * Returns the message for the user about a transaction in doubt.
+ * @param partition the partition's name, unless the message is printed under that name anyway
+ */
 export function doubtText(doubt: TransactionInDoubt, partition?: string): string {
   const { producerId, firstOffset, lastOffset, countsAs } = doubt
   const where = partition === undefined ? '' : ` in ${partition}`
@@ -33,8 +46,10 @@ export function doubtText(doubt: TransactionInDoubt, partition?: string): string
 }
 
 /**
- * The batch that replaces a lost marker. It has no timestamp, by which `isPlaceholder` tells it from one that a coordinator wrote.
- * @param epochs the newest ones before it, because neither may fall in a log
+ * Builds the batch that replaces a lost marker. It has no timestamp, by which `isPlaceholder`
+ * distinguishes it from a marker that a coordinator wrote.
+ * @param epochs the latest leader and coordinator epochs before the marker, because neither may
+ * decrease in a log
  */
 export function markerBytes(
   { outcome, producerId, producerEpoch, lastOffset: baseOffset }: LostMarker,
@@ -48,7 +63,10 @@ export function markerBytes(
   )
 }
 
-/** Throws InvalidArgumentError if another marker has taken its offset. */
+/**
+ * Appends the replacement of a lost marker to a log that is being rebuilt. Throws
+ * InvalidArgumentError if another marker has already taken its offset.
+ */
 export function appendMarker(log: Log, marker: LostMarker): void {
   if (marker.lastOffset < log.logEndOffset) {
     throw new InvalidArgumentError(

@@ -1,3 +1,13 @@
+/**
+ * Decides the transactions that are open at a hole, which is a range of missing offsets that may
+ * have contained their markers. The evidence is the later batches, the producer snapshots and the
+ * transaction indexes. sources/outcomes/transaction-outcomes.ts starts the search, and explains the
+ * whole scheme.
+ *
+ * A log's completeness (sources/locate/log-place.ts) matters here: it is `whole` for the writer's
+ * own directory, and `collected` if somebody has picked the files, so that a gap is probably a file
+ * that was left out.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
@@ -9,22 +19,30 @@ import type { PartitionWalk } from '../scan/partition-walk.ts'
 import type { SnapshotBounds, TransactionEvidence } from './evidence.ts'
 import type { LostMarker, TransactionInDoubt } from './lost-marker.ts'
 
-/** Missing offsets that may have held markers. */
+/** A range of missing offsets that may have contained markers. */
 interface Hole extends OffsetSpan {
-  /** False if compaction or a truncation explains them. Then only a snapshot or an index can prove that a marker is lost. */
+  /**
+   * Whether the offsets may be lost. It is false if compaction or a truncation explains them, and
+   * then only a snapshot or an index can prove that a marker is lost.
+   */
   readonly mayBeLoss: boolean
-  /** They are damaged, or proven to be lost. */
+  /** Whether the offsets are damaged, or proven to be lost. */
   readonly isLoss: boolean
-  /** A file was probably left out here. Only proof lets a transaction continue after it. */
+  /**
+   * Whether the user has probably left out a file here. A transaction then continues after the hole
+   * only if that is proven.
+   */
   readonly isLeftOut?: boolean
 }
 
 /** A transaction that was open at a hole, and may have ended there. */
 interface Undecided extends SnapshotBounds {
-  /** The search replaces it at each later batch of the transaction. */
+  /**
+   * The transaction as far as it was read. The search replaces this at each of its later batches.
+   */
   transaction: OngoingTransaction
   readonly endedBy: bigint
-  /** The offset of its last record before the latest hole. */
+  /** The offset of the transaction's last record before the latest hole. */
   lastBeforeHole: bigint
   mayBeLoss: boolean
 }
@@ -32,32 +50,34 @@ interface Undecided extends SnapshotBounds {
 /** A transaction whose marker is lost. */
 interface Ended extends Pick<LostMarker, 'outcome' | 'isInDoubt'> {
   readonly transaction: OngoingTransaction
-  /** Where the marker may have been. */
+  /** The ranges of missing offsets in which the marker may have been. */
   readonly spans: readonly OffsetSpan[]
-  /** Where it ends if other markers have taken all offsets of the spans. */
+  /** The offset that the marker gets if other markers have taken all offsets of `spans`. */
   readonly sharedOffset?: bigint | undefined
 }
 
 export interface SearchResult {
-  /** In the order of their offsets. */
+  /** The lost markers, in the order of their offsets. */
   readonly markers: readonly LostMarker[]
   readonly doubts: readonly TransactionInDoubt[]
-  /** All holes below it are decided. */
+  /** The offset that the search has reached. All holes below it are decided. */
   readonly endOffset: bigint
   /** The end of the last hole that is damage or a proven loss; 0 if there is none. */
   readonly lossEnd: bigint
 }
 
 /**
- * Reads on from a hole until it knows of each open transaction whether its marker is lost. A transaction index lists every abort, so
- * a transaction that has ended and is not listed was committed. It has ended if a snapshot, a later abort or a new epoch of its
- * producer says so. Further holes on the way are decided too, so that no batch is searched twice.
+ * One search, which reads on from a hole until it is known for each open transaction whether its
+ * marker is lost. A transaction has ended if a snapshot, a later abort or a new epoch of its
+ * producer shows that. A transaction index lists every abort, so a transaction that has ended and
+ * is not listed was committed. Further holes on the way are decided too, so that no batch is
+ * searched twice.
  */
 export class MarkerSearch {
   readonly #evidence: TransactionEvidence
   readonly #open: OpenTransactions
   readonly #holes: Hole[] = []
-  /** By producer id. */
+  /** The transactions that are still undecided, by producer id. */
   readonly #undecided = new Map<bigint, Undecided>()
   readonly #ended: Ended[] = []
   readonly #doubts: TransactionInDoubt[] = []
@@ -69,8 +89,11 @@ export class MarkerSearch {
   }
 
   /**
-   * @param walk begins before `start`, which is the first missing offset
-   * @param isLacking whether a gap stands for damage that the walk does not meet
+   * Runs the search.
+   * @param walk a walk that begins before `start`
+   * @param start the first missing offset
+   * @param isLacking whether a gap stands for damage that the walk cannot see, because it reads a
+   * repaired view of the log
    */
   run(walk: PartitionWalk, start: bigint, isLacking: (gap: OffsetSpan) => boolean): SearchResult {
     let from = start
@@ -93,7 +116,8 @@ export class MarkerSearch {
       }
       this.#take(batch)
       from = batch.lastOffset + 1n
-      // The next search could not seek in a damaged segment, and would read it from its start.
+      // The search continues to the end of a damaged segment, because the next search could not
+      // seek in it, and would read it from its start.
       isSegmentDamaged ||= isDamaged
       isDamaged = false
       if (this.#undecided.size === 0 && !isSegmentDamaged) return this.#result(from)
@@ -102,6 +126,9 @@ export class MarkerSearch {
     return this.#result(MAX_INT64)
   }
 
+  /**
+   * Handles a gap between two batches. It is a hole only if it is damage or lies between segments.
+   */
   #passGap(gap: OffsetSpan, isDamaged: boolean): void {
     if (this.#open.size === 0) return
     const span = isDamaged ? gap : this.#evidence.betweenSegments(gap)
@@ -109,7 +136,8 @@ export class MarkerSearch {
     const { missing, completeness } = this.#evidence
     const absence = isDamaged ? undefined : missing.between(span)
     const fate = isDamaged ? 'lost' : absence?.fate
-    // The cleaner removes aborted records, so only a transaction that it has passed may continue.
+    // The cleaner removes aborted records, so a transaction may safely continue across a gap only
+    // if the cleaner has passed the records before it.
     const isUncleaned = (): boolean => !missing.isCleanedAt(span.from - 1n)
     const isLeftOut =
       completeness === 'collected' && (fate === 'unknown' || (fate === 'removed' && isUncleaned()))
@@ -137,6 +165,10 @@ export class MarkerSearch {
     }
   }
 
+  /**
+   * Looks up a transaction that is open at a hole in the snapshots and indexes. It continues after
+   * the hole, was aborted in it, or becomes undecided.
+   */
   #examine(transaction: OngoingTransaction, hole: Hole): void {
     const { producerId, lastOffset } = transaction
     const bounds = this.#evidence.boundsOf(transaction, hole)
@@ -168,7 +200,10 @@ export class MarkerSearch {
       undecided.transaction = this.#open.get(batch.producerId) ?? undecided.transaction
   }
 
-  /** @param batch the next one of its producer */
+  /**
+   * Whether the transaction must have ended before `batch`, which is the next batch of its
+   * producer.
+   */
   #hasEndedBefore(undecided: Undecided, batch: Batch): boolean {
     const { transaction, endedBy, mayBeLoss, lastBeforeHole } = undecided
     if (endedBy <= batch.baseOffset) return true
@@ -180,11 +215,15 @@ export class MarkerSearch {
     return !batch.isTransactional || batch.producerEpoch > lastEpoch
   }
 
-  /** Leaves a transaction to its producer's next marker. That is right if it is its own, or if both are commits. */
+  /**
+   * Lets the producer's next marker end an undecided transaction. That is right if the marker is
+   * the transaction's own, or if the lost one was a commit too. Where neither is proven, the
+   * records before the hole are in doubt.
+   */
   #follow(undecided: Undecided, marker: Batch): void {
     const { transaction, openAt, mayBeLoss, lastBeforeHole } = undecided
     this.#undecided.delete(transaction.producerId)
-    // Among collected files, that compaction explains a gap is only a guess.
+    // Among files that the user has picked, it is only a guess that compaction explains a gap.
     if (!mayBeLoss && this.#evidence.completeness !== 'collected') return
     const isCommit = outcomeOf(marker) === 'commit'
     // If a commit raises the epoch, all batches of the epoch before are one transaction.
@@ -210,7 +249,11 @@ export class MarkerSearch {
     this.#ended.push({ transaction, outcome: 'abort', isInDoubt: true, spans, sharedOffset })
   }
 
-  /** Ends a transaction that no index lists. @param before its marker is below this offset too */
+  /**
+   * Ends a transaction whose marker is lost, and which no index lists as aborted. It counts as
+   * committed unless an index may be lost too.
+   * @param before a further offset that the marker is known to lie below
+   */
   #end(undecided: Undecided, before?: bigint): void {
     const { transaction, openAt, endedBy } = undecided
     const to = lowest(endedBy, before)
@@ -225,6 +268,10 @@ export class MarkerSearch {
     this.#open.end(transaction.producerId)
   }
 
+  /**
+   * Handles the offsets that are missing after the last intact batch, and settles all transactions
+   * that are still undecided.
+   */
   #passLogEnd(from: bigint, isDamaged: boolean): void {
     if (this.#open.size === 0) return
     const { aborts } = this.#evidence
@@ -248,10 +295,12 @@ export class MarkerSearch {
     }
   }
 
+  /** Whether the transaction indexes would list any abort in the holes of `span`. */
   #isCovered(span: OffsetSpan): boolean {
     return this.#missingIn(span).every((part) => this.#evidence.aborts.covers(part))
   }
 
+  /** Returns the parts of the holes that lie in a span. */
   #missingIn({ from, to }: OffsetSpan): OffsetSpan[] {
     const holes = this.#holes
     const first = countWhile(holes.length, (n) => (holes[n]?.to ?? 0n) <= from)
@@ -268,7 +317,10 @@ export class MarkerSearch {
     this.#doubts.push({ producerId, firstOffset, lastOffset, countsAs })
   }
 
-  /** Each marker had an offset of its own, so all find one if those that must come earliest choose first. */
+  /**
+   * Gives each lost marker one of the missing offsets, and returns the result. Every marker had an
+   * offset of its own, so there is one for each if the markers whose ranges end first choose first.
+   */
   #result(endOffset: bigint): SearchResult {
     const endOf = ({ spans }: Ended): bigint => spans.at(-1)?.to ?? 0n
     const free = new FreeOffsets()
@@ -276,7 +328,8 @@ export class MarkerSearch {
     for (const ended of this.#ended.sort((a, b) => Number(endOf(a) - endOf(b)))) {
       const { transaction, spans, outcome, isInDoubt } = ended
       const lastOffset = free.take(spans) ?? ended.sharedOffset
-      // Without an offset, the files contradict the log.
+      // If no offset is left for the marker, the side files contradict the log, and the transaction
+      // stays open.
       if (lastOffset === undefined) this.#doubt(transaction, 'open')
       else {
         markers.push({ ...transaction, lastOffset, outcome, isInDoubt })
@@ -292,11 +345,15 @@ export class MarkerSearch {
   }
 }
 
+/** Hands out each missing offset at most once. */
 class FreeOffsets {
-  /** For each offset that is taken, a later one below which all are taken too. */
+  /** Maps each taken offset to a later one, such that all offsets between the two are taken too. */
   readonly #next = new Map<bigint, bigint>()
 
-  /** The lowest offset of the spans that was not taken before. */
+  /**
+   * Takes and returns the lowest offset of the spans that is still free; undefined if there is
+   * none.
+   */
   take(spans: readonly OffsetSpan[]): bigint | undefined {
     for (const { from, to } of spans) {
       let offset = from

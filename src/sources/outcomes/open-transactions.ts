@@ -1,3 +1,8 @@
+/**
+ * Tracks which transactions are open during a walk over a log, by pairing each transaction's first
+ * batch with its marker. This is enough for an intact log. sources/outcomes/transaction-outcomes.ts
+ * adds the handling of lost markers.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -13,7 +18,11 @@ export interface CompletedTransaction {
   /** The offset of the marker. */
   readonly lastOffset: bigint
   readonly outcome: 'commit' | 'abort'
-  /** The files beside the log tell the outcome. For a commit, `lastOffset` is only an offset that the marker may have had. */
+  /**
+   * Present if the marker is lost, and the outcome comes from the producer snapshots and
+   * transaction indexes. For a commit, `lastOffset` is then only an offset that the marker may have
+   * had.
+   */
   readonly isMarkerLost?: true
 }
 
@@ -27,30 +36,33 @@ export interface OngoingTransaction {
 
 export type BatchOffsets = Pick<Batch, 'baseOffset' | 'lastOffset'>
 
-/** The fields that tie a batch, or the rest of one, to its transaction. */
+/** The fields of a batch that identify its transaction. */
 export type TransactionPart = Pick<
   Batch,
   'isTransactional' | 'isControl' | 'producerId' | 'baseOffset'
 >
 
-/** A transaction without bigints. Its marker sets `outcome`, and moves `lastOffset` to the marker. */
+/**
+ * The internal form of a transaction, which avoids bigints. Its marker sets `outcome`, and moves
+ * `lastOffset` to the marker.
+ */
 interface Tracked {
   readonly producerId: Int64
   readonly firstOffset: Int64
   producerEpoch: number
   lastOffset: Int64
   outcome: CompletedTransaction['outcome'] | undefined
-  /** How many transactions have begun before this one. */
+  /** The number of transactions that began before this one. */
   readonly rank: number
 }
 
-/** Ended transactions are dropped when they outnumber the open ones by so many. */
+/** Ended transactions are dropped from the map when they outnumber the open ones by this many. */
 const MAX_ENDED = 64
 
 /** All markers share one cursor, because a new one costs more than reading a marker. */
 const cursor = new RecordCursor(Buffer.alloc(0), 0, {})
 
-/** The transactions that a producer snapshot has open. */
+/** Returns the transactions that are open according to the entries of a producer snapshot. */
 export function ongoingIn(producers: readonly ProducerSnapshotEntry[]): OngoingTransaction[] {
   return producers
     .filter(({ currentTxnFirstOffset }) => currentTxnFirstOffset >= 0n)
@@ -62,12 +74,16 @@ export function ongoingIn(producers: readonly ProducerSnapshotEntry[]): OngoingT
     }))
 }
 
-/** The outcome in a marker; undefined for any other batch, and for a marker that the cleaner has emptied. A control batch must be whole. */
+/**
+ * Returns the outcome in a transaction marker; undefined for any other batch, and for a marker that
+ * the cleaner has emptied. A control batch must have all its bytes, not only its header.
+ */
 export function outcomeOf(batch: Batch): CompletedTransaction['outcome'] | undefined {
   if (!batch.isControl || !(batch instanceof RecordBatch)) return undefined
   const bytes = batch.moveCursor(cursor)
   if (!cursor.next()) return undefined
-  // A key of version 0 is its type as an int32, so the usual marker needs no view of its key.
+  // A control key of version 0 reads as an int32 that equals its type, so the usual marker needs no
+  // buffer for its key.
   const type =
     (cursor.keyLength === 4 ? CONTROL_RECORD_TYPES[bytes.readInt32BE(cursor.keyStart)] : null) ??
     readControlRecordType(cursor.key(), batch.place)
@@ -75,9 +91,15 @@ export function outcomeOf(batch: Batch): CompletedTransaction['outcome'] | undef
   return type === 'ABORT' ? 'abort' : undefined
 }
 
-/** Pairs the first batch of each transaction with its marker. Its memory grows only with the open transactions. */
+/**
+ * The open transactions of a walk. Pass it every batch in offset order. Its memory grows only with
+ * the number of open transactions.
+ */
 export class OpenTransactions {
-  /** The last transaction of each producer. An ended one stays for a while, because a deletion at each marker slows a read. */
+  /**
+   * The last transaction of each producer. An ended transaction stays for a while, because deleting
+   * it at each marker slows a read.
+   */
   readonly #byProducer = new Map<Int64, Tracked>()
   #openCount = 0
   #begunCount = 0
@@ -105,13 +127,16 @@ export class OpenTransactions {
     return BigInt(oldest)
   }
 
-  /** The open transaction of a producer. Later batches do not change the result. */
+  /**
+   * Returns the open transaction of a producer, if any. The result is a copy, which later batches
+   * do not change.
+   */
   get(producerId: bigint): OngoingTransaction | undefined {
     const open = this.#find(int64From(producerId))
     return open && ongoingOf(open)
   }
 
-  /** All open transactions, in the order in which they were met. Later batches do not change the result. */
+  /** Returns copies of all open transactions, in the order in which they were first seen. */
   values(): OngoingTransaction[] {
     const open = [...this.#byProducer.values()].filter(({ outcome }) => outcome === undefined)
     return open.sort((a, b) => a.rank - b.rank).map(ongoingOf)
@@ -125,8 +150,9 @@ export class OpenTransactions {
   }
 
   /**
-   * Takes in the next batch, and returns the transaction that it ends, if any. A control batch must be whole.
-   * @param offsets replace those in the header of the batch
+   * Takes in the next batch, and returns the transaction that it ends, if any. A control batch must
+   * have all its bytes.
+   * @param offsets the offsets to use in place of those in the batch's header
    */
   observe(batch: Batch, offsets: BatchOffsets = batch): CompletedTransaction | undefined {
     const ended = this.track(batch, offsets)

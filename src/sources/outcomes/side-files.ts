@@ -1,4 +1,7 @@
-/** Reads the two kinds of files beside a log that know of transactions: producer snapshots and transaction indexes. */
+/**
+ * Reads the two kinds of files beside the `.log` files that describe transactions: producer
+ * snapshots and transaction indexes.
+ */
 import { join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
@@ -16,13 +19,13 @@ const MAX_TXN_INDEX_BYTES = 1024 * 1024 * 1024
 
 type LogFiles = Pick<LogPlace, 'fs' | 'dir'>
 
-/** The state of the producers at the offset where a walk begins. */
+/** The state of the producers at the offset `from`, where a walk over the log begins. */
 export interface ProducersAt {
   readonly from: bigint
   readonly producers: readonly ProducerSnapshotEntry[]
 }
 
-/** The producer snapshot at an offset; undefined if it is absent or damaged. */
+/** Reads the producer snapshot at the offset `from`; undefined if it is absent or damaged. */
 export function findProducersAt({ fs, dir }: LogFiles, from: bigint): ProducersAt | undefined {
   const producers = ifIntact(() => readSnapshotFile(fs, join(dir, snapshotFileName(from))))
   return producers && { from, producers }

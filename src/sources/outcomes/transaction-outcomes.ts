@@ -1,23 +1,30 @@
 /**
  * Decides how the transactions of a log have ended.
  *
- * A transaction begins with a transactional batch of a producer, and ends with that producer's next marker, which says commit or
- * abort. Until then it is open. `OpenTransactions` pairs the two, and an intact log needs no more than that.
+ * A transaction begins with a transactional batch of a producer, and ends with that producer's next
+ * marker, which says commit or abort. Until then it is open. `OpenTransactions` pairs the two, and
+ * an intact log needs no more than that.
  *
- * A marker may be missing: in damage, in a lost segment, or in a file that the user has not given. The producer's next marker would
- * then decide a transaction that is not its own. So where a transaction is open at missing offsets, `MarkerSearch` reads on, and asks
- * the files beside the log (`TransactionEvidence`). Producer snapshots show whether the transaction had ended, and transaction
- * indexes list every abort (`ListedAborts`). If it had ended, the result is a `LostMarker`, which takes the place of the real one.
- * If nothing proves the outcome, the transaction is also in doubt (`TransactionInDoubt`), and the caller must say so or refuse.
+ * A marker may be missing: in damage, in a lost segment, or in a file that the user has not given.
+ * The producer's next marker would then decide a transaction that is not its own. So where a
+ * transaction is open at missing offsets, `MarkerSearch` reads on, and consults the files beside
+ * the log (`TransactionEvidence`). Producer snapshots show whether the transaction had ended, and
+ * transaction indexes list every abort (`ListedAborts`). If it had ended, the result is a
+ * `LostMarker`, which takes the place of the real one. If nothing proves the outcome, the
+ * transaction is also in doubt (`TransactionInDoubt`), and the caller must report that or refuse.
  *
- * A command that sees every batch, such as a copy, a restore or a salvage, passes each to `TransactionOutcomes`, and learns an outcome
- * at the marker. A read needs the outcome before it, so `read/transaction-scan.ts` runs a second walk ahead of the reader:
+ * A command that sees every batch, such as a copy, a restore or a salvage, passes each to
+ * `TransactionOutcomes`, and learns an outcome at the marker. A read needs the outcome before it
+ * delivers the records, so sources/read/transaction-scan.ts runs a second walk ahead of the reader,
+ * in one of two ways:
  *
- *   TransactionLookahead  scans only to the marker that is asked for, for the default isolation
- *   TransactionView       scans to the log end, because `read_committed` needs the last stable offset
+ * - `TransactionLookahead` scans only as far as the marker that is asked for. The default isolation
+ *   uses it.
+ * - `TransactionView` scans to the log end, because `read_committed` needs the last stable offset.
  *
- * Both leave out segments that would be fetched twice over a network, and believe their transaction indexes (`IndexedAborts`).
- * `read/committed-records.ts` decides what the default isolation does with each outcome.
+ * Both skip segments that would be fetched twice over a network, and trust the transaction indexes
+ * of those (`IndexedAborts`). sources/read/committed-records.ts decides what the default isolation
+ * does with each outcome.
  */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest } from '../../base/collections/highest.ts'
@@ -41,19 +48,30 @@ import type { ProducersAt } from './side-files.ts'
 const NONE: readonly LostMarker[] = []
 
 export interface OutcomesOptions {
+  /**
+   * The producer state at the offset where the walk begins. By default the walk begins at 0 without
+   * open transactions.
+   */
   readonly start?: ProducersAt | undefined
-  /** The batches come from a repaired view of the log, which has gaps where damage was. */
+  /**
+   * Present if the batches come from a repaired view of the log, which has gaps where the damage
+   * was. `isLacking` says whether a gap is such a place.
+   */
   readonly repaired?: { readonly fs: FileSystem; isLacking(gap: OffsetSpan): boolean }
 }
 
 /**
- * The outcomes that one walk over a log finds. The walk calls {@link lostBefore} and then {@link observe} for each intact batch, and
- * {@link lostAtEnd} after the last. Nothing more is read unless a transaction is open at damage, at a gap between segments, or at
- * the log end.
+ * The outcomes of the transactions that one walk over a log finds. The walk calls
+ * {@link lostBefore} and then {@link observe} for each intact batch, and {@link lostAtEnd} after
+ * the last. This class reads nothing itself unless a transaction is open at damage, at a gap
+ * between segments, or at the log end.
  */
 export class TransactionOutcomes {
   readonly open: OpenTransactions
-  /** This list grows during the walk, and may be ahead of it. */
+  /**
+   * The transactions in doubt that were found so far. The list grows during the walk, and may be
+   * ahead of it.
+   */
   readonly doubts: TransactionInDoubt[] = []
   readonly #log: LogPlace
   readonly #repaired: OutcomesOptions['repaired']
@@ -62,10 +80,16 @@ export class TransactionOutcomes {
   /** The offset after the last batch. It is kept only while a transaction is open. */
   #nextOffset: bigint
   #isDamaged = false
+  /** The offset below which searches have decided all missing offsets. */
   #searchedTo = 0n
+  /** The exclusive end of the last damaged or lost range that a search has found. */
   #lossEnd = 0n
+  /** The offset after the last record that is in doubt. */
   #doubtsEnd = 0n
-  /** The markers that the walk has not reached, with the next one last. */
+  /**
+   * The lost markers that a search has found and the walk has not reached, in falling order of
+   * their offsets.
+   */
   #ahead: LostMarker[] = []
 
   constructor(log: LogPlace, { start, repaired }: OutcomesOptions = {}) {
@@ -75,7 +99,9 @@ export class TransactionOutcomes {
     this.#nextOffset = start?.from ?? 0n
   }
 
-  /** The walk has met damage. A torn tail is none. */
+  /**
+   * Records that the walk has found damage after the last batch. Do not call it for a torn tail.
+   */
   damaged(): void {
     this.#isDamaged = true
   }
@@ -88,12 +114,18 @@ export class TransactionOutcomes {
     return completed
   }
 
-  /** The walk has passed batches up to an offset without a gap, and has brought {@link open} up to date itself. */
+  /**
+   * Records that the walk has passed batches up to `nextOffset` without a gap, and has updated
+   * {@link open} itself.
+   */
   passed(nextOffset: bigint): void {
     this.#nextOffset = nextOffset
   }
 
-  /** Ends the transactions whose markers are lost between the last batch and the next one, in the order of the markers. */
+  /**
+   * Ends the transactions whose markers are lost between the last batch and `next`, and returns
+   * those markers in offset order.
+   */
   lostBefore(next: Pick<Batch, 'baseOffset'>): readonly LostMarker[] {
     if (this.open.size === 0) return NONE
     const to = next.baseOffset
@@ -109,12 +141,12 @@ export class TransactionOutcomes {
     return lost
   }
 
-  /** {@link lostBefore} after the last batch of the log. */
+  /** Like {@link lostBefore}, for the offsets after the last batch of the log. */
   lostAtEnd(): readonly LostMarker[] {
     return this.lostBefore({ baseOffset: MAX_INT64 })
   }
 
-  /** The doubt that concerns a batch, if any has been found so far. */
+  /** Returns the transaction in doubt that a batch belongs to, if one has been found so far. */
   doubtOf(batch: Pick<Batch, 'producerId' | 'baseOffset'>): TransactionInDoubt | undefined {
     if (this.doubts.length === 0) return undefined
     const { producerId, baseOffset } = batch
@@ -125,7 +157,10 @@ export class TransactionOutcomes {
     )
   }
 
-  /** Whether damage or a proven loss may have taken a marker. Otherwise it may be in a file that was not given, or compacted. */
+  /**
+   * Whether damage or a proven loss may have destroyed the marker of a transaction in doubt.
+   * Otherwise the marker may be in a file that was not given, or may have been compacted away.
+   */
   isAtLoss({ firstOffset }: Pick<TransactionInDoubt, 'firstOffset'>): boolean {
     return this.#lossEnd > firstOffset
   }
@@ -135,7 +170,10 @@ export class TransactionOutcomes {
     return marker.isInDoubt && !this.isAtLoss(marker) && this.#evidence.completeness !== 'whole'
   }
 
-  /** The log has grown since the walk reached its end. */
+  /**
+   * Forgets the cached evidence. Call it when the log may have grown since the walk reached its
+   * end.
+   */
   refresh(): void {
     this.#knownEvidence = this.#walks = undefined
     this.#searchedTo = 0n

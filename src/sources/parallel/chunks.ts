@@ -1,6 +1,8 @@
 /**
- * Cuts large logs into chunks, whose checksums threads compute ahead of the walk. The result of a
- * chunk is the headers of its intact batches, so that the walk need not read those batches.
+ * Lets worker threads compute the checksums of large `.log` files for `verify` and the repairs. The
+ * files are divided into chunks of a fixed size, which the workers check ahead of the walk, that
+ * is, of the command's own ordered pass over the batches. The result of a chunk is the headers of
+ * its intact batches, so that the walk need not read those batches.
  */
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { closeAfter } from '../../base/close-after.ts'
@@ -13,30 +15,38 @@ import { checkChunk, headerBytesOf } from './prefix.ts'
 
 export const CHUNK_BYTES = 4 * 1024 * 1024
 /**
- * Below this many bytes of logs, more threads cost more than they save: each has to start, and compiles the code again. One thread checks
- * 2 GiB in less than a second, and with `deep`, if it has to decompress, a tenth of that.
+ * The total size of the logs from which worker threads are used. Below it they cost more than they
+ * save, because each has to start and to compile the code again. One thread checks 2 GiB in less
+ * than a second, and a tenth of that with `deep` if it has to decompress.
  */
 export const THREADS_FROM_BYTES = { plain: 2 * 1024 * 1024 * 1024, deep: 64 * 1024 * 1024 } as const
-/** The room for the headers of a chunk. Batches of less than 250 bytes fill it early, and the walk does what is left. */
+/**
+ * The size of the buffer for the headers of one chunk. Batches of less than 250 bytes fill it
+ * early, and the walk checks the rest of the chunk itself.
+ */
 const HEADER_BYTES = 1024 * 1024
-/** Each result counts as if it filled its room, which keeps the threads within 24 chunks of the walk. */
+/**
+ * The limit on the results that wait for the walk. Each result counts as a full buffer, which keeps
+ * the workers within 24 chunks of the walk.
+ */
 const WAITING_BYTES = 24 * HEADER_BYTES
 
 export interface ChunkedLog {
   readonly path: string
-  /** From the file's name; undefined if it has none. */
+  /** The base offset in the file's name; undefined if the name has none. */
   readonly baseOffset: bigint | undefined
-  /** Bytes to check. */
+  /** The number of bytes to check. */
   readonly size: number
-  /** Number of its first chunk. */
+  /** The number of the file's first chunk among the chunks of all files. */
   readonly firstChunk: number
 }
 
-/** What a thread needs to check chunks, as plain data. */
+/** Everything that a worker needs to check chunks, as plain data that can be sent to it. */
 export interface ChunkPlan {
   readonly logs: readonly ChunkedLog[]
   readonly chunkBytes: number
   readonly chunks: number
+  /** Whether the records of each batch are decoded and checked too, as for `verify --deep`. */
   readonly deep: boolean
 }
 
@@ -47,16 +57,23 @@ interface ChunkHeaders {
   readonly bytes: Uint8Array
 }
 
-/** What other threads know of a log before the walk gets there. The walk asks for rising positions. */
+/**
+ * The batches of one `.log` file that workers have checked ahead of the walk. The walk must ask for
+ * rising positions.
+ */
 export interface BatchesAhead {
   /**
-   * The header of the batch at `position`, of a small control batch all of it, if its checksum is right (and, with
-   * `deep`, its records are intact); valid until the next call. Undefined if nothing is known.
+   * Returns the header of the batch at `position` if its checksum is right and, with `deep`, its
+   * records are intact. A small control batch is returned whole. The bytes are valid until the next
+   * call. Undefined means that the walk must check the batch itself.
    */
   headerAt(position: number): Buffer | undefined
 }
 
-/** @param logs in the order of the walk, which gives up the chunks that it skips */
+/**
+ * Divides `.log` files into numbered chunks.
+ * @param logs the files in the order of the walk, which discards the chunks that it skips
+ */
 export function planChunks(
   logs: readonly Omit<ChunkedLog, 'firstChunk'>[],
   options: { readonly deep: boolean; readonly chunkBytes: number },
@@ -71,7 +88,10 @@ export function planChunks(
   return { logs: chunked, chunkBytes, chunks, deep }
 }
 
-/** The task that checks the nth chunk. What cannot be read is left to the walk, which reports it. */
+/**
+ * Returns the task that checks the nth chunk. Bytes that cannot be read are left to the walk, which
+ * reports them.
+ */
 export function chunkChecker({ logs, chunkBytes, deep }: ChunkPlan): Task<ChunkHeaders> {
   const room = unpooledBuffer(HEADER_BYTES)
   return (chunk) => {
@@ -95,11 +115,14 @@ export function chunkChecker({ logs, chunkBytes, deep }: ChunkPlan): Task<ChunkH
   }
 }
 
-/** Submits the chunks of a plan to workers, and gives the walk their results log by log. */
+/**
+ * Submits the chunks of a plan to workers, and gives their results to the walk, one `.log` file at
+ * a time.
+ */
 export class ChunksAhead {
   readonly #chunkBytes: number
   readonly #take: (chunk: number) => ChunkHeaders | undefined
-  /** The logs that no walk has asked for, by their paths. */
+  /** The files that no walk has asked for yet, by path. */
   readonly #logs: Map<string, ChunkedLog>
 
   constructor(workers: WorkAhead, plan: ChunkPlan) {
@@ -111,7 +134,10 @@ export class ChunksAhead {
     this.#logs = new Map(plan.logs.toReversed().map((log) => [log.path, log]))
   }
 
-  /** Only the first walk over a log gets an answer, because a second one may follow a change. */
+  /**
+   * Returns the checked batches of a file, or undefined if it is not in the plan. Only the first
+   * walk over a file gets them, because the file may have been changed before a second one.
+   */
   batches(path: string): BatchesAhead | undefined {
     const log = this.#logs.get(path)
     this.#logs.delete(path)
@@ -124,9 +150,12 @@ class LogChunks implements BatchesAhead {
   readonly #chunkBytes: number
   readonly #take: (chunk: number) => ChunkHeaders | undefined
   #chunk = -1
-  /** Undefined if the walk does the chunk itself. */
+  /** The headers of the current chunk; undefined if the walk has to check that chunk itself. */
   #headers: Buffer | undefined
-  /** Where the next header is in the headers, and its batch in the log. */
+  /**
+   * The index of the next header in `#headers`. `#position` is the byte position of its batch in
+   * the file.
+   */
   #at = 0
   #position = 0
 

@@ -1,3 +1,8 @@
+/**
+ * Checks the batches of one chunk, which is a byte range of a `.log` file, in a worker thread. The
+ * walk is the command's own ordered pass over the file, which uses the results and checks
+ * everything else (sources/parallel/chunks.ts).
+ */
 import { type Batch } from '../../records/batch.ts'
 import {
   CONTROL_MASK,
@@ -15,12 +20,18 @@ import { FindingReporter } from '../finding.ts'
 import { verifyRecords } from '../scan/record-check.ts'
 import { findStart } from '../scan/walk-start.ts'
 
-/** Larger batches are left to the walk, which checks what follows them before it computes a checksum. */
+/**
+ * The largest batch that a worker checks. A larger one is left to the walk, which checks the bytes
+ * after it before it computes a checksum.
+ */
 const MAX_CHUNK_BATCH_BYTES = 16 * 1024 * 1024
-/** A control batch of at most this size is returned whole: the walk reads its contents. */
+/** A control batch of at most this size is returned whole, because the walk reads its contents. */
 const MAX_CONTROL_BYTES = 1024
 
-/** Which batches of a log to check: those that begin from `from` on and before `to`; the log ends at `end`. */
+/**
+ * The batches to check: those that begin at a byte position from `from` up to but excluding `to`.
+ * The log ends at `end`.
+ */
 export interface ChunkRange {
   readonly from: number
   readonly to: number
@@ -28,11 +39,15 @@ export interface ChunkRange {
 }
 
 /**
- * Does the part of checking a log that needs only its bytes, and takes most of the time: the checksums, and with `deep` the records.
- * It finds where a batch begins, and stops before the first one that begins outside of the range or is not valid. A batch is intact
- * at its position whether or not the walk arrives there.
- * A header is valid until the next one; see {@link headerBytesOf} for its length.
- * @throws CorruptBatchError, StorageIoError: what was yielded is intact
+ * Yields the headers of the intact batches at the start of a chunk. This is the part of checking a
+ * log that needs only its bytes, and takes most of the time: the checksums, and with `deep` the
+ * records.
+ *
+ * It searches for the first batch in the range, and stops before the first one that is not valid or
+ * begins outside the range. A yielded batch is intact at its position, whether or not the walk
+ * arrives there. Each header is valid until the next one is yielded, and {@link keptHeaderBytes}
+ * gives its length.
+ * @throws CorruptBatchError, StorageIoError; the batches that were yielded before are still intact
  */
 export function* checkChunk(
   file: OpenFile,
@@ -50,13 +65,17 @@ export function* checkChunk(
     if (batch === undefined || batch.sizeInBytes > MAX_CHUNK_BATCH_BYTES) return
     if (!check.isSound(batch)) return
     const length = headerBytesOf(batch.buffer, 0)
-    // A small control batch is in the window whole, unless the window ends inside it.
+    // The scanner's buffer already has all bytes of a small control batch, unless it ends inside
+    // the batch.
     const { buffer } = length > batch.buffer.length ? scanner.whole(batch) : batch
     yield { header: buffer.subarray(0, length), position }
   }
 }
 
-/** Bytes that are kept of the batch whose header begins at `at`: the header, of a small control batch all. */
+/**
+ * Returns how many bytes are kept of the batch that begins at `at`: its header, or all of a small
+ * control batch.
+ */
 export function headerBytesOf(bytes: Buffer, at: number): number {
   const size = bytes.readInt32BE(at + SIZE_POSITION) + LOG_OVERHEAD_BYTES
   if (bytes.readInt8(at + MAGIC_POSITION) < MAGIC_VALUE_V2)
@@ -65,7 +84,7 @@ export function headerBytesOf(bytes: Buffer, at: number): number {
   return isControl && size <= MAX_CONTROL_BYTES ? size : RECORD_BATCH_OVERHEAD
 }
 
-/** Whether each batch of a scanner is intact by itself. */
+/** Checks whether a batch is intact by itself, without regard to its neighbours. */
 class SoundnessCheck {
   readonly #scanner: BatchScanner
   readonly #path: string
@@ -86,7 +105,7 @@ class SoundnessCheck {
     const isProven = scanner.isRecordBatch && scanner.provesCrc()
     if (!isProven && crc !== scanner.computeCrc(batch)) return false
     if (!this.#deep) return true
-    // Only the walk knows other counts.
+    // Legacy messages and negative record counts are left to the walk.
     if (!(batch instanceof RecordBatch) || batch.count < 0) return false
     const whole = this.#scanner.whole(batch)
     return verifyRecords(whole, this.#path, this.#reporter) === batch.count && this.#found === 0
