@@ -1,27 +1,46 @@
+/**
+ * Holds a parsed offset checkpoint of a log directory in a form in which one line can be changed
+ * cheaply. A repair changes one line for each of thousands of partitions, and must not parse and
+ * encode the whole file every time. storage/checkpoints/parsed-checkpoints.ts caches these objects.
+ */
 import { offsetCheckpointBytes, offsetLine, parseOffsets } from './offset-checkpoint.ts'
 import { checkpointHead } from './text-checkpoint.ts'
 
 /** The offsets of a checkpoint, by `topic-partition`. */
 export type OffsetLookup = Pick<ReadonlyMap<string, bigint>, 'get'>
 
-/** The line of such a directory is parsed to the same name again. */
+/**
+ * Matches the partition directory names whose checkpoint line is parsed to the same name again.
+ * `orders-00`, for example, would come back as `orders-0`.
+ */
 const PLAIN_FOLDER = /^[\w.-]+-(0|[1-9]\d*)$/
 
-/** What a parsed file shares with all contents that were derived from it. */
+/** The state that a parsed file shares with all contents that were derived from it by `with`. */
 interface Origin {
   readonly offsets: ReadonlyMap<string, bigint>
-  /** Gives each changed partition an index into an array, which is much cheaper to copy than a map. */
+  /**
+   * Each changed partition's index into `#changed`. An array is much cheaper to copy than a map.
+   */
   readonly indexes: Map<string, number>
-  /** Encoding the offsets gives the bytes of the file; undefined until a writer asks. */
+  /**
+   * Whether encoding `offsets` gives exactly the bytes of the file, so that a line can be found by
+   * its text. It is undefined until the first call of `with`.
+   */
   isCanonical?: boolean
 }
 
-/** The bytes of an offset checkpoint and their meaning, which never change. */
+/**
+ * The bytes of an offset checkpoint, together with the offsets that they encode. An instance is
+ * immutable.
+ */
 export class CheckpointContents implements OffsetLookup {
   readonly bytes: Buffer
   readonly #lineCount: number
   readonly #origin: Origin
-  /** Null stands for a line that was removed. */
+  /**
+   * The offsets that differ from the parsed file, at the positions of `ParsedFile.indexes`. Null
+   * stands for a line that was removed.
+   */
   readonly #changed: readonly (bigint | null)[]
 
   private constructor(
@@ -36,7 +55,10 @@ export class CheckpointContents implements OffsetLookup {
     this.#changed = changed
   }
 
-  /** Throws CorruptCheckpointError. */
+  /**
+   * @param path the path of the file, for error messages
+   * @throws CorruptCheckpointError if the bytes are not an offset checkpoint
+   */
   static parse(bytes: Buffer, path: string): CheckpointContents {
     const offsets = parseOffsets(bytes, path)
     return new CheckpointContents(
@@ -54,8 +76,11 @@ export class CheckpointContents implements OffsetLookup {
   }
 
   /**
-   * Replaces, adds or removes one line, without parsing or encoding the others.
-   * @returns undefined if the whole file has to be encoded
+   * Returns new contents in which one line is replaced, added or removed, without parsing or
+   * encoding the other lines.
+   * @param offset the partition's new offset, or undefined to remove its line
+   * @returns undefined if the file or the name is not in canonical form, so that the caller has to
+   * encode the whole file
    */
   with(folder: string, offset: bigint | undefined): CheckpointContents | undefined {
     const { bytes } = this

@@ -2,7 +2,7 @@ import type { FileSystem } from '../files/file-system.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
-/** What storing the offsets of a `Log` needs of it. */
+/** The part of a `Log` that is needed to store its offsets in checkpoints and to check them. */
 export interface CheckpointedLog {
   readonly fs: FileSystem
   readonly dir: string

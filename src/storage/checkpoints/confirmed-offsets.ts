@@ -1,6 +1,10 @@
 /**
- * Kafka and a plain `Log` truncate a log without its `kafkats-checkpoint`. So an
- * offset in that file counts only as far as the log confirms it.
+ * Reads the offsets in `kafkats-checkpoint`, the file in which a partition outside a log directory
+ * stores its log start and cleaner offset (storage/checkpoints/own-checkpoint.ts).
+ *
+ * Kafka and a plain `Log` truncate a log without updating that file, so its offsets may be stale.
+ * The file therefore also identifies some batches by position and checksum. An offset is confirmed,
+ * and counts, only as far as those batches are still in their places.
  */
 import { closeAfter } from '../../base/close-after.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
@@ -22,10 +26,17 @@ import {
 import { findStartInEpochs } from './salvaged-starts.ts'
 
 export interface ConfirmedOffsets extends OwnOffsets {
-  /** What the file says; undefined if it is missing or damaged. */
+  /**
+   * The contents of the file, before they were confirmed. They are undefined if the file is missing
+   * or damaged.
+   */
   readonly stored?: OwnCheckpoint
 }
 
+/**
+ * Returns the offsets of a partition's `kafkats-checkpoint` that its log confirms. If the file is
+ * damaged, the log start is derived from the leader epochs.
+ */
 export function readConfirmedOffsets(fs: FileSystem, dir: string): ConfirmedOffsets {
   const path = pathIn(dir, OWN_CHECKPOINT_NAME)
   const read = (): Buffer | undefined =>
@@ -36,7 +47,8 @@ export function readConfirmedOffsets(fs: FileSystem, dir: string): ConfirmedOffs
     if (bytes === undefined) return {}
     if (stored === undefined) return { logStartOffset: findStartInEpochs(fs, dir) }
     const offsets = confirmed(fs, dir, stored)
-    // A writer may have replaced the file meanwhile, and then compacted the batches that it named.
+    // The log start was not confirmed if a writer has meanwhile replaced the file, and then
+    // compacted the batches that the old file identified. In that case the new file is read.
     if (offsets.logStartOffset === stored.logStartOffset || read()?.equals(bytes) === true)
       return { ...offsets, stored }
   }
@@ -49,7 +61,9 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
   const isStart = start <= end || isStartWithoutBatch(fs, dir, start)
   const upToEnd = (offset: bigint | undefined): bigint | undefined =>
     offset === undefined || end === 0n ? undefined : lowest(offset, end)
-  // A truncation can leave a compacted log without a batch that reaches this offset, and then the file names none.
+  // A truncation can leave a compacted log without a batch that reaches `compactedBelow`, and then
+  // the file identifies no such batch. The base offset of the active segment bounds the offset
+  // instead.
   const isUnnamed =
     compactedBelow !== undefined &&
     batches.every(({ lastOffset }) => lastOffset + 1n < compactedBelow)
@@ -63,9 +77,12 @@ function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffse
 }
 
 /**
- * A log start that no segment lies below hides nothing. And if the last segment is empty, a compaction
- * moves every batch that could confirm the start. The first leader epoch confirms it then, because
- * a truncation below the start would have removed that entry.
+ * Whether a stored log start counts although no batch confirms it.
+ *
+ * A log start is harmless if no segment begins below it, because it then hides no record. And if
+ * the last segment is empty, a compaction moves every batch that could confirm the start. The first
+ * leader epoch confirms it then, because a truncation below the start would have removed that
+ * entry.
  */
 function isStartWithoutBatch(fs: FileSystem, dir: string, start: bigint): boolean {
   const bases = segmentBases(fs, dir)
@@ -74,8 +91,9 @@ function isStartWithoutBatch(fs: FileSystem, dir: string, start: bigint): boolea
 }
 
 /**
- * The position after a batch; undefined if it is not in its place. Only its header is compared, so
- * that damage in its records does not bring deleted ones back.
+ * Returns the byte position after a batch, or undefined if the batch is not in its place. Only the
+ * header is compared, so that damage in the batch's records does not reset the log start and bring
+ * deleted records back.
  */
 export function endPositionOf(
   fs: FileSystem,

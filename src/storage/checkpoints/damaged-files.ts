@@ -1,3 +1,8 @@
+/**
+ * Finds out which of the small text files beside the segments cannot be read, and why: the offset
+ * checkpoints of a log directory, and a partition's `leader-epoch-checkpoint` and
+ * `partition.metadata`.
+ */
 import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
 import { ifIntact, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -14,11 +19,14 @@ import { rereadOffsetCheckpoint } from './parsed-checkpoints.ts'
 import { readPartitionMetadata } from './partition-metadata.ts'
 import { readCheckpointBytes } from './text-checkpoint.ts'
 
-/** A file beside the logs that cannot be read. */
+/** A checkpoint or `partition.metadata` that cannot be read. */
 export interface DamagedFile {
   readonly file: string
   readonly reason: string
-  /** Its contents are damaged: "kafkats reindex" writes it again. */
+  /**
+   * Whether the contents are damaged, which `kafkats reindex` repairs. It is false if the read
+   * itself has failed.
+   */
   readonly isCorrupt: boolean
 }
 
@@ -32,14 +40,18 @@ export const ROOT_CHECKPOINTS = [
   CLEANER_OFFSET_CHECKPOINT_NAME,
 ] as const
 
-/** Why a file cannot be read, its contents or the disk; undefined for one that can, or that is missing. */
+/**
+ * Returns why a file cannot be read, whether its contents or the disk are at fault. Returns
+ * undefined if the file is readable or missing.
+ */
 export function damageOf(fs: FileSystem, path: string, read: Reader): string | undefined {
   return failureOf(fs, path, read)?.message
 }
 
 /**
- * Why the contents of a file cannot be read; undefined for one that can, or that is missing. For who would write it again.
- * @throws StorageIoError if the disk refuses to read it, or it is a directory
+ * Returns why the contents of a file are damaged, or undefined if the file is intact or missing. It
+ * is for callers that would rewrite the file, which does not help against a failed read.
+ * @throws StorageIoError if the read fails, or the path is a directory
  */
 export function corruptionOf(fs: FileSystem, path: string, read: Reader): string | undefined {
   const failure = failureOf(fs, path, read)
@@ -62,13 +74,19 @@ function failureOf(
   }
 }
 
-/** The id in the `partition.metadata` of a partition directory; undefined if that is missing or damaged. A failed read is thrown. */
+/**
+ * Returns the topic id in the `partition.metadata` of a partition directory, or undefined if that
+ * file is missing or damaged. A failed read is thrown.
+ */
 export function topicIdIn(fs: FileSystem, dir: string): string | undefined {
   const path = pathIn(dir, PARTITION_METADATA_NAME)
   return ifIntact(() => (fs.exists(path) ? readPartitionMetadata(fs, path).topicId : undefined))
 }
 
-/** What a partition's `leader-epoch-checkpoint` and `partition.metadata` say, as far as they are there and can be read. */
+/**
+ * The facts in a partition's `leader-epoch-checkpoint` and `partition.metadata`. A field is
+ * undefined if its file is missing or unreadable.
+ */
 export interface SideFiles {
   readonly latestEpoch: number | undefined
   readonly topicId: string | undefined
@@ -87,7 +105,7 @@ export function readSideFiles(fs: FileSystem, dir: string): SideFiles {
   return { latestEpoch, topicId, damaged: [...ofEpochs, ...ofId] }
 }
 
-/** The damaged ones of {@link ROOT_CHECKPOINTS}. */
+/** Returns the files of {@link LOG_DIR_CHECKPOINTS} that exist and cannot be read. */
 export function damagedRootFiles(fs: FileSystem, root: string): readonly DamagedFile[] {
   return ROOT_CHECKPOINTS.flatMap((name) => damaged(fs, pathIn(root, name), rereadOffsetCheckpoint))
 }

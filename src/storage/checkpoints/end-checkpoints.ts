@@ -1,3 +1,8 @@
+/**
+ * Keeps a partition's checkpointed high watermark and recovery point from lying beyond its log end.
+ * kafkats takes such an offset as proof that records were lost, so whoever shortens a log on
+ * purpose lowers both first.
+ */
 import { join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -9,21 +14,25 @@ import {
 } from './offset-checkpoint.ts'
 import { rereadOffsetCheckpoint, setCheckpointedOffsets } from './parsed-checkpoints.ts'
 
-/** The checkpoints that show how far a log has reached. */
+/** The checkpoints whose offsets show that a log has reached at least that far. */
 export const END_CHECKPOINT_NAMES = [
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
 ] as const
 
-/** The offset of a partition in a checkpoint. A missing or damaged file has none. */
+/**
+ * Returns the offset of a partition in the checkpoint at `path`. Returns undefined if the partition
+ * has no line, or the file is missing or damaged.
+ */
 export function findCheckpointed(fs: FileSystem, path: string, folder: string): bigint | undefined {
   if (!isCheckpointedFolder(folder) || !fs.exists(path)) return undefined
   return ifIntact(() => rereadOffsetCheckpoint(fs, path).get(checkpointedName(folder)))
 }
 
 /**
- * Lowers the high watermark and the recovery point of a partition before it is truncated. After a
- * kill, offsets beyond the log end would prove a loss. The caller has locked the log directory.
+ * Lowers the checkpointed high watermark and recovery point of a partition to `endOffset`, before
+ * the log is truncated. If the process were killed in the truncation, offsets beyond the log end
+ * would look like proof of lost records. The caller has locked the log directory.
  */
 export function lowerEndCheckpoints(
   fs: FileSystem,
@@ -36,7 +45,7 @@ export function lowerEndCheckpoints(
     try {
       setCheckpointedOffsets(fs, path, new Map([[checkpointedName(folder), endOffset]]))
     } catch (error) {
-      // A truncation must remain a way to free a full disk.
+      // A full disk is ignored, because a truncation must remain a way to free space.
       if (!isOutOfSpace(error)) throw error
     }
   }

@@ -16,42 +16,54 @@ import {
 import type { FileSystem } from '../files/file-system.ts'
 import { LEADER_EPOCH_CHECKPOINT_NAME } from '../files/names.ts'
 
-/** From `startOffset` on, batches carry `epoch`. A line `epoch startOffset` of `leader-epoch-checkpoint`. */
+/**
+ * A line `epoch startOffset` of `leader-epoch-checkpoint`: batches from `startOffset` on have this
+ * leader epoch.
+ */
 export interface EpochEntry {
   readonly epoch: number
   readonly startOffset: bigint
 }
 
 export interface EpochEndOffset {
-  /** -1 if unknown. */
+  /** The leader epoch that was found, or -1 if it is unknown. */
   readonly epoch: number
-  /** First offset after the epoch; -1 if unknown. */
+  /** The first offset after the epoch, or -1 if it is unknown. */
   readonly endOffset: bigint
 }
 
 const UNDEFINED: EpochEndOffset = { epoch: -1, endOffset: -1n }
 
 /**
- * Which leader epoch wrote which offsets. Every change is handed to `write` at once, so the file never misses an entry.
- * Kafka writes after a truncation in the background; here the file lags only if the caller asks for that.
+ * The leader epoch cache of a partition, which maps each epoch to its first offset. Every change is
+ * passed to `write` at once, so the file never lacks an entry. Kafka writes the file in the
+ * background after a truncation. Here the file lags only if the caller asks for that.
  *
- * Invariants: epochs and start offsets strictly rise; both are at least 0.
+ * Invariants: epochs and start offsets strictly rise, and both are at least 0.
  *
  * Kafka: storage/internals/epoch/LeaderEpochFileCache.java
  */
 export class LeaderEpochs {
   #entries: EpochEntry[] = []
-  /** The entries are known to be in the file, in just this form. */
+  /**
+   * Whether the file is known to hold exactly the present entries, so that an unchanged write can
+   * be skipped.
+   */
   #isWritten = false
   #isFileBehind = false
   #assignsLater = false
-  /** What the file has beyond the entries, with the next one last. */
+  /**
+   * The entries that {@link writeAhead} has put in the file and that are not assigned yet, in
+   * reverse order.
+   */
   #ahead: EpochEntry[] = []
   readonly #write: (entries: readonly EpochEntry[]) => void
 
   /**
-   * @param entries assigned one after the other: one that does not rise removes those before it that it contradicts
-   * @param write gets all entries after each change; without it the epochs live in memory only
+   * @param entries are assigned in order. An entry that does not rise removes the earlier entries
+   * that it contradicts.
+   * @param write receives all entries after each change. Without it, the epochs exist only in
+   * memory.
    */
   constructor(
     entries: Iterable<EpochEntry> = [],
@@ -61,7 +73,10 @@ export class LeaderEpochs {
     for (const { epoch, startOffset } of entries) this.#assignInPlace(epoch, startOffset)
   }
 
-  /** Epochs kept in a file, which is created empty when absent. */
+  /**
+   * Returns the epochs of a file, to which every change is written. An absent file is created
+   * empty.
+   */
   static open(fileSystem: FileSystem, path: string): LeaderEpochs {
     if (!fileSystem.exists(path)) fileSystem.open(path, 'create').close()
     const bytes = readCheckpointBytes(fileSystem, path)
@@ -69,25 +84,29 @@ export class LeaderEpochs {
     const epochs = new LeaderEpochs(found, (entries) => {
       writeCheckpoint(fileSystem, path, entries.map(fieldsOf))
     })
-    // The next write removes what an interrupted write left.
+    // A `.tmp` file from an interrupted write counts as unwritten, so that the next write removes
+    // it.
     epochs.#isWritten =
       !fileSystem.exists(`${path}.tmp`) &&
       bytes.equals(encodeCheckpoint(epochs.#entries.map(fieldsOf)))
     return epochs
   }
 
-  /** The epochs of a file, none when it is absent; changes stay in memory. */
+  /** Returns the epochs of a file, or none if the file is absent. Changes stay in memory. */
   static read(fileSystem: FileSystem, path: string): LeaderEpochs {
     if (!fileSystem.exists(path)) return new LeaderEpochs()
     return new LeaderEpochs(readCheckpoint(fileSystem, path, 2).map(readEpochEntry))
   }
 
-  /** The epochs in the bytes of such a file. @param path for errors */
+  /**
+   * Parses the bytes of a `leader-epoch-checkpoint`. Changes stay in memory.
+   * @param path the path of the file, for error messages
+   */
   static parse(bytes: Buffer, path: string): LeaderEpochs {
     return new LeaderEpochs(parseCheckpoint(bytes, path, 2).map(readEpochEntry))
   }
 
-  /** In rising order. */
+  /** The entries in rising order. */
   get entries(): readonly EpochEntry[] {
     return this.#entries
   }
@@ -109,9 +128,10 @@ export class LeaderEpochs {
   }
 
   /**
-   * Records that `epoch` starts at `startOffset`. It does nothing if that epoch is the latest and started no later;
-   * otherwise it removes entries with an epoch or a start at least as high.
-   * @throws InvalidArgumentError when either is negative
+   * Records that `epoch` starts at `startOffset`. Does nothing if that epoch is the latest and
+   * started no later. Otherwise it first removes the entries whose epoch or start offset is at
+   * least as high.
+   * @throws InvalidArgumentError if either is negative
    */
   assign(epoch: number, startOffset: bigint): void {
     const next = this.#ahead.at(-1)
@@ -125,9 +145,9 @@ export class LeaderEpochs {
 
   /**
    * Writes the file with epochs that are about to be assigned, so that {@link assign} need not
-   * write it for each. {@link catchUp} removes those that were not assigned, and so does the
-   * opening after a crash. Nothing may be written aside meanwhile.
-   * @param coming they rise from the latest on, and start at or above the log end
+   * write it for each. {@link catchUp} removes those that were not assigned, and so does opening
+   * the log after a crash. {@link saveInBackground} must not run meanwhile.
+   * @param coming entries that rise from the latest one on, and start at or above the log end
    * @internal
    */
   writeAhead(coming: readonly EpochEntry[]): void {
@@ -139,8 +159,9 @@ export class LeaderEpochs {
   }
 
   /**
-   * As {@link assign}, for a caller that may meet tens of thousands of epochs, and calls
-   * {@link catchUp} afterwards. Nothing may be written aside meanwhile.
+   * Works as {@link assign}, but does not write the file. It is for a caller that may assign tens
+   * of thousands of epochs, and calls {@link catchUp} afterwards. {@link saveInBackground} must not
+   * run meanwhile.
    * @internal
    */
   assignLater(epoch: number, startOffset: bigint): void {
@@ -150,7 +171,8 @@ export class LeaderEpochs {
   }
 
   /**
-   * For a new log that is of no use unless it is closed, which writes the file.
+   * Makes every later {@link assign} work as {@link assignLater}. It is for a new log that is of no
+   * use unless it is closed, which writes the file.
    * @internal
    */
   assignAllLater(): void {
@@ -165,7 +187,10 @@ export class LeaderEpochs {
     this.#isFileBehind = false
   }
 
-  /** Writing the file was put off, or begun aside and not finished, or it has epochs that are not assigned yet. */
+  /**
+   * Whether the file may differ from the entries: a write was postponed, a write in the background
+   * has not finished, or the file has epochs that are not assigned yet.
+   */
   get isFileBehind(): boolean {
     return this.#isFileBehind
   }
@@ -178,9 +203,10 @@ export class LeaderEpochs {
   }
 
   /**
-   * Writes the file while other threads wait for the disk. A change meanwhile takes its place.
-   * @param replace as `replaceFileAside`
-   * @param next is written with the others, and assigned once it is durable
+   * Writes the file, and syncs it in the background. A change of the entries in the meantime
+   * supersedes this write.
+   * @param replace replaces the file as `replaceFileInBackground` does
+   * @param next an entry that is written with the others, and assigned once it is durable
    */
   async saveAside(
     replace: (bytes: Buffer, isWanted: () => boolean) => Promise<boolean>,
@@ -197,7 +223,7 @@ export class LeaderEpochs {
     this.#isFileBehind = false
   }
 
-  /** {@link #assign} without a copy of all entries. */
+  /** Works as {@link #assign}, but appends a rising entry without copying all entries. */
   #assignInPlace(epoch: number, startOffset: bigint): boolean {
     const { latest } = this
     const rises = latest !== undefined && epoch > latest.epoch && startOffset > latest.startOffset
@@ -205,6 +231,7 @@ export class LeaderEpochs {
     return rises || this.#assign(epoch, startOffset)
   }
 
+  /** Assigns an epoch in memory, and returns whether the entries have changed. */
   #assign(epoch: number, startOffset: bigint): boolean {
     if (epoch < 0 || startOffset < 0n) {
       throw new InvalidArgumentError(
@@ -220,7 +247,10 @@ export class LeaderEpochs {
     return true
   }
 
-  /** Makes a new array without the last entries that match; returns whether there were any. */
+  /**
+   * Replaces the entries by a new array without the last entries that match, and returns whether
+   * any did.
+   */
   #dropFromEnd(matches: (entry: EpochEntry) => boolean): boolean {
     const kept = this.#entries.findLastIndex((entry) => !matches(entry)) + 1
     const dropsAny = kept < this.#entries.length
@@ -229,8 +259,9 @@ export class LeaderEpochs {
   }
 
   /**
-   * The greatest epoch not above `epoch` and its end offset, as OffsetsForLeaderEpoch answers.
-   * The latest one ends at `logEndOffset`; one above the latest is unknown; one below the first ends where that starts.
+   * Returns the greatest epoch that is not above `epoch`, with its end offset, as the response to
+   * OffsetsForLeaderEpoch needs them. The latest epoch ends at `logEndOffset`. An epoch above the
+   * latest is unknown, and an epoch below the first ends where the first starts.
    */
   endOffsetFor(epoch: number, logEndOffset: bigint): EpochEndOffset {
     if (epoch === UNDEFINED.epoch) return UNDEFINED
@@ -242,23 +273,27 @@ export class LeaderEpochs {
     return { epoch: found?.epoch ?? epoch, endOffset: next.startOffset }
   }
 
-  /** The epoch that an offset belongs to; undefined below the first. */
+  /**
+   * Returns the epoch that an offset belongs to, or undefined for an offset below the first entry.
+   */
   epochForOffset(offset: bigint): number | undefined {
     const entries = this.#entries
     const count = countWhile(entries.length, (n) => (entries[n]?.startOffset ?? 0n) <= offset)
     return entries[count - 1]?.epoch
   }
 
-  /** Forgets what starts at or above `endOffset`; a negative one changes nothing. */
+  /** Removes the entries that start at or above `endOffset`. A negative offset changes nothing. */
   truncateFromEnd(endOffset: bigint): void {
     if (endOffset < 0n) return
     if (this.#dropFromEnd((entry) => entry.startOffset >= endOffset)) this.#save()
   }
 
   /**
-   * Removes entries that ended at or below `startOffset`, and makes the epoch of that offset start there. Kafka writes
-   * the file even if that changes nothing, as on each opening, but on another thread.
-   * @param writesLater the caller sees to the file; an opening removes the same entries
+   * Removes the entries that end at or below `startOffset`, and makes the epoch of that offset
+   * start there. Kafka writes the file even if that changes nothing, as at each opening, but on
+   * another thread.
+   * @param writesLater whether the caller writes the file later. That is safe, because opening the
+   * log after a crash removes the same entries.
    */
   truncateFromStart(startOffset: bigint, writesLater = false): void {
     const index = this.#entries.findLastIndex((entry) => entry.startOffset <= startOffset)
@@ -270,14 +305,17 @@ export class LeaderEpochs {
     else this.#save()
   }
 
-  /** Forgets all. */
+  /** Removes all entries, and writes the file. */
   clear(): void {
     this.#entries = []
     this.#save()
   }
 }
 
-/** What `leader-epoch-checkpoint` lists; nothing if it is absent or damaged. A failed read is thrown. */
+/**
+ * Returns the entries of a partition's `leader-epoch-checkpoint`, or none if the file is absent or
+ * damaged. A failed read is thrown.
+ */
 export function knownEpochs(fs: FileSystem, dir: string): readonly EpochEntry[] {
   const path = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
   return ifIntact(() => LeaderEpochs.read(fs, path).entries) ?? []

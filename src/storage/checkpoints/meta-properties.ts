@@ -6,7 +6,7 @@ import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
 
 /**
- * `meta.properties` of a log root: Java properties, ISO-8859-1, in any order.
+ * The `meta.properties` of a log directory. It has Java properties in ISO-8859-1, in any order:
  *
  *   version       0 when absent
  *   cluster.id    required from version 1 on
@@ -49,15 +49,19 @@ export function readMetaProperties(fileSystem: FileSystem, path: string): MetaPr
   return { version, clusterId, nodeId, directoryId: properties.get('directory.id') }
 }
 
-/** All that the file says, whether Kafka can do with it or not. @throws as {@link parseProperties} */
+/**
+ * Returns all properties of a `meta.properties`, without checking whether Kafka would accept them.
+ * Throws as {@link parseProperties} does.
+ */
 export function readProperties(fileSystem: FileSystem, path: string): Map<string, string> {
   const text = fileSystem.readFile(path, MAX_META_PROPERTIES_BYTES).toString('latin1')
   return parseProperties(text, path)
 }
 
 /**
- * Replaces the file, durably and as a whole, with version 1 as `kafka-storage format` writes it, line for line.
- * @param nowMs milliseconds since 1970, for the comment
+ * Replaces the file atomically and durably with version 1, line for line as `kafka-storage format`
+ * writes it.
+ * @param nowMs the time for the file's comment line, in milliseconds since 1970
  */
 export function writeMetaProperties(
   fileSystem: FileSystem,
@@ -77,7 +81,10 @@ export function writeMetaProperties(
   ])
 }
 
-/** {@link writeMetaProperties} with version 0, the only one with which a broker of ZooKeeper starts. */
+/**
+ * Works as {@link writeMetaProperties}, but writes version 0, the only one with which a broker in
+ * ZooKeeper mode starts.
+ */
 export function writeZooKeeperMetaProperties(
   fileSystem: FileSystem,
   path: string,
@@ -102,7 +109,7 @@ function writeLines(
   replaceFile(fileSystem, path, Buffer.from(text, 'latin1'))
 }
 
-/** As `Date.toString` of a JVM in UTC: `Sat Nov 21 02:33:23 UTC 2026`. */
+/** Formats a time as `Date.toString` of a JVM in UTC does: `Sat Nov 21 02:33:23 UTC 2026`. */
 function javaDate(ms: number): string {
   const [day, date, month, year, time] = new Date(ms).toUTCString().replace(',', '').split(' ')
   return `${day} ${month} ${date} ${time} UTC ${year}`

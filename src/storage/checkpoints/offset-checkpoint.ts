@@ -1,3 +1,9 @@
+/**
+ * Reads and writes the four checkpoint files of a log directory that have one offset for each
+ * partition, in lines of `topic partition offset`. A partition that is not listed has offset 0.
+ *
+ * Kafka: storage/internals/checkpoint/OffsetCheckpointFile.java
+ */
 import assert from 'node:assert/strict'
 import {
   checkpointHead,
@@ -12,29 +18,24 @@ import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 
-/**
- * The four checkpoint files of a log root, with one offset for each partition: lines of `topic partition offset`.
- * What is not listed has offset 0.
- *
- * Kafka: storage/internals/checkpoint/OffsetCheckpointFile.java
- */
 export const RECOVERY_POINT_CHECKPOINT_NAME = 'recovery-point-offset-checkpoint'
 export const LOG_START_OFFSET_CHECKPOINT_NAME = 'log-start-offset-checkpoint'
-/** High watermarks. */
+/** The file of the high watermarks. */
 export const REPLICATION_OFFSET_CHECKPOINT_NAME = 'replication-offset-checkpoint'
-/** First offset that the log cleaner has not seen yet. */
+/** The file with each partition's first offset that the log cleaner has not seen yet. */
 export const CLEANER_OFFSET_CHECKPOINT_NAME = 'cleaner-offset-checkpoint'
 
 /**
- * Offsets by `topic-partition` (the name of the partition's directory), in the order of the file.
- * @throws CorruptCheckpointError when the file does not have its format
- * @throws StorageIoError when there is no such file
+ * Returns the offsets by `topic-partition`, which is the name of the partition directory, in the
+ * order of the file.
+ * @throws CorruptCheckpointError if the file does not have its format
+ * @throws StorageIoError if there is no such file
  */
 export function readOffsetCheckpoint(fileSystem: FileSystem, path: string): Map<string, bigint> {
   return parseOffsets(readCheckpointBytes(fileSystem, path), path)
 }
 
-/** {@link readOffsetCheckpoint} for the bytes of a file. */
+/** Works as {@link readOffsetCheckpoint} on the bytes of a file. `path` is for error messages. */
 export function parseOffsets(bytes: Buffer, path: string): Map<string, bigint> {
   const offsets = new Map<string, bigint>()
   for (const { fields, error } of checkpointLines(bytes, path, 3)) {
@@ -52,7 +53,7 @@ export function parseOffsets(bytes: Buffer, path: string): Map<string, bigint> {
   return offsets
 }
 
-/** Replaces the file, durably and as a whole, with offsets by `topic-partition`. */
+/** Replaces the file atomically and durably. The keys of `offsets` are `topic-partition`. */
 export function writeOffsetCheckpoint(
   fileSystem: FileSystem,
   path: string,
@@ -67,7 +68,10 @@ export function offsetCheckpointBytes(offsets: ReadonlyMap<string, bigint>): Buf
 
 const LINES_PER_STEP = 500
 
-/** The bytes of the file, in pieces. A name with a blank is left out: no cluster has such a topic, and neither we nor Kafka could read its line again. */
+/**
+ * Encodes the file in steps, and returns its bytes in pieces. A name with white space is left out:
+ * no cluster has such a topic, and neither kafkats nor Kafka could read its line again.
+ */
 export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): Steps<Buffer[]> {
   const pieces: Buffer[] = []
   let text = ''

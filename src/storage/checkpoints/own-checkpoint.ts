@@ -1,6 +1,7 @@
 /**
- * `kafkats-checkpoint`, in which a partition outside a log directory stores its offsets. Each line
- * has a name and numbers, and the last one has the CRC-32C of all others:
+ * Encodes and parses `kafkats-checkpoint`. A partition outside a log directory has none of Kafka's
+ * offset checkpoints, so it stores its offsets in this file of its own. Each line has a name and
+ * numbers, and the last line has the CRC-32C of all others:
  *
  *   version          1
  *   log-start        offset
@@ -11,13 +12,17 @@
  *   indexes          offsetEntries timeEntries crc maxTimestamp offsetOfMaxTimestamp
  *   checksum         crc
  *
- * Kafka has no such file, and ignores its name.
+ * Kafka has no such file, and ignores its name. It may therefore truncate the log without updating
+ * the file, which the `batch` lines reveal (storage/checkpoints/confirmed-offsets.ts).
  */
 import { crc32c } from '../../base/bytes/checksum.ts'
 
-/** Identifies a batch. While it is in its place, nobody has truncated the log at or below it. */
+/**
+ * Identifies a batch by its place and checksum. While the batch is in that place, nobody has
+ * truncated the log at or below it.
+ */
 export interface BatchIdentity {
-  /** The base offset of its segment. */
+  /** The base offset of the batch's segment. */
   readonly segment: bigint
   readonly position: number
   readonly lastOffset: bigint
@@ -28,29 +33,44 @@ export interface BatchIdentity {
 export interface IndexState {
   readonly offsetEntries: number
   readonly timeEntries: number
-  /** The checksum of those entries. */
+  /** The CRC-32C of the counted entries of both indexes. */
   readonly crc: number
   readonly maxTimestamp: { readonly timestamp: bigint; readonly offset: bigint }
 }
 
-/** The log and its indexes are on the disk up to and including a batch. */
+/**
+ * A recovery point inside a segment: the log and its indexes are durable up to and including
+ * `batch`.
+ */
 export interface RecoveryPoint {
   readonly batch: BatchIdentity
-  /** Without them, recovery begins at the start of the batch's segment. */
+  /**
+   * The state of the indexes after the batch. If it is undefined, recovery begins at the start of
+   * the batch's segment.
+   */
   readonly indexes: IndexState | undefined
 }
 
+/**
+ * The offsets in a partition's own `kafkats-checkpoint`. Each is undefined if the file has no line
+ * for it.
+ */
 export interface OwnOffsets {
-  /** The records below it were deleted with `deleteRecords`. */
+  /** The offset below which records were deleted with `deleteRecords`. */
   readonly logStartOffset?: bigint | undefined
-  /** Where the last complete pass of the cleaner has ended. */
+  /** The offset at which the last complete pass of the cleaner has ended. */
   readonly cleanerOffset?: bigint | undefined
-  /** The cleaner may have removed records below it, also in a pass that has not ended. */
+  /**
+   * The offset below which the cleaner may have removed records, also in a pass that has not ended.
+   */
   readonly compactedBelow?: bigint | undefined
 }
 
 export interface OwnCheckpoint extends OwnOffsets {
-  /** Each confirms the offsets up to its end. */
+  /**
+   * The batches that confirm the offsets. A batch that is still in its place confirms every stored
+   * offset up to its end.
+   */
   readonly batches: readonly BatchIdentity[]
   readonly recoveryPoint: RecoveryPoint | undefined
 }
@@ -81,7 +101,7 @@ function batchLine(name: string, batch: BatchIdentity | undefined): Line {
   return [name, batch?.segment, batch?.position, batch?.lastOffset, batch?.crc]
 }
 
-/** Undefined for a damaged file, and for another version. */
+/** Parses the file. Returns undefined if it is damaged or has another version. */
 export function parseOwnCheckpoint(bytes: Buffer): OwnCheckpoint | undefined {
   // Git on Windows changes the line ends of a text file.
   const [, text, checksum] = FORMAT.exec(bytes.toString().replaceAll('\r\n', '\n')) ?? []

@@ -1,3 +1,8 @@
+/**
+ * Reads and updates the offset checkpoints of a log directory through a cache of their parsed
+ * contents. A repair reads and changes these files for each partition, so parsing them every time
+ * would take quadratic time.
+ */
 import { basename } from 'node:path'
 import { replaceFile } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -7,21 +12,28 @@ import { CheckpointContents, type OffsetLookup } from './checkpoint-contents.ts'
 import { parseOffsets, writeOffsetCheckpoint } from './offset-checkpoint.ts'
 import { readCheckpointBytes } from './text-checkpoint.ts'
 
-/** The last two contents for each of the four names: a repair alternates between that of the disk and that of its plan. */
+/**
+ * The two most recent contents for each of the four file names. Two are kept because a repair
+ * alternates between the file on the disk and the file in its in-memory plan.
+ */
 const RECENT = new Map<string, readonly CheckpointContents[]>()
+/** The contents for each version object that `FileSystem.versionOf` has returned. */
 const BY_VERSION = new WeakMap<object, CheckpointContents>()
 
 /**
- * `readOffsetCheckpoint` for those who read the file again and again, as repairs must for each partition. Comparing its bytes costs
- * far less than parsing them, and cannot miss a change. An overlay or a locked log directory knows without reading whether they have changed.
+ * Works as `readOffsetCheckpoint`, for callers that read the file again and again. Comparing its
+ * bytes with cached contents costs far less than parsing them, and cannot miss a change. The file
+ * is not even read if the file system knows its version, as an overlay or a locked log directory
+ * does.
  */
 export function rereadOffsetCheckpoint(fs: FileSystem, path: string): OffsetLookup {
   return reread(fs, path)
 }
 
 /**
- * Sets some offsets durably, and keeps the others as the file has them now. The caller has locked the log directory.
- * @param changes by `topic-partition`; undefined removes the line
+ * Sets some offsets durably, and keeps the others as the file has them now. The caller has locked
+ * the log directory.
+ * @param changes the new offsets by `topic-partition`. Undefined removes the partition's line.
  */
 export function setCheckpointedOffsets(
   fs: FileSystem,
@@ -40,7 +52,8 @@ export function setCheckpointedOffsets(
     writeOffsetCheckpoint(fs, path, offsets)
     return
   }
-  // On a disk the same bytes are written too, because they may not be durable yet.
+  // Only an in-memory overlay skips a write that changes nothing. On a disk the same bytes are
+  // written too, because they may not be durable yet.
   if (after === before && fs instanceof OverlayFileSystem && !fs.exists(path + TMP_SUFFIX)) return
   replaceFile(fs, path, after.bytes)
   remember(path, after)

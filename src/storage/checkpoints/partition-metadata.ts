@@ -5,7 +5,8 @@ import { replaceFile } from '../files/file-operations.ts'
 import { formatUuid, parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 
 /**
- * `partition.metadata`, two lines of UTF-8 without a line end after the second:
+ * The contents of `partition.metadata`, which has two lines of UTF-8 and no line end after the
+ * second:
  *
  *   version: 0                        any version from 0 on is read
  *   topic_id: OhBtE3USSg6flJqCxqDQDw  not the zero id
@@ -14,7 +15,7 @@ import { formatUuid, parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
  */
 export interface PartitionMetadata {
   readonly version: number
-  /** 22 characters: see {@link parseUuid}. */
+  /** The topic id as 22 characters of base64url. See {@link parseUuid}. */
   readonly topicId: string
 }
 
@@ -49,7 +50,7 @@ export function readPartitionMetadata(fileSystem: FileSystem, path: string): Par
   return { version, topicId }
 }
 
-/** Replaces the file, durably and as a whole. Kafka does so before the first data is appended. */
+/** Replaces the file atomically and durably. Kafka writes it before the first data is appended. */
 export function writePartitionMetadata(
   fileSystem: FileSystem,
   path: string,
@@ -58,7 +59,10 @@ export function writePartitionMetadata(
   replaceFile(fileSystem, path, encodePartitionMetadata(path, metadata))
 }
 
-/** The bytes of the file. @throws InvalidArgumentError for what is not a topic id */
+/**
+ * Returns the bytes of the file. `path` is for error messages.
+ * @throws InvalidArgumentError if `topicId` is not a valid topic id
+ */
 export function encodePartitionMetadata(
   path: string,
   { version, topicId }: PartitionMetadata,

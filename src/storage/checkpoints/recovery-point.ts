@@ -1,4 +1,9 @@
-/** A recovery point that can lie inside a segment. Kafka's always leads to a whole segment. */
+/**
+ * Makes and checks the recovery point in `kafkats-checkpoint`
+ * (storage/checkpoints/own-checkpoint.ts). Kafka's recovery point is only an offset, and recovery
+ * always rereads the whole segment that holds it. This one also has a byte position and the state
+ * of the indexes, so recovery can begin inside a segment.
+ */
 import { crc32c } from '../../base/bytes/checksum.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -20,7 +25,10 @@ const INDEXES = [
   { nameOf: timeIndexFileName, entryBytes: TIME_INDEX_ENTRY_BYTES, count: 'timeEntries' },
 ] as const
 
-/** The first batch that ends at or above an offset; undefined if there is none, or damage hides it. */
+/**
+ * Identifies the first batch that ends at or above an offset. Returns undefined if there is none,
+ * or damage hides it.
+ */
 export function identifyBatch(
   { segments }: CheckpointedLog,
   offset: bigint,
@@ -48,15 +56,19 @@ function identifyIn(segment: LogSegment, offset: bigint): BatchIdentity | undefi
   )
 }
 
-/** The log end as a recovery point, which holds once the log and its indexes are synced. */
+/**
+ * Returns the log end as a recovery point, which is valid once the log and its indexes are synced.
+ * Returns undefined if the last batch cannot be found, as in an empty log.
+ */
 export function recoveryPointAtEnd(log: CheckpointedLog): RecoveryPoint | undefined {
   const batch = identifyBatch(log, log.logEndOffset - 1n)
   const segment = log.segments.findLast(({ baseOffset }) => baseOffset === batch?.segment)
   if (batch === undefined || segment === undefined) return undefined
-  // Only the snapshot at the start of the segment is sure to give the state of the producers.
+  // A log with producers or aborted transactions is recovered from the start of the segment,
+  // because only the snapshot there is sure to give the producer state.
   if (!log.producerState.isEmpty || segment.txnIndex.entries > 0)
     return { batch, indexes: undefined }
-  // This writes the entries that the indexes have gathered in memory.
+  // This call writes the entries that the indexes have buffered in memory.
   segment.filesToFlush()
   const counts = {
     offsetEntries: segment.offsetIndex.entries,
@@ -66,7 +78,11 @@ export function recoveryPointAtEnd(log: CheckpointedLog): RecoveryPoint | undefi
   return { batch, indexes: { ...counts, crc, maxTimestamp: segment.maxTimestampSoFar } }
 }
 
-/** The options that make recovery begin at a recovery point; undefined unless the files confirm it. */
+/**
+ * Returns the `LogOptions` that make recovery begin at a stored recovery point, or undefined unless
+ * the files confirm that point. The result lacks `syncedPart` if the indexes are not as they were
+ * stored, so that the whole segment is recovered.
+ */
 export function recoveringFrom(
   fs: FileSystem,
   dir: string,
@@ -75,7 +91,8 @@ export function recoveringFrom(
   const { segment, lastOffset: recoveryPoint } = batch
   const endPosition = endPositionOf(fs, dir, batch)
   if (endPosition === undefined) return undefined
-  // A recovery of the whole log that was interrupted has left an earlier index incomplete.
+  // An earlier index that still ends in preallocated zeros is incomplete: a recovery of the whole
+  // log was interrupted.
   const isTrimmed = (base: bigint): boolean =>
     INDEXES.every(
       ({ nameOf, entryBytes }) => !endsInZeroSlot(fs, pathIn(dir, nameOf(base)), entryBytes),
@@ -91,6 +108,7 @@ export function recoveringFrom(
   })
 }
 
+/** Returns the CRC-32C of the first `counts` entries of a segment's offset index and time index. */
 function checksumOfIndexes(
   fs: FileSystem,
   dir: string,

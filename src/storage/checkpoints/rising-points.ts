@@ -1,3 +1,7 @@
+/**
+ * Batches the updates of `recovery-point-offset-checkpoint` for a repair of many partitions
+ * (storage/writer/locked-root.ts).
+ */
 import { join } from 'node:path'
 import type { FileSystem } from '../files/file-system.ts'
 import type { FileChange } from '../files/overlay-file-system.ts'
@@ -10,29 +14,32 @@ const FEW_LINES = 16
 
 /** The new recovery point of a partition. */
 export interface RaisedPoint {
-  /** `topic-partition` */
+  /** The partition, as `topic-partition`. */
   readonly name: string
-  /** Undefined if it has no line. */
+  /** The old recovery point, or undefined if the partition has no line yet. */
   readonly from: bigint | undefined
   readonly to: bigint
 }
 
 interface FileSize {
-  /** Undefined if there is no file. */
+  /** The size of the file, or undefined if there is no file. */
   readonly bytes: number | undefined
   readonly lineCount: number
 }
 
 /**
- * Gathers the recovery points of many partitions, so that their file is encoded once and not for
- * each. The file must have the form in which kafkats writes it, and only {@link write} may change
- * it meanwhile.
+ * Collects the new recovery points of many partitions, so that their file is encoded once and not
+ * for each partition. The file must have the form in which kafkats writes it, and only
+ * {@link write} may change it meanwhile.
  */
 export class RisingPoints {
   readonly #fs: FileSystem
   readonly #path: string
   readonly #points = new Map<string, bigint>()
-  /** With the gathered points; undefined while there are none. */
+  /**
+   * The size that the file would have with the collected points. It is undefined while there are
+   * none.
+   */
   #size: FileSize | undefined
 
   constructor(fs: FileSystem, root: string) {
@@ -40,7 +47,10 @@ export class RisingPoints {
     this.#path = join(root, RECOVERY_POINT_CHECKPOINT_NAME)
   }
 
-  /** @returns how the file would change if it were written for each partition */
+  /**
+   * Collects a partition's new recovery point. Returns how the file would change if it were written
+   * for each partition, which the repair reports.
+   */
   raise({ name, from, to }: RaisedPoint): FileChange {
     const { bytes, lineCount: countBefore } = this.#size ?? this.#measure()
     const lineCount = countBefore + Number(from === undefined)
@@ -61,6 +71,7 @@ export class RisingPoints {
     return { bytes: bytes.length, lineCount: Number(count) }
   }
 
+  /** Writes the collected recovery points to the file, and forgets them. */
   write(): void {
     const points = [...this.#points]
     this.#points.clear()

@@ -1,6 +1,8 @@
 /**
- * The log starts of a log directory whose `log-start-offset-checkpoint` is missing, empty or damaged.
- * Kafka takes such a file for one without entries, and then serves the records that were deleted.
+ * Salvages the log start offsets of a log directory whose `log-start-offset-checkpoint` is missing,
+ * empty or damaged. Kafka takes such a file for one without entries, and then serves the records
+ * that were deleted. kafkats uses the intact lines of the file, and otherwise the leader epochs of
+ * each partition.
  */
 import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
@@ -15,7 +17,7 @@ import { knownEpochs } from './leader-epochs.ts'
 import { LOG_START_OFFSET_CHECKPOINT_NAME, readOffsetCheckpoint } from './offset-checkpoint.ts'
 import { readCheckpointBytes } from './text-checkpoint.ts'
 
-/** The version and the count of a checkpoint without entries. */
+/** The size of a checkpoint without entries, which has only the version and the count: `0\n0\n`. */
 const HEAD_BYTES = 4
 
 /** Whether a checkpoint is missing or too short to say that it has no entries. */
@@ -24,7 +26,8 @@ export function isBlankCheckpoint(fs: FileSystem, path: string): boolean {
 }
 
 /**
- * The log starts of a log directory by `topic-partition`: from its checkpoint if that is sound, and otherwise salvaged.
+ * Returns the log start offsets of a log directory by `topic-partition`. They come from its
+ * checkpoint if that is intact, and are salvaged otherwise.
  */
 export function readLogStarts(fs: FileSystem, root: string): Map<string, bigint> {
   const path = join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
@@ -43,8 +46,9 @@ export function readLogStarts(fs: FileSystem, root: string): Map<string, bigint>
 }
 
 /**
- * Finds the start of each partition when it is first asked for: in a whole line of the checkpoint, or else in its
- * leader epochs.
+ * Returns a lookup that salvages the log start of each partition when it is first asked for. It
+ * uses the partition's intact line of the checkpoint, unless that offset lies below the first
+ * segment, and otherwise the leader epochs.
  */
 export function salvagedStarts(fs: FileSystem, root: string): OffsetLookup {
   const lines = wholeLinesOf(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
@@ -57,11 +61,11 @@ export function salvagedStarts(fs: FileSystem, root: string): OffsetLookup {
   return { get }
 }
 
-/** The lines of a damaged offset checkpoint that are whole, by `topic-partition`. */
+/** Returns the offsets in the intact lines of a damaged offset checkpoint, by `topic-partition`. */
 export function wholeLinesOf(fs: FileSystem, path: string): Map<string, bigint> {
   const bytes = fs.exists(path) ? ifIntact(() => readCheckpointBytes(fs, path)) : undefined
   const whole = new Map<string, bigint>()
-  // What follows the last line end may be half a number.
+  // The text after the last line end is left out, because it may end in half a number.
   for (const line of bytes?.toString('latin1').split('\n').slice(2, -1) ?? []) {
     const [, topic, partition, digits] = /^(\S+) (\d{1,10}) (\d{1,19})$/.exec(line) ?? []
     if (digits !== undefined) whole.set(`${topic}-${partition}`, BigInt(digits))
@@ -70,8 +74,9 @@ export function wholeLinesOf(fs: FileSystem, path: string): Map<string, bigint> 
 }
 
 /**
- * The log start, if deleted records are still in the segments. A broker moves the first leader epoch
- * up to each new start, so only a deletion leaves a batch of that epoch before it.
+ * Derives the log start offset from the leader epochs, if deleted records are still in the
+ * segments, and returns undefined otherwise. A broker moves the first leader epoch up to each new
+ * log start. So a batch of that epoch can lie before the epoch's start only if it was deleted.
  *
  * Kafka: LeaderEpochFileCache.truncateFromStartAsyncFlush
  */
@@ -86,7 +91,10 @@ export function findStartInEpochs(fs: FileSystem, dir: string): bigint | undefin
   })
 }
 
-/** The leader epoch of a segment's last batch that begins below an offset, or of the last one before damage. */
+/**
+ * Returns the leader epoch of a segment's last batch that begins below an offset, or of the last
+ * batch before damage.
+ */
 function epochBefore(fs: FileSystem, path: string, offset: bigint): number | undefined {
   return closeAfter(fs.open(path, 'read'), (file) => {
     using scanner = new BatchScanner(file, { read: 'headers' })

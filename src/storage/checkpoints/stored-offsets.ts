@@ -1,7 +1,11 @@
 /**
  * Chooses where the recovery point, the cleaner offset and the log start of a partition are stored.
- * In a log directory only its checkpoints count, as they do for Kafka. Outside one, the partition
- * has them in its own `kafkats-checkpoint`.
+ * In a log directory only the directory's checkpoints count, as they do for Kafka
+ * ({@link LogDirOffsets}). Outside one, the partition has them in its own `kafkats-checkpoint`
+ * ({@link OwnCheckpointOffsets}).
+ *
+ * There are two kinds of writers. A command of the command line does one job and closes the log. A
+ * program keeps the log open through `openLog`, and stores its offsets as it goes.
  */
 import { basename, dirname, join, resolve } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
@@ -28,8 +32,10 @@ import { findStartInEpochs, isBlankCheckpoint, readLogStarts } from './salvaged-
 import { lowerEndCheckpoints } from './end-checkpoints.ts'
 
 /**
- * The log start of a partition and, outside a log directory, the other offsets of its own file.
- * @param root what its log directory records; undefined outside one
+ * Returns the log start of a partition and, outside a log directory, the other offsets of its
+ * `kafkats-checkpoint`.
+ * @param logDirState the offsets that the log directory records for the partition, or undefined
+ * outside a log directory
  */
 export function storedOffsetsOf(
   fs: FileSystem,
@@ -41,7 +47,11 @@ export function storedOffsetsOf(
     : { logStartOffset: root.logStartOffset }
 }
 
-/** Throws CorruptCheckpointError if the `log-start-offset-checkpoint` of a log directory cannot be read. */
+/**
+ * Returns the stored log start offset of a partition directory, or undefined if none is stored.
+ * @throws CorruptCheckpointError if the `log-start-offset-checkpoint` of its log directory is
+ * damaged
+ */
 export function readStoredStart(fs: FileSystem, dir: string): bigint | undefined {
   const root = dataRootOf(fs, dir)
   if (root === undefined) return readConfirmedOffsets(fs, dir).logStartOffset
@@ -50,9 +60,13 @@ export function readStoredStart(fs: FileSystem, dir: string): bigint | undefined
   return offsetIn(fs, path, checkpointedName(basename(resolve(dir))))
 }
 
+/** Computes a new stored offset from the old one. Undefined means that no offset is stored. */
 export type OffsetUpdate = (before: bigint | undefined) => bigint | undefined
 
-/** Changes the offset of a partition in a checkpoint; `next` gives undefined for none. Writes nothing if it stays. */
+/**
+ * Changes the offset of the partition `name` in a checkpoint. Writes nothing if the offset stays
+ * the same.
+ */
 export function updateCheckpoint(
   fs: FileSystem,
   path: string,
@@ -62,7 +76,8 @@ export function updateCheckpoint(
   const before = offsetIn(fs, path, name)
   const after = next(before)
   if (after === before) return
-  // A new file of log starts would say that nothing was deleted from the other partitions.
+  // A missing or blank file of log starts first gets the salvaged starts of the other partitions.
+  // Without them, the new file would say that nothing was deleted from those.
   const isFirst = basename(path) === LOG_START_OFFSET_CHECKPOINT_NAME && isBlankCheckpoint(fs, path)
   const others = isFirst ? readLogStarts(fs, dirname(path)) : []
   setCheckpointedOffsets(fs, path, new Map([...others, [name, after]]))
@@ -76,30 +91,52 @@ export interface OffsetChanges extends OwnOffsets {
   readonly recoveryPoint?: RecoveryPoint | undefined
 }
 
-/** The stored offsets of a log that is open for writing, whose lock keeps others away from them. */
+/**
+ * The stored offsets of a log that is open for writing. The writer's lock keeps other processes
+ * from changing them.
+ */
 export interface StoredOffsets {
   readonly cleanerOffset: bigint | undefined
-  /** Where a recovery would begin, if that is stored by its position. */
+  /**
+   * The point at which a recovery would begin. It is defined only if it is stored with its byte
+   * position, in `kafkats-checkpoint`.
+   */
   readonly recoveryPoint?: RecoveryPoint | undefined
-  /** Records the work of a command, at the latest in {@link beforeClose}. */
+  /**
+   * Records the offsets that a command has changed. They are written in {@link beforeClose} at the
+   * latest.
+   */
   set(changes: Pick<OwnOffsets, 'logStartOffset' | 'cleanerOffset'>): void
   /**
-   * Records the work of a program durably. Calls must not overlap each other or a truncation.
-   * @param sync makes durable what the log has when it is called
+   * Durably records the offsets that a program has changed. Calls must not overlap each other or a
+   * truncation.
+   * @param sync makes durable all that the log has when it is called
    */
   store(changes: OffsetChanges, sync: () => Promise<void>): Promise<void>
-  /** Precedes a truncation, so that the gaps of a compaction stay explained after a kill in it. */
+  /**
+   * Must be called before a truncation, so that the offset gaps of a compaction are not taken for
+   * lost records if the process is killed in it.
+   */
   beforeTruncation(offset: bigint): void
-  /** Follows a truncation, because a recovery point beyond the log end would exempt new records from recovery. */
+  /**
+   * Must be called after a truncation, because a recovery point beyond the log end would exempt new
+   * records from recovery.
+   */
   lowerEnd(logEndOffset: bigint): void
-  /** The cleaner never works on the active segment, so its offset must not lie inside it. */
+  /**
+   * Lowers the cleaner offset to the base offset of the active segment, on which the cleaner never
+   * works.
+   */
   lowerCleanerOffset(): void
-  /** Precedes a command's compaction or erasure, so that a kill in it leaves the log start. */
+  /**
+   * Must be called before a command compacts or erases records, so that the log start survives if
+   * the process is killed in that.
+   */
   beforeRewrite(): void
   beforeClose(): void
 }
 
-/** The offsets in the checkpoints of a log directory. */
+/** The offsets of a partition in the checkpoints of its log directory. */
 export class RootOffsets implements StoredOffsets {
   readonly #fs: FileSystem
   readonly #root: string
@@ -155,7 +192,10 @@ export class RootOffsets implements StoredOffsets {
   }
 }
 
-/** The offsets in `kafkats-checkpoint`. Only a program creates that file. */
+/**
+ * The offsets of a partition in its own `kafkats-checkpoint`. Only a program creates that file, and
+ * a command merely keeps an existing one up to date.
+ */
 export class PartitionOffsets implements StoredOffsets {
   readonly #log: CheckpointedLog
   readonly #path: string
@@ -177,7 +217,10 @@ export class PartitionOffsets implements StoredOffsets {
     return this.#offsets.recoveryPoint
   }
 
-  /** A command removes only whole segments here, whose names give the log start. */
+  /**
+   * Ignores the log start: outside a log directory a command removes only whole segments, so the
+   * name of the first segment gives the start.
+   */
   set({ cleanerOffset }: OwnOffsets): void {
     if (cleanerOffset !== undefined)
       this.#offsets = this.#with({ cleanerOffset, compactedBelow: cleanerOffset })
@@ -207,7 +250,11 @@ export class PartitionOffsets implements StoredOffsets {
     }
   }
 
-  /** If the batch that confirms the compaction is about to go, the file names only that of the log start. */
+  /**
+   * If the truncation will remove the batch that confirms `compactedBelow`, rewrites the file so
+   * that it identifies only the batch that confirms the log start. `compactedBelow` then counts
+   * without a batch (storage/checkpoints/confirmed-offsets.ts).
+   */
   beforeTruncation(offset: bigint): void {
     const offsets = this.#with({})
     const [confirming] = this.#batchesBefore([offsets.compactedBelow])
@@ -225,12 +272,15 @@ export class PartitionOffsets implements StoredOffsets {
     if (this.#offsets.logStartOffset !== undefined) this.write()
   }
 
-  /** Replaces the file at once. */
+  /** Replaces the file synchronously. */
   write(changes: OffsetChanges = {}): void {
     replaceFile(this.#log.fs, this.#path, this.#encode(this.#with(changes)))
   }
 
-  /** A repair may have moved the batches that confirm the offsets. Otherwise the file stays as it is. */
+  /**
+   * Rewrites an existing file if its offsets are stale, or if a repair has moved the batches that
+   * confirm them.
+   */
   beforeClose(): void {
     const { fs, dir, isOpen } = this.#log
     if (!isOpen || !hasOffsets(this.#offsets)) return
@@ -259,7 +309,10 @@ export class PartitionOffsets implements StoredOffsets {
     }
   }
 
-  /** The batch at each offset outlasts a truncation above it, and the last batch outlasts a compaction. */
+  /**
+   * Encodes the file with the batches that confirm its offsets. The batch at each offset survives a
+   * truncation above it, and the last batch of the log survives a compaction.
+   */
   #encode(offsets: OffsetChanges): Buffer {
     const { logStartOffset, compactedBelow, recoveryPoint } = offsets
     const ends = hasOffsets(offsets) ? [logStartOffset, compactedBelow, this.#log.logEndOffset] : []
@@ -267,7 +320,9 @@ export class PartitionOffsets implements StoredOffsets {
     return encodeOwnCheckpoint({ ...offsets, recoveryPoint, batches })
   }
 
-  /** For each offset, the first batch that reaches the offset before it. */
+  /**
+   * Identifies, for each exclusive end offset, the first batch that reaches the offset before it.
+   */
   #batchesBefore(ends: readonly (bigint | undefined)[]): BatchIdentity[] {
     return ends
       .filter((end) => end !== undefined)

@@ -1,50 +1,60 @@
+/**
+ * Reads and writes the text format that all of Kafka's checkpoint files share, in UTF-8:
+ *
+ *   0          version, must be 0
+ *   2          number of entries
+ *   ...        one line an entry, fields separated by a space (when reading: by any white space)
+ *
+ * An empty file, or one with only a version, holds no entries: Kafka creates the file empty when it
+ * opens a log. Lines may end as on any platform.
+ *
+ * Kafka: server/common/CheckpointFile.java
+ */
 import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
 import { byteOrderMarkProblem } from '../../base/bytes/signatures.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/**
- * The text format of all checkpoint files, UTF-8:
- *
- *   0          version, must be 0
- *   2          number of entries
- *   ...        one line an entry, fields separated by a space (when reading: by any white space)
- *
- * An empty file, or one with a version only, holds no entries: Kafka creates the file when it opens a log.
- * Lines may end as on any platform.
- *
- * Kafka: server/common/CheckpointFile.java
- */
 const VERSION = 0
 
-/** A root with a million partitions stays below it. */
+/**
+ * The largest checkpoint that is read. That of a log directory with a million partitions is
+ * smaller.
+ */
 export const MAX_CHECKPOINT_BYTES = 256 * 1024 * 1024
 
-/** Each takes hundreds of bytes in memory, and may have four in the file. */
+/**
+ * The most entries that are read. An entry may have only four bytes in the file, but takes hundreds
+ * in memory.
+ */
 const MAX_ENTRIES = 2_000_000
-/** Further fields of a line are not counted. */
+/** The most fields into which a line is split. Further fields are not counted. */
 const MAX_FIELDS = 1000
 
-/** Characters of a damaged line that an error quotes. */
+/** The most characters of a damaged line that an error message quotes. */
 const MAX_QUOTED = 80
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** A checkpoint has something else where a number should be. A broker does without such a file of offsets. */
+/**
+ * Thrown if a checkpoint has an invalid number in an otherwise well-formed line. It has a class of
+ * its own because a broker starts without an offset checkpoint that is damaged in this way.
+ */
 export class CheckpointNumberError extends CorruptCheckpointError {}
 
-/** A line of a checkpoint and its position. */
+/** An entry of a checkpoint, split into its fields. */
 export interface CheckpointLine {
   readonly fields: readonly string[]
-  /** The error for something wrong in this line. */
+  /** Makes the error for a fault in this line, with the path and the line number. */
   readonly error: (message: string) => CorruptCheckpointError
 }
 
 /**
- * The entries of a checkpoint file, each split into `fieldCount` fields.
- * @throws CorruptCheckpointError for another version, count of fields or count of lines, or what is not UTF-8
- * @throws StorageIoError when there is no such file, or it has over 256 MiB or two million entries
+ * Returns the entries of a checkpoint file, each split into `fieldCount` fields.
+ * @throws CorruptCheckpointError if the version, the number of fields or the number of lines is
+ * wrong, or the file is not UTF-8
+ * @throws StorageIoError if there is no such file, or it has over 256 MiB or two million entries
  */
 export function readCheckpoint(
   fileSystem: FileSystem,
@@ -58,7 +68,7 @@ export function readCheckpointBytes(fileSystem: FileSystem, path: string): Buffe
   return fileSystem.readFile(path, MAX_CHECKPOINT_BYTES)
 }
 
-/** {@link readCheckpoint} for the bytes of a file. */
+/** Works as {@link readCheckpoint} on the bytes of a file. `path` is for error messages. */
 export function parseCheckpoint(
   bytes: Uint8Array,
   path: string,
@@ -67,7 +77,10 @@ export function parseCheckpoint(
   return [...checkpointLines(bytes, path, fieldCount)]
 }
 
-/** The same one by one: what is wrong with a line is thrown when the lines before it have been used, as in Kafka. */
+/**
+ * Yields the entries of {@link parseCheckpoint} one by one. As in Kafka, a fault in a line is
+ * thrown only after the lines before it were used.
+ */
 export function* checkpointLines(
   bytes: Uint8Array,
   path: string,
@@ -114,7 +127,10 @@ export function* checkpointLines(
   }
 }
 
-/** Makes the errors for a file beside the logs that "kafkats reindex" can rebuild. */
+/**
+ * Returns a function that makes the errors for a damaged side file, such as a checkpoint, with the
+ * hint that `kafkats reindex` rebuilds it.
+ */
 export function damagedSideFile(path: string): (message: string) => CorruptCheckpointError {
   return (message) =>
     new CorruptCheckpointError(message, {
@@ -123,7 +139,10 @@ export function damagedSideFile(path: string): (message: string) => CorruptCheck
     })
 }
 
-/** Text of a damaged file in quotes: of a long one the beginning, and a run of NULs, which a power loss leaves, as their number. */
+/**
+ * Quotes text of a damaged file for a message. Long text is shortened, and a run of NUL bytes,
+ * which a power loss leaves, is given as their number.
+ */
 export function quoted(text: string): string {
   if (/^\0{2,}$/.test(text)) return `${text.length} NUL bytes`
   return JSON.stringify(text.length > MAX_QUOTED ? `${text.slice(0, MAX_QUOTED)}…` : text)
@@ -137,12 +156,12 @@ export function encodeCheckpoint(
   return Buffer.from(checkpointHead(lines.length) + lines.join(''))
 }
 
-/** The lines of a checkpoint file before those of its entries. */
+/** Returns the two lines of a checkpoint file that precede its entries. */
 export function checkpointHead(entryCount: number): string {
   return `${VERSION}\n${entryCount}\n`
 }
 
-/** Replaces a checkpoint file, durably and as a whole. */
+/** Replaces a checkpoint file atomically and durably. */
 export function writeCheckpoint(
   fileSystem: FileSystem,
   path: string,
@@ -151,7 +170,7 @@ export function writeCheckpoint(
   replaceFile(fileSystem, path, encodeCheckpoint(entries))
 }
 
-/** Text of a small file; bytes that are not UTF-8 are an error, as for Kafka. */
+/** Decodes a small text file. Bytes that are not UTF-8 are an error, as they are for Kafka. */
 export function decodeUtf8(bytes: Uint8Array, fail: (message: string) => Error): string {
   try {
     return UTF8.decode(bytes)
@@ -160,28 +179,34 @@ export function decodeUtf8(bytes: Uint8Array, fail: (message: string) => Error):
   }
 }
 
-/** Lines without their ends; a last line need not have one. @param most further ones are left out */
+/**
+ * Splits text into lines without their line ends. The last line need not have one.
+ * @param most the most lines to return. Further lines are left out.
+ */
 export function linesOf(text: string, most?: number): string[] {
   const lines = text.split(/\r\n|\n|\r/, most)
   if (lines.at(-1) === '') lines.pop()
   return lines
 }
 
-/** Fields as Java's split returns them: white space at the start makes an empty field, at the end it does not. */
+/**
+ * Splits a line as Java's `split` does: white space at the start makes an empty field, and white
+ * space at the end does not.
+ */
 function fieldsOf(line: string): string[] {
   const fields = line.split(/[ \t\v\f]+/, MAX_FIELDS)
   while (fields.at(-1) === '') fields.pop()
   return fields
 }
 
-/** A decimal int32, or undefined. */
+/** Parses a decimal int32. Returns undefined for any other text. */
 export function parseInt32(text: string): number | undefined {
   if (/^\d{1,9}$/.test(text)) return Number(text)
   const value = parseInteger(text, 32)
   return value === undefined ? undefined : Number(value)
 }
 
-/** A decimal int64, or undefined. */
+/** Parses a decimal int64. Returns undefined for any other text. */
 export function parseInt64(text: string): bigint | undefined {
   return parseInteger(text, 64)
 }

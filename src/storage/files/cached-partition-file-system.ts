@@ -5,15 +5,19 @@ import { entriesOf } from './file-operations.ts'
 import type { FileStat, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { ForwardingFile, ForwardingFileSystem } from './forwarding.ts'
 
-/** Further files of the directory are opened each time. */
+/**
+ * The most files whose descriptors are kept open. Further files of the directory are opened for
+ * each use.
+ */
 const MAX_KEPT_FILES = 32
-/** A smaller file is not searched for holes. */
+/** The smallest file that is searched for holes. */
 const MIN_SPARSE_BYTES = 1024 * 1024
 
 /**
- * One partition directory as it was first seen, for a plan that only reads. The disk is asked once
- * for its names, and for the status and the descriptor of each file. Whoever acts on the plan must
- * first make sure that the directory has not changed. The owner calls {@link close}.
+ * A read-only cache of one partition directory, for planning a repair. The directory is listed
+ * once, and each file is examined and opened once, so the plan sees the directory as it was at
+ * first. Whoever acts on the plan must first make sure that the directory has not changed. The
+ * owner calls {@link close}.
  */
 export class CachedPartitionFileSystem extends ForwardingFileSystem {
   readonly #dir: string
@@ -72,7 +76,7 @@ export class CachedPartitionFileSystem extends ForwardingFileSystem {
   }
 }
 
-/** Stays open until {@link release}. */
+/** A cached file, whose `close` does nothing. It stays open until {@link release}. */
 class KeptFile extends ForwardingFile {
   #size: number | undefined
   #dataEnd: number | undefined
@@ -81,7 +85,10 @@ class KeptFile extends ForwardingFile {
     return this.file.dataRanges?.(range) ?? [range]
   }
 
-  /** The hole at the end of a preallocated index is not read, because the system would fill pages with its zeros. */
+  /**
+   * Reads as usual, but fills in the hole at the end of a preallocated index without reading it.
+   * The system would otherwise fill pages of its cache with the zeros.
+   */
   override read(target: Uint8Array, targetStart: number, length: number, position: number): number {
     const size = this.size()
     if (size < MIN_SPARSE_BYTES) return super.read(target, targetStart, length, position)

@@ -1,3 +1,7 @@
+/**
+ * Replaces the many fsyncs of a job on many partitions by one sync of their whole file system, with
+ * syncfs(2) (storage/files/whole-disk.ts).
+ */
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { writeFileAgain } from './file-operations.ts'
@@ -5,15 +9,18 @@ import type { FileSystem, OpenDisk, OpenFile, OpenMode } from './file-system.ts'
 import { ForwardingFile, ForwardingFileSystem } from './forwarding.ts'
 
 /**
- * A command syncs fewer partitions than this one by one, because a sync of the disk also waits for
- * what other programs have written.
+ * The number of partitions from which a command syncs the whole disk. It syncs fewer partitions one
+ * by one, because a sync of the disk also waits for the data that other programs have written.
  */
 export const MANY_PARTITIONS = 10
 
-/** Many syncs that one sync of their disk replaces. The owner calls {@link sync} or {@link close}. */
+/**
+ * Collects the files whose syncs are left to one later sync of their disk. The owner calls
+ * {@link sync} or {@link close}.
+ */
 export class DeferredSyncs {
   readonly #fs: FileSystem
-  /** Undefined while no sync is deferred. */
+  /** The disk of the deferred syncs. It is undefined while no sync is deferred. */
   #disk: OpenDisk | undefined
   readonly #files = new Set<string>()
 
@@ -23,19 +30,23 @@ export class DeferredSyncs {
 
   /**
    * Whether {@link sync} will cover a file or directory. It does not if the system cannot be
-   * trusted to sync that disk, or if the path is on another disk than the earlier ones.
+   * trusted to sync that disk, or if the path is on another disk than the earlier ones. The first
+   * call opens the disk, and must precede the writes, because syncfs reports only later failures.
    */
   takes(path: string): boolean {
     this.#disk ??= this.#fs.openDisk?.(path)
     return this.#disk !== undefined && this.#disk.holds?.(path) !== false
   }
 
-  /** Notes a file whose sync is left out, because {@link takes} has said yes. */
+  /** Records a file whose own sync is skipped. {@link covers} must have returned true for it. */
   add(path: string): void {
     this.#files.add(path)
   }
 
-  /** A failure does not say which files lack their bytes, so all are written again. */
+  /**
+   * Syncs the disk, and then closes it. A failure does not say which files lack their bytes, so all
+   * recorded files are written again before it is thrown (storage/files/file-syncs.ts).
+   */
   sync(): void {
     try {
       this.#disk?.sync()
@@ -44,7 +55,8 @@ export class DeferredSyncs {
         try {
           writeFileAgain(this.#fs, path)
         } catch (second) {
-          // The file may have been removed, and the caller is to see the first failure.
+          // A second failure is ignored: the file may have been removed, and the caller must see
+          // the first failure.
           if (!(second instanceof StorageIoError)) throw second
         }
       }
@@ -54,7 +66,7 @@ export class DeferredSyncs {
     }
   }
 
-  /** Gives up the deferred syncs. */
+  /** Drops the deferred syncs without making them, and closes the disk. */
   close(): void {
     const disk = this.#disk
     this.#disk = undefined
@@ -63,11 +75,17 @@ export class DeferredSyncs {
   }
 }
 
-/** Another file system without any sync, for paths that {@link DeferredSyncs} has taken. */
+/**
+ * Wraps a file system and skips all its syncs. Use it only for paths that {@link DeferredSyncs}
+ * covers.
+ */
 export class FileSystemWithoutSyncs extends ForwardingFileSystem {
   readonly #syncs: DeferredSyncs | undefined
 
-  /** @param syncs is told of each file. Without it, the caller removes the files if the sync of the disk fails. */
+  /**
+   * @param syncs records each file whose sync is skipped. Without it, the caller must remove the
+   * files if the sync of the disk fails.
+   */
   constructor(below: FileSystem, syncs?: DeferredSyncs) {
     super(below)
     this.#syncs = syncs
@@ -82,7 +100,9 @@ export class FileSystemWithoutSyncs extends ForwardingFileSystem {
   override syncDirectoryAside(): undefined {}
 }
 
-/** Another open file without its sync, for a path that {@link DeferredSyncs} has taken. */
+/**
+ * Wraps an open file and skips its sync. Use it only for a path that {@link DeferredSyncs} covers.
+ */
 export class FileWithoutSync extends ForwardingFile {
   readonly #syncs: DeferredSyncs | undefined
 

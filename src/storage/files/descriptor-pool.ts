@@ -1,3 +1,9 @@
+/**
+ * The file system through which a `LogManager` uses the files of its logs. Besides sharing
+ * descriptors, it keeps slow disk work off the event loop: it hands writes to a writer thread,
+ * syncs growing files early, frees large removed files in the background, and can replace many
+ * syncs by one sync of the disk.
+ */
 import { StorageIoError } from '../../base/errors.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
 import { renamesOpenFiles } from '../../base/platform/system.ts'
@@ -11,54 +17,79 @@ import { replacesAnother } from './names.ts'
 import type { WriteJob, Writer } from './writer.ts'
 import { WriterThread } from './writer-thread.ts'
 
-/** How many descriptors are given up at once, as a part of all: each look for unused files pays for several openings. */
+/**
+ * The share of the open descriptors that is evicted at once, so that one search for unused files
+ * pays for several openings.
+ */
 const GIVEN_UP_AT_ONCE = 1 / 16
-/** Each takes some milliseconds: so many are no longer than one sync of a busy disk. */
+/**
+ * The number of syncs that {@link DescriptorPool.withDeferredSyncs} still makes one by one. Each
+ * takes some milliseconds, so together they take no longer than one sync of a busy disk.
+ */
 const SYNCED_AT_ONCE = 100
-/** After so many bytes a file is synced in the background: what is left for its next sync takes a few hundredths of a second. */
+/**
+ * The unsynced bytes after which a file is synced in the background. The rest that is left for its
+ * next sync then takes a few hundredths of a second.
+ */
 const EARLY_SYNC_BYTES = 32 * 1024 * 1024
-/** The disk frees a smaller file in some milliseconds. */
+/**
+ * The size from which a removed file is always freed in the background. The disk frees a smaller
+ * file in some milliseconds.
+ */
 const LARGE_FILE_BYTES = 16 * 1024 * 1024
-/** Twenty larger ones, which compaction removes in one step, add up to a stall. */
+/**
+ * The size from which a removed file is freed in the background if few others wait. Twenty larger
+ * files, which compaction removes in one step, add up to a stall.
+ */
 const SMALL_FILE_BYTES = 1024 * 1024
-/** While so many files wait to be freed, only large ones join them. */
+/** While this many removed files wait to be freed, only those of `LARGE_FILE_BYTES` join them. */
 const MAX_FREEING = 64
-/** Each takes 10 to 20 µs. */
+/** The most descriptors that are closed in one turn of the event loop. Each takes 10 to 20 µs. */
 const CLOSED_AT_ONCE = 200
-/** Writes that another thread has taken. Each holds a descriptor, so they are an eighth of all at most. */
+/**
+ * The most writes that the writer thread has at a time. Each pins a descriptor, so they are also
+ * limited to an eighth of the pool.
+ */
 const MAX_WRITES_AHEAD = 64
 
 interface PoolOptions {
   readonly writer?: Writer | undefined
-  /** A file that has grown by so many bytes is synced in the background. */
+  /** The unsynced bytes after which a file is synced in the background. */
   readonly earlySyncBytes?: number
 }
 
 /**
- * Another file system whose files share a number of descriptors. A file stays open for who opened it; if others
- * need its descriptor, it gets a new one when it is used next. So thousands of partitions can be open in a process that may
- * have a few hundred files open.
+ * Wraps a file system so that its open files share a limited number of descriptors. A file stays
+ * open for its user. If the pool evicts its descriptor, it gets a new one when it is used next.
+ * Thousands of partitions can thus be open in a process that may have only a few hundred files
+ * open.
  *
- * What was written and not synced is safe meanwhile: a sync on a new descriptor covers the whole file, and Linux
- * reports a failed write to the next descriptor that asks.
+ * Data that was written and not synced is safe meanwhile: a sync on a new descriptor covers the
+ * whole file, and Linux reports a failed write to the next descriptor that syncs.
  */
 export class DescriptorPool extends ForwardingFileSystem {
   readonly writer: Writer
   readonly #maxOpen: number
   readonly #earlySyncBytes: number
-  /** Those with a descriptor, the ones that may lose it first at the beginning. */
+  /** The files that have a descriptor, with the next candidates for eviction first. */
   readonly #open = new Set<PooledFile>()
-  /** All that were not closed, by path: a file that is renamed must be found again. */
+  /**
+   * All files that were not closed, by path. A rename must update their paths, so that they can be
+   * reopened.
+   */
   readonly #byPath = new Map<string, PooledFile[]>()
-  /** Of calls of {@link syncLater}. */
+  /** The number of syncs that were requested inside {@link withDeferredSyncs}. */
   #syncs = 0
   #isSyncedLater = false
   #isSyncingAhead = false
   #freesAtOnce = false
-  /** See {@link closeInTurns}. */
+  /**
+   * How many more descriptors may be closed synchronously. The others wait in `#unclosed`. See
+   * {@link closeInTurns}.
+   */
   #closesLeft = Infinity
   readonly #unclosed: OpenFile[] = []
-  /** The files that were removed and are not freed yet, one after the other. */
+  /** The chain of background closes that free the space of removed files, one after the other. */
   #freeing = Promise.resolve()
   #freeingCount = 0
   readonly #deferred = new DeferredSyncs(this)
@@ -83,18 +114,22 @@ export class DescriptorPool extends ForwardingFileSystem {
     return file
   }
 
-  /** Opens a file of the other file system once there is a descriptor for it. */
+  /** Opens a file of the wrapped file system, after evicting descriptors if the pool is full. */
   openBelow(path: string, mode: OpenMode): OpenFile {
     this.#closeUnclosed(1)
     if (this.#open.size >= this.#maxOpen) this.#giveUp()
     return this.#withDescriptor(() => super.open(path, mode))
   }
 
+  /** Records that a file whose descriptor was evicted has a new one. */
   reopened(file: PooledFile): void {
     this.#open.add(file)
   }
 
-  /** @param below its descriptor, if it has one */
+  /**
+   * Removes a closed file from the pool.
+   * @param below the file's descriptor, or undefined if that was evicted
+   */
   close(file: PooledFile, below: OpenFile | undefined): void {
     this.#open.delete(file)
     const others = (this.#byPath.get(file.path) ?? []).filter((other) => other !== file)
@@ -105,9 +140,13 @@ export class DescriptorPool extends ForwardingFileSystem {
     else if (this.#unclosed.push(below) === 1) setImmediate(this.#closeNext)
   }
 
-  /** Gives up a log. If it has thousands of files, most descriptors are closed in later turns, or when they are needed. */
+  /**
+   * Runs `work`, which abandons a log. If the log has thousands of files, most of their descriptors
+   * are closed in later turns of the event loop, or earlier if the pool needs them.
+   */
   closeInTurns(work: () => void): void {
-    // The directory may be renamed next.
+    // The directory may be renamed next, so closes are postponed only on systems that can rename
+    // open files.
     if (renamesOpenFiles()) this.#closesLeft = CLOSED_AT_ONCE
     try {
       work()
@@ -121,14 +160,14 @@ export class DescriptorPool extends ForwardingFileSystem {
     if (this.#unclosed.length > 0) setImmediate(this.#closeNext)
   }
 
-  /** @returns how many */
+  /** Closes up to `most` of the descriptors whose close was postponed, and returns their number. */
   #closeUnclosed(most: number): number {
     const files = this.#unclosed.splice(-most)
     for (const file of files) {
       try {
         file.close()
       } catch {
-        // Its log was given up, and the system frees a descriptor in any case.
+        // The file's log was abandoned, and the system frees a descriptor even if its close fails.
       }
     }
     return files.length
@@ -161,7 +200,10 @@ export class DescriptorPool extends ForwardingFileSystem {
     })
   }
 
-  /** {@link replaceFileAside} */
+  /**
+   * Works as {@link replaceFileInBackground}, and tries again after evicting descriptors if the
+   * process had none left.
+   */
   replaceAside(
     path: string,
     pieces: readonly Uint8Array[],
@@ -175,8 +217,9 @@ export class DescriptorPool extends ForwardingFileSystem {
   }
 
   /**
-   * Does something for one of many logs. When it has synced some files, further ones are left to {@link syncDisk}, if the system can
-   * sync a whole disk. Until then a power loss can damage them; the caller recovers the logs in that case.
+   * Runs `work` for one of many logs. After the first `SYNCED_AT_ONCE` syncs of all such calls,
+   * further syncs are left to {@link syncDisk}, if the system can sync a whole disk. Until then a
+   * power loss can damage those files, in which case the caller must recover the logs.
    */
   syncLater<T>(work: () => T): T {
     this.#isSyncedLater = true
@@ -187,12 +230,12 @@ export class DescriptorPool extends ForwardingFileSystem {
     }
   }
 
-  /** Makes durable what {@link syncLater} has left out. */
+  /** Makes durable all files whose syncs {@link withDeferredSyncs} has skipped. */
   syncDisk(): void {
     this.#deferred.sync()
   }
 
-  /** Whether the sync of a file is left to {@link syncDisk}. */
+  /** Returns whether the sync of a file is left to {@link syncDisk}, and records the file if so. */
   defersSync(path: string): boolean {
     const isLeft = this.#leavesSync(path)
     if (isLeft) this.#deferred.add(path)
@@ -205,8 +248,9 @@ export class DescriptorPool extends ForwardingFileSystem {
   }
 
   /**
-   * Syncs a file that has grown in the background, unless another has its turn: they share a disk. Nobody waits for
-   * that, and the file's next write or sync throws its failure.
+   * Syncs a file in the background once it has enough unsynced bytes. Only one such sync runs at a
+   * time, because the files share a disk. Nobody waits for it, and the file's next write or sync
+   * throws its failure.
    */
   syncIfDue(file: PooledFile, unsyncedBytes: number): void {
     if (unsyncedBytes < this.#earlySyncBytes || this.#isSyncingAhead) return
@@ -215,7 +259,10 @@ export class DescriptorPool extends ForwardingFileSystem {
     this.writer.noteSync(file.syncAhead().then(ended, ended))
   }
 
-  /** Its name goes at once; what a large file has on the disk is freed in the background, where nobody waits for it. */
+  /**
+   * Removes the name at once. The blocks of a large file are freed in the background: the file is
+   * kept open while its name is removed, and then closed in another thread.
+   */
   override remove(path: string): void {
     const file = this.#freesAtOnce ? undefined : this.#openLarge(path)
     try {
@@ -224,7 +271,7 @@ export class DescriptorPool extends ForwardingFileSystem {
       if (file?.closeAside === undefined) file?.close()
       else {
         const free = file.closeAside.bind(file)
-        // The file is gone for everybody, whatever the disk says.
+        // A failed close is ignored, because the file's name is gone in any case.
         const freed = (): void => void this.#freeingCount--
         this.#freeingCount++
         this.#freeing = this.#freeing.then(free).then(freed, freed)
@@ -234,17 +281,17 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   #openLarge(path: string): OpenFile | undefined {
     const stat = super.stat(path)
-    // Each holds a descriptor beside those of the pool.
+    // Each file that waits to be freed uses a descriptor in addition to those of the pool.
     const leastBytes =
       this.#freeingCount < Math.min(MAX_FREEING, this.#maxOpen / 8)
         ? SMALL_FILE_BYTES
         : LARGE_FILE_BYTES
     const isLarge = stat?.isFile === true && (stat.allocatedBytes ?? stat.size) >= leastBytes
-    // One that cannot be opened can be removed all the same.
+    // A file that cannot be opened is still removed, and freed synchronously.
     return isLarge ? tryOpen(this.below, path) : undefined
   }
 
-  /** Does something that has to make space on the disk before it returns. */
+  /** Runs `work` so that the files that it removes have freed their space when it returns. */
   freeAtOnce<T>(work: () => T): T {
     this.#closeUnclosed(Infinity)
     this.#freesAtOnce = true
@@ -264,7 +311,10 @@ export class DescriptorPool extends ForwardingFileSystem {
     this.#byPath.set(to, [...(this.#byPath.get(to) ?? []), ...moved])
   }
 
-  /** Others in the process use descriptors, too: if the system has none left, files give up theirs. */
+  /**
+   * Runs `work`, and again after evicting descriptors if the system had none left. Other code in
+   * the process uses descriptors too.
+   */
   #withDescriptor<T>(work: () => T): T {
     try {
       return work()
@@ -274,18 +324,25 @@ export class DescriptorPool extends ForwardingFileSystem {
     }
   }
 
-  /** @throws the error, unless descriptors were lacking and some are free now */
+  /**
+   * Evicts descriptors if the error says that there are none left. Throws the error if it is
+   * another, or nothing could be evicted.
+   */
   #makeRoomAfter(error: unknown): void {
     if (!isOutOfDescriptors(error) || this.#giveUp() === 0) throw error
   }
 
-  /** Takes descriptors from files that were not used since they were last looked at. @returns how many */
+  /**
+   * Frees some descriptors, and returns their number. It prefers those whose close was postponed.
+   * Otherwise it uses the second-chance algorithm, and evicts files that were not used since it
+   * last visited them.
+   */
   #giveUp(): number {
     if (this.#unclosed.length > 0) return this.#closeUnclosed(CLOSED_AT_ONCE)
     const wanted = Math.max(1, Math.floor(this.#open.size * GIVEN_UP_AT_ONCE))
     let looksLeft = this.#open.size * 2
     let count = 0
-    // Files that are put to the end come again.
+    // A file that is added to the end of the set is visited again in this loop.
     for (const file of this.#open) {
       if (count === wanted || looksLeft-- === 0) break
       this.#open.delete(file)
@@ -296,6 +353,10 @@ export class DescriptorPool extends ForwardingFileSystem {
   }
 }
 
+/**
+ * An open file of a {@link DescriptorPool}, which reopens its path whenever its descriptor was
+ * evicted.
+ */
 class PooledFile implements OpenFile {
   path: string
   readonly #pool: DescriptorPool
@@ -304,19 +365,29 @@ class PooledFile implements OpenFile {
   readonly openedSize: number | undefined
   readonly writer: Writer | undefined
   syncing: Promise<void> | undefined
-  /** Undefined while it has no descriptor. */
+  /** The descriptor. It is undefined while it is evicted. */
   #file: OpenFile | undefined
   #wasUsed = true
-  /** A sync that fails keeps its hold, because a new descriptor would know nothing of the failure. */
+  /**
+   * The number of pins, which prevent an eviction. A sync that fails never releases its pin,
+   * because a new descriptor would not know of the failure.
+   */
   #holds = 0
   #isClosed = false
   #unsyncedBytes = 0
-  /** Counts changes, */
+  /** The number of changes of the file. It begins at 1, so that the first sync is never skipped. */
   #changes = 1
-  /** and those that another thread has synced, which a new descriptor would not know. */
+  /**
+   * The value of `#changes` that the last background sync has covered. A new descriptor would not
+   * know that those changes are synced.
+   */
   #syncedChanges = 0
-  /** Why closing its descriptor has failed. A new one may know nothing of that. */
+  /**
+   * The error with which closing the evicted descriptor has failed. It is thrown at the next use,
+   * because a new descriptor may not report it.
+   */
   #failure: unknown
+  /** The write that {@link writeAhead} has begun, and that `write` has not confirmed yet. */
   #ahead:
     | { readonly bytes: Uint8Array; readonly position: number; readonly job: WriteJob }
     | undefined
@@ -339,7 +410,10 @@ class PooledFile implements OpenFile {
     return this.#isClosed
   }
 
-  /** @returns false if the file was used since the last call, or must keep its descriptor */
+  /**
+   * Evicts the descriptor. Returns false instead if the file was used since the last call, or is
+   * pinned.
+   */
   giveUp(): boolean {
     if (this.#wasUsed || this.#holds > 0) {
       this.#wasUsed = false
@@ -404,7 +478,8 @@ class PooledFile implements OpenFile {
   write(bytes: Uint8Array, position: number): void {
     const ahead = this.#ahead
     if (ahead?.bytes === bytes && ahead.position === position && ahead.job.stop() === 'written') {
-      // A new descriptor counts as written to.
+      // The writer thread has written the bytes already. If the descriptor was evicted since, its
+      // successor counts as written to anyway.
       this.#file?.markWritten?.(position)
       this.#ahead = undefined
       this.#changes++
@@ -426,7 +501,7 @@ class PooledFile implements OpenFile {
     return job.done
   }
 
-  /** If the cut fails, the next change tries it again. */
+  /** If the truncation fails, the next change of the file tries it again. */
   takeBack(): void {
     if (this.#ahead === undefined) return
     if (this.#ahead.job.stop() !== 'not begun') {
@@ -505,7 +580,8 @@ class PooledFile implements OpenFile {
 
   close(): void {
     if (this.#isClosed) return
-    // Only a log that is given up closes a file in that state, and its recovery checks what stays.
+    // Only an abandoned log closes a file with an unconfirmed write. If the truncation fails, that
+    // log's recovery checks the bytes that stay.
     tryChange(() => this.takeBack())
     this.#ahead = undefined
     this.#isClosed = true

@@ -15,20 +15,23 @@ const TYPES = [
 
 export type DiskType = (typeof TYPES)[number][1] | 'unknown'
 
-/** The type of the file system that has a path. Throws the system's error. */
+/** Returns the type of the file system that a path is on. Throws the system's error. */
 export function diskTypeOf(path: string): DiskType {
   const { type } = fs.statfsSync(path)
   return TYPES.find(([magic]) => magic === type)?.[1] ?? 'unknown'
 }
 
-/** Whether such a file system has no disk, so that an fsync does nothing. */
+/** Whether a file system of this type has no disk, so that an fsync does nothing. */
 export function isInMemory(type: string): boolean {
   return type === 'tmpfs' || type === 'ramfs'
 }
 
 const LOCAL_TYPES: readonly DiskType[] = ['ext4', 'xfs', 'btrfs', 'zfs', 'tmpfs']
 
-/** Whether such a file system is mounted by one kernel at a time, which therefore knows all that happens to its files. */
+/**
+ * Whether a file system of this type is mounted by only one kernel at a time, which therefore knows
+ * of every change and lock of its files.
+ */
 export function isLocal(type: DiskType): boolean {
   return LOCAL_TYPES.includes(type)
 }

@@ -1,3 +1,7 @@
+/**
+ * Implements `FileSystem` (storage/files/file-system.ts) on the real disk, with `node:fs`. Every
+ * error of the system becomes a StorageIoError.
+ */
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
@@ -18,12 +22,13 @@ import { isZeroBytes } from './zeros.ts'
 const close = promisify(fs.close)
 const readv = promisify(fs.readv)
 
-/** One write call takes at most this much; Linux itself stops at 2 GiB - 4 KiB. */
+/** The most bytes in one write call. Linux itself stops at 2 GiB - 4 KiB. */
 const MAX_WRITE_BYTES = 1 << 30
 
+/** The size of the pieces in which `writeAgain` reads and rewrites a file. */
 const REWRITTEN_BYTES = 256 * 1024
 
-/** Prefetched bytes all go here. */
+/** The buffer into which `prefetch` reads. Its bytes are never used. */
 const DISCARDED = unpooledBuffer(65_536)
 
 class DiskFile implements OpenFile {
@@ -33,7 +38,10 @@ class DiskFile implements OpenFile {
   #fd: number
   #holds = 0
   #isClosed = false
-  /** Whether the count of the file's links would show that its path was removed. */
+  /**
+   * Whether the file's link count would show that its path was removed. It is undefined until
+   * `isUntouched` is first called.
+   */
   #showsRemoval: boolean | undefined
   readonly #syncs = new FileSyncs(this)
 
@@ -48,7 +56,10 @@ class DiskFile implements OpenFile {
     return this.#fd
   }
 
-  /** The descriptor of an open file: after `close` the number may already belong to another file. */
+  /**
+   * Returns the descriptor, or throws if the file is closed. After `close` the number may already
+   * belong to another file.
+   */
   #open(action: string): number {
     if (this.#fd < 0) {
       throw new StorageIoError(`cannot ${action} ${this.path}: the file is closed`, {
@@ -160,10 +171,11 @@ class DiskFile implements OpenFile {
 
   isUntouched(bytes: number): boolean {
     try {
-      // NFS and FUSE rename an open file instead of removing it.
+      // The link count proves nothing on NFS and FUSE, which rename an open file instead of
+      // removing it.
       if (!(this.#showsRemoval ??= isLocal(diskTypeOf(this.path)))) return false
       const { nlink, size } = fs.fstatSync(this.#fd)
-      // After a second link, the name that is left may not be ours.
+      // Once the file has had a second link, a remaining link may be another path than this one.
       this.#showsRemoval = nlink === 1
       return this.#showsRemoval && size >= bytes
     } catch {
@@ -179,7 +191,8 @@ class DiskFile implements OpenFile {
       if (!isHeld) return
       isHeld = false
       this.#holds--
-      // It may have been removed meanwhile.
+      // The file may have been removed meanwhile, and then its last close frees its blocks, which
+      // is slow.
       if (this.#isClosed && this.#holds === 0) void this.closeAside()
     }
   }
@@ -202,7 +215,10 @@ class DiskFile implements OpenFile {
 
 const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_NONBLOCK, O_NOFOLLOW, O_NOCTTY } = fs.constants
 
-/** Never wait for a FIFO's other end, follow a link, or take a terminal; Windows has none of these flags. */
+/**
+ * The flags that keep `open` from waiting for a FIFO's other end, following a link, or acquiring a
+ * terminal. Windows has none of them.
+ */
 const SAFE = (O_NONBLOCK ?? 0) | (O_NOFOLLOW ?? 0) | (O_NOCTTY ?? 0)
 
 const FLAGS: Readonly<Record<OpenMode, number>> = {
@@ -244,7 +260,8 @@ function entries(dir: string): FolderEntries | undefined {
     found.sort((a, b) => (a.name < b.name ? -1 : 1))
     return new Map(found.map((entry) => [entry.name, kindOfEntry(entry)]))
   } catch (error) {
-    // Where a listing does not tell what a name is, Node examines each, and one may be gone by then.
+    // If the file system does not list the type of each entry, Node examines each, and one may be
+    // gone by then.
     if (osErrorCode(error) === 'ENOENT') return undefined
     throw error
   }
@@ -299,7 +316,7 @@ function lstat(path: string): fs.Stats | undefined {
   })
 }
 
-/** Removing what is not there is what the caller wanted. */
+/** Runs a removal, and ignores that the path does not exist. */
 function unlessMissing(operation: () => void): void {
   try {
     operation()
@@ -385,7 +402,8 @@ export const diskFileSystem: FileSystem = {
 
   async syncDirectoryAside(dir) {
     if (!syncsDirectories()) return
-    // At once: the directory may be renamed before a thread has time for it.
+    // The directory is opened synchronously, because it may be renamed before a thread has time for
+    // it.
     const fd = attempt('sync directory', dir, () => fs.openSync(dir, O_RDONLY))
     try {
       await syncNamesAside(dir, fd)

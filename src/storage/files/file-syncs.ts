@@ -1,10 +1,12 @@
 /**
- * The one owner of a failed sync. After one, Linux keeps the bytes in its cache, marks them clean, and lets the next sync
- * succeed without them. Every later reader, in this process or another, would take them for durable.
+ * Makes every fsync of the real disk, and is the only place that handles a failed one. After a
+ * failed sync, Linux keeps the bytes in its cache, marks them clean, and lets the next sync succeed
+ * without them. Every later reader, in this process or another, would take them for durable.
  *
- * So the bytes are written again before anybody learns of the failure. A sync that succeeds later then covers them.
- * The failure is reported all the same, and the open file takes no more writes: the cache may have dropped some of the
- * bytes meanwhile, which only the checksums of a recovery can show.
+ * The bytes are therefore written again before the failure is reported, so that a later successful
+ * sync covers them. The failure is reported all the same, and the open file accepts no more writes:
+ * the cache may have dropped some of the bytes meanwhile, which only the checksums of a recovery
+ * can show.
  */
 import * as fs from 'node:fs'
 import { promisify } from 'node:util'
@@ -16,46 +18,70 @@ const fsync = promisify(fs.fsync)
 
 type SyncedFile = Required<Pick<OpenFile, 'path' | 'fd' | 'inode' | 'hold' | 'writeAgain'>>
 
-/** The inodes of files that could not be written again. Their next sync, on whichever descriptor, must do that first. */
+/**
+ * The inodes of the files that could not be written again after a failed sync. Their next sync, on
+ * whichever descriptor, must rewrite them first.
+ */
 const UNWRITTEN = new Set<number | undefined>()
 
-/** The syncs of one descriptor. They never overlap, because Linux reports a failed write to only one of them. */
+/**
+ * Makes the syncs of one descriptor. They never overlap on it, because Linux would report a failed
+ * write to only one of them.
+ */
 export class FileSyncs {
   readonly #file: SyncedFile
-  /** The first byte that may not be on the disk. At first that is any byte, because others may have written it. */
+  /**
+   * The position of the first byte that may not be on the disk, or Infinity if all are. It begins
+   * at 0, because another process may have written the file without a sync.
+   */
   #unsyncedFrom = 0
-  /** The first byte that has changed since the sync in the background began. */
+  /**
+   * The position of the first byte that has changed since the background sync began, or Infinity if
+   * none has.
+   */
   #changedFrom = Infinity
   #failure: SyncError | undefined
   #running: Promise<void> | undefined
-  /** The sync that follows the running one. All who ask meanwhile share it. */
+  /** The sync that will follow the running one. All callers that arrive meanwhile share it. */
   #next: Promise<void> | undefined
-  /** A second descriptor, for a caller who cannot wait for the running sync. It learns of the same failures. */
+  /**
+   * A second descriptor of the file, for a synchronous caller that cannot wait for the running
+   * background sync. Linux reports each failure to both descriptors.
+   */
   #spare: number | undefined
 
   constructor(file: SyncedFile) {
     this.#file = file
   }
 
-  /** Throws the failure of an earlier sync. */
+  /** Throws the failure of an earlier sync, if there was one. */
   ensureSound(): void {
     if (this.#failure !== undefined) throw this.#failure
   }
 
+  /** Records that the file is being written or truncated at a position. */
   changed(position: number): void {
     if (position < this.#unsyncedFrom) this.#unsyncedFrom = position
     if (position < this.#changedFrom) this.#changedFrom = position
   }
 
-  /** After a failure it still syncs, so that a truncation becomes durable, and then throws that failure. */
+  /**
+   * Syncs the file. After an earlier failure it still syncs, so that a truncation becomes durable,
+   * and then throws that failure.
+   */
   sync(): void {
     this.#syncAtOnce()
     this.ensureSound()
   }
 
-  /** The second try is for the bytes that were written again. If it fails too, they wait in the cache for the next. */
+  /**
+   * Syncs on the calling thread, and records a failure instead of throwing it. The second try is
+   * for the bytes that were written again. If it fails too, they stay dirty in the cache for the
+   * next sync.
+   */
   #syncAtOnce(): void {
-    // A busy disk takes its time also for a sync that has nothing to do.
+    // A file without unsynced bytes is skipped, because a busy disk is slow even for a sync that
+    // has nothing to do.
     for (let tries = 0; tries < 2 && this.#unsyncedFrom !== Infinity; tries++) {
       try {
         if (UNWRITTEN.has(this.#file.inode)) this.#writeAgain(0)
@@ -67,7 +93,7 @@ export class FileSyncs {
     }
   }
 
-  /** {@link sync} in another thread. The file may be closed meanwhile. */
+  /** Works as {@link sync} in another thread. The file may be closed meanwhile. */
   async syncAhead(): Promise<void> {
     if (this.#running === undefined) await this.#begin()
     else if (this.#changedFrom === Infinity) await this.#running
@@ -83,10 +109,14 @@ export class FileSyncs {
     release()
   }
 
-  /** Never rejects. */
+  /**
+   * Begins a background sync if one is needed. The promise never rejects, because a failure is
+   * recorded in `#failure`.
+   */
   #begin(): Promise<void> | undefined {
     if (this.#unsyncedFrom === Infinity || this.#failure !== undefined) return undefined
-    // The spare must be older than the sync, because a new descriptor learns nothing of a failure that was reported.
+    // The spare descriptor must be opened before the sync, because a new descriptor is not told of
+    // a failure that was already reported.
     const spare = (this.#spare = openSpare(this.#file.fd))
     if (spare === undefined && reportsToEachDescriptor()) return void this.#syncAtOnce()
     const release = this.#file.hold()
@@ -130,8 +160,10 @@ export class FileSyncs {
 }
 
 /**
- * Syncs a directory. Names cannot be written again, and a file system that has lost some takes no further change. So a
- * failure is followed by a second try, for the next writer, who finds the names and has no reason to sync them.
+ * Syncs a directory. Its entries cannot be written again, and a file system that has lost some
+ * accepts no further change. After a failure the sync is therefore only tried a second time, for
+ * the sake of the next writer, which will find the entries and have no reason to sync them. The
+ * first failure is thrown in any case.
  */
 export function syncNames(dir: string, fd: number): void {
   try {
@@ -140,13 +172,13 @@ export function syncNames(dir: string, fd: number): void {
     try {
       fs.fsyncSync(fd)
     } catch {
-      // The caller is to see the first failure.
+      // The caller must see the first failure.
     }
     throw syncError('sync directory', dir, error)
   }
 }
 
-/** {@link syncNames} in another thread. */
+/** Works as {@link syncDirectoryFd} in another thread. */
 export function syncNamesAside(dir: string, fd: number): Promise<void> {
   return fsync(fd).catch(async (error: unknown) => {
     await fsync(fd).catch(() => undefined)
@@ -154,12 +186,18 @@ export function syncNamesAside(dir: string, fd: number): Promise<void> {
   })
 }
 
-/** On other systems a second descriptor would not help. */
+/**
+ * Whether the system reports a failed write to every open descriptor of the file. Elsewhere a
+ * second descriptor would not help.
+ */
 function reportsToEachDescriptor(): boolean {
   return process.platform === 'linux'
 }
 
-/** Undefined if the process has no descriptor left. The file may have been renamed, so its path is not used. */
+/**
+ * Opens a second descriptor of a file through `/proc`, because the file may have been renamed.
+ * Returns undefined if that fails, as when the process has no descriptor left, or would not help.
+ */
 function openSpare(fd: number): number | undefined {
   if (!reportsToEachDescriptor()) return undefined
   try {

@@ -1,27 +1,39 @@
+/**
+ * Implements `OpenFile.writev` for the real disk. Small buffers are copied together and written
+ * with one `write`. Large buffers are passed to writev(2) as they are.
+ */
 import { acquireIoBuffer, PAGE_BYTES, releaseIoBuffer } from './io-buffer.ts'
 
-/** A buffer up to this size is gathered with its neighbours if there are smaller ones; a larger one is written as it is. */
+/**
+ * The largest buffer that is copied together with its neighbours when the list has small buffers. A
+ * larger one is written by itself.
+ */
 const MAX_GATHERED_BYTES = 65_536
 
 /**
- * If all buffers have at least this size, the kernel takes them from where they lie. Measured with 256 KiB a call: below
- * 4 KiB each the list costs more than copying them together, with 16 KiB each the copy costs 7 to 15 % more.
+ * If all buffers have at least this size, writev(2) is used and nothing is copied. Measured with
+ * 256 KiB a call: with buffers below 4 KiB, writev costs more than copying them together, and with
+ * 16 KiB the copy costs 7 to 15 % more.
  */
 const SCATTERED_FROM_BYTES = 8192
 
 /**
- * One call writes this much, or up to the end of the buffer that reaches it. The page cache takes it in larger pieces than single
- * batches (0.28 instead of 0.53 CPU seconds a GiB at 16 KiB each), and it is still in the processor's caches.
+ * The bytes in one system call, which also finishes the buffer that reaches this size. The page
+ * cache takes such pieces more cheaply than single batches (0.28 instead of 0.53 CPU seconds a GiB
+ * for batches of 16 KiB), and the bytes are still in the processor's caches.
  */
 const CALL_BYTES = 262_144
 
 /** Writes all bytes at a position, or throws. */
 type WriteAll = (bytes: Uint8Array, position: number) => void
 
-/** Writes buffers with one call, and returns how many bytes it took. */
+/** Writes buffers with one system call, and returns how many bytes were written. */
 type WriteCall = (buffers: readonly Uint8Array[], position: number) => number
 
-/** Writes several buffers one after the other with as few calls as possible, all or throws. */
+/**
+ * Writes several buffers one after the other, with as few system calls as possible. It writes all
+ * bytes or throws.
+ */
 export function writeBuffers(
   buffers: readonly Uint8Array[],
   position: number,
@@ -52,13 +64,14 @@ function writeScattered(
       if (bytes >= CALL_BYTES) break
     }
     const done = writeCall(call, at)
-    // A call stops in the middle when the disk is full: the rest is written one by one, and the error reports why.
+    // A call stops in the middle when the disk is full. The rest is then written buffer by buffer,
+    // so that an error reports the reason.
     if (done < bytes) writeRest(call, at, done, write)
     at += bytes
   }
 }
 
-/** Writes what one call left of its buffers. */
+/** Writes the bytes of the buffers that follow the first `done`. */
 function writeRest(
   buffers: readonly Uint8Array[],
   position: number,
@@ -74,8 +87,9 @@ function writeRest(
 }
 
 /**
- * Small buffers are copied together first: one call with many of them costs more than the copy, and the copy begins
- * at the same place in a page as in the file, which buffers of a caller seldom do.
+ * Copies small buffers together before it writes them. One call with many buffers costs more than
+ * the copy. The copy also begins at the same place in a memory page as in the file's page, which is
+ * faster (storage/files/io-buffer.ts), and which a caller's buffers seldom do.
  */
 function writeGathered(buffers: readonly Uint8Array[], position: number, write: WriteAll): void {
   const gathered = acquireIoBuffer()

@@ -1,8 +1,9 @@
 /**
- * A truncation or an append reaches every hard link of a file, such as the source of `adopt --link` or a backup.
- * A file with another link is therefore first replaced by a copy. The copy has all the bytes, so a
- * crash before the truncation leaves the log as it was. A truncation or a segment's first append
- * can therefore replace `LogSegment.file`.
+ * Protects the other hard links of a segment, such as the source of `adopt --link` or a backup,
+ * which a truncation or an append would change too. A file with another link is "shared", and is
+ * replaced by a copy before its first change. The copy has all the bytes, so a crash before the
+ * truncation leaves the log as it was. A truncation or a segment's first append can therefore
+ * replace `LogSegment.file`.
  */
 import { dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
@@ -14,7 +15,7 @@ import { UNSHARED_DRAFT_END, unsharedDraftPath } from './names.ts'
 import type { FileChange } from './overlay-file-system.ts'
 import { copyWithHoles } from './zeros.ts'
 
-/** A file with another hard link could not be copied, and is as it was. */
+/** Thrown if a file with another hard link could not be copied. The file is unchanged. */
 export class SharedFileError extends StorageIoError {
   override readonly name = 'StorageIoError'
 }
@@ -25,7 +26,8 @@ export function isShared(fs: FileSystem, path: string): boolean {
 }
 
 /**
- * Gives `path`, which is open for writing as `file`, a file of its own if it has another hard link.
+ * Replaces the file at `path` by a copy if it has another hard link.
+ * @param file the same file, open for writing
  * @returns `file`, or else the open copy, in which case `file` is closed
  * @throws SharedFileError, after which `file` is still open
  */
@@ -41,7 +43,10 @@ export function unshare(fs: FileSystem, path: string, file: OpenFile): OpenFile 
   return fs.open(path, 'read-write')
 }
 
-/** The files from which a plan takes bytes without replacing them. */
+/**
+ * Returns the files that the planned changes truncate or overwrite in place, and which therefore
+ * must be unshared.
+ */
 export function truncatedPaths(changes: readonly FileChange[]): string[] {
   return changes
     .filter(({ inPlace, keptBytes, sizeBefore = 0 }) => inPlace && keptBytes < sizeBefore)
@@ -50,12 +55,12 @@ export function truncatedPaths(changes: readonly FileChange[]): string[] {
 
 /**
  * Lets a command fail before its first change if {@link unshare} would fail later. It writes the
- * copies and removes them again, because the free space of a disk does not show quotas.
+ * copies and removes them again, because the free space of a disk does not reflect quotas.
  * @throws SharedFileError
  */
 export function ensureRoomToUnshare(fs: FileSystem, paths: readonly string[]): void {
   const shared = paths.filter((path) => isShared(fs, path))
-  // The copies of a command that was killed would take the room.
+  // Copies that a killed command has left are removed first, because they would take up the space.
   for (const dir of new Set(shared.map((path) => dirname(path))))
     for (const name of fs.list(dir)) if (UNSHARED_DRAFT_END.test(name)) fs.remove(join(dir, name))
   const drafts: string[] = []
@@ -70,7 +75,7 @@ export function ensureRoomToUnshare(fs: FileSystem, paths: readonly string[]): v
   }
 }
 
-/** @returns the path of the copy */
+/** Copies a file to a temporary name beside it, and returns that path. */
 function writeDraft(
   fs: FileSystem,
   path: string,
@@ -82,7 +87,7 @@ function writeDraft(
   try {
     closeAfter(fs.open(draft, 'create-new'), (copy) => {
       copyWithHoles({ file, range: [0, file.size()], isIndex: false }, copy, 0)
-      // Retention goes by the time of the last change if records have none.
+      // Retention uses the modification time of a segment whose records have no timestamps.
       if (stat !== undefined) restoreModified(fs, draft, stat.mtimeMs)
       if (options.sync) copy.sync()
     })

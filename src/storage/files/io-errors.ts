@@ -1,3 +1,7 @@
+/**
+ * Turns the errors of the operating system into StorageIoError, and tells them apart by their
+ * `errno`.
+ */
 import { KafkatsError, StorageIoError } from '../../base/errors.ts'
 import {
   errorCodeOf,
@@ -11,21 +15,21 @@ export function osErrorCode(error: unknown): string | undefined {
   return error instanceof KafkatsError ? undefined : errorCodeOf(error)
 }
 
-/** Whether the disk, or the part of it that this user may have, is full. */
+/** Whether an error says that the disk is full, or the user's quota is used up. */
 export function isOutOfSpace(error: unknown): boolean {
   const code = osErrorCode(error)
   return code === 'ENOSPC' || code === 'EDQUOT'
 }
 
-/** Whether this user may not do it; another may. */
+/** Whether an error says that this user lacks the permission. */
 export function isPermissionDenied(error: unknown): boolean {
   const code = osErrorCode(error)
   return code === 'EACCES' || code === 'EPERM'
 }
 
 /**
- * The {@link StorageIoError} for a refused operation.
- * @param action what was tried, such as `open` or `write to`
+ * Makes the {@link StorageIoError} for an operation that the system has refused.
+ * @param action the attempted operation as the message words it, such as `open` or `write to`
  */
 export function storageIoError(action: string, path: string, cause: unknown): StorageIoError {
   const code = osErrorCode(cause)
@@ -35,23 +39,26 @@ export function storageIoError(action: string, path: string, cause: unknown): St
   return new StorageIoError(`cannot ${action} ${path}: ${named}`, { file: path, hint, cause })
 }
 
-/** The error that the operating system would have given, because callers tell failures apart by their codes. */
+/**
+ * Makes the error that the operating system would have given, for a simulated file system. Callers
+ * tell failures apart by `code`, such as `ENOENT`.
+ */
 export function systemError(action: string, path: string, code: string): StorageIoError {
   return storageIoError(action, path, Object.assign(new Error(code), { code }))
 }
 
-/** A sync has failed, so what was written before it must not be acknowledged. */
+/** Thrown if a sync has failed. Data that was written before it must not be acknowledged. */
 export class SyncError extends StorageIoError {
   override readonly name = 'StorageIoError'
 }
 
-/** {@link storageIoError} for a sync. */
+/** Works as {@link storageIoError} for a failed sync. */
 export function syncError(action: string, path: string, cause: unknown): SyncError {
   const { message, hint } = storageIoError(action, path, cause)
   return new SyncError(message, { file: path, hint, cause })
 }
 
-/** Runs one operation and turns the operating system's refusal into ours. */
+/** Runs one file operation, and turns its error into a {@link StorageIoError}. */
 export function attempt<T>(action: string, path: string, operation: () => T): T {
   try {
     return operation()
@@ -60,7 +67,7 @@ export function attempt<T>(action: string, path: string, operation: () => T): T 
   }
 }
 
-/** Makes a change that the caller can do without if the disk refuses it. */
+/** Makes a change that the caller can do without, and ignores its StorageIoError. */
 export function tryChange(change: () => void): void {
   try {
     change()
@@ -69,7 +76,7 @@ export function tryChange(change: () => void): void {
   }
 }
 
-/** Whether the system has no more descriptors for the process, or for anybody. */
+/** Whether an error says that the process or the whole system has no descriptors left. */
 export function isOutOfDescriptors(error: unknown): boolean {
   const code = osErrorCode(error)
   return code === 'EMFILE' || code === 'ENFILE'

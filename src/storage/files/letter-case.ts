@@ -1,6 +1,8 @@
 /**
- * The disks of macOS and Windows find a name in any letter case. Kafka lists a log directory, so the topic of a partition, and
- * with it the entry in each checkpoint, is the name that the disk has stored.
+ * Handles case-insensitive disks, as on macOS and Windows, which find a name in any letter case.
+ * Kafka learns its partitions by listing a log directory. So the topic of a partition, and its
+ * entry in each checkpoint, must be spelled as the disk has stored the name, and not as the user
+ * has typed it.
  */
 import { existsSync, lstatSync, realpathSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path'
@@ -8,7 +10,10 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseFileName, parsePartitionFolder } from './names.ts'
 import { diskFileSystem } from './disk.ts'
 
-/** The path of a partition directory, or of something in one, with both names as they are stored. Links are not followed. */
+/**
+ * Returns the path of a partition directory, or of a file in one, with its last two names in their
+ * stored letter case. Links are not followed.
+ */
 export function inStoredCase(path: string): string {
   const absolute = resolve(path)
   const parent = dirname(absolute)
@@ -18,7 +23,10 @@ export function inStoredCase(path: string): string {
   return isAbsolute(path) ? stored : relativeIfExact(stored)
 }
 
-/** Throws InvalidArgumentError if the disk takes a partition directory for that of another topic. */
+/**
+ * Throws InvalidArgumentError if the disk resolves `dir` to the directory of another topic, whose
+ * name differs only in letter case.
+ */
 export function refuseOtherCase(dir: string): void {
   const [name, stored] = [basename(dir), storedName(dir)]
   if (name === stored) return
@@ -28,12 +36,19 @@ export function refuseOtherCase(dir: string): void {
   )
 }
 
-/** On Windows the working directory keeps the letter case that was typed too. */
+/**
+ * Returns a relative path only if it resolves to exactly this spelling. On Windows the working
+ * directory also keeps the letter case that was typed.
+ */
 function relativeIfExact(absolute: string): string {
   const path = relative('.', absolute)
   return resolve(path) === absolute ? path : absolute
 }
 
+/**
+ * Returns the last name of a path in its stored letter case. Only the names of partition
+ * directories and their files are looked up.
+ */
 function storedName(path: string): string {
   const name = basename(path)
   const lower = name.toLowerCase()
@@ -44,7 +59,11 @@ function storedName(path: string): string {
   return names.includes(name) ? name : (names.find((each) => each.toLowerCase() === lower) ?? name)
 }
 
-/** realpath(3) saves a listing for each of many partitions, but it follows a link, and on Linux it repeats what was typed. */
+/**
+ * Returns names among which the stored name of `path` is. realpath(3) saves a listing for each of
+ * many partitions, but it follows a link, and on Linux it repeats the typed name. The parent is
+ * listed in those cases.
+ */
 function candidates(path: string): readonly string[] {
   try {
     if (process.platform !== 'linux' && !lstatSync(path).isSymbolicLink())
