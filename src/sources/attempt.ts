@@ -1,7 +1,11 @@
 import type { KafkatsError } from '../base/errors.ts'
 import { isDataError } from '../base/machine-failure.ts'
 
-/** What `work` returns; an error of the data is put into `errors` instead, and other work continues. */
+/**
+ * Runs `work` and returns its result. If it throws a data error, such as a corrupt batch, the error
+ * is added to `errors` and undefined is returned, so that the caller can continue with other work.
+ * Any other error is rethrown.
+ */
 export function attempt<T>(errors: KafkatsError[], work: () => T): T | undefined {
   try {
     return work()

@@ -4,7 +4,7 @@ import { isSystemError, messageOf, systemErrorReason } from '../base/platform/sy
 import { hintFor } from './hints.ts'
 import { adviceOf } from '../base/text/advice.ts'
 
-/** What `--json` prints as `error`; fields that are not known are absent. */
+/** The `error` object that `--json` prints. Fields that are not known are absent. */
 export interface ErrorJson {
   readonly code: string
   readonly kafkaError?: string
@@ -15,13 +15,19 @@ export interface ErrorJson {
   readonly hint?: string
 }
 
-/** In a list of results: a partition that has none. */
+/**
+ * The entry that takes the place of a partition's result in a list of results, if the work on that
+ * partition has failed.
+ */
 export interface PartitionError {
   readonly partition: string
   readonly error: ErrorJson
 }
 
-/** Describes any error, with a hint that works on its file. */
+/**
+ * Converts any thrown value to its JSON form. The commands in the hint are completed with the
+ * directory of the error's file.
+ */
 export function errorJsonOf(error: unknown): ErrorJson {
   if (error instanceof KafkatsError) {
     const { code, kafkaError, message, file, position, offset } = error

@@ -1,15 +1,20 @@
 import { basename, dirname } from 'node:path'
 import type { Finding, Severity } from './finding.ts'
 
-/** Findings of one severity beyond this many are only counted. */
+/**
+ * The maximum number of findings that are kept for each severity. Further findings are only
+ * counted.
+ */
 const MAX_PER_SEVERITY = 200
 
 export type SeverityCounts = Readonly<Record<Severity, number>>
 
-/** What verify found, in bounded memory. */
+/** A summary of the findings of `verify` (sources/finding.ts), whose size is bounded. */
 export interface FoundList {
   readonly counts: SeverityCounts
-  /** The first of each severity. */
+  /**
+   * The first `MAX_PER_SEVERITY` findings of each severity, in the order in which they were added.
+   */
   readonly findings: readonly Finding[]
 }
 
@@ -25,7 +30,8 @@ export class FindingList implements FoundList {
     const { severity, file } = finding
     this.counts[severity]++
     if (this.counts[severity] <= MAX_PER_SEVERITY) this.findings.push(finding)
-    // A finding about a directory names the directory itself.
+    // A finding's `file` is either a file in a partition directory or that directory itself, so the
+    // finding is counted under both names.
     for (const folder of [basename(dirname(file)), basename(file)]) {
       const counts = this.#byFolder.get(folder) ?? none()
       counts[severity]++
@@ -33,7 +39,7 @@ export class FindingList implements FoundList {
     }
   }
 
-  /** Of a partition directory, by its name. */
+  /** Returns the counts for the partition directory with this name, such as `orders-0`. */
   of(folder: string): SeverityCounts {
     return this.#byFolder.get(folder) ?? none()
   }

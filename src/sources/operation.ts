@@ -1,33 +1,45 @@
+/**
+ * The options that all long-running operations share, and the helpers that run them. An operation's
+ * work is written as a walk: a synchronous generator that yields the number of log bytes that it
+ * has processed so far, and returns the result. Between two steps of a walk, its caller can report
+ * progress, abort, or let the event loop run.
+ */
 import { yieldEvery } from '../base/concurrency/yield-every.ts'
 import type { KafkatsError } from '../base/errors.ts'
 import type { TaskList } from '../base/platform/work-ahead.ts'
 
-/** How far an operation has come, in bytes of logs. */
+/** The progress of an operation, in bytes of logs. */
 export interface Progress {
   readonly doneBytes: number
-  /** Undefined if it is not known beforehand. */
+  /** The number of bytes to process. Undefined if it is not known in advance. */
   readonly totalBytes: number | undefined
 }
 
 /** Options of every operation. */
 export interface OperationOptions {
-  /** Ends the operation at its next step. It then rejects with the reason of the signal. */
+  /** Aborts the operation at its next step. The operation then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined
   readonly onProgress?: ((progress: Progress) => void) | undefined
-  /** Takes each note that the command prints on stderr, such as which partitions are on another disk. */
+  /**
+   * Receives each note that the command would print on stderr, such as which partitions are on
+   * another disk.
+   */
   readonly onNote?: ((text: string) => void) | undefined
 }
 
 /** Options of an operation that can answer from the part of a log directory that is readable. */
 export interface SummaryOptions extends OperationOptions {
-  /** Takes each error, and the result leaves out what could not be read. Without it the operation rejects with the first one. */
+  /**
+   * Receives each error, and the result leaves out the parts that could not be read. Without this
+   * callback, the operation rejects with the first error.
+   */
   readonly onError?: ((error: KafkatsError) => void) | undefined
 }
 
 /** Lets the program handle its other events, at most every 50 ms. */
 export const yieldToEventLoop = yieldEvery(50)
 
-/** Passes on the errors of a summary, or throws the first. */
+/** Passes each error to `onError`, or throws the first one if there is no such callback. */
 export function passErrors(errors: readonly KafkatsError[], { onError }: SummaryOptions): void {
   for (const error of errors) {
     if (onError === undefined) throw error
@@ -37,11 +49,14 @@ export function passErrors(errors: readonly KafkatsError[], { onError }: Summary
 
 export interface WalkOptions extends OperationOptions {
   readonly totalBytes?: number | undefined
-  /** What the next step waits for. */
+  /** Is called after each step. If it returns a promise, the next step waits for it. */
   readonly ready?: (() => Promise<void> | undefined) | undefined
 }
 
-/** Runs a walk that yields the bytes it has passed, and returns its result. A walk that is ended early closes its files. */
+/**
+ * Runs a walk to its end, with progress reports and pauses for the event loop, and returns its
+ * result. If the walk is aborted, its generator is closed, so that it closes its files.
+ */
 export async function walkToEnd<T>(
   walk: Generator<number, T, void>,
   options: WalkOptions = {},
@@ -61,7 +76,10 @@ export async function walkToEnd<T>(
   }
 }
 
-/** Lets a walk wait for its workers, and adds what they have done ahead of it to its progress. */
+/**
+ * Returns the options for a walk whose tasks worker threads perform in advance. The walk waits for
+ * the workers before each step, and the bytes that they have done ahead of it count as progress.
+ */
 export function besideWorkers(options: WalkOptions, ahead: TaskList<unknown>): WalkOptions {
   let doneBytes = 0
   return {
@@ -75,7 +93,7 @@ export function besideWorkers(options: WalkOptions, ahead: TaskList<unknown>): W
   }
 }
 
-/** Runs a walk without a pause. */
+/** Runs a walk to its end synchronously, and returns its result. */
 export function resultOf<T>(
   walk: Generator<number, T, void>,
   onProgress?: (doneBytes: number) => void,
@@ -86,7 +104,10 @@ export function resultOf<T>(
   }
 }
 
-/** A walk whose bytes count after those of earlier walks. */
+/**
+ * Wraps a walk so that its byte counts start at `before`, the number of bytes that earlier walks
+ * have processed.
+ */
 export function* countedAfter<T>(
   before: number,
   walk: Generator<number, T, void>,

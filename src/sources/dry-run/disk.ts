@@ -24,17 +24,24 @@ import type { HeldFolder } from './held-folder.ts'
 import { holdPartition, holdRoot } from './live-files.ts'
 
 export interface DryRunOptions {
-  /** Is told once what the real run needs first. */
+  /**
+   * Receives a note, once for each directory, on an obstacle that the real run would meet, such as
+   * a running broker.
+   */
   readonly onNote?: ((text: string) => void) | undefined
-  /** The real run is a repair, which does not take over the lock that a crash has left. */
+  /**
+   * Whether the real run is a repair, which does not take over a lock that a crash has left behind.
+   */
   readonly isRepair: boolean
 }
 
 /**
- * The disk of every dry run. It can only be read, so a dry run neither writes nor takes a lock, and
- * makes its changes in an overlay. The locks of log directories and of running writers are hidden
- * from that overlay. A directory that a writer has is shown as it was when it was first looked at.
- * The owner closes it.
+ * The read-only view of the disk on which every dry run works. A dry run therefore neither writes
+ * nor takes a lock, and makes its changes in an in-memory overlay above this file system.
+ *
+ * The lock files of log directories and of running writers are hidden from the overlay. A directory
+ * that another process is writing to is pinned at its first access: its files are kept open, and it
+ * keeps appearing as it was at that moment. The owner must close the disk to release those files.
  */
 export class DryRunDisk extends DryRunLocks implements FileSystem {
   readonly below: FileSystem
@@ -48,11 +55,20 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
   readonly syncDirectory = refuseChange
 
   readonly #options: DryRunOptions
-  /** By absolute path; undefined for one without a writer. */
+  /**
+   * The log directories that were accessed, by absolute path. The value is undefined for a log
+   * directory that has no writer.
+   */
   readonly #roots = new Map<string, HeldFolder | undefined>()
-  /** Those with a writer. The one that was used last comes last. */
+  /**
+   * The pinned partition directories, which have a writer, by absolute path. The most recently used
+   * one comes last.
+   */
   readonly #partitions = new Map<string, HeldFolder>()
-  /** All other directories that were looked at. */
+  /**
+   * The absolute paths of all other directories that were accessed. They are read directly from the
+   * disk.
+   */
   readonly #others = new Set<string>()
   readonly #noted = new Set<string>()
 
@@ -65,7 +81,8 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
   hasWriter(dir: string): boolean {
     const path = resolve(dir)
     if (this.#held(path) !== undefined) return true
-    // A broker creates a partition after the metadata log has placed it.
+    // A broker creates a partition's directory only after the metadata log has placed it, so a
+    // missing directory in a live log directory counts as being written.
     return this.#held(dirname(path)) !== undefined && !this.exists(path)
   }
 
@@ -77,6 +94,10 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
     this.#noted.add(path)
   }
 
+  /**
+   * Words the reason why the real run could not lock `dir` at present. Returns undefined if it
+   * could.
+   */
   #obstacleIn(dir: string, brokerIsStopped: boolean): string | undefined {
     const disk = this.below
     const isHeld = this.hasWriter(dir)
@@ -98,7 +119,10 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
       : undefined
   }
 
-  /** Undefined for a directory without a writer. */
+  /**
+   * Returns the pinned view of a directory, and pins the directory at its first access. Returns
+   * undefined if it has no writer.
+   */
   #held(dir: string): HeldFolder | undefined {
     if (this.#others.has(dir)) return undefined
     if (this.#roots.has(dir)) return this.#roots.get(dir)
@@ -109,7 +133,10 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
     return held
   }
 
-  /** A directory that cannot be examined is shown as it is on the disk, so whoever needs it meets the same failure. */
+  /**
+   * Pins a directory if it has a writer. A directory that cannot be examined is left as it is on
+   * the disk, so that the code that needs it runs into the same failure and reports it.
+   */
   #hold(dir: string): HeldFolder | undefined {
     const disk = this.below
     if (bestEffort(() => isDataRoot(disk, dir)) === true) {
@@ -117,7 +144,8 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
       this.#roots.set(dir, isLive ? holdRoot(disk, dir) : undefined)
       return this.#roots.get(dir)
     }
-    // The checkpoints are held first, so that they name no offset beyond the end of a log.
+    // The log directory's checkpoints are pinned before the partition, so that they name no offset
+    // beyond the end of its log.
     const root = bestEffort(() => dataRootOf(disk, dir))
     const liveRoot = root !== undefined && this.#held(root) !== undefined ? root : undefined
     const held =
@@ -128,7 +156,11 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
     return held
   }
 
-  /** Partitions are planned one after the other, so one that was released is held anew at its turn. */
+  /**
+   * Releases the least recently used partitions until `fileCount` more files can be kept open. A
+   * dry run works on one partition after another, and a released partition is pinned again when its
+   * turn comes.
+   */
   #makeRoom(fileCount: number): void {
     for (const [dir, held] of this.#partitions) {
       if (roomForFiles() >= fileCount) return
@@ -137,7 +169,10 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
     }
   }
 
-  /** Whether a path is the lock of a log directory. That of a dead writer in a partition shows that the log was not closed. */
+  /**
+   * Whether a path is the lock file of a log directory, which is hidden. The lock of a dead writer
+   * in a partition directory stays visible, because it shows that the log was not closed.
+   */
   #isRootLock(path: string): boolean {
     return basename(path) === PARTITION_LOCK_NAME && this.#roots.has(dirname(path))
   }

@@ -1,3 +1,8 @@
+/**
+ * A frozen view of a directory that another process is writing to, for dry runs
+ * (sources/dry-run/disk.ts). Its files are pinned, which means that they are kept open so that they
+ * stay readable if the writer deletes them (sources/scan/held-files.ts).
+ */
 import { join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import {
@@ -11,14 +16,20 @@ import type { HeldFiles } from '../scan/held-files.ts'
 
 /** A file as a dry run sees it. */
 export interface ShownFile {
-  /** The name under which it was held. */
+  /**
+   * The name that the file had on the disk when it was pinned. The dry run may see it under another
+   * name.
+   */
   readonly heldName: string
   readonly stat: () => FileStat
-  /** It is shown as zeros. */
+  /** Whether the file reads as zeros, whatever is on the disk. */
   readonly isBlank?: boolean
 }
 
-/** The regular files of a directory at one moment. Its other entries are those of the disk. */
+/**
+ * The regular files of a directory as they were at one moment. Its other entries, such as
+ * subdirectories, are read from the disk.
+ */
 export class HeldFolder {
   readonly folderStat: FileStat | undefined
   readonly #held: HeldFiles
@@ -26,7 +37,11 @@ export class HeldFolder {
   readonly #files: ReadonlyMap<string, ShownFile>
   readonly #others: ReadonlySet<string>
 
-  /** @param others the names of directories, links and so on */
+  /**
+   * @param files the regular files, by the name under which the dry run sees them
+   * @param others the names of the entries that are not regular files, such as directories and
+   * links
+   */
   constructor(
     held: HeldFiles,
     dir: string,
@@ -40,7 +55,10 @@ export class HeldFolder {
     this.#others = new Set(others)
   }
 
-  /** Whether {@link stat} and {@link open} answer for a name. */
+  /**
+   * Whether {@link stat} and {@link open} are authoritative for this name. If false, the caller
+   * must ask the disk.
+   */
   decides(name: string): boolean {
     return !this.#others.has(name)
   }
@@ -66,7 +84,10 @@ export class HeldFolder {
   }
 }
 
-/** A file is not held if the process lacks the descriptors. */
+/**
+ * Opens a file, and throws if it has been replaced. That can happen because a file is not really
+ * kept open if the process lacks file descriptors.
+ */
 function openSame(fs: FileSystem, path: string, inode: number | undefined): OpenFile {
   if (fs.stat(path)?.inode !== inode) throw changedError(path)
   return fs.open(path, 'read')
@@ -79,7 +100,7 @@ export function changedError(path: string): StorageIoError {
   })
 }
 
-/** The first bytes of a file that may grow. */
+/** A fixed-size prefix of a file that may still be growing. */
 class FixedFile extends ForwardingFile {
   readonly #path: string
   readonly #size: number
@@ -96,7 +117,10 @@ class FixedFile extends ForwardingFile {
     return this.#path
   }
 
-  /** The descriptor would show the bytes beyond the size. */
+  /**
+   * Returns no descriptor, because reading through the real one would expose the bytes beyond the
+   * fixed size.
+   */
   override get fd(): number {
     return -1
   }

@@ -1,4 +1,8 @@
-/** Which files a dry run sees of a directory that is being written: those of the log, without the steps that the writer has begun. */
+/**
+ * Decides which files a dry run sees in a directory that another process is writing to. The files
+ * are pinned, which means kept open (sources/scan/held-files.ts), and the view hides the writer's
+ * half-finished steps, such as a roll, a deletion, a swap of the cleaner or a partly written batch.
+ */
 import { join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
@@ -27,10 +31,17 @@ import { HeldFiles } from '../scan/held-files.ts'
 import { changedError, HeldFolder, type ShownFile } from './held-folder.ts'
 import { writtenSizeOf } from './written-size.ts'
 
-/** A writer that replaces segments during so many listings in a row is faster than a reader. */
+/**
+ * The number of times that a partition is listed before giving up. A writer that replaces segments
+ * during that many listings in a row is faster than the reader.
+ */
 const MAX_ATTEMPTS = 50
-/** Whole entries of both kinds of index. */
+/**
+ * The size of an index that appears without entries. It is a multiple of the entry sizes of the
+ * offset index (8) and the time index (12).
+ */
 const BLANK_INDEX_BYTES = 24
+/** Matches the names of files that exist only while a writer's step is in progress. */
 const IN_PASSING = /\.(?:deleted|cleaned|tmp|part)$/
 
 interface Listing {
@@ -38,7 +49,10 @@ interface Listing {
   readonly others: readonly string[]
 }
 
-/** The checkpoints of a log directory, which a broker replaces as a whole. */
+/**
+ * Pins the files of a log directory itself, such as its checkpoints. A broker replaces those as a
+ * whole, so each is consistent.
+ */
 export function holdRoot(disk: FileSystem, dir: string): HeldFolder {
   const { files, others } = listingOf(disk, dir)
   const held = new HeldFiles(disk)
@@ -48,8 +62,9 @@ export function holdRoot(disk: FileSystem, dir: string): HeldFolder {
 }
 
 /**
- * Undefined if the directory is gone.
- * @param makeRoom is told how many files are about to be held
+ * Pins a consistent set of the files of a partition directory. Returns undefined if the directory
+ * is gone.
+ * @param makeRoom is called with the number of files that are about to be pinned
  */
 export function holdPartition(
   disk: FileSystem,
@@ -83,6 +98,10 @@ function listingOf(disk: FileSystem, dir: string): Listing {
   return { files: names.filter(isFile), others: names.filter((name) => !isFile(name)) }
 }
 
+/**
+ * Leaves out the temporary files. A `.swap` file is kept only if the cleaner has finished writing
+ * its segment.
+ */
 function lastingAmong(names: readonly string[]): string[] {
   const finished = new Set(finishedSwaps(names))
   return names.filter((name) =>
@@ -90,9 +109,9 @@ function lastingAmong(names: readonly string[]): string[] {
   )
 }
 
-/** @returns the status of those that are still there */
+/** Pins the named files, and returns the status of each one that still exists. */
 function hold(held: HeldFiles, dir: string, names: readonly string[]): Map<string, FileStat> {
-  // The logs come first, in case there is no room for all.
+  // The `.log` files come first, in case there are not enough file descriptors for all files.
   const ordered = names.toSorted((a, b) => Number(isLogName(b)) - Number(isLogName(a)))
   held.hold(ordered.map((name) => join(dir, name)))
   return new Map(
@@ -103,7 +122,11 @@ function hold(held: HeldFiles, dir: string, names: readonly string[]): Map<strin
   )
 }
 
-/** Whether the closed segments have no file that is not held. Files may have gone since, and later segments may have come. */
+/**
+ * Lists the directory again, and checks that every file of a closed segment is among the pinned
+ * files and has not been replaced. Files may have been deleted since, and later segments may have
+ * been added.
+ */
 function belongTogether(
   disk: FileSystem,
   dir: string,
@@ -121,7 +144,10 @@ function shownAs(name: string, heldName: string, stat: FileStat): [string, Shown
   return [name, { heldName, stat: () => stat }]
 }
 
-/** The cleaner's new segments take the place of their sources, as they are about to. */
+/**
+ * Returns the visible files as they will be after the cleaner's pending swap: the `.swap` files
+ * appear under their final names, and the segments that they replace are hidden.
+ */
 function withoutSwaps(
   held: HeldFiles,
   dir: string,
@@ -149,7 +175,10 @@ function plainName(swap: string): string {
   return swap.slice(0, -SWAP_SUFFIX.length)
 }
 
-/** The files of a segment are renamed one by one. Its log goes first, and its snapshot last. */
+/**
+ * Hides the remaining files of segments that are being deleted. The writer renames a segment's
+ * files one by one, the `.log` first and the producer snapshot last.
+ */
 function dropDeleted(shown: Map<string, ShownFile>, listed: readonly string[]): void {
   const deleted = new Set(offsetsOfFiles(listed, LOG_SUFFIX + DELETED_SUFFIX))
   const first = offsetsOfFiles([...shown.keys()], LOG_SUFFIX)[0] ?? 0n
@@ -161,8 +190,9 @@ function dropDeleted(shown: Map<string, ShownFile>, listed: readonly string[]): 
 }
 
 /**
- * The active segment ends after its last whole batch. Its offset and time indexes change in place,
- * and may not exist yet, so they are shown without entries. Recovery builds them anew.
+ * Makes the active segment appear to end after its last complete batch. Its offset and time indexes
+ * change in place and may not exist yet, so they appear without entries, and the dry run's recovery
+ * rebuilds them.
  */
 function cutActiveSegment(held: HeldFiles, dir: string, shown: Map<string, ShownFile>): void {
   const base = offsetsOfFiles([...shown.keys()], LOG_SUFFIX).at(-1)
@@ -180,7 +210,8 @@ function cutActiveSegment(held: HeldFiles, dir: string, shown: Map<string, Shown
   for (const [name, file] of shown) {
     const offset = offsetOfFileName(name) ?? -1n
     if (offset < base) continue
-    // A roll may create the files of the next segment before its log, and writes a snapshot in place.
+    // A roll may create the other files of the next segment before its `.log`, and it writes a
+    // snapshot in place. Those files and a snapshot that is still empty are hidden.
     const isSnapshot = name.endsWith(SNAPSHOT_SUFFIX)
     const isBegun = isSnapshot && file.stat().size === 0
     if (isBegun || (offset > base && parseFileName(name)?.kind !== 'kraft-snapshot'))

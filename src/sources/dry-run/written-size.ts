@@ -10,9 +10,10 @@ import {
 import { believedHeaders } from '../scan/believed-headers.ts'
 
 /**
- * The bytes of an active segment without the batch that is being written, and without preallocated
- * space. Damage is kept, so that the dry run finds it.
- * @param maxSize what the file had when it was held
+ * Returns the size in bytes of the completely written part of an active segment, for a dry run
+ * beside a running writer. The batch that is being written and any preallocated space are excluded.
+ * Damage is included, so that the dry run finds it.
+ * @param maxSize the size that the file had when the dry run first opened it
  */
 export function writtenSizeOf(fs: FileSystem, path: string, maxSize: number): number {
   return ifIntact(() => findEnd(fs, path, maxSize)) ?? maxSize
@@ -32,9 +33,11 @@ function findEnd(fs: FileSystem, path: string, maxSize: number): number {
       const event = eventAfter(file, end, file.size())
       return event === undefined || event.kind === 'batch' || isTornTail(event)
     }
-    // The writer may fill the zeros while they are searched, and then the second look finds its batch.
+    // The check runs twice, because the writer may fill the preallocated zeros while they are being
+    // searched. The second check then finds the new batch.
     if (!isPassing() && !isPassing()) return maxSize
-    // In preallocated space, a batch has its whole size before it has all its bytes.
+    // In preallocated space, a batch's header gives its full size before all its bytes are written.
+    // An invalid last batch that ends in zeros is therefore still being written.
     const isBegun =
       last !== undefined &&
       eventAfter(file, last, end.position)?.kind !== 'batch' &&
