@@ -1,3 +1,7 @@
+/**
+ * Decodes control records (transaction markers and KRaft's control messages), so that the `dump`
+ * command can print their fields.
+ */
 import { Reader } from '../../base/bytes/reader.ts'
 import type { Place } from '../../base/errors.ts'
 import {
@@ -9,20 +13,25 @@ import type { LogRecord } from '../../records/record.ts'
 import { formatUuid, UUID_BYTES } from '../../base/bytes/uuid.ts'
 
 /**
- * What a control record holds, with Kafka's field names in Kafka's order. Generated codecs do not read it, because a dump
- * also shows a record of an unknown version, and reports a short one as an invalid record at its place in the file.
+ * The decoded content of a control record, with Kafka's field names in Kafka's order. The generated
+ * codecs are not used, because a dump must also show a record of an unknown version, and must
+ * report a short one as an invalid record with its position in the file.
  *
- * Kafka: common/message/{LeaderChangeMessage,SnapshotHeaderRecord,SnapshotFooterRecord,KRaftVersionRecord,VotersRecord}.json
+ * Kafka:
+ * common/message/{LeaderChangeMessage,SnapshotHeaderRecord,SnapshotFooterRecord,KRaftVersionRecord,VotersRecord}.json
  */
 export interface ControlContent {
   readonly type: ControlRecordType
-  /** The number in the key, also of an unknown type. */
+  /** The type number from the record's key. It is present even if the type is unknown. */
   readonly typeId: number
-  /** Undefined for an unknown type. */
+  /** The fields of the record's value, or undefined if the type is unknown. */
   readonly content: Readonly<Record<string, unknown>> | undefined
 }
 
-/** Throws InvalidRecordError for a key or value that is too short. */
+/**
+ * Decodes a control record. Throws InvalidRecordError if its key or value is too short. `place`
+ * gives the file and position for that error.
+ */
 export function readControlContent(record: LogRecord, place: Place): ControlContent {
   const type = readControlRecordType(record.key, place)
   const typeId = record.key?.readInt16BE(2) ?? -1
@@ -93,7 +102,7 @@ function feature(reader: Reader): Record<string, unknown> {
   return result
 }
 
-/** A compact array: unsigned varint count + 1, then the items. */
+/** Reads a compact array: the count plus 1 as an unsigned varint, then the items. */
 function list<T>(reader: Reader, item: () => T): T[] {
   const count = reader.unsignedVarint() - 1
   if (count > reader.remaining) {
@@ -104,7 +113,7 @@ function list<T>(reader: Reader, item: () => T): T[] {
   return Array.from({ length: Math.max(0, count) }, item)
 }
 
-/** A compact string: unsigned varint length + 1, then UTF-8. */
+/** Reads a compact string: the length plus 1 as an unsigned varint, then UTF-8. */
 function text(reader: Reader): string {
   return reader.bytes(reader.unsignedVarint() - 1).toString('utf8')
 }

@@ -1,15 +1,24 @@
+/**
+ * Decodes the keys and values of a batch for the `dump` command. A dump is a synchronous generator,
+ * so it yields a pause whenever a decoder has to wait, for example for a schema registry.
+ */
 import { DecodedRecord } from '../../formats/decode/decoded-record.ts'
 import type { RecordDecoder } from '../../formats/decode/record-decoder.ts'
 import { viewsOfRecords } from '../../sources/read/record-view.ts'
 import type { DumpedBatch } from './log.ts'
 
-/** The next piece of a dump may be asked for once this has resolved. */
+/**
+ * A request to the consumer of a dump to await `until` before it asks for the next piece of output.
+ */
 export interface DumpPause {
   readonly kind: 'pause'
   readonly until: Promise<void>
 }
 
-/** Adds the decoded records to an intact batch. A decoder may have to wait, as for a registry. */
+/**
+ * Returns the batch with its decoded records in `decoded`. A damaged batch or a control batch is
+ * returned unchanged.
+ */
 export function* withDecoded(
   item: DumpedBatch,
   decoder: RecordDecoder,

@@ -1,3 +1,8 @@
+/**
+ * Reads the entries of the files that hold no batches: indexes, producer snapshots, checkpoints and
+ * property files. The commands `dump`, `dump-index` and `info` print them. A `DumpTarget` is the
+ * file to read, with its kind and the base offset from its name.
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import {
   CorruptCheckpointError,
@@ -32,7 +37,7 @@ import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import type { IndexUse } from '../../sources/locate/segment-index.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** One entry of a file that is not a log. */
+/** One entry of an index, a producer snapshot, a checkpoint or a property file. */
 export type DumpEntry =
   | ({ readonly kind: 'offset' } & OffsetPosition)
   | ({ readonly kind: 'time' } & TimestampOffset)
@@ -46,12 +51,18 @@ export type DumpEntry =
       readonly partition: number
       readonly offset: bigint
     }
-  /** A value is text, or what JSON holds. */
+  /**
+   * One property. Its value is a string in `meta.properties`, and any JSON value in the other
+   * files.
+   */
   | { readonly kind: 'property'; readonly name: string; readonly value: unknown }
 
 const NO_USE: IndexUse = { slots: 0, used: 0, oddBytes: 0 }
 
-/** The offset in an index file's name, without which its entries mean nothing. */
+/**
+ * Returns the base offset from an index file's name. Throws InvalidArgumentError if the name has
+ * none, because the entries are relative to it.
+ */
 function baseOffsetOf(target: DumpTarget): bigint {
   if (target.baseOffset !== undefined) return target.baseOffset
   throw new InvalidArgumentError(`${target.name} does not begin with a base offset`, {
@@ -60,7 +71,10 @@ function baseOffsetOf(target: DumpTarget): bigint {
   })
 }
 
-/** How a `.index`, `.timeindex` or `.txnindex` file is used; an absent file has no slots. */
+/**
+ * Counts the slots of a `.index`, `.timeindex` or `.txnindex` file, the slots that hold entries,
+ * and the bytes after the last whole slot (`oddBytes`). All three are 0 for an absent file.
+ */
 export function indexUse(
   fs: FileSystem,
   path: string,
@@ -75,7 +89,8 @@ export function indexUse(
     // Transaction indexes are not preallocated.
     if (kind === 'txn-index') return { slots, used: slots, oddBytes }
     const used = usedSlots(file, slots, entryBytes)
-    // A time index of nothing but (timestamp 0, base offset) was trimmed to it.
+    // A time index with a single slot was trimmed to that size, so the slot is in use even if it is
+    // all zeros (timestamp 0 at the base offset).
     return { slots, used: kind === 'time-index' && slots === 1 ? 1 : used, oddBytes }
   })
 }
@@ -86,7 +101,7 @@ const ENTRY_BYTES = {
   'txn-index': ABORTED_TXN_BYTES,
 } as const
 
-/** The entries of an offset index: the first `count` slots. */
+/** Reads the first `count` slots of an offset index. */
 export function offsetEntries(
   fs: FileSystem,
   target: DumpTarget,
@@ -96,7 +111,7 @@ export function offsetEntries(
   return firstEntries(OffsetIndex.open(fs, target.path, options), count)
 }
 
-/** The entries of a time index: the first `count` slots. */
+/** Reads the first `count` slots of a time index. */
 export function timeEntries(
   fs: FileSystem,
   target: DumpTarget,
@@ -106,7 +121,7 @@ export function timeEntries(
   return firstEntries(TimeIndex.open(fs, target.path, options), count)
 }
 
-/** Closes the index at the end. */
+/** Yields at most `count` entries, and then closes the index. */
 function* firstEntries<E>(
   index: { readonly entries: number; entry(n: number): E; closeHandle(): void },
   count: number,
@@ -118,7 +133,10 @@ function* firstEntries<E>(
   }
 }
 
-/** The entries of a transaction index. Throws UnsupportedVersionError if one has another version. */
+/**
+ * Reads the entries of a transaction index. Throws UnsupportedVersionError for an entry of an
+ * unknown version.
+ */
 export function* txnEntries(fs: FileSystem, target: DumpTarget): Generator<AbortedTxn, void, void> {
   const index = TransactionIndex.open(fs, target.path, {
     baseOffset: target.baseOffset ?? 0n,
@@ -133,17 +151,19 @@ export function* txnEntries(fs: FileSystem, target: DumpTarget): Generator<Abort
 
 export interface EntryDumpOptions {
   /**
-   * Return what Kafka's tool prints of a preallocated index: slots up to the first one, but not the very first, that
-   * holds the base offset. Otherwise only the slots in use.
+   * Whether to read a preallocated index as kafka-dump-log.sh does: always the first slot, and then
+   * the slots before the next one that holds the base offset. Otherwise only the slots in use are
+   * read.
    */
   readonly asKafka: boolean
-  /** Bytes after the last whole entry are not an error. */
+  /** Whether to ignore bytes after the last whole entry, which are otherwise an error. */
   readonly allowOddBytes?: boolean
 }
 
 /**
- * The entries of any file but a log, in their order. Throws what their readers throw, at the end CorruptIndexError for
- * an index with half an entry.
+ * Yields the entries of a file that holds no batches, in file order. It throws the errors of the
+ * reader for that kind of file. If an index ends in a partial entry, it throws CorruptIndexError
+ * after the last whole one.
  */
 export function* dumpEntries(
   fs: FileSystem,
@@ -200,6 +220,10 @@ function limit(use: IndexUse, options: EntryDumpOptions): number {
   return options.asKafka ? use.slots : use.used
 }
 
+/**
+ * With `asKafka`, ends the entries where kafka-dump-log.sh does: at a slot after the first that
+ * holds the base offset, as a zeroed slot does.
+ */
 function* shown<T extends { readonly offset: bigint }>(
   entries: Iterable<T>,
   target: DumpTarget,
@@ -221,7 +245,10 @@ function requireWhole(use: IndexUse, target: DumpTarget): void {
   })
 }
 
-/** All lines, also those that do not rise, which a broker drops when it loads the file. */
+/**
+ * Yields every entry of `leader-epoch-checkpoint`, including the entries that do not increase,
+ * which a broker drops when it loads the file.
+ */
 function* epochLines(fs: FileSystem, path: string): Generator<EpochEntry, void, void> {
   for (const { fields, error } of readCheckpoint(fs, path, 2)) {
     const epoch = parseInt32(fields[0] ?? '')
@@ -234,7 +261,10 @@ function* epochLines(fs: FileSystem, path: string): Generator<EpochEntry, void, 
 
 const MAX_PROPERTIES_BYTES = 1024 * 1024
 
-/** `meta.properties` has Java's format, the others are JSON objects; `.kafka_cleanshutdown` is empty before Kafka 3.8. */
+/**
+ * Parses a property file. `meta.properties` has Java's properties format, and the others are JSON
+ * objects. `.kafka_cleanshutdown` is empty before Kafka 3.8.
+ */
 function propertiesIn(fs: FileSystem, { path, name }: DumpTarget): Iterable<[string, unknown]> {
   const bytes = fs.readFile(path, MAX_PROPERTIES_BYTES)
   if (name === META_PROPERTIES_NAME) return parseProperties(bytes.toString('latin1'), path)

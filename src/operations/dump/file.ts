@@ -1,3 +1,8 @@
+/**
+ * Dumps a single file, for the commands `dump` and `dump-index`. It reads the file's batches or
+ * entries, lets a `DumpFormat` turn them into text, and yields that text together with the damage
+ * that it finds.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import {
@@ -20,7 +25,10 @@ import type { FileRange } from './range.ts'
 import { type DumpPause, withDecoded } from './decoding.ts'
 import type { RecordDecoder } from '../../formats/decode/record-decoder.ts'
 
-/** The topic whose records a file holds: snapshots of KRaft hold metadata, for others the directory decides. */
+/**
+ * Returns the topic whose records a file holds. A KRaft snapshot belongs to the metadata topic. Any
+ * other file takes the topic from the name of its directory.
+ */
 export function topicOf(target: DumpTarget): string {
   if (target.kind === 'kraft-snapshot') return METADATA_TOPIC
   const folder = basename(dirname(resolve(target.path)))
@@ -32,18 +40,29 @@ export function hasBatches({ kind }: DumpTarget): boolean {
 }
 
 export interface FileDumpOptions extends DumpFormatOptions {
-  /** As Kafka's tool does: batches with a wrong checksum are shown, and those zero slots of an index that it shows. */
+  /**
+   * Whether to behave like kafka-dump-log.sh, which prints batches with a wrong checksum and the
+   * first slot of an index even if it is unused.
+   */
   readonly asKafka: boolean
   readonly skipDamaged: boolean
   readonly maxBytes?: number | undefined
-  /** See `LogDumpOptions`. */
+  /**
+   * Whether the base offset in the file's name is only a guess, because the user's file did not
+   * have Kafka's name. The offsets of its batches are then not checked against it.
+   */
   readonly isBaseGuessed?: boolean | undefined
   readonly range?: FileRange | undefined
-  /** Decodes keys and values. */
+  /** The decoder for keys and values, or undefined to leave them as bytes. */
   readonly recordDecoder?: RecordDecoder | undefined
-  /** Another process is appending to the log: an incomplete last batch is not damage. */
+  /**
+   * Whether another process is appending to the log. An incomplete last batch is then not damage.
+   */
   readonly isBeingWritten: boolean
-  /** Compare the entries of an index with the log beside it, if there is one, as Kafka's tool does. */
+  /**
+   * Whether to check the entries of an index against the `.log` file beside it, if there is one, as
+   * kafka-dump-log.sh does.
+   */
   readonly checkIndexes: boolean
 }
 
@@ -52,13 +71,16 @@ export type DumpOutput =
   | { readonly kind: 'text'; readonly text: string }
   | { readonly kind: 'problem'; readonly error: KafkatsError }
 
-/** The same as a format returns it: bytes are valid until the next piece is requested. */
+/**
+ * One step of a dump: text to print, damage to report, or a pause to await. Unlike in `DumpOutput`,
+ * the text may be a buffer, which is valid only until the next piece is requested.
+ */
 export type DumpPiece =
   | DumpPause
   | { readonly kind: 'text'; readonly text: DumpText }
   | { readonly kind: 'problem'; readonly error: KafkatsError }
 
-/** {@link dumpPieces} with strings only. */
+/** Dumps a file like {@link dumpPieces}, but without a decoder and with all text as strings. */
 export function* dumpFile(
   fs: FileSystem,
   target: DumpTarget,
@@ -72,8 +94,9 @@ export function* dumpFile(
 }
 
 /**
- * All of a file in a format. Damage comes as a `problem` in its place, after everything that precedes it; it comes last
- * unless the options ask to continue. Throws StorageIoError if the file cannot be read.
+ * Yields the content of a file in the given format. Damage is yielded as a `problem`, after the
+ * text of everything that precedes it, and ends the dump unless the options ask to continue. Throws
+ * StorageIoError if the file cannot be read.
  */
 export function* dumpPieces(
   fs: FileSystem,
@@ -131,7 +154,9 @@ function* dumpBatches(
       if (skipDamaged && !asKafka) {
         yield* shallow(format.batch({ ...item, valid: false }, target, { ...options, deep: false }))
       }
-      // The checksum was wrong, which is reported next and explains this error, too.
+      // If the batch has a wrong checksum, `dumpLog` reports that next, and it explains this error
+      // too. Without `skipDamaged` the dump ends before that report, so the error is reported here
+      // as a corrupt batch.
       if (item.valid) yield { kind: 'problem', error }
       if (!skipDamaged) {
         if (!item.valid)

@@ -1,3 +1,7 @@
+/**
+ * The interface between a dump and its output formats. `operations/dump` reads the files, and the
+ * formats in `render/dump` turn batches and entries into text.
+ */
 import type { DumpRules } from '../../storage/index.ts'
 import type { DumpEntry } from './entries.ts'
 import type { DumpedBatch } from './log.ts'
@@ -5,38 +9,56 @@ import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import type { Encodings } from '../../sources/read/record-json.ts'
 
 export interface DumpFormatOptions {
-  /** Records, too, not only batches. */
+  /** Whether to print the records of each batch, and not only its header. */
   readonly deep: boolean
-  /** Keys and values of records, if the format can leave them out. */
+  /**
+   * Whether to print the keys and values of records. A format that cannot leave them out ignores
+   * this.
+   */
   readonly printData: boolean
-  /** Of each record only the key and the value, if the format can leave out the rest. */
+  /**
+   * Whether to print only the key and the value of each record. A format that cannot leave out the
+   * rest ignores this.
+   */
   readonly skipsRecordMetadata?: boolean | undefined
   readonly encodings: Encodings
-  /** What the output of kafka-dump-log.sh of one release has, line for line. */
+  /**
+   * The details in which kafka-dump-log.sh differs between Kafka releases, so that the output
+   * matches one release line for line.
+   */
   readonly release?: DumpRules | undefined
 }
 
-/** Text, or its UTF-8 in a buffer that is valid until the next piece is requested. */
+/** A string, or UTF-8 in a buffer that is valid only until the next piece of text is requested. */
 export type DumpText = string | Buffer
 
-/** Text for what was found in a file, in pieces; large keys and values come in several. */
+/**
+ * An output format. Each method returns the text for one thing that a dump finds in the file
+ * `target`.
+ */
 export interface DumpFormat {
-  /** Before everything that a file holds. */
+  /** Returns the heading that precedes the content of a file. */
   begin(target: DumpTarget): string
   /**
-   * A batch, and its records if `options.deep`; may come in pieces. Errors of records that cannot be read come
-   * while iterating.
+   * Yields the text of a batch, and with `options.deep` that of its records. Large keys and values
+   * come in several pieces. A record that cannot be read throws during the iteration.
    */
   batch(
     item: DumpedBatch,
     target: DumpTarget,
     options: DumpFormatOptions,
   ): Generator<DumpText, void, void>
+  /** Returns the text for one entry of a file without batches, such as an index or a checkpoint. */
   entry(entry: DumpEntry, target: DumpTarget, options: DumpFormatOptions): string
-  /** After the batches, if the bytes at the end are not a batch. */
+  /**
+   * Returns the text that follows the batches if the last `bytes` bytes of the file are not a whole
+   * batch.
+   */
   tail(bytes: number, target: DumpTarget): string
-  /** After the entries of a file that has none to show. */
+  /** Returns the text for a file that has no batches or entries to show. */
   empty(target: DumpTarget): string
-  /** After the entries of an index with `slots` preallocated ones that are not in use. */
+  /**
+   * Returns the text that follows the entries of an index with `slots` unused, preallocated slots.
+   */
   unused(slots: number, target: DumpTarget): string
 }

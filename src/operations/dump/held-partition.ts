@@ -1,3 +1,9 @@
+/**
+ * Dumps a partition that a running broker may change, for the commands `dump` and `dump-index`. The
+ * partition's files are pinned, which means kept open so that they stay readable after the broker
+ * deletes or replaces them (sources/scan/held-files.ts). A change by the broker must not be
+ * reported as damage.
+ */
 import { KafkatsError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { HeldTopics, type NeededFiles } from '../../sources/locate/held-topics.ts'
@@ -14,7 +20,7 @@ import {
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 import type { DumpPiece } from './file.ts'
 
-/** A path or a file that could not be read. The others still are. */
+/** The error of a path or file that could not be read. The dump continues with the other files. */
 export interface DumpFailure {
   readonly kind: 'problem'
   readonly error: unknown
@@ -22,22 +28,36 @@ export interface DumpFailure {
 
 export type Dumped = DumpPiece | DumpFailure
 
-/** A file, or the files of a segment. */
+/**
+ * A part of a partition that is dumped as a unit: one file, or the files of one segment. `name` is
+ * the file that is checked for changes, and `pieces` yields the output.
+ */
 export interface DumpItem {
   readonly name: string
   readonly pieces: () => Iterable<Dumped>
-  /** The same once more, to be looked at and not shown. Without it, the item has made sure of its problems by itself. */
+  /**
+   * Repeats the dump to confirm a problem, and its text is discarded. If this is absent, the item
+   * has confirmed its problems itself.
+   */
   readonly again?: () => Iterable<Dumped>
 }
 
+/** A resolved path, or the path as a string if it has not been resolved. */
 type Target = string | ResolvedPath
 
+/**
+ * Records the present topic id in each partition at a path, so that a topic that is later replaced
+ * under the same name is noticed.
+ */
 export function withTopicIds(path: Target): Target {
   if (typeof path === 'string' || path.kind === 'file') return path
   if (path.kind === 'partition') return withTopicId(path)
   return { ...path, partitions: path.partitions.map(withTopicId) }
 }
 
+/**
+ * Returns the object that pins the files of all partitions at these paths. The caller closes it.
+ */
 export function heldPartitionsOf(paths: readonly Target[]): HeldTopics {
   return HeldTopics.of(
     paths.flatMap((path) =>
@@ -54,8 +74,11 @@ interface HeldDump {
 }
 
 /**
- * Dumps the items of a partition from its held files. A broker still appends to the last ones, so a problem of a changed file counts only
- * if a second look finds it too. A truncation ends the dump of the partition.
+ * Pins the files of a partition, dumps the items that `itemsOf` makes of them, and releases the
+ * files. A broker may still append to the newest files, so a problem in a changed file is reported
+ * only if a second read finds it too. If the broker truncates the log, the dump of the partition
+ * ends, and the source records an omission, which marks the output as incomplete
+ * (sources/omission.ts).
  */
 export function* dumpHeld(
   { source, held, partition, needed }: HeldDump,
@@ -76,7 +99,8 @@ export function* dumpHeld(
     const text = `a broker has changed ${partition.shown} while it was read; its later files are left out`
     if (fs.isOutdated) source.omissions.add({ cause: 'overtaken', text })
   } catch (error) {
-    // A topic that is newer than the dump is no part of it, whatever its name.
+    // A topic that was created after the dump began is not part of it, even if it has the same
+    // name. A replaced topic therefore counts as deleted.
     const isGone = error instanceof PartitionDeletedError || error instanceof TopicReplacedError
     if (isGone)
       held.reportDeleted(partition, new PartitionDeletedError(partition), source.omissions)
@@ -95,6 +119,7 @@ function keyOf({ error }: DumpFailure): string {
   return `${error instanceof KafkatsError ? error.position : ''} ${messageOf(error)}`
 }
 
+/** Yields the items of `work`. If it throws, the error is yielded as a last item instead. */
 export function* orFailure<T>(work: () => Iterable<T>): Generator<T | DumpFailure, void, void> {
   try {
     yield* work()

@@ -1,3 +1,7 @@
+/**
+ * Finds the three index files of a segment and reads their entries, for the commands `dump`,
+ * `dump-index` and `report`.
+ */
 import { basename } from 'node:path'
 import type {
   AbortedTxn,
@@ -15,7 +19,10 @@ import type { SegmentFiles } from '../../sources/locate/segment-files.ts'
 
 const KINDS = { offset: 'offset-index', time: 'time-index', txn: 'txn-index' } as const
 
-/** The index files of a segment, whether they exist or not, in the order of `INDEX_TYPES`. */
+/**
+ * Describes the index files of the given types for a segment, whether they exist or not, in the
+ * order of `INDEX_TYPES`.
+ */
 export function segmentIndexes(
   fs: FileSystem,
   segment: SegmentFiles,
@@ -34,7 +41,10 @@ export function segmentIndexes(
   })
 }
 
-/** The entries in use, those of absent indexes none; as generators, so that only what is used is read. */
+/**
+ * The entries in use in each index of a segment. An absent index has none. They are generators, so
+ * that an index is read only as far as the caller needs.
+ */
 export interface SegmentEntries {
   readonly offset: Generator<OffsetPosition, void, void>
   readonly time: Generator<TimestampOffset, void, void>
@@ -53,5 +63,5 @@ export function segmentEntries(fs: FileSystem, indexes: readonly SegmentIndex[])
 }
 
 function* none(): Generator<never, void, void> {
-  // No index, no entries.
+  // An index that was not selected has no entries.
 }

@@ -1,34 +1,48 @@
+/**
+ * Computes the map that `dump-index` draws for a segment. The `.log` file is divided into cells of
+ * equal size, and the map counts the index entries that point into each cell.
+ */
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { IndexType } from '../../sources/locate/segment-index.ts'
 import type { IndexRow } from './index-rows.ts'
 
-/** Where a segment's index entries point, for a picture of the log as a row of cells. */
+/** The distribution of a segment's index entries over its `.log` file. */
 export interface IndexMap {
-  /** Bytes of the log that a cell represents. */
+  /** The number of bytes of the `.log` file that one cell represents. */
   readonly cellBytes: number
-  /** How many entries point into each cell. A time or transaction entry points to the batch with its offset. */
+  /**
+   * For each index, the number of entries that point into each cell. A time or transaction entry
+   * points to the batch that holds its offset.
+   */
   readonly counts: Readonly<Record<IndexType, readonly number[]>>
-  /** Widest stretch of the log between two offset entries, or an entry and an end. */
+  /**
+   * The largest distance between two neighbouring entries of the offset index, or between an entry
+   * and the start or end of the `.log` file.
+   */
   readonly widestGapBytes: number
   readonly largestOffset: bigint
   readonly firstTimestamp: bigint | undefined
   readonly lastTimestamp: bigint | undefined
 }
 
-/** What a map is made from. Each call of a function reads the files again. */
+/** The input of a map. Each call of one of its functions reads the files again. */
 export interface MappedSegment {
   readonly logBytes: number
-  /** With the entries of the offset index, even if that is not shown. */
+  /**
+   * Returns the entries of the indexes, merged by offset. They include those of the offset index
+   * even if the user has not selected it.
+   */
   readonly rows: () => Iterable<IndexRow>
   readonly headers: () => Generator<Batch, void, void>
 }
 
 /**
- * Only the offset index has byte positions. It places the entries of the others if it has no gap
- * wider than a cell, so that a large log need not be read. Otherwise the batches do.
+ * Builds the map of a segment. Only the offset index has byte positions. If it has no gap wider
+ * than a cell, the entries of the other indexes are placed at the preceding offset entry, so that a
+ * large log need not be read. Otherwise their positions come from the batch headers.
  *
- * @param cells how many cells the log is cut into
+ * @param cells the number of cells into which the log is divided
  */
 export function mapIndexes({ logBytes, rows, headers }: MappedSegment, cells: number): IndexMap {
   const byIndex = mapRows(rows(), logBytes, cells, (_, indexed) => indexed)
@@ -40,7 +54,7 @@ export function mapIndexes({ logBytes, rows, headers }: MappedSegment, cells: nu
     while (batch === undefined || batch.lastOffset < offset) {
       position += batch?.sizeInBytes ?? 0
       batch = ifIntact(() => batches.next().value ?? undefined)
-      // After damage, only the offset index leads further.
+      // The headers have ended or are damaged, so only the offset index can give a later position.
       if (batch === undefined) return Math.max(position, indexed)
     }
     return position
@@ -52,7 +66,12 @@ export function mapIndexes({ logBytes, rows, headers }: MappedSegment, cells: nu
   }
 }
 
-/** @param positionOf finds an offset, given the position of the last offset entry up to it */
+/**
+ * Counts the rows into cells.
+ *
+ * @param positionOf returns the byte position of an offset, given the position in the last offset
+ * index entry at or before it
+ */
 function mapRows(
   rows: Iterable<IndexRow>,
   logBytes: number,

@@ -1,22 +1,30 @@
+/**
+ * Merges the offset, time and transaction indexes of a segment into the rows of the table that
+ * `dump-index` prints. Each row has the entries for one offset.
+ */
 import type { AbortedTxn, OffsetPosition, TimestampOffset } from '../../storage/index.ts'
 import type { SegmentEntries } from './index-entries.ts'
 
 interface Numbered<T> {
-  /** From 0, in its own file. */
+  /** The number of the entry in its own index file, counted from 0. */
   readonly n: number
   readonly entry: T
 }
 
-/** The entries of a segment's indexes for one offset; there is at least one. */
+/**
+ * The entries that a segment's indexes have for one offset. At least one of the three is present.
+ */
 export interface IndexRow {
   readonly offset: bigint
   readonly position?: Numbered<OffsetPosition>
   readonly time?: Numbered<TimestampOffset>
-  /** By the offset of its marker. */
+  /** The aborted transaction whose marker is at this offset. */
   readonly txn?: Numbered<AbortedTxn>
 }
 
-/** The entries of the three indexes side by side, by rising offset if the indexes rise. */
+/**
+ * Merges the entries of the three indexes into rows. The rows are in offset order if each index is.
+ */
 export function* indexRows(entries: SegmentEntries): Generator<IndexRow, void, void> {
   const positions = new Cursor(entries.offset, (entry) => entry.offset)
   const times = new Cursor(entries.time, (entry) => entry.offset)
@@ -39,6 +47,7 @@ export function* indexRows(entries: SegmentEntries): Generator<IndexRow, void, v
   }
 }
 
+/** An iterator over one index that can look at the next entry without consuming it. */
 class Cursor<T> {
   readonly #entries: Iterator<T, void, void>
   readonly #keyOf: (entry: T) => bigint
@@ -51,11 +60,12 @@ class Cursor<T> {
     this.#advance()
   }
 
-  /** Of the next entry, undefined after the last one. */
+  /** The offset of the next entry, or undefined after the last one. */
   get key(): bigint | undefined {
     return this.#next === undefined ? undefined : this.#keyOf(this.#next.entry)
   }
 
+  /** Consumes and returns the next entry if it has this offset. */
   takeAt(offset: bigint): Numbered<T> | undefined {
     if (this.key !== offset) return undefined
     const taken = this.#next

@@ -1,8 +1,10 @@
 import { isUtf8 } from 'node:buffer'
 
 /**
- * Bytes as Java's UTF-8 decoder reads them. It differs from Node's in one thing: half a surrogate pair in three bytes, or
- * in the first two of them, becomes one replacement character, not one a byte.
+ * Decodes bytes as Java's UTF-8 decoder does, so that a dump matches the output of
+ * kafka-dump-log.sh. Java differs from Node in one case: an encoded surrogate (three bytes that
+ * begin with 0xed and 0xa0 to 0xbf), or its first two bytes, becomes a single replacement character
+ * instead of one for each byte.
  */
 export function javaUtf8(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString('utf8')

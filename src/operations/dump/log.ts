@@ -1,3 +1,7 @@
+/**
+ * Walks the batches of one `.log` file or KRaft snapshot for the `dump` command. It decides which
+ * batches are shown and what is reported as damage, and leaves the text to the caller.
+ */
 import { basename, dirname } from 'node:path'
 import {
   CorruptBatchError,
@@ -34,52 +38,81 @@ import { type FileRange, overlaps } from './range.ts'
 import type { LogRecord } from '../../records/record.ts'
 
 export interface LogDumpOptions {
-  /** Batches that lie within the first `maxBytes` bytes; all by default. */
+  /**
+   * The dump is limited to the batches that lie within the first `maxBytes` bytes of the file. By
+   * default there is no limit.
+   */
   readonly maxBytes?: number | undefined
-  /** Intact batches outside it are left out. Their offsets then decide, so false ones are damage. */
+  /**
+   * The range of offsets and times to dump. Intact batches outside it are left out. This relies on
+   * their offsets, so a batch with impossible offsets is then reported as damage.
+   */
   readonly range?: FileRange | undefined
-  /** Batches come with all their bytes, so that their records can be read. */
+  /** Whether each batch is returned with all its bytes, so that its records can be read. */
   readonly whole: boolean
-  /** Continue after damage, at the next batch whose checksum is right. */
+  /** Whether to continue after damage, at the next batch with a correct checksum. */
   readonly skipDamaged: boolean
-  /** Return batches with a wrong checksum, too, and continue where they claim to end. */
+  /**
+   * Whether to also return batches with a wrong checksum. Without `skipDamaged`, the walk continues
+   * where their size field says that they end.
+   */
   readonly showInvalid: boolean
-  /** Find what still parses in damaged batches, too, and intact batches whose offsets cannot be right. */
+  /**
+   * Whether to fill in `DumpedBatch.unproven`, with the records that still parse in damaged batches
+   * and with intact batches whose offsets cannot be right.
+   */
   readonly unproven?: boolean
-  /** The base offset in the file's name is a guess, so no batch is called misplaced. */
+  /**
+   * Whether the base offset in the file's name is only a guess. No batch is then reported as
+   * `misplaced`.
+   */
   readonly isBaseGuessed?: boolean | undefined
-  /** An incomplete last batch is an append that is under way. */
+  /**
+   * Whether another process is appending to the file, so that an incomplete last batch is an append
+   * in progress.
+   */
   readonly isBeingWritten?: boolean
 }
 
-/** A batch and its position. It is valid until the next one is requested. */
+/** A batch of the file. It is valid only until the next item is requested. */
 export interface DumpedBatch {
   readonly kind: 'batch'
-  /** Byte position in the file. */
+  /** The byte position of the batch in the file. */
   readonly position: number
   readonly batch: Batch
-  /** Size and checksum are right. */
+  /** Whether the size and the checksum of the batch are correct. */
   readonly valid: boolean
-  /** Of a damaged batch, those records that still parse; nothing proves their bytes. Or the batch, if it has a `misplaced`. */
+  /**
+   * The records that can be shown but not trusted. For a damaged batch these are the records that
+   * still parse, whose bytes no checksum confirms. For a `misplaced` batch it is the batch itself.
+   */
   readonly unproven?: Batch | undefined
-  /** The same records with their keys and values decoded, if decoders were named. */
+  /**
+   * The records of the batch with their keys and values decoded, if the user has named decoders.
+   */
   readonly decoded?: readonly LogRecord[] | undefined
-  /** Why its offsets cannot be right, after "its". */
+  /**
+   * The reason why the offsets of an intact batch cannot be right, worded to follow "its" in a
+   * message. No checksum covers a base offset.
+   */
   readonly misplaced?: string | undefined
 }
 
-/** Something wrong with the batch just returned, or with the bytes in place of one. */
+/** Damage in the batch that was just returned, or in bytes that should have been a batch. */
 export interface LogDamage {
   readonly kind: 'damage'
   readonly error: KafkatsError
 }
 
-/** Bytes up to the end of the file that begin with an incomplete batch; no item follows. */
+/**
+ * The last `bytes` bytes of the file, which begin with an incomplete batch. No item follows this
+ * one.
+ */
 export interface TornTail {
   readonly kind: 'tail'
   readonly bytes: number
   readonly error: KafkatsError
-  /** Intact batches follow: this is damage, and not what an append leaves that is under way. */
+  /** Whether intact batches follow the incomplete one, which rules out an append in progress. */
   readonly isDamage: boolean
 }
 
@@ -88,8 +121,9 @@ export type LogDumpItem = DumpedBatch | LogDamage | TornTail
 const MAX_OFFSET = 0x7fff_ffff_ffff_ffffn
 
 /**
- * The batches of a `.log` file or KRaft snapshot in the order of their positions, and the damage found among them. The
- * walk ends at the first damage unless the options ask to continue. Memory is bounded by the largest batch.
+ * Yields the batches of a `.log` file or KRaft snapshot in file order, and the damage found among
+ * them. The walk ends at the first damage unless the options ask to continue. Memory is bounded by
+ * the largest batch.
  *
  * Kafka: kafka/tools/DumpLogSegments.scala
  */
@@ -131,6 +165,7 @@ export function* dumpLog(
       if (kind === 'unreadable') {
         const { problem, next } = event
         const isIncomplete = problem.kind === 'incomplete'
+        // The batch is only cut off by `maxBytes`, which is not damage.
         if (isIncomplete && end < size) return
         const isAppend = options.isBeingWritten === true && next !== 'batch'
         for (const unproven of isAppend ? [] : unprovenIn(event)) {
@@ -147,6 +182,8 @@ export function* dumpLog(
         continue
       }
       const { batch } = event
+      // The offsets decide whether a batch is in the range, so they are checked before it is
+      // skipped.
       if (kind === 'batch' && range !== undefined) {
         const place = { segment: base, end: walk.position }
         const before = { nextOffset: nextOffset ?? base, isAdjacent: position === nextPosition }
@@ -213,7 +250,10 @@ export function* dumpLog(
   }
 }
 
-/** Why no offset is known for an intact batch: `recover --salvage` leaves it out, too. */
+/**
+ * Returns the reason why the offsets of an intact batch are wrong, or undefined if they are
+ * plausible or can be corrected. `recover --salvage` leaves out the same batches.
+ */
 function misplacementOf(
   check: HeaderCheck | undefined,
   batch: Batch,
@@ -227,12 +267,19 @@ function misplacementOf(
   return isKnown ? undefined : problem.text
 }
 
+/**
+ * Returns the offsets that a batch may have when the walk searches for one after damage.
+ * `nextOffset` follows the last intact batch, and is undefined before the first.
+ */
 function boundsAfter(nextOffset: bigint | undefined): OffsetBounds {
   if (nextOffset === undefined) return { first: 0n, last: MAX_OFFSET }
   return { first: nextOffset, last: nextOffset + BigInt(MAX_OFFSET_DELTA) }
 }
 
-/** The error for a codec that is unknown, of which not even the name can be shown. */
+/**
+ * Returns the error for a batch with an unknown compression codec. Not even its header can be
+ * printed, because that includes the codec's name.
+ */
 function codecProblem(batch: Batch): UnsupportedCompressionError | undefined {
   try {
     void batch.compressionType
@@ -243,7 +290,11 @@ function codecProblem(batch: Batch): UnsupportedCompressionError | undefined {
   }
 }
 
-/** The batch that ends a range may have grown beyond it, which only the next segment of a writer's directory shows. */
+/**
+ * Returns a problem if the offsets of the batch that ends a range reach into the next segment.
+ * Damage may have raised them beyond the range, and only the next segment's base offset shows that.
+ * The check is made only in a directory with leader epochs, which marks it as a writer's directory.
+ */
 function grownProblem(
   fs: FileSystem,
   path: string,

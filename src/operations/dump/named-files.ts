@@ -1,4 +1,8 @@
-/** Streams and renamed files are read under Kafka's names, and printed under their own. */
+/**
+ * Makes a dump print each file under the path that the user gave. A stream or a renamed file is
+ * mounted under the name that Kafka would give it (storage/files/mounts.ts), and is read under that
+ * name, which would mean nothing to the user.
+ */
 import { basename } from 'node:path'
 import type { DumpTarget } from '../../sources/locate/file-target.ts'
 import type { Source } from '../../sources/locate/source.ts'
@@ -6,7 +10,11 @@ import type { DumpFormat } from './format.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 import { originOf } from '../../storage/index.ts'
 
-/** A file as the user named it. It is only for printing. */
+/**
+ * Returns the target with its display path, and without a base offset if the user's name for the
+ * file had none. The result is only for printing, because its path may not be one that can be
+ * opened.
+ */
 export function namedTarget(source: Source, target: DumpTarget): DumpTarget {
   const { looseFile, isJoined } = originOf(source.fs, target.path)
   if (looseFile === undefined && !isJoined) return target
@@ -15,7 +23,7 @@ export function namedTarget(source: Source, target: DumpTarget): DumpTarget {
   return { path, name: basename(path), kind: target.kind, baseOffset }
 }
 
-/** A format that prints the {@link namedTarget} of each file. */
+/** Wraps a format so that it prints the {@link displayTarget} of each file. */
 export function namedFormat(source: Source, format: DumpFormat): DumpFormat {
   if (source.mounts === undefined) return format
   const named = memoized((target: DumpTarget) => namedTarget(source, target))

@@ -1,3 +1,7 @@
+/**
+ * Limits the `dump` command to a range of offsets or times. It finds the files and the byte
+ * position where the range begins, and tests batches against the range.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -10,32 +14,49 @@ import { PartitionWalk } from '../../sources/scan/partition-walk.ts'
 import { type FileSystem, logFileName, readingContext } from '../../storage/index.ts'
 import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 
-/** The range that the user asks for. The ends are not included. */
+/**
+ * The range of offsets and times that the user asks for. The starts are included, and the ends are
+ * excluded.
+ */
 export type DumpRange = Pick<
   SourceSelection,
   'startAt' | 'endOffset' | 'startTimestamp' | 'endTimestamp'
 >
 
-/** A range in one file. */
+/**
+ * The range as it applies to one file, with its start resolved to an offset. `endOffset` is
+ * excluded.
+ */
 export interface FileRange extends TimeRange {
   readonly startOffset: bigint
   readonly endOffset: bigint
-  /** No batch before this byte position is in the range. */
+  /** The byte position at which to start reading. No batch before it is in the range. */
   readonly position: number
 }
 
-/** Finds a range in the files of one directory, with the searches of `read`. */
+/**
+ * Locates a range in the files of one partition directory, with the same searches as the `read`
+ * command.
+ */
 export class RangeSearch {
-  /** Lost records from this offset on may have been in the range. */
+  /**
+   * The lowest offset at which a lost record could have been in the range. Losses below it do not
+   * concern the dump.
+   */
   readonly lossesFrom: bigint
   readonly #startOffset: bigint
   readonly #fs: FileSystem
   readonly #dir: string
   readonly #range: DumpRange
-  /** Base offset of the segment that has the start. */
+  /**
+   * The base offset of the segment that contains the start of the range, or -1 if the range starts
+   * before all segments.
+   */
   readonly #firstBase: bigint
 
-  /** @param targets one file, or all of the directory in the order of their names */
+  /**
+   * @param targets the files to dump: a single file, or all files of the directory in name order
+   */
   constructor(fs: FileSystem, dir: string, targets: readonly DumpTarget[], range: DumpRange) {
     this.#fs = fs
     this.#dir = dir
@@ -51,18 +72,20 @@ export class RangeSearch {
         ? reader().startOfTime(startTimestamp)
         : offsetOf(startAt)
     this.#firstBase = bases.findLast((base) => base <= this.#startOffset) ?? -1n
-    // The first record of a time may have been in a gap right before the segment that was found.
+    // If the search by time ended at the base offset of a segment, the first record of that time
+    // may have been lost in a gap just before that segment.
     const mayFollowGap = startTimestamp !== undefined && this.#firstBase === this.#startOffset
     this.lossesFrom = mayFollowGap
       ? (bases.findLast((base) => base < this.#startOffset) ?? 0n)
       : this.#startOffset
   }
 
-  /** Undefined for a file that cannot have a batch of the range. */
+  /** Returns the range for one file, or undefined if the file cannot have a batch in the range. */
   rangeIn(target: DumpTarget): FileRange | undefined {
     const { startAt, endOffset = MAX_INT64, ...times } = this.#range
     const base = segmentBaseOf(target)
-    // The searches do not see files such as `.log.deleted`.
+    // The search by time covers only live segments, so its result does not apply to a file such as
+    // `.log.deleted`.
     const startOffset = base === undefined ? offsetOf(startAt) : this.#startOffset
     const { startTimestamp = -MAX_INT64, endTimestamp = MAX_INT64 } = times
     if (startOffset >= endOffset || startTimestamp >= endTimestamp) return undefined
@@ -75,6 +98,7 @@ export class RangeSearch {
     }
   }
 
+  /** Returns the byte position in the first segment at which a read of the range starts. */
   #seek(): number {
     const options = {
       read: 'whole',
@@ -87,11 +111,15 @@ export class RangeSearch {
   }
 }
 
-/** Whether an intact batch, with all its bytes, overlaps a range. */
+/**
+ * Whether an intact batch overlaps a range. The batch must have been read with all its bytes. It
+ * counts as overlapping if its records cannot be read.
+ */
 export function overlaps(batch: Batch, range: FileRange): boolean {
   const { startOffset, endOffset, endTimestamp } = range
   if (batch.lastOffset < startOffset || !mayBeInTime(batch, range)) return false
-  // A legacy wrapper has its first offset inside, and no header has the smallest time.
+  // The records may have to be read: a compressed legacy batch has its first offset inside, and no
+  // batch header has the smallest timestamp.
   const beginsInside = (): boolean => {
     if (batch.lastOffset >= endOffset && batch.baseOffset >= endOffset) return false
     if (endTimestamp === undefined || batch.maxTimestamp < endTimestamp) return true
@@ -101,7 +129,10 @@ export function overlaps(batch: Batch, range: FileRange): boolean {
   return ifIntact(beginsInside) ?? true
 }
 
-/** Whether the headers show a batch of a range that does not end within the first bytes of its file. */
+/**
+ * Whether a batch of the range ends beyond the first `maxBytes` bytes of the file, so that
+ * `--max-bytes` cuts it off. Only the batch headers are read.
+ */
 export function isCutOff(
   fs: FileSystem,
   { path }: DumpTarget,
@@ -122,6 +153,7 @@ function offsetOf(startAt: DumpRange['startAt'] = 'earliest'): bigint {
   return typeof startAt === 'bigint' ? startAt : { earliest: 0n, latest: MAX_INT64 }[startAt]
 }
 
+/** Returns the base offset of a live segment's `.log` file, and undefined for any other file. */
 function segmentBaseOf({ name, baseOffset }: DumpTarget): bigint | undefined {
   return baseOffset !== undefined && name === logFileName(baseOffset) ? baseOffset : undefined
 }

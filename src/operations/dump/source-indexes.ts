@@ -1,3 +1,8 @@
+/**
+ * The work of the `dump-index` command. It goes through the segments at the paths that the user
+ * named, and hands the indexes of each to a renderer (render/dump/index-text.ts or
+ * render/dump/index-ndjson.ts). On request it also checks their entries against the `.log` file.
+ */
 import { basename, dirname } from 'node:path'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
@@ -31,30 +36,45 @@ import { namedFormat, namedTarget } from './named-files.ts'
 import { survey } from '../../sources/locate/survey.ts'
 import { readOrOmit } from '../../sources/omission.ts'
 
-/** The indexes of one segment. Each call of a function reads the files again, entry by entry. */
+/**
+ * The indexes of one segment, with the views of them that a renderer can ask for. Each call of one
+ * of its functions reads the files again, entry by entry.
+ */
 export interface IndexDump {
   readonly kind: 'indexes'
-  /** The path of the log, and its size without preallocated space; undefined if it is absent. */
+  /** The path of the segment's `.log` file. */
   readonly log: string
+  /** The size of the `.log` file without preallocated space, or undefined if the file is absent. */
   readonly logBytes: number | undefined
   readonly indexes: readonly SegmentIndex[]
-  /** Undefined if none was asked for. */
+  /**
+   * The result of checking the entries against the `.log` file, or undefined if no check was
+   * requested.
+   */
   readonly check: IndexCheck | undefined
+  /** Returns the entries of all selected indexes, merged by offset. */
   readonly rows: () => Iterable<IndexRow>
-  /** Where the entries point, if the log is cut into so many cells. */
+  /**
+   * Divides the `.log` file into `cells` equal parts, and counts the entries that point into each.
+   */
   readonly map: (cells: number) => IndexMap
+  /** Returns the entries in use in one index. */
   readonly entries: (index: SegmentIndex) => ReturnType<typeof dumpEntries>
-  /** With the slots that Kafka's tool shows. */
+  /** Dumps each existing index in `format`, with the slots that kafka-dump-log.sh would print. */
   readonly asKafka: (format: DumpFormat) => Iterable<DumpPiece>
 }
 
 export interface IndexDumpOptions {
   readonly types: readonly IndexType[]
-  /** Check each entry against the log. */
+  /** Whether to check each entry against the `.log` file. */
   readonly check: boolean
 }
 
-/** The indexes of each segment of a source, as `render` shows them. */
+/**
+ * Yields the output of `render` for each segment of a source. A path or segment that cannot be read
+ * is yielded as a problem, and the dump continues. The files of a partition are kept open while it
+ * is dumped, so that a running broker cannot take them away (operations/dump/held-partition.ts).
+ */
 export function* dumpIndexes(
   source: Source,
   options: IndexDumpOptions,
@@ -86,11 +106,15 @@ export function* dumpIndexes(
   } finally {
     held.close()
   }
-  // A path that cannot be resolved was reported above.
+  // The survey records which logs the named paths lack, as omissions that mark the output as
+  // incomplete (sources/omission.ts). A path that cannot be resolved was already reported above.
   readOrOmit(source.omissions.add, () => survey(source, 'logs'))
 }
 
-/** A dump with the paths that the user named. */
+/**
+ * Returns the dump with the paths as the user gave them, in place of the paths under which streams,
+ * archives and buckets are mounted.
+ */
 function namedDump(source: Source, dump: IndexDump): IndexDump {
   const { log, indexes, check } = dump
   return {
@@ -110,7 +134,11 @@ function namedDump(source: Source, dump: IndexDump): IndexDump {
   }
 }
 
-/** The segments of a partition in order. One that a broker has changed during its check is checked once more before it is shown. */
+/**
+ * Returns a function that lists the segments of a partition in order, as items to dump. If the
+ * check of a segment finds problems and a broker has changed its files meanwhile, the segment is
+ * checked again before it is rendered.
+ */
 function segmentsToDump(
   dumpOf: (fs: FileSystem, files: SegmentFiles) => IndexDump,
   render: (dump: IndexDump) => Iterable<Dumped>,
@@ -128,6 +156,7 @@ function segmentsToDump(
     }))
 }
 
+/** Describes the indexes of one segment, and checks them at once if `check` is set. */
 export function indexDumpOf(
   fs: FileSystem,
   segment: SegmentFiles,
@@ -146,7 +175,8 @@ export function indexDumpOf(
     check: check ? checkIndexes(fs, segment, indexes) : undefined,
     rows: () => indexRows(segmentEntries(fs, indexes)),
     map(cells) {
-      // The offset index only saves reading the batches.
+      // The map uses the offset index even if the user has not selected it. That only saves reading
+      // the batches, so a failure to open it is ignored.
       const hidden = types.includes('offset')
         ? []
         : (bestEffort(() => segmentIndexes(fs, segment, ['offset'])) ?? [])

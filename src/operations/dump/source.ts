@@ -1,3 +1,10 @@
+/**
+ * The work of the `dump` command. It finds the files at the paths that the user named (the
+ * `Source`), applies the range, and dumps each file with operations/dump/file.ts. Files are pinned
+ * (kept open) while they are dumped, so that a running broker cannot take them away. At the end it
+ * records what the paths lack, such as lost offsets, as omissions that mark the output as
+ * incomplete (sources/omission.ts).
+ */
 import { dirname, resolve } from 'node:path'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
 import { dataRootOf, type FileSystem, hasLiveWriter } from '../../storage/index.ts'
@@ -37,22 +44,32 @@ export interface SourceDumpOptions extends Omit<
 > {
   readonly decoder: DecoderChoice
   readonly decodersOf?: DecodersOf | undefined
-  /** Only the batches that overlap it are printed, and no other files. */
+  /**
+   * The range of offsets and times to dump. If it is given, only the batches that overlap it are
+   * printed, and files without batches are left out.
+   */
   readonly range?: DumpRange | undefined
-  /** What stands between two files. */
+  /** The text that is printed between two files. */
   readonly separator: string
 }
 
+/** The options that differ from file to file. */
 type PartOptions = Pick<FileDumpOptions, 'range' | 'recordDecoder'>
 type FilePieces = (target: DumpTarget, part?: PartOptions) => Generator<Dumped, void, void>
 
-/** The files to dump, and where a range lies in them. */
+/**
+ * The files to dump from one directory, and the search that locates the range in them. `search` is
+ * undefined if there is no range.
+ */
 interface DumpPlan {
   readonly targets: readonly DumpTarget[]
   readonly search: RangeSearch | undefined
 }
 
-/** All files of a source in a format. */
+/**
+ * Yields all files of a source in the given format. A path or file that cannot be read is yielded
+ * as a problem, and the dump continues.
+ */
 export function* dumpSource(
   source: Source,
   format: DumpFormat,
@@ -63,9 +80,12 @@ export function* dumpSource(
   const held = heldPartitionsOf(logTargets)
   const namedFiles = new HeldFiles(fs)
   let count = 0
-  /** `maxBytes` has ended a file that has more batches of the range. */
+  /** Whether `maxBytes` has cut off a file that has more batches in the range. */
   let isLimited = false
-  /** By partition directory, the offset from which on a loss concerns the range. */
+  /**
+   * For each partition directory, the lowest offset at which a lost record could have been in the
+   * range.
+   */
   const starts = new Map<string, bigint>()
   function* pieces(
     on: FileSystem,
@@ -84,12 +104,14 @@ export function* dumpSource(
       isBeingWritten,
     })
     try {
-      // A file without a batch of the range gets no heading.
+      // With a range, look ahead by two pieces. A file that yields only its heading has no batch in
+      // the range, and is left out.
       const first = range === undefined ? [] : [all.next().value, all.next().value]
       if (first.includes(undefined)) return
       if (count++ > 0) yield { kind: 'text', text: separator }
       for (const part of [first, all]) {
         for (const piece of part) {
+          // Zeros at the end of a preallocated segment are unused space, and not damage.
           const space =
             piece?.kind === 'problem' && findUnusedSpace({ fs: on, dir: folder }, piece.error)
           if (space) {
@@ -178,7 +200,8 @@ export function* dumpSource(
     )
   } else if (range !== undefined && count === 0 && !hasProblem)
     source.note('no batch is in this range')
-  // A path that cannot be resolved was reported above.
+  // The survey records which files the named paths lack. A path that cannot be resolved was already
+  // reported above.
   const chosen = readOrOmit(source.omissions.add, () => source.chosen)
   if (chosen !== undefined) readOrOmit(source.omissions.add, () => survey(source, 'files'))
   for (const found of chosen ?? [])

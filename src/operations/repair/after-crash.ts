@@ -1,4 +1,8 @@
-/** What a crash leaves of a healthy log, and what a broker changes in it when it starts again. */
+/**
+ * Recognizes the changes that a broker makes to a healthy log when it restarts after a crash. If a
+ * repair makes only such changes, they are no sign of damage and need no backup. A `RoutineContext`
+ * gives the partition's files before and after the repair (operations/repair/routine.ts).
+ */
 import { basename, join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
@@ -18,9 +22,10 @@ import { type RoutineContext, segmentsOf } from './routine.ts'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
 
 /**
- * Whether a broker makes this change after any crash, without a look at the old file: from the
- * recovery point on it rebuilds the offset and time indexes and takes snapshots, and then it raises
- * the recovery point. In a log that loses or gains a byte, no change counts.
+ * Whether a broker makes this change after every crash, whatever the old file held. From the
+ * recovery point on, a broker rebuilds the offset and time indexes and writes producer snapshots,
+ * and then it raises the recovery point. The result is always false if the repair changes the size
+ * of a segment.
  *
  * Kafka: LogLoader.recoverLog
  */
@@ -37,7 +42,9 @@ export function followsAnyCrash(change: FileChange, context: RoutineContext): bo
   return isIndex && sizeBefore !== undefined && baseOffset >= first
 }
 
-/** Whether the writer of a log has died, and has left its batches whole. */
+/**
+ * Whether the log shows that its writer crashed, and the repair keeps all its segments as they are.
+ */
 export function isWholeAfterCrash(context: RoutineContext): boolean {
   return segmentsOf(context).areKept && firstRecovered(context) !== undefined
 }
@@ -48,8 +55,10 @@ function raisesPoint(path: string, { dir, before, after }: RoutineContext): bool
 }
 
 /**
- * The base offset of the first segment that a broker recovers; undefined if the log shows no crash.
- * Outside a log directory, only the active segment is sure to be recovered.
+ * Returns the base offset of the first segment that a broker would recover, or undefined if the log
+ * shows no crash. The sign of a crash is an index of the active segment that is still preallocated.
+ * Outside a log directory there is no recovery point, so only the active segment is certain to be
+ * recovered.
  */
 const firstRecovered = weaklyMemoized((context: RoutineContext): bigint | undefined => {
   if (isDryRunBesideWriter(context.before, context.dir)) return undefined
@@ -66,7 +75,8 @@ const firstRecovered = weaklyMemoized((context: RoutineContext): bigint | undefi
 function hasPreallocatedIndex({ dir, before }: RoutineContext, base: bigint): boolean {
   const isPreallocated = (name: string, entryBytes: number): boolean => {
     const path = join(dir, name)
-    // The first entry of an index may be all zeros.
+    // The first entry of an index may be all zeros, so a file with a single slot does not count as
+    // preallocated.
     const hasSlots = (before.stat(path)?.size ?? 0) > entryBytes
     return hasSlots && ifIntact(() => endsInZeroSlot(before, path, entryBytes)) === true
   }

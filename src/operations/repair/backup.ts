@@ -1,4 +1,7 @@
-/** Keeps what a repair is about to take from a partition. */
+/**
+ * Makes the backup of a repair: before a partition is changed, everything that the repair will
+ * remove or overwrite is saved, so that the `restore` command can undo it.
+ */
 import { basename, dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -18,28 +21,47 @@ import {
 import { logStartOf } from './log-start.ts'
 import type { RepairFinding, RepairTarget } from './result.ts'
 
-/** What a backup is made for, as plain data. */
+/**
+ * The description of the repair for which a backup is made. It is plain data, so that a worker
+ * thread can send it.
+ */
 export interface BackupPlan {
   readonly command: string
   readonly changes: readonly FileChange[]
-  /** They tell why a file changes. */
+  /** The findings of the repair. The backup records them as the reasons why its files changed. */
   readonly findings: readonly RepairFinding[]
-  /** The partition directory was created for the repair, so undoing it removes the directory. */
+  /**
+   * Whether the partition directory was created for the repair, so that undoing the repair removes
+   * it.
+   */
   readonly createsDirectory?: boolean | undefined
 }
 
 export interface BegunBackup {
+  /**
+   * The file system through which the repair must make its changes, so that the backup covers them.
+   */
   readonly keeping: BackupFileSystem
-  /** Ends it after the repair. @returns its directory as it is shown; undefined if nothing had to be kept */
+  /**
+   * Marks the backup as finished, after the repair.
+   *
+   * @returns the display path of the backup directory, or undefined if nothing had to be saved
+   */
   finish(): string | undefined
 }
 
-/** Whether a path is that of a log directory's file with an offset for each partition. */
+/**
+ * Whether a path ends in `-checkpoint`. In a log directory, such a file has an offset for each
+ * partition.
+ */
 export function isCheckpoint(path: string): boolean {
   return path.endsWith('-checkpoint')
 }
 
-/** Writes the whole backup durably, and marks it as unfinished. Throws StorageIoError with nothing changed. */
+/**
+ * Writes the whole backup durably, and marks it as unfinished. If that fails, it throws
+ * StorageIoError, and the partition is unchanged.
+ */
 export function beginBackup(
   target: RepairTarget,
   options: {
@@ -86,7 +108,10 @@ export function beginBackup(
   return { keeping, finish: () => (keeping.finish() === undefined ? undefined : shown) }
 }
 
-/** What the checkpoints that are about to change say of the partition. A damaged one says nothing. */
+/**
+ * Returns the partition's offset in each checkpoint of the log directory that is about to change,
+ * or null where it has none. A damaged checkpoint is left out.
+ */
 function checkpointedBefore(
   fs: FileSystem,
   { dir }: RepairTarget,
@@ -105,7 +130,10 @@ function checkpointedBefore(
   )
 }
 
-/** Why a file changes: what was found about it, or the command itself. */
+/**
+ * Returns a function that gives the reason why a file changes: the first finding about that file,
+ * or otherwise the name of the command.
+ */
 function reasons(
   target: RepairTarget,
   findings: readonly RepairFinding[],

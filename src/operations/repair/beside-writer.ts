@@ -1,4 +1,8 @@
-/** What a dry run leaves out of its plan, because a running writer does it before the real run. */
+/**
+ * Recognizes the changes that a dry run must not report while another process is writing to the
+ * log. That writer makes them itself when it closes the log, which it must do before the real
+ * repair can run.
+ */
 import { basename, join } from 'node:path'
 import {
   corruptionOf,
@@ -12,8 +16,9 @@ import {
 import { epochsIn, type RoutineContext, segmentsOf } from './routine.ts'
 
 /**
- * Whether closing the log makes this change. That completes the indexes of the active segment, the
- * leader epochs and the producer snapshots, and raises the recovery point.
+ * Whether this is a dry run beside a running writer, and closing the log would make this change
+ * anyway. Closing completes the indexes of the active segment, the leader epochs and the producer
+ * snapshots, and raises the recovery point. `context` gives the files before and after the repair.
  */
 export function isWritersOwn({ path, sizeBefore }: FileChange, context: RoutineContext): boolean {
   if (!isDryRunBesideWriter(context.before, context.dir)) return false

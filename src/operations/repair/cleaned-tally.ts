@@ -10,16 +10,18 @@ import {
   writeEach,
 } from '../../storage/index.ts'
 
-/** Where a v2 batch has its count of records. */
+/** The byte position of the record count in a v2 batch. */
 const COUNT_POSITION = 57
 
 /**
- * A file system that counts what the log cleaner writes and drops the bytes, so that a pass over a partition of any
- * size can be tried in memory: of a cleaned `.log` only the size is true. {@link begin} comes before the pass.
+ * A file system that counts the batches and records that the log cleaner writes to `.log.cleaned`
+ * files, and discards their bytes. `compact` and `erase` use it to try their work in memory on a
+ * partition of any size. A cleaned file then has the right size, but no valid content. Call
+ * {@link begin} before the cleaner runs.
  */
 export class CleanedTally extends ForwardingFileSystem {
   #isCounting = false
-  /** Of the batch that is being written. */
+  /** The number of bytes of the current batch that have not been written yet. */
   #bytesToCome = 0
   batches = 0
   records = 0
@@ -35,7 +37,10 @@ export class CleanedTally extends ForwardingFileSystem {
       : file
   }
 
-  /** The cleaner begins a write with each batch, and writes a large one in several pieces. */
+  /**
+   * Counts one write. The cleaner starts a new write for each batch, and splits a large batch into
+   * several writes.
+   */
   #count(piece: Uint8Array): void {
     const view = asBuffer(piece)
     const isRest = this.#bytesToCome > 0
@@ -47,7 +52,7 @@ export class CleanedTally extends ForwardingFileSystem {
   }
 }
 
-/** A file that grows by what is written, and keeps none of it. */
+/** A file that grows with each write, but does not store the bytes. */
 class SizeOnlyFile extends ForwardingFile {
   readonly #onWrite: (bytes: Uint8Array) => void
 
@@ -58,7 +63,8 @@ class SizeOnlyFile extends ForwardingFile {
 
   override write(bytes: Uint8Array, position: number): void {
     this.#onWrite(bytes)
-    // No log begins with this byte: a comparison with another log finds no beginning that they share.
+    // No log begins with 0xff, so code that compares this file with a real segment finds no common
+    // prefix.
     if (position === 0) this.file.write(Buffer.from([0xff]), 0)
     this.file.truncate(Math.max(this.file.size(), position + bytes.length))
   }

@@ -1,3 +1,8 @@
+/**
+ * The work of the `compact` command: one pass of Kafka's log cleaner over a partition. Like every
+ * repair it runs twice (operations/repair/run.ts). The first run is in memory and gathers the
+ * counts for the result, and the second changes the disk.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { CleanedTally } from './cleaned-tally.ts'
 import {
@@ -16,9 +21,9 @@ import { restoreHighWatermark, withWriter } from './writer-pass.ts'
 import { takesKeptRecords } from './kept-mirror.ts'
 import { refuseTiered } from './tiered.ts'
 
-/** What a pass cleans, and what stays of it. */
+/** The size of the cleaned part of a log, before and after a pass of the cleaner. */
 export interface CleanedRecords {
-  /** First offset that was not read: the start of the next pass. */
+  /** The first offset that the pass did not read, at which the next pass starts. */
   readonly endOffset: bigint
   readonly segmentsBefore: number
   readonly segmentsAfter: number
@@ -31,21 +36,22 @@ export interface CleanedRecords {
 }
 
 export interface CompactionPass extends RepairResult {
-  /** What decided, by Kafka's names. */
+  /** The topic configs that governed the pass, by their names in Kafka. */
   readonly settings: ConfigProperties
   readonly cleanable: CleanableRange
-  /** Null if nothing could be cleaned. */
+  /** The counts before and after the pass, or null if nothing could be cleaned. */
   readonly cleaned: CleanedRecords | null
-  /** Why the pass ends where it does. */
+  /** The reason why the pass ends where it does. */
   readonly heldBy: CleanerBound
-  /** Records without a key, which a pass removes. */
+  /** The number of records without a key, which a pass removes. */
   readonly recordsWithoutKey: number
 }
 
 /**
- * The settings of a cleaner pass.
+ * Returns the topic configs that govern a pass of the cleaner, with the defaults filled in.
  *
- * Throws InvalidArgumentError if the topic was not named as compacted, InvalidConfigError if a setting is wrong.
+ * Throws InvalidArgumentError unless `cleanup.policy` includes `compact`, and InvalidConfigError
+ * for an invalid config.
  */
 export function compactionSettings(config: ConfigProperties): ConfigProperties {
   const policy = config['cleanup.policy']
@@ -78,7 +84,10 @@ export function refuseTieredCompaction(target: RepairTarget, options: RepairOpti
   refuseTiered(target, options, 'Kafka does not compact such a topic')
 }
 
-/** One pass of the log cleaner over everything that can be cleaned, however little of it is dirty. */
+/**
+ * Runs one pass of the log cleaner over everything that can be cleaned, however low the dirty ratio
+ * is.
+ */
 export function compactPartition(target: RepairTarget, options: RepairOptions): CompactionPass {
   refuseTieredCompaction(target, options)
   const settings = compactionSettings(options.config)
@@ -86,6 +95,7 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
   let cleaned: CleanedRecords | null = null
   let heldBy: CleanerBound = { kind: 'active-segment' }
   let recordsWithoutKey = 0
+  // Only the run in memory gets a `counter`, and only that run sets the variables above.
   const compact = ({ fs, permit }: Permitted, tally?: CleanedTally): RepairOutcome =>
     withWriter({ fs: tally ?? fs, permit }, target, options, (writer) => {
       const { log } = writer
@@ -113,6 +123,8 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
               .map(countSegment)
       writer.offsets.beforeRewrite()
       tally?.begin()
+      // Until the cleaner offset is checkpointed, the mark lets readers distinguish the gaps of
+      // this pass from lost segments.
       const unmark = markPass(log, firstUncleanableOffset)
       const result = log.clean(range)
       writer.offsets.set({ cleanerOffset: result.endOffset })
@@ -149,19 +161,26 @@ export function compactPartition(target: RepairTarget, options: RepairOptions): 
   }
 }
 
-/** What the cleaner stops at: the first of these that it meets. */
+/** The limit at which the cleaner stops. If several apply, it is the one with the lowest offset. */
 export type CleanerBound =
   | { readonly kind: 'active-segment' }
-  /** A transaction that has not ended, or not below the high watermark; the producer is that of the oldest open one. */
+  /**
+   * A transaction that is still open, or whose marker is not below the high watermark. `producerId`
+   * is the producer of the oldest open transaction.
+   */
   | {
       readonly kind: 'transaction'
       readonly offset: bigint
       readonly producerId: bigint | undefined
     }
-  /** A segment younger than `min.compaction.lag.ms`. */
+  /** A segment that is younger than `min.compaction.lag.ms`. `newest` is its largest timestamp. */
   | { readonly kind: 'young-segment'; readonly offset: bigint; readonly newest: bigint }
 
-/** Kafka: LogCleanerManager.cleanableOffsets */
+/**
+ * Finds the limit at which the cleaner stops.
+ *
+ * Kafka: LogCleanerManager.cleanableOffsets
+ */
 function cleanerBound(log: Log, now: bigint): CleanerBound {
   const { segments, lastStableOffset, logEndOffset, config } = log
   const active = segments.at(-1)?.baseOffset ?? logEndOffset
@@ -194,7 +213,10 @@ interface SegmentCount {
   readonly withoutKey: number
 }
 
-/** Counts a segment. Each checksum is checked first, because damaged records would fail with a less clear error. */
+/**
+ * Counts the batches and records of a segment. Each checksum is checked first, because damaged
+ * records would fail with a less clear error.
+ */
 function countSegment(segment: LogSegment): SegmentCount {
   let batches = 0
   let records = 0

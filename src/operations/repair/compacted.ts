@@ -5,7 +5,11 @@ import { nodeAround } from '../../sources/locate/resolve-path.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 
-/** {@link compactionOf} the topic of a partition, by all log directories of its node. */
+/**
+ * Returns the evidence that the topic of the partition being repaired is compacted, or undefined if
+ * there is none. It considers the topic configs in `config` and all log directories of the
+ * partition's node. See {@link compactionOf}.
+ */
 export function targetCompaction(
   target: RepairTarget,
   { fs, config }: Pick<RepairOptions, 'fs' | 'config'>,

@@ -1,4 +1,8 @@
-/** Decides what the repair of one partition among many may leave to the end of the command. */
+/**
+ * Decides which writes the repair of a partition may defer to the end of a command that repairs
+ * many partitions. Deferring lets them share their syncs, and one rewrite of the recovery point
+ * checkpoint (storage/writer/locked-root.ts).
+ */
 import { basename, dirname, join } from 'node:path'
 import {
   type Deferral,
@@ -9,7 +13,10 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
 
-/** What a repair is about to do to a partition. */
+/**
+ * The changes that a repair is about to make to the partition directory `dir`, with the files as
+ * they are `before` and `after` them.
+ */
 export interface PlannedChanges {
   readonly dir: string
   readonly changes: readonly FileChange[]
@@ -18,8 +25,12 @@ export interface PlannedChanges {
 }
 
 /**
- * @param plan.hasBackup a backup says whether its repair was finished, so the repair must be durable first
- * @param most what the kind of repair allows
+ * Returns how much of a repair may be deferred. Nothing may be, unless the repair changes only side
+ * files (indexes, snapshots and checkpoints).
+ *
+ * @param plan.hasBackup whether a backup is made. A backup records that its repair has finished, so
+ * the repair must be durable first, and only the recovery point may wait.
+ * @param most the most that this kind of repair allows to be deferred
  */
 export function deferralOf(
   plan: PlannedChanges & { readonly hasBackup: boolean },
@@ -29,7 +40,10 @@ export function deferralOf(
   return plan.hasBackup ? 'recovery-point' : most
 }
 
-/** Whether no segment changes, and nothing of the log directory but a recovery point that rises. */
+/**
+ * Whether the changes leave every `.log` file alone, and change nothing outside the partition
+ * directory except for raising its recovery point.
+ */
 export function changesOnlySideFiles({ dir, changes, before, after }: PlannedChanges): boolean {
   const points = join(dirname(dir), RECOVERY_POINT_CHECKPOINT_NAME)
   const pointIn = (fs: FileSystem): bigint | undefined =>

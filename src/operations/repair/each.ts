@@ -1,3 +1,9 @@
+/**
+ * Runs a repair, or other work, on each partition that the user named. With several partitions, the
+ * lock of a log directory is taken once for all of them, and the failure of one does not stop the
+ * others. For `recover` and `reindex`, the repairs are also planned ahead, in memory and if
+ * possible in worker threads (operations/repair/plans-ahead.ts).
+ */
 import { resolve } from 'node:path'
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import { errorJsonOf, type PartitionError } from '../../sources/error-json.ts'
@@ -14,31 +20,43 @@ import { dataRootOf, inStoredCase } from '../../storage/index.ts'
 import { yieldToEventLoop } from '../../sources/operation.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
-/** The result itself for one partition directory, and a list for a log directory or several paths. */
+/**
+ * The result of a command: a single result if the user named one partition directory, and a list
+ * for a log directory or several paths.
+ */
 export type OneOrList<R> = R | readonly (R | PartitionError)[]
 
-/** What the caller of work on several partitions learns of its course. */
+/** The callbacks through which a caller follows and interrupts the work on several partitions. */
 export interface EachObservers {
   readonly signal?: AbortSignal | undefined
-  /** Runs before each partition, and after the last one, with how many are done. */
+  /**
+   * Called before each partition and after the last one, with the number of partitions that are
+   * done.
+   */
   readonly between?: ((targets: readonly RepairTarget[], done: number) => Promise<void>) | undefined
   /**
-   * Takes the place of `between` while the work holds a lock and has files to write, so that the
-   * process must not end.
+   * Called in place of `between` while the work holds a lock and still has files to write, so that
+   * the process must not exit.
    * @internal
    */
   readonly betweenLocked?: EachObservers['between']
-  /** Takes the error of a partition in a list. */
+  /**
+   * Receives the error of a partition if the result is a list. The error of a single partition is
+   * thrown instead.
+   */
   readonly onFailure?: ((error: unknown, target: RepairTarget) => void) | undefined
 }
 
 export interface RepairObservers extends EachObservers {
-  /** Runs the repair of a partition. It may run it again with `acceptLoss`, once somebody has agreed. */
+  /**
+   * Wraps the repair of one partition. If the repair refuses to lose records, the wrapper may ask
+   * the user and call it again with `acceptLoss`.
+   */
   readonly around?:
     | ((repair: (acceptLoss: boolean | undefined) => RepairResult) => Promise<RepairResult>)
     | undefined
   /**
-   * Adds to the result of each partition what follows from it for consumers.
+   * Adds the consequences for consumers to the result of each partition.
    * @internal
    */
   readonly consequences?:
@@ -47,15 +65,24 @@ export interface RepairObservers extends EachObservers {
 }
 
 interface EachChoice<O extends RepairOptions> {
-  /** By default all that the source names. */
+  /** The partitions to repair. By default they are all partitions of the source. */
   readonly targets?: readonly PartitionPath[]
-  /** A plan may take long, so a signal must be able to end the process in it. */
+  /**
+   * Whether each partition takes and releases the locks itself. This is for repairs that may plan
+   * for a long time, during which a signal must be able to end the process.
+   */
   readonly locksEach?: boolean
-  /** The same repair, for partitions that are planned ahead. */
+  /**
+   * The same repair in the form that can be planned ahead. Without it, no partition is planned
+   * ahead.
+   */
   readonly kind?: SideRepairKind<O>
 }
 
-/** A result that waits until the files of its partition have their names. */
+/**
+ * A result that is not reported yet, because the new files of its partition are still drafts: they
+ * have temporary names until they have been synced.
+ */
 interface Unreported {
   readonly index: number
   readonly target: PartitionPath
@@ -63,10 +90,10 @@ interface Unreported {
   readonly notes: readonly string[]
 }
 
-/** At most so many results wait for the syncs after which their files get their names. */
+/** The maximum number of results that wait before their drafts are synced and renamed. */
 const GROUP_SIZE = 500
 
-/** Repairs each partition of a source, with the settings that the metadata log has for its topic. */
+/** Repairs each partition of a source, with the configs that the metadata log has for its topic. */
 export async function repairEach<O extends RepairOptions>(
   source: Source,
   options: O,
@@ -81,6 +108,7 @@ export async function repairEach<O extends RepairOptions>(
   const settingsOf = topicSettings(options.fs)
   if (targets.length > 1) refuseRunningBrokers(targets, options)
   survey(source, 'partitions', { created: targets })
+  // In a dry run of several partitions, each one sees the changes of the earlier ones.
   const carrying = isList(paths, targets) ? carryingDryRun(options) : options
   const isMany = targets.length > 1 && !locksEach
   const roots = new LockedRoots(carrying, isMany ? targets.length : 1)
@@ -89,6 +117,7 @@ export async function repairEach<O extends RepairOptions>(
 
   const unreported: Unreported[] = []
   const reported = new Map<number, RepairResult | PartitionError>()
+  /** Gives the drafts their final names, and then reports the results that waited for that. */
   const report = async (): Promise<void> => {
     roots.locked?.nameDrafts()
     for (const { index, target, result, notes } of unreported.splice(0)) {
@@ -102,6 +131,10 @@ export async function repairEach<O extends RepairOptions>(
     }
   }
 
+  /**
+   * Applies the plan that was made ahead for a partition. Returns undefined if there is none, or if
+   * it is out of date.
+   */
   const applyPlan = async (
     given: PartitionPath,
     index: number,
@@ -124,6 +157,7 @@ export async function repairEach<O extends RepairOptions>(
     return result
   }
 
+  /** Plans and repairs a partition in this thread. */
   const repairWhole = async (given: PartitionPath): Promise<RepairResult> => {
     await report()
     const config = settingsOf(given.dir, options.config).applied
@@ -136,7 +170,8 @@ export async function repairEach<O extends RepairOptions>(
         const result = repair(target, { ...carrying, fs, lockedRoot, config, acceptLoss })
         return consequences?.addTo(result, target) ?? result
       } catch (error) {
-        // A question may follow, and nothing may be left to do while it waits.
+        // The user may now be asked for consent, and no write may be pending while the question
+        // waits.
         if (error instanceof LossNotAcceptedError) roots.close()
         throw error
       }
@@ -182,7 +217,10 @@ function failed(
   return { partition: target.shown, error: errorJsonOf(error) }
 }
 
-/** Does some work on each partition. In a list, a failing one does not stop the others. */
+/**
+ * Does some work on each partition in turn. If the result is a list, a partition that fails gets an
+ * error entry and does not stop the others.
+ */
 export async function eachPartition<T extends RepairTarget, R>(
   paths: readonly string[],
   targets: readonly T[],
@@ -207,7 +245,9 @@ export async function eachPartition<T extends RepairTarget, R>(
   return only === undefined || isList(paths, targets) ? results : only
 }
 
-/** The results of all targets, in the form that the paths ask for. */
+/**
+ * Returns the only result if the paths name a single partition directory, and otherwise the list.
+ */
 export function oneOrList<R>(
   paths: readonly string[],
   targets: readonly RepairTarget[],
@@ -216,7 +256,10 @@ export function oneOrList<R>(
   return isList(paths, targets) ? results : (results[0] ?? results)
 }
 
-/** Whether a list of partitions was named: several paths, or a log directory, however many partitions it holds. */
+/**
+ * Whether the result must be a list, because the user named several paths, or a log directory with
+ * any number of partitions.
+ */
 function isList(paths: readonly string[], targets: readonly RepairTarget[]): boolean {
   return paths.length > 1 || targets[0]?.dir !== inStoredCase(resolve(paths[0] ?? ''))
 }

@@ -1,7 +1,12 @@
 import { believedHeaders } from '../../sources/scan/believed-headers.ts'
 import type { FileSystem } from '../../storage/index.ts'
 
-/** The offset after the last batch whose header can be followed to; undefined without one. */
+/**
+ * Returns the offset after the last batch of a `.log` file, or undefined if it has none. Only the
+ * batch headers are read, and the walk ends silently at the first damaged one.
+ *
+ * @param startOf returns the byte position at which to start, given the size of the file
+ */
 export function endOfBatches(
   fs: FileSystem,
   path: string,

@@ -1,4 +1,7 @@
-/** A selection that takes every record is often a mistake, but a script may mean it. */
+/**
+ * Checks whether the filters of the `erase` command select every record. That is often a mistake,
+ * but a script may mean it, so it is refused only if the cause is a known mistake.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   ALWAYS,
@@ -20,10 +23,12 @@ import { type EraseSelection, needsSearch, searchOf } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
 
 /**
- * A note if the filters select every record that they can be tried on; undefined otherwise.
+ * Returns a note for the user if the filters select every record to which they can be applied, and
+ * otherwise undefined.
  *
- * Throws InvalidArgumentError if they do so only because a condition compares a list or an object with a single value.
- * @param selected the offsets that each source loses
+ * Throws InvalidArgumentError if they do so only because a condition compares a list or an object
+ * with a single value.
+ * @param selected the offsets that would be erased from each partition
  */
 export async function checkSelectingAll(
   selected: ReadonlyMap<RecordSource, OffsetSet>,
@@ -46,8 +51,13 @@ export async function checkSelectingAll(
     : `${subject} every record, so none is left`
 }
 
+/**
+ * Throws InvalidArgumentError if a record is selected only because a field that a condition
+ * compares with a single value is a list or an object.
+ */
 async function refuseNestedFields(search: Search, conditions: readonly Condition[]): Promise<void> {
-  // No single value equals a list, so these terms are true of one, as they are of an absent field.
+  // A list or an object equals no single value. Terms such as `a != 1`, which are true of an absent
+  // field, are therefore true of such a field too.
   const terms = conditions
     .flatMap(({ expression }) => termsOf(expression))
     .filter((term) => selectsAbsence(term) && !isAboutNull(term.comparison))
@@ -71,7 +81,10 @@ async function refuseNestedFields(search: Search, conditions: readonly Condition
   }
 }
 
-/** The empty pattern matches each value that is neither null, nor a list or an object. */
+/**
+ * Returns an expression that is true if the compared field is a list or an object. It relies on the
+ * empty pattern, which matches every value except null, lists and objects.
+ */
 function isNested({ path }: Comparison): Expression {
   return not({
     kind: 'or',

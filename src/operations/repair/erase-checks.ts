@@ -1,4 +1,7 @@
-/** Looks for mistakes in the filters of an erasure, after the search and before any change. */
+/**
+ * Looks for mistakes in the filters of the `erase` command, after the search and before any change.
+ * A mistaken filter would erase the wrong records, or leave records that must go.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
@@ -17,24 +20,31 @@ import { refuseSecondKeyForm, refuseUncomparedKeys } from './erase-keys.ts'
 import { type EraseSelection, searchOf } from './erase-search.ts'
 import type { OffsetSet } from './offset-set.ts'
 
-/** The offsets that each partition loses. */
+/** The offsets that would be erased from each partition. */
 type Selected = ReadonlyMap<RecordSource, OffsetSet>
 
 type Refusal = InvalidArgumentError | WrongRecordsError
 
 interface FilterFindings {
-  /** The partitions in which no selected value is JSON. */
+  /**
+   * The partitions in which `--where` could not be applied, because no value in the selected range
+   * is JSON.
+   */
   readonly unparsed: ReadonlySet<RecordSource>
-  /** On the topics that lose every record, and those that may need a decoder. */
+  /**
+   * Notes for the user about the topics that would lose every record, and those that may need a
+   * decoder.
+   */
   readonly notes: readonly string[]
 }
 
 /**
- * Each topic is judged by itself too, because `status != paid` would empty a topic without that field, and `id = '5'` would miss the
- * records of a topic that has numbers.
+ * Checks the filters against the records of all topics together, and of each topic by itself. The
+ * second check is needed because `status != paid` would empty a topic without that field, and `id =
+ * '5'` would miss the records of a topic whose ids are numbers.
  *
- * Throws as {@link refuseUnparsed}, {@link refuseUncomparedKeys}, {@link refuseSecondKeyForm}, {@link checkSelectingAll} and
- * {@link refuseMistakes}.
+ * Throws as {@link refuseUnparsed}, {@link refuseUncomparedKeys}, {@link refuseSecondKeyForm},
+ * {@link checkSelectingAll} and {@link refuseMistakes} do.
  */
 export async function checkFilters(
   selected: Selected,
@@ -75,7 +85,8 @@ export async function checkFilters(
         if (await findUntried(filter, searchOf([source], selection))) unparsed.add(source)
     })
   }
-  // A topic that cannot be searched may be the one that bears a condition out.
+  // The check of all topics together is skipped if one was refused, because a topic that cannot be
+  // searched may be the one that shows a condition to be right.
   if (isPart && refusals.size === 0)
     await refuseMistakesIn(selected, selection, { selectsAll: false })
   const notes: string[] = []
@@ -94,13 +105,17 @@ export async function checkFilters(
     const others = [...topics.keys()].filter((topic) => !refusals.has(topic))
     throw inTopic(...first, waysOn([...refusals.keys()].sort(), others.sort()))
   }
-  // The search itself names a decoder only if it has selected nothing at all.
+  // The search itself suggests a decoder only if it has selected nothing at all, so the other case
+  // is handled here.
   if (filter?.outcome.hasSelected === true)
     notes.push(...(await decoderNotes(unmatched, filter, decoding)))
   return { unparsed, notes }
 }
 
-/** One note for each decoder of values or headers that the first records of these topics call for. */
+/**
+ * Returns one note for each decoder of values or headers that the first records of these topics
+ * seem to need.
+ */
 async function decoderNotes(
   topics: ReadonlyMap<string, readonly RecordSource[]>,
   filter: RecordFilter,
@@ -132,19 +147,24 @@ async function refuseMistakesIn(
   const { filter } = selection
   if (filter?.findings === undefined) return
   const sources = [...selected.keys()]
-  // What is erased is gone, so every record of the partitions is asked for the signs of a mistake.
+  // Erased records are gone, so all records of the partitions are examined for signs of a mistake,
+  // and not only a sample.
   const all = lookAhead(sources, { includesDeleted: true, isolation: 'read_uncommitted' }).selected
   await refuseMistakes(filter, { all, early: all, selected: searchOf(sources, selection) }, erasing)
 }
 
+/** Returns a refusal that names its topic, with `nextSteps` added to its hint. */
 function inTopic(topic: string, error: Refusal, ways: string): Refusal {
   const hint = error.hint === undefined ? ways : `${error.hint}. As it is, ${ways}`
-  // That message names the partition already.
+  // The message of a WrongRecordsError already names the partition.
   if (error instanceof WrongRecordsError) return new WrongRecordsError(error.message, { hint })
   return new InvalidArgumentError(`in ${topic}, ${error.message}`, { hint })
 }
 
-/** An RE2 expression cannot leave a topic out, so the hint lists all the others. */
+/**
+ * Returns the advice on how to proceed after some topics were refused. It lists all the other
+ * topics, because the RE2 expression of `--topic` cannot exclude one.
+ */
 function waysOn(refused: readonly string[], others: readonly string[]): string {
   const own = refused.length === 1 ? 'needs a command of its own' : 'need commands of their own'
   const ways = `${namesText(refused)} ${own}`

@@ -1,4 +1,8 @@
-/** With `--no-backup` the records must be gone, so the files that earlier commands or a broker have left beside the log are searched too. */
+/**
+ * Searches for copies of the records that `erase --no-backup` removes. With that flag the records
+ * must really be gone, so the files that earlier commands or a broker have left beside the log are
+ * searched too. These copies are reported, and not changed.
+ */
 import { isAbsolute, join, resolve } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import { repairCommand } from '../../sources/hints.ts'
@@ -12,33 +16,47 @@ import { copiesOf, type CopyFile, type CopyForm, isClearedByRecovery } from './e
 import { countMatches, type EraseSelection, searchOf } from './erase-search.ts'
 import { OffsetSet } from './offset-set.ts'
 
-/** A file beside the log that has selected records, or may have. */
+/** A file outside the log that holds selected records, or may hold some. */
 export interface RemainingCopy extends CopyFile {
-  /** The path of the stray, future or deleted directory of the partition that has it; absent for the partition directory itself. */
+  /**
+   * The path of the partition's stray, future or deleted directory that holds the file. It is
+   * absent if the file belongs to the partition directory itself.
+   */
   readonly directory?: string
+  /** The number of selected records that were found in the file. */
   readonly records: number
-  /** Damaged, packed or undecoded bytes may hold further records. */
+  /**
+   * Whether the file has bytes that could not be searched, because they are damaged, packed by
+   * another program, or in need of a decoder.
+   */
   readonly hasUnsearched: boolean
 }
 
 interface CopySearch {
   readonly selection: EraseSelection
   readonly decoding: Decoding
-  /** Gives sources the decoders of the search. */
+  /** Wraps record sources with the decoders that the search of the log used. */
   readonly decoded: SourcesWrapper
-  /** The search of the log has met damage, which only a recovery removes. */
+  /**
+   * Whether the search of the log found damage, which only a recovery removes. The segments
+   * themselves are then searched as copies too.
+   */
   readonly isDamaged: boolean
-  /** The other directories of the partition that are searched. */
+  /** The stray, future and deleted directories of the partition, which are searched as well. */
   readonly setAside: readonly string[]
 }
 
-/** Searches the files of a partition whose batches are no part of its log. */
+/**
+ * Searches the files that hold batches of a partition but are not part of its log, and returns
+ * those that have or may have selected records.
+ */
 export async function findRemaining(
   target: PartitionPath,
   { selection, decoding, decoded, isDamaged, setAside }: CopySearch,
 ): Promise<RemainingCopy[]> {
   const offsets = OffsetSet.of(selection.offsets)
-  // The offsets of a copy are not those of the log, so the whole file is read.
+  // The ranges of offsets cannot be looked up in a copy as in the log, so the whole file is read,
+  // and the offsets are tested afterwards.
   const whole = { ...selection, offsets: [] }
   const remaining: RemainingCopy[] = []
   const copies: (Place & { readonly form: CopyForm })[] = [
@@ -73,13 +91,14 @@ export async function findRemaining(
 
 type Place = Pick<RemainingCopy, 'directory' | 'file' | 'backup'>
 
+/** Lists the files with batches in the partition's stray, future and deleted directories. */
 function copiesSetAside(
   { fs, dir }: PartitionPath,
   setAside: readonly string[],
   offsets: OffsetSet,
 ): (Place & { readonly form: CopyForm })[] {
   const ownId = topicIdIn(fs, dir)
-  // In an earlier topic of the same name, the same offsets are those of other records.
+  // In an earlier topic of the same name, the same offsets belong to other records.
   const isOfOtherTopic = (other: string): boolean =>
     ownId !== undefined && (topicIdIn(fs, resolve(other)) ?? ownId) !== ownId
   return setAside
@@ -89,7 +108,10 @@ function copiesSetAside(
     )
 }
 
-/** One error for each backup or other directory that still has selected records, and one for each kind of leftover files. */
+/**
+ * Returns one error for each backup or other directory that still has selected records, and one for
+ * each kind of leftover file.
+ */
 export function remainingErrors(
   partition: string,
   copies: readonly RemainingCopy[],

@@ -1,4 +1,8 @@
-/** Reads a file beside a log as it is: a kept segment, the cut tail of one, or one that is renamed or gzipped. */
+/**
+ * Reads a file outside the log as a source of records, so that `erase --no-backup` can search it
+ * for copies of the erased records. The file may be a segment in a backup, the truncated tail of
+ * one, or a segment that was renamed or gzipped.
+ */
 import { basename } from 'node:path'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
@@ -14,8 +18,10 @@ import { mayHoldRecord } from './erase-damaged-bytes.ts'
 import type { OffsetSet } from './offset-set.ts'
 
 /**
- * The batches of the file in their order, whatever their offsets are. Damage is an event only if it may hold a selected record.
- * @param offsets batches without any of them are passed over, unless the set is empty
+ * Returns a source that yields the batches of the file in file order, whatever their offsets are.
+ * It reports damage only if the damaged bytes may hold a selected record.
+ * @param offsets the selected offsets. Batches without any of them are skipped, unless the set is
+ * empty.
  */
 export function copySource(
   partition: PartitionPath,
@@ -26,7 +32,7 @@ export function copySource(
     name: partition.name,
     topic: partition.topic,
     partition: partition.partition,
-    // The decoders find their schemas beside it.
+    // The decoders look for their schemas beside this partition directory.
     folder: partition,
     sizeInBytes: undefined,
     isBeingWritten: () => false,
@@ -48,15 +54,15 @@ export function copySource(
   }
 }
 
-/** A gzipped file, decompressed. Close it. */
+/** The decompressed content of a gzipped file. The caller must close it. */
 interface Unpacked {
   readonly open: () => OpenFile
-  /** Only its beginning could be decompressed. */
+  /** Whether only the beginning of the file could be decompressed. */
   readonly isDamaged: boolean
   readonly close: () => void
 }
 
-/** Throws StoreError if the temporary directory has no room. */
+/** Decompresses a gzipped file. Throws StoreError if the temporary directory has no room. */
 export async function unpack(fs: FileSystem, path: string): Promise<Unpacked> {
   const { LooseContents } = await import('../../sources/mount/loose-contents.ts')
   const contents = new LooseContents(

@@ -1,4 +1,8 @@
-/** The backup of a recovery consists of damaged bytes. They are no batch, but may still show a record that must be gone. */
+/**
+ * Decides whether damaged bytes may contain a record that `erase --no-backup` must remove. The
+ * backup of a recovery consists of such bytes. They cannot be parsed as a batch, but a key or value
+ * may still be legible in them.
+ */
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
   LEGACY_HEADER_V0_BYTES,
@@ -19,27 +23,39 @@ import type { Operand } from '../../sources/read/where/condition-syntax.ts'
 import { isZero, type OpenFile } from '../../storage/index.ts'
 import type { OffsetSet } from './offset-set.ts'
 
-/** More damage than this is not searched. */
+/**
+ * The largest damaged range that is searched. A larger one is assumed to hold a selected record.
+ */
 const MAX_SEARCHED_BYTES = 64 * 1024 * 1024
 
 interface DamagedBytes {
   readonly file: OpenFile
   readonly position: number
   readonly end: number
-  /** An intact batch of the file is compressed. */
+  /**
+   * Whether any intact batch of the file is compressed, which suggests that the damaged ones are
+   * too.
+   */
   readonly hasCompression: boolean
 }
 
 interface Wanted {
-  /** The part of the filter that needs no decoder. */
+  /** The part of the user's filter that needs no decoder. */
   readonly filter: RecordFilter | undefined
-  /** Any offset if it is empty. */
+  /** The selected offsets. An empty set selects any offset. */
   readonly offsets: OffsetSet
-  /** Conditions see the values of the topic decoded. */
+  /**
+   * Whether the topic is one of Kafka's own. Conditions apply to its decoded values, so their texts
+   * need not occur in the bytes.
+   */
   readonly isInternal: boolean
 }
 
-/** False only if the bytes show that they have no selected record: by their header, or because they lack a text that it needs. */
+/**
+ * Whether the damaged bytes may hold a selected record. The result is false only if the bytes rule
+ * that out: they are too short or all zeros, their batch header has other offsets, or they lack a
+ * text that every selected record contains.
+ */
 export function mayHoldRecord(
   { file, position, end, hasCompression }: DamagedBytes,
   { filter, offsets, isInternal }: Wanted,
@@ -68,7 +84,10 @@ export function mayHoldRecord(
   )
 }
 
-/** A selected record contains one text of each list. */
+/**
+ * Returns lists of texts, such that every selected record contains at least one text from each
+ * list.
+ */
 function neededTexts({ options }: RecordFilter, isInternal: boolean): (readonly Uint8Array[])[] {
   const ofConditions = options.conditions
     .filter(({ ignoreCase }) => !ignoreCase && !isInternal)
@@ -86,7 +105,10 @@ function neededTexts({ options }: RecordFilter, isInternal: boolean): (readonly 
   return [...ofConditions, ...ofRecord.filter(isExact)]
 }
 
-/** JSON writers escape other characters, and write fractions and times in several ways. */
+/**
+ * Whether every JSON writer spells this value the same way. That holds for plain text and positive
+ * integers. Writers may escape other characters, and write fractions and times in several ways.
+ */
 function hasOneSpelling(operand: Operand): boolean {
   const { text } = operand
   return isOnlyText(operand)

@@ -1,6 +1,8 @@
 /**
- * An erasure by key that matches nothing succeeds, so that it can be repeated. This file refuses one that misses records only
- * because the topic has their keys in another form than the user has given, since those records would stay.
+ * Checks the keys that the user gives to the `erase` command. An erasure by key that matches
+ * nothing succeeds, so that it can be repeated. It is refused, however, if it misses records only
+ * because the topic stores the key in another form, such as Avro or a JSON object, since those
+ * records would stay.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -12,20 +14,26 @@ import { filterOf } from '../../sources/read/mistaken-conditions/look-ahead.ts'
 import type { RecordSource } from '../../sources/read/record-source.ts'
 import { type EraseSelection, searchOf } from './erase-search.ts'
 
-/** So many records are sampled at each end of a partition, because its producers may have changed their serializer. */
+/**
+ * The number of records that are sampled at each end of a partition. Both ends are sampled because
+ * the producers may have changed their serializer.
+ */
 const END_RECORDS = 100
 
-/** What the sampled keys of a topic show. */
+/** The forms of the keys in a sample of a topic. */
 interface KeyForms {
-  /** Present if the filter cannot see into the topic's keys without a decoder. */
+  /**
+   * The encoding of the keys if the filter cannot match them without a decoder, and otherwise
+   * undefined.
+   */
   readonly encoded: EncodedKey | undefined
-  /** Whether a key has fields, and no wanted key has the same ones. */
+  /** Whether a sampled key has fields, and none of the user's keys has the same ones. */
   readonly hasOtherFields: boolean
 }
 
 /**
- * Throws InvalidArgumentError if the keys of a topic need a decoder, or if one has a wanted value in another form, as `{"id":95}`
- * has `95`.
+ * Throws InvalidArgumentError if the keys of a topic need a decoder, or if a key holds one of the
+ * user's keys in another form, as `{"id":95}` holds `95`.
  * @param sources the partitions of one topic, in which the selection matches nothing
  */
 export async function refuseUncomparedKeys(
@@ -64,8 +72,9 @@ export async function refuseUncomparedKeys(
 }
 
 /**
- * Throws InvalidArgumentError if a wanted key also occurs in another form, as after its producers have changed their serializer.
- * Encoded keys alone prove nothing here, because the user may mean a stray text key among them.
+ * Throws InvalidArgumentError if one of the user's keys also occurs in another form, as it does
+ * after the producers have changed their serializer. Encoded keys alone are no reason to refuse
+ * here, because the user may mean a stray text key among them.
  * @param sources the partitions of one topic, in which the selection has matches
  */
 export async function refuseSecondKeyForm(
@@ -98,13 +107,19 @@ export async function refuseSecondKeyForm(
   )
 }
 
-/** Selects the records whose keys may have a wanted key in any form. */
+/**
+ * Returns a filter for the records whose keys may hold one of the user's keys in any form. It looks
+ * for the first word of each key, and ignores case.
+ */
 function candidatesOf(options: FilterOptions, keys: readonly Wanted[]): RecordFilter {
   const keyPattern = new RegExp(keys.map((key) => wordsOfKey(key)[0] ?? '').join('|'), 'i')
   return new RecordFilter({ ...options, keys: undefined, keyPattern })
 }
 
-/** Whether the last value in a key is a text. Protobuf writes the length before a text, and Avro twice the length. */
+/**
+ * Whether the last value in a key is `text`. In a binary key, Protobuf writes the length before a
+ * text, and Avro twice the length. In a text key, a closing quote or brace follows it.
+ */
 function endsWithValue(key: Buffer, text: Buffer): boolean {
   const at = key.lastIndexOf(text)
   if (at < 1) return false
@@ -139,12 +154,16 @@ async function sampleKeyForms(
       })
     }
   }
-  // A few stray bytes among text keys are no encoding, whereas a schema is.
+  // A few binary keys among text keys do not make the topic's keys encoded, but a single key with a
+  // schema does.
   const isEncoded = encoded?.hasSchema === true || 2 * encodedCount >= keyCount
   return { encoded: isEncoded ? encoded : undefined, hasOtherFields }
 }
 
-/** A windowed key matches as a whole and by its inner key, so both must have another form. */
+/**
+ * Returns a hint if the record's key has other fields than the user's keys, and otherwise
+ * undefined. A windowed key can match as a whole or by its inner key, so both must differ.
+ */
 function otherFieldsHint(
   { key, innerKey }: LogRecord,
   wanted: readonly Wanted[] | undefined,

@@ -1,3 +1,8 @@
+/**
+ * Writes the notes in the result of the `erase` command. They tell the user where erased records
+ * may still exist, and what the erasure means for consumers. Each function returns a list of
+ * sentences, which may be empty.
+ */
 import { basename, dirname, join } from 'node:path'
 import { shortList } from '../../base/text/short-list.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -14,7 +19,7 @@ import type { RepairOptions } from './run.ts'
 import { isUtf8 } from 'node:buffer'
 import { repairCommand } from '../../sources/hints.ts'
 
-/** Where erased records still are. */
+/** Returns the notes that the erased records are still in the backup, and on the other replicas. */
 export function remainingCopyNotes(
   { dir, node }: RepairTarget,
   { backup, dryRun }: RepairOptions,
@@ -35,7 +40,11 @@ export function remainingCopyNotes(
   ]
 }
 
-/** Segments that an interrupted command has left beside the log. A run that changes anything removes them, and one without a backup searches them. */
+/**
+ * Returns a note about the renamed segments that an interrupted command has left beside the log. It
+ * is needed only if nothing was erased and backups are on: an erasure removes these files, and
+ * `--no-backup` searches them.
+ */
 export function leftovers({ dir, shown }: RepairTarget, { fs, backup }: RepairOptions): string[] {
   if (!backup) return []
   const names = fs
@@ -47,7 +56,12 @@ export function leftovers({ dir, shown }: RepairTarget, { fs, backup }: RepairOp
   ]
 }
 
-/** Backups of earlier commands, other copies, and directories of the same partition that a broker has set aside or is moving, unless they were searched. */
+/**
+ * Returns notes about the copies that were not searched. With a backup, these are the backups of
+ * earlier commands, other copies in the partition directory, and the partition's stray, future and
+ * deleted directories (`retiredDirs`). With `--no-backup` all of those are searched, except backups
+ * that cannot be reached.
+ */
 export function unsearchedCopies(
   target: RepairTarget,
   { fs, backup }: RepairOptions,
@@ -61,7 +75,8 @@ export function unsearchedCopies(
         ...setAside,
       ]
     : []
-  // A deleted backup leaves the directory above it, and a disk that is not mounted does not.
+  // Deleting a backup leaves its parent directory. If that is missing too, the backup may be on a
+  // disk that is not mounted.
   const absent = backup ? [] : backupsElsewhere(fs, dir).filter((it) => !fs.exists(dirname(it)))
   return [
     paths.length > 0 &&
@@ -73,6 +88,10 @@ export function unsearchedCopies(
 
 const MAX_NAMED_KEYS = 20
 
+/**
+ * Returns a note about the keys of a compacted topic whose newest record is erased, so that an
+ * older value becomes current again.
+ */
 export function revivedKeyNotes(keys: readonly Buffer[]): string[] {
   if (keys.length === 0) return []
   const names = keys.map((key) =>
@@ -83,7 +102,10 @@ export function revivedKeyNotes(keys: readonly Buffer[]): string[] {
   ]
 }
 
-/** @param lastOffsets of the batches that stay without records */
+/**
+ * Returns notes about the client libraries that mishandle batches without records.
+ * @param lastOffsets the last offsets of the batches that stay in the log without records
+ */
 export function emptyBatchNotes(
   { shown }: RepairTarget,
   lastOffsets: readonly bigint[],

@@ -1,4 +1,8 @@
-/** Finds the files that have batches of a partition and are no part of its log. */
+/**
+ * Finds the files that hold batches of a partition but are not part of its log, such as backups,
+ * renamed segments and copies that somebody has made. The `erase` command searches or reports them,
+ * because erased records may survive there.
+ */
 import { basename, join } from 'node:path'
 import { backupFoldersOf } from '../../sources/locate/backup-manifests.ts'
 import { findLikeness } from '../../sources/locate/log-likeness.ts'
@@ -12,17 +16,26 @@ import {
   UNSHARED_DRAFT_END,
 } from '../../storage/index.ts'
 
-/** A segment under any of Kafka's names, or the tail of one in a backup. */
+/**
+ * Matches a segment under any of Kafka's names, or the tail of a segment in a backup
+ * (`.from-POSITION`).
+ */
 const LOG_COPY = /^\d{20}\.log(\.(deleted|cleaned|swap))?(\.from-\d+)?$/
 
 export interface CopyFile {
-  /** Its path from the partition directory on, or from the backup. */
+  /** The path of the file, relative to the partition directory or to the backup that holds it. */
   readonly file: string
-  /** The name of a backup in the partition directory, or the absolute path of one elsewhere; null for any other file. */
+  /**
+   * The backup that holds the file: its name if it is in the partition directory, and otherwise its
+   * absolute path. It is null for a file outside any backup.
+   */
   readonly backup: string | null
 }
 
-/** Only another program shows what a `packed` file holds. */
+/**
+ * The form in which a copy holds its batches. A `packed` file can only be opened by another
+ * program.
+ */
 export type CopyForm = 'batches' | 'gzipped' | 'packed'
 
 interface Folder {
@@ -31,8 +44,9 @@ interface Folder {
 }
 
 /**
- * The copies in a partition directory, below it, and in all its backups. Throws StorageIoError.
- * @param withSegments the segments with their usual names count too
+ * Lists the copies in a partition directory, in its subdirectories, and in all its backups. Throws
+ * StorageIoError.
+ * @param withSegments whether to list the live segments too
  */
 export function copiesOf(
   folder: Folder,
@@ -40,7 +54,8 @@ export function copiesOf(
 ): (CopyFile & { readonly form: CopyForm })[] {
   const { fs, dir } = folder
   const names = fs.list(dir).sort()
-  // What a recovery would cut, and what an unfinished swap replaces, is in segments with their usual names.
+  // The bytes that a recovery would truncate, and the segments that an unfinished swap replaces,
+  // are in files with the names of live segments.
   const takesSegments =
     withSegments || names.some((name) => name.endsWith(LOG_SUFFIX + SWAP_SUFFIX))
   const beside = names
@@ -58,7 +73,10 @@ export function copiesOf(
   return [...beside, ...kept]
 }
 
-/** The entries of a partition directory that are or hold copies which somebody has made, and which no recovery removes. */
+/**
+ * Lists the entries of a partition directory that are or contain copies made by hand or by another
+ * program. No recovery removes those.
+ */
 export function foreignCopiesIn(folder: Folder): string[] {
   return folder.fs
     .list(folder.dir)
@@ -67,7 +85,10 @@ export function foreignCopiesIn(folder: Folder): string[] {
     .filter((name) => copiesAt(folder, name).length > 0)
 }
 
-/** Whether recovery leaves no batch in a file of the partition directory that is not part of the log. */
+/**
+ * Whether recovery clears a file of all batches that are not part of the log. It does so for
+ * segments and temporary files directly in the partition directory.
+ */
 export function isClearedByRecovery(file: string): boolean {
   if (basename(file) !== file) return false
   return (LOG_COPY.test(file) && !file.includes('.from-')) || UNSHARED_DRAFT_END.test(file)
@@ -81,11 +102,15 @@ function isBackup({ fs, dir }: Folder, name: string): boolean {
   return name.startsWith(BACKUP_FOLDER_PREFIX) && fs.stat(join(dir, name))?.isFile === false
 }
 
-/** A link is not followed, because its bytes are not in the directory, and it may lead to the log itself. */
+/**
+ * Lists the copies at a path in the directory, recursively. A symbolic link is not followed,
+ * because its bytes are not in the directory, and it may lead to the log itself.
+ */
 function copiesAt(folder: Folder, file: string): { file: string; form: CopyForm }[] {
   const { fs, dir } = folder
   const [path, name] = [join(dir, file), basename(file)]
-  // Closing a lock file would release the locks of this process.
+  // A lock file must not be opened, because closing it would release the locks of this process.
+  // Indexes and Kafka's other files hold no batches.
   if (name === PARTITION_LOCK_NAME || (parseFileName(name)?.kind ?? 'log') !== 'log') return []
   const stat = fs.stat(path)
   if (stat?.isDirectory === true) {

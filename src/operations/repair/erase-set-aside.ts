@@ -1,3 +1,8 @@
+/**
+ * Finds the retired directories in which the `erase` command may have to look for records. These
+ * are directories of a partition that no broker serves: those with the suffix `-stray`, `-future`
+ * or `-delete`, and the earlier copies that a mirror keeps of a topic that was replaced.
+ */
 import { basename, join, resolve } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
@@ -12,8 +17,10 @@ import {
 } from '../../storage/index.ts'
 
 /**
- * The partitions of the earlier copies that the named mirrors have set aside of the chosen topics. A restore would bring their records back.
- * @param byOffset the records are selected by offsets, which mean other records in an earlier topic of the same name
+ * Returns the partitions in the earlier copies that the named mirrors keep of the chosen topics. A
+ * restore would bring their records back.
+ * @param byOffset whether the records are selected by offset. Copies with another topic id are then
+ * left out, because the same offsets mean other records there.
  */
 export function earlierPartitions(source: Source, byOffset: boolean): PartitionPath[] {
   const { fs, topics } = source
@@ -30,8 +37,9 @@ export function earlierPartitions(source: Source, byOffset: boolean): PartitionP
 }
 
 /**
- * The stray, future and deleted directories of the chosen topics whose partition is not among the targets, by the target that is searched
- * with them: the first of their topic, or else the first of all.
+ * Finds the stray, future and deleted directories of the chosen topics whose partition is not among
+ * the targets. Each is assigned to the target with which it is searched: the first target of its
+ * topic, or otherwise the first of all.
  */
 export function setAsideWithoutPartition(
   source: Source,
@@ -55,7 +63,10 @@ export function setAsideWithoutPartition(
   return new Map([...byTarget].map(([target, own]) => [target, own.map(({ path }) => path)]))
 }
 
-/** The directories of a partition in those copies, also in an unfinished one. The first partition stands for those that the topic lacks now. */
+/**
+ * Returns the directories of a partition in a mirror's earlier copies of its topic, including an
+ * unfinished copy. Partition 0 also gets the partitions that the present topic does not have.
+ */
 function earlierFolders({ fs, shown, root = '', topic, partition }: PartitionPath): string[] {
   const listed = (dir: string): string[] =>
     (ifIntact(() => fs.list(join(root, dir))) ?? []).sort().map((name) => join(dir, name))
@@ -72,8 +83,9 @@ function earlierFolders({ fs, shown, root = '', topic, partition }: PartitionPat
 }
 
 /**
- * The stray, future and deleted directories of a partition, in those log directories of its node that are named or nearby, and in a
- * mirror its earlier copies.
+ * Returns the display paths of a partition's stray, future and deleted directories, in those log
+ * directories of its node that the user named or that are nearby. In a mirror, the partition's
+ * earlier copies are included.
  */
 export function setAsideFolders(target: PartitionPath): string[] {
   const { fs, shown, name, root, node, namedPaths } = target

@@ -1,3 +1,7 @@
+/**
+ * Lets the `retain` command free space on a full disk. Opening a log needs space for its lock and
+ * its checkpoints, so the expired segments are deleted directly, before the log is opened.
+ */
 import { basename, dirname } from 'node:path'
 import {
   dataRootOf,
@@ -13,9 +17,10 @@ import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 
 /**
- * Removes the segments that a plan of retention removes, without writing a byte: opening a log needs space for its lock and its
- * checkpoints. The log has no hole at any moment, and a broker that finds it so starts it at its first segment.
- * @returns false if it has left them to the log
+ * Deletes the files that the plan of a retention run removes, without writing a byte. The log has
+ * no hole at any moment, and a broker that finds it half done starts it at its first remaining
+ * segment.
+ * @returns false if nothing was deleted, because the log must be opened to do it safely
  */
 export function removeSegmentsFirst(
   fs: FileSystem,
@@ -35,12 +40,14 @@ export function removeSegmentsFirst(
     (offsetOfFileName(basename(path)) ?? 0n) < plan.logStartOffset
   const lock = lockIfPossible(fs, dir, options)
   try {
-    // Recovery removes these. It would not see why once the damaged segment before them is gone.
+    // Recovery would remove these newer files because of a damaged segment before them. They go
+    // first, because that reason disappears with the damaged segment.
     for (const path of gone.filter((each) => !isOld(each)).reverse()) fs.remove(path)
     const old = gone.filter(isOld)
     const lastLog = old.findLast((path) => path.endsWith(LOG_SUFFIX))
     for (const path of old) {
-      // If all segments go, an empty one holds the log end. It comes late, because its name may need space too.
+      // If all segments are deleted, an empty one must preserve the log end offset. It is created
+      // as late as possible, because even its directory entry may need space.
       if (path === lastLog && created !== undefined) {
         fs.open(created.path, 'create').close()
         fs.syncDirectory(dir)
@@ -54,7 +61,11 @@ export function removeSegmentsFirst(
   }
 }
 
-/** Without the native module even that lock needs space. The plan has then just shown that nobody else writes here. */
+/**
+ * Locks the log directory, or returns undefined if there is none or the disk is too full. Without
+ * the native module even the lock needs space. Continuing without it is accepted, because the plan
+ * has just shown that no other process writes here.
+ */
 function lockIfPossible(
   fs: FileSystem,
   dir: string,

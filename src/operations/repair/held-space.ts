@@ -1,4 +1,7 @@
-/** Measures what takes up the space in a partition directory. */
+/**
+ * Measures what takes up the space in a partition directory, so that the `retain` command can
+ * explain why it does not free more.
+ */
 import { join } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { backupsIn } from '../../sources/locate/backup-manifests.ts'
@@ -13,13 +16,19 @@ import {
   parseLogConfig,
 } from '../../storage/index.ts'
 
-/** By how many bytes the segments exceed `retention.bytes`. */
+/**
+ * Returns the number of bytes by which the segments exceed `retention.bytes`, or 0 if they do not
+ * or there is no limit.
+ */
 export function excessOf(partition: PartitionPath, settings: ConfigProperties): number {
   const { retentionBytes } = parseLogConfig(settings)
   return retentionBytes < 0n ? 0 : Math.max(0, usedBytesOf(partition) - Number(retentionBytes))
 }
 
-/** The size of the files that a broker or a killed command has renamed, and not yet removed. */
+/**
+ * Returns the total size of the `.deleted` files, which a broker or a killed command has renamed
+ * and not yet removed.
+ */
 export function deletedBytesOf({ fs, dir }: PartitionPath): number {
   const names = bestEffort(() => fs.list(dir)) ?? []
   return names
@@ -27,7 +36,10 @@ export function deletedBytesOf({ fs, dir }: PartitionPath): number {
     .reduce((sum, name) => sum + (fs.stat(join(dir, name))?.size ?? 0), 0)
 }
 
-/** The size of the segments that the backups of repairs keep in the directory. */
+/**
+ * Returns the total size of the segments that the backups of earlier repairs keep in the partition
+ * directory.
+ */
 export function backupBytesOf({ fs, dir }: PartitionPath): number {
   return (bestEffort(() => backupsIn(fs, dir)) ?? [])
     .flatMap(({ manifest }) => manifest.files)
@@ -35,7 +47,10 @@ export function backupBytesOf({ fs, dir }: PartitionPath): number {
     .reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-/** The segment that retention must remove first. It may not while it is not committed. */
+/**
+ * Returns the size of the oldest segment, and whether it lies wholly below the high watermark.
+ * Retention must delete this segment first, and may not until it is committed.
+ */
 export function oldestSegmentOf(partition: PartitionPath): {
   readonly bytes: number
   readonly isCommitted: boolean

@@ -1,3 +1,9 @@
+/**
+ * Rebuilds a missing or damaged `meta.properties` for the `reindex` command. That file holds the
+ * identity of a log directory: its node id, cluster id and directory id. The ids come from the
+ * user's flags, from what is still legible in the file, from the node's other log directories and
+ * from the metadata log.
+ */
 import { dirname, join } from 'node:path'
 import { isReservedUuid, parseUuid, randomUuid } from '../../base/bytes/uuid.ts'
 import { CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
@@ -27,46 +33,65 @@ import { logDirectoryAt } from '../../internal-topics/placement/directories.ts'
 import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
 import { repairCommand } from '../../sources/hints.ts'
 
-/** The ids of a node and its cluster that the user has named. */
+/** The ids that the user gave with `--node-id` and `--cluster-id`. */
 interface GivenIds {
   readonly nodeId?: number | undefined
   readonly clusterId?: string | undefined
 }
 
-/** What the metadata log of a log directory says of the node. */
+/** The ids that can be derived from the metadata log. */
 export interface IdentityInLog {
-  /** Known if it is the only one of its cluster. */
+  /** The node id, if the metadata log knows only one node, and otherwise undefined. */
   readonly nodeId: number | undefined
-  /** The log does not hold it. A new one if nobody else has it: neither another node nor another log directory. */
+  /**
+   * A new random cluster id, because the metadata log does not hold the old one. It is undefined if
+   * another node or another log directory would have to share it.
+   */
   readonly clusterId: string | undefined
-  /** The id of the log directory, if it is of this node. */
+  /**
+   * Returns the directory id that the log directory has if it belongs to this node, or undefined if
+   * that is unknown.
+   */
   readonly directoryOf: (nodeId: number) => string | undefined
 }
 
-/** Where the ids come from that a damaged `meta.properties` no longer names. */
+/** The sources of the ids that a damaged `meta.properties` has lost. */
 export interface IdentitySources {
-  /** They go before all others. */
+  /** The ids that the user gave, which take precedence over all others. */
   readonly ids?: GivenIds | undefined
-  /** The metadata log of the log directory. */
+  /**
+   * Derives the ids of a log directory from the metadata log. Returns undefined if no metadata log
+   * can be read.
+   */
   readonly identityOf?: ((root: string) => IdentityInLog | undefined) | undefined
-  /** All nodes that the metadata log knows. */
+  /** Returns the ids of all nodes that the metadata log knows. */
   readonly nodesOf?: ((root: string) => readonly number[]) | undefined
-  /** The log directories that were named together, among them other log directories of the node. */
+  /**
+   * All log directories that the user named, which may include other log directories of the same
+   * node.
+   */
   readonly roots?: readonly string[] | undefined
 }
 
-/** The log directory of a partition if a broker does not start with its `meta.properties`, or that is to get other ids. */
+/**
+ * Returns the log directory of a partition if its `meta.properties` must be rebuilt, because a
+ * broker would not start with it or the user gave other ids. Otherwise it returns undefined.
+ */
 export function rootWithoutIdentity(
   { dir }: RepairTarget,
   fs: FileSystem = diskFileSystem,
   sources: IdentitySources = {},
 ): string | undefined {
   const parent = dirname(dir)
-  // Of a copy there may be the partition directories alone.
+  // A copy of a log directory may consist of the partition directories alone.
   const isRoot = isDataRoot(fs, parent) || fs.exists(join(parent, METADATA_FOLDER))
   return isRoot && identityProblem(fs, parent, sources) !== undefined ? parent : undefined
 }
 
+/**
+ * Returns the reason why the `meta.properties` of a log directory must be rebuilt, or undefined if
+ * it need not be.
+ */
 function identityProblem(
   fs: FileSystem,
   root: string,
@@ -74,7 +99,8 @@ function identityProblem(
 ): string | undefined {
   const path = join(root, META_PROPERTIES_NAME)
   const isKraft = (): boolean => modeAmong(fs, root, roots) === 'kraft'
-  // A broker with ZooKeeper writes the file itself.
+  // A broker with ZooKeeper writes a missing file itself, so that is a problem only with KRaft or
+  // if the user gave ids.
   if (!fs.exists(path))
     return (given.nodeId ?? given.clusterId) !== undefined || isKraft()
       ? 'it is missing'
@@ -89,15 +115,17 @@ function identityProblem(
 }
 
 /**
- * Rebuilds, in `overlay`, the `meta.properties` of {@link rootWithoutIdentity}. The ids of cluster and directory that it still
- * names are kept. It stays as it is if nobody knows the node and its cluster.
+ * Rebuilds the `meta.properties` of the partition's log directory if {@link logDirWithoutIdentity}
+ * finds that necessary. It writes to `overlay`, the in-memory file system of the repair, and adds a
+ * finding to `rebuilt`. A cluster id or directory id that is still legible in the file is kept.
+ * Nothing is written if the node id is unknown, or with KRaft the cluster id.
  */
 export function rebuildMetaProperties(
   target: RepairTarget,
   overlay: FileSystem,
   rebuilt: RebuiltSideFiles,
   options: IdentitySources & {
-    /** Milliseconds since 1970. */
+    /** The time for the file's header comment, in milliseconds since 1970. */
     readonly now: bigint
   },
 ): void {
@@ -141,10 +169,14 @@ interface KnownIds {
   readonly clusterId: string | undefined
   readonly directoryId: string | undefined
   readonly inLog: IdentityInLog | undefined
-  /** A broker with ZooKeeper gets the cluster id from there. */
+  /**
+   * Whether the node uses KRaft or ZooKeeper. A broker with ZooKeeper gets the cluster id from
+   * there, so its file needs none.
+   */
   readonly mode: MetadataMode
 }
 
+/** Chooses each id from the best source that has it. */
 function knownIds(fs: FileSystem, root: string, sources: IdentitySources): KnownIds {
   const { ids, identityOf, roots = [] } = sources
   const named = namedIds(fs, root)
@@ -165,7 +197,8 @@ function knownIds(fs: FileSystem, root: string, sources: IdentitySources): Known
 }
 
 /**
- * Refuses ids that were given and contradict what the log directory still says.
+ * Refuses the ids that the user gave if they contradict the metadata log, or what is still legible
+ * in `meta.properties`.
  * @throws InvalidArgumentError
  */
 export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySources): void {
@@ -197,7 +230,7 @@ export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySo
     }
   }
   if (clusterId === undefined || named.clusterId === undefined) return
-  // No cluster gets a reserved id.
+  // No cluster has a reserved or malformed id, so such an id in the file may be replaced.
   const id = parseUuid(named.clusterId)
   const isElsewhere = beside.some((other) => other.clusterId === clusterId)
   if (id !== undefined && !isReservedUuid(id) && named.clusterId !== clusterId && !isElsewhere) {
@@ -206,7 +239,11 @@ export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySo
   }
 }
 
-/** The error for a log directory on which a broker does not start after a repair either, because nothing names its ids. */
+/**
+ * Returns the error for a log directory whose `meta.properties` cannot be rebuilt, because an id is
+ * unknown or it has no partition to repair. Returns undefined if the file is sound or can be
+ * rebuilt.
+ */
 export function withoutIdentity(
   fs: FileSystem,
   root: string,
@@ -227,7 +264,7 @@ export function withoutIdentity(
     `${mode === 'zookeeper' ? '' : 'a broker does not start on '}${root}: ${META_PROPERTIES_NAME} cannot be rebuilt (${problem}), because ${reason}`,
     {
       file: join(root, META_PROPERTIES_NAME),
-      // What was given has to be given again.
+      // The hint ignores the ids that the user gave, because the next command must give them again.
       hint: isLeftToBroker
         ? `the directory is ZooKeeper's, and such a broker writes the file itself; for KRaft, ${adoptNodeCommand(fs, [root])} makes a copy`
         : modeHint(mode, idsHint(fs, root, knownIds(fs, root, { ...sources, ids: undefined })))

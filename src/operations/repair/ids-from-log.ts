@@ -1,3 +1,7 @@
+/**
+ * Derives the ids of a node from the KRaft metadata log, so that the `reindex` command can rebuild
+ * a lost `meta.properties` (operations/repair/identity.ts).
+ */
 import { join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
@@ -8,9 +12,11 @@ import { loadMetadata, nodesIn } from '../../sources/start-checks/metadata-log.t
 import type { IdentityInLog } from './identity.ts'
 
 /**
- * What the metadata log says of the node of a log directory; undefined if there is none that can be read.
+ * Returns the ids that the metadata log implies for a log directory, or undefined if no metadata
+ * log can be read. The log does not hold the cluster id, so a new one is generated if the cluster
+ * has only one node with one log directory.
  *
- * @param beside other log directories of the node, of which one may have the metadata log
+ * @param otherLogDirs other log directories of the node, one of which may hold the metadata log
  */
 export function identityFromLog(
   root: string,
@@ -35,7 +41,10 @@ function logDirsOf(state: MetadataState, nodeId: number): readonly string[] {
   return state.brokers.get(nodeId)?.logDirs ?? []
 }
 
-/** The log directory of a node in which the log has the partitions of a log directory. A new node has none in its only one. */
+/**
+ * Returns the `directory.id` that the metadata log assigns to the partitions in `logDir`. It falls
+ * back to the node's only directory, because a new node has no partitions yet.
+ */
 function directoryOf(state: MetadataState, nodeId: number, root: string): string | undefined {
   const directories = logDirsOf(state, nodeId)
   const topics = new Map(Array.from(state.topics.values(), (topic) => [topic.name, topic]))
@@ -48,7 +57,10 @@ function directoryOf(state: MetadataState, nodeId: number, root: string): string
   return placed.find((id) => directories.includes(id)) ?? only
 }
 
-/** The nodes that the metadata log of a log directory knows; none if no such log can be read. */
+/**
+ * Returns the ids of the nodes that the metadata log in `logDir` knows. The list is empty if no
+ * metadata log can be read there.
+ */
 export function nodesFromLog(root: string): readonly number[] {
   const metadata = loadMetadata(diskFileSystem, root)
   return metadata === undefined ? [] : nodesIn(metadata)

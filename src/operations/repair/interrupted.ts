@@ -1,4 +1,8 @@
-/** What a repair or its undoing leaves in a partition when it fails or the power does. */
+/**
+ * Handles a partition in which a repair, or the undoing of one, was interrupted by an error or a
+ * power failure. The `restore` command uses it to check that the unfinished backup still fits the
+ * partition, and to clear away half-done renames.
+ */
 import { join } from 'node:path'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
@@ -16,8 +20,9 @@ import {
 const COMPARE_BYTES = 1024 * 1024
 
 /**
- * A segment that the interruption does not explain; undefined if there is none. Each must be as the command would have left it, or
- * hold only bytes that it had before.
+ * Returns the name of a segment that something else has changed since the interruption, or
+ * undefined if there is none. A segment is explained by the interruption if it has the size that
+ * the command would have left, or holds only bytes that it had before the command.
  */
 export function writtenSinceInterruption(
   fs: FileSystem,
@@ -44,12 +49,18 @@ export function writtenSinceInterruption(
     .find((name) => !isExplained(name))
 }
 
-/** Where the beginning of a file is. While a segment is replaced, both its versions have other names. */
+/**
+ * Returns the path under which a file is now found. While a segment is being replaced, the new
+ * version ends in `.swap` and the old one in `.deleted`.
+ */
 function presentPath(fs: FileSystem, path: string): string {
   return [path, path + SWAP_SUFFIX, path + DELETED_SUFFIX].find((each) => fs.exists(each)) ?? path
 }
 
-/** A zero matches every byte, because a write that did not reach the disk leaves zeros. */
+/**
+ * Whether the file, from the position `from` on, holds only bytes that the backup has saved. A zero
+ * matches any byte, because a write that did not reach the disk leaves zeros.
+ */
 function hasOnlyKeptBytes(
   fs: FileSystem,
   { path, backupDir }: { readonly path: string; readonly backupDir: string },
@@ -77,8 +88,9 @@ function hasOnlyKeptBytes(
 }
 
 /**
- * Gives files their names back if the backup has only their ends. Then removes what the segments of the backup have under temporary
- * names, with which the next opening would finish the command.
+ * Undoes the renames of an interrupted command. A file of which the backup has only the tail gets
+ * its own name back. Then the temporary files of the backup's segments are removed, because the
+ * next opening of the log would use them to finish the command.
  */
 export function settleRenames(fs: FileSystem, dir: string, { files }: BackupManifest): void {
   for (const { file, from } of files) {
@@ -91,7 +103,8 @@ export function settleRenames(fs: FileSystem, dir: string, { files }: BackupMani
     const { baseOffset, suffix = '' } = parseFileName(name) ?? {}
     if (suffix === '' || baseOffset === undefined || names.has(name)) continue
     if (!names.has(logFileName(baseOffset))) continue
-    // An index that is the same before and after the command is not in the backup.
+    // An index that the command does not change is not in the backup, so its `.swap` file may be
+    // the only copy.
     const own = name.slice(0, -suffix.length)
     const isOnlyCopy = suffix === SWAP_SUFFIX && !names.has(own) && !fs.exists(join(dir, own))
     if (isOnlyCopy) fs.rename(join(dir, name), join(dir, own))

@@ -1,4 +1,9 @@
-/** A mirror has the configs of its cluster, and applying them removes just what the mirror is there to keep. */
+/**
+ * Protects a mirror that keeps deleted records from the commands `retain` and `compact`. A mirror
+ * is a log directory that the `mirror` command keeps as a copy of a cluster. It has the cluster's
+ * topic configs, and applying them would remove exactly the records that the mirror is there to
+ * keep.
+ */
 import { basename, dirname } from 'node:path'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { RETENTION } from '../../internal-topics/placement/destination-configs.ts'
@@ -7,7 +12,11 @@ import { type ConfigProperties, parsePartitionFolder } from '../../storage/index
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
 
-/** A mirror compacts its own committed offsets, and a topic that a client has added is not the cluster's. */
+/**
+ * Whether the partition is in a mirror that keeps the records which its cluster deletes. Two kinds
+ * of topic are not protected: `__consumer_offsets`, which the mirror compacts itself, and a topic
+ * that a client has added to the mirror.
+ */
 function isKept({ dir }: RepairTarget, { fs }: RepairOptions): boolean {
   const [root, topic] = [dirname(dir), parsePartitionFolder(basename(dir))?.topic]
   if (topic === OFFSETS_TOPIC || !keepsDeleted(fs, root, topic)) return false
@@ -19,7 +28,11 @@ function givesAny(names: readonly string[], { givenConfig = {} }: RepairOptions)
   return names.some((name) => givenConfig[name] !== undefined)
 }
 
-/** Whether a removal needs consent, because the user has given none of the configs that cause it. */
+/**
+ * Whether removing records from this partition needs the user's consent. It does if the partition
+ * is in such a mirror, and the user has given none of the configs in `names`, which cause the
+ * removal.
+ */
 export function takesKeptRecords(
   target: RepairTarget,
   options: RepairOptions,
@@ -28,7 +41,11 @@ export function takesKeptRecords(
   return !givesAny(names, options) && isKept(target, options)
 }
 
-/** A user who gives one limit for such a mirror has not asked for the other one of the cluster. */
+/**
+ * Returns `settings` with the cluster's retention limits switched off, if the partition is in such
+ * a mirror and the user has given a limit. A user who gives one limit has not asked for the
+ * cluster's other one.
+ */
 export function withoutClusterLimits(
   target: RepairTarget,
   options: RepairOptions,

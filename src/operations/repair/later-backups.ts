@@ -1,4 +1,8 @@
-/** Keeps the backups of later repairs usable when a repair of the log end is undone before them. */
+/**
+ * Keeps backups usable when the `restore` command undoes repairs out of order. If a repair of the
+ * log end is undone first, the backups of later repairs still describe the shorter log, and must be
+ * updated.
+ */
 import { basename, join } from 'node:path'
 import type { Backup } from '../../sources/locate/backup-manifests.ts'
 import {
@@ -13,7 +17,10 @@ import {
 import { logStartOf } from './log-start.ts'
 import { keptEpochsOf } from './undo-order.ts'
 
-/** Gives a later backup the log end and the leader epochs that `own` has just brought back. */
+/**
+ * Updates the backup `later` with the log end and the leader epochs that restoring the backup
+ * `restoredBackup` has just brought back.
+ */
 export function updateLaterBackup(
   fs: FileSystem,
   dir: string,
@@ -30,7 +37,7 @@ export function updateLaterBackup(
   if (restored === undefined || outdated === undefined) return write(manifest.files)
 
   const epochs = fs.readFile(join(own.backupDir, restored), MAX_CHECKPOINT_BYTES)
-  // Under a new name, so that the manifest fits its files at every moment.
+  // The epochs are saved under a new name, so that the manifest matches its files at every moment.
   const kept = `${LEADER_EPOCH_CHECKPOINT_NAME}.${basename(own.backupDir)}`
   const path = join(backupDir, kept)
   replaceFile(fs, path, epochs)

@@ -1,3 +1,7 @@
+/**
+ * Finds the transactions that a repair leaves open by removing the end of a log, so that its result
+ * can warn of them. It reads the removed part to learn how each of them had ended.
+ */
 import { join } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { type FileSystem, readSnapshotFile, snapshotFileName } from '../../storage/index.ts'
@@ -9,30 +13,38 @@ import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-wal
 import type { RepairTarget, TransactionLeftOpen } from './result.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
 
-/** What the part of a log that goes has of the transactions that are open before it. */
+/**
+ * The contents of the removed end of a log that concern the transactions which are open at the new
+ * end.
+ */
 interface Remainder {
-  /** By producer id. Null if damage may have taken the marker. */
+  /**
+   * The outcome of each transaction, by producer id. It is null if damage may have destroyed the
+   * marker, and absent if the transaction had not ended.
+   */
   readonly outcomes: Map<bigint, TransactionLeftOpen['outcome']>
-  /** The producers whose transactions have records there. */
+  /** The ids of the producers whose open transactions have records in the removed part. */
   readonly shortened: Set<bigint>
 }
 
 /**
- * The transactions that are open at the new end of a log, and may have ended before the repair; the oldest first.
- * @param isIntact the log is known to have lost nothing by itself, so a transaction without a marker was open all along
+ * Returns the transactions that are open at the new end of a log and may have ended before the
+ * repair, oldest first. `before` and `after` give the files before and after the repair.
+ * @param isIntact whether the log is known to have lost nothing before the repair. A transaction
+ * without a marker was then open all along, and is left out.
  */
 export function transactionsLeftOpen(
   { before, after }: { readonly before: FileSystem; readonly after: FileSystem },
   target: RepairTarget,
   { logEndOffset, isIntact }: { readonly logEndOffset: bigint; readonly isIntact: boolean },
 ): TransactionLeftOpen[] {
-  // Closing the log has written this snapshot.
+  // The repair wrote this producer snapshot when it closed the log.
   const path = join(target.dir, snapshotFileName(logEndOffset))
   const producers = after.exists(path) ? readSnapshotFile(after, path) : []
   const open = ongoingIn(producers).sort((a, b) => Number(a.firstOffset - b.firstOffset))
   if (open.length === 0) return []
   const start = { from: logEndOffset, producers }
-  // The part that is cut off may have a bad sector. The outcomes are then reported as unknown.
+  // The removed part may have a bad sector. The outcomes are then reported as unknown.
   const remainder = bestEffort(() => readRemainder(before, target, start))
   return open.flatMap(({ producerId, producerEpoch, firstOffset }) => {
     if (isIntact && remainder !== undefined && !remainder.outcomes.has(producerId)) return []
@@ -52,7 +64,8 @@ function readRemainder(fs: FileSystem, { dir, node }: RepairTarget, start: Produ
     if (waiting.delete(ended.producerId))
       outcomes.set(ended.producerId, ended.isInDoubt === true ? null : ended.outcome)
   }
-  // Loading has not checked these batches, and one bit tells a commit from an abort.
+  // The batches are read whole and checked, because loading the log has not checked them, and a
+  // single bit distinguishes a commit from an abort.
   const walk = new PartitionWalk(readOnlyContext(fs, dir), {
     read: 'whole',
     startOffset: start.from,

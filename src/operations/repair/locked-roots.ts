@@ -17,9 +17,14 @@ import type { RepairOptions } from './run.ts'
 import type { SidePlan, SideWrite } from './side-plan.ts'
 
 /**
- * The log directories of a command that repairs several partitions. It has one at a time, because
- * two paths may name the same directory. A dry run locks none, and keeps their recovery points in
- * its overlay. The owner calls {@link close}.
+ * Holds the lock of the current log directory for a command that repairs several partitions, and
+ * applies the plans that were made ahead for them (operations/repair/side-plan.ts). The partitions
+ * of a log directory then share one lock, their syncs, and one rewrite of the recovery point
+ * checkpoint.
+ *
+ * Only one log directory is held at a time, because two paths may name the same directory. A dry
+ * run locks nothing, and writes the recovery points to its in-memory file system. The owner must
+ * call {@link close}.
  */
 export class LockedRoots {
   readonly #options: RepairOptions
@@ -29,22 +34,32 @@ export class LockedRoots {
   #locked: LockedRoot | undefined
   #dryPoints: RisingPoints | undefined
 
-  /** @param partitionCount a single partition takes the lock itself */
+  /**
+   * @param partitionCount the number of partitions to repair. If it is 1, nothing is held here, and
+   * the repair takes the locks itself.
+   */
   constructor(options: RepairOptions, partitionCount: number) {
     this.#options = options
     this.#partitionCount = partitionCount
   }
 
-  /** That of the present partition. It takes the lock at the first change. */
+  /**
+   * The log directory of the current partition, which takes its lock at the first change. It is
+   * undefined in a dry run, for a single partition, and outside a log directory.
+   */
   get locked(): LockedRoot | undefined {
     return this.#locked
   }
 
-  /** Why the repair of a partition directory may not be on the disk. */
+  /**
+   * Returns the error of a deferred write or sync, because of which the repair of a partition
+   * directory may not be on disk. Returns undefined if there was none.
+   */
   failureOf(dir: string): StorageIoError | undefined {
     return this.#failures.get(dir) ?? this.#locked?.failures.get(dir)
   }
 
+  /** Makes `dir` the current log directory, and closes the previous one. */
   #enter(dir: string | undefined): void {
     if (dir === this.#dir) return
     this.close()
@@ -57,8 +72,9 @@ export class LockedRoots {
   }
 
   /**
-   * Brings a log directory up to date for a partition that has no plan.
-   * @param dir undefined if the partition is in no log directory
+   * Completes the deferred writes of a log directory, before a partition without a plan is repaired
+   * in it.
+   * @param dir the log directory, or undefined if the partition is in none
    */
   settle(dir: string | undefined): void {
     this.#enter(dir)
@@ -67,8 +83,10 @@ export class LockedRoots {
   }
 
   /**
-   * Carries out a plan. Some of its files may wait for `LockedRoot.nameDrafts`.
-   * @returns undefined, with nothing changed, if the partition has changed since it was planned
+   * Carries out a plan. Some of its files may keep temporary names until `LockedRoot.nameDrafts` is
+   * called.
+   * @returns the result of the repair, or undefined, with nothing changed, if the partition has
+   * changed since it was planned
    */
   apply(target: PartitionPath, { result, write, point }: SidePlan): RepairResult | undefined {
     this.#enter(target.root)
@@ -78,7 +96,11 @@ export class LockedRoots {
     return { ...withPoints(result, target, raised), backup }
   }
 
-  /** @returns the `backup` of the result; undefined if the plan does not hold any more */
+  /**
+   * Makes the backup and writes the planned side files.
+   * @returns the display path of the backup, null if none was made, or undefined if the plan is out
+   * of date
+   */
   #write(target: RepairTarget, write: SideWrite): string | null | undefined {
     const root = this.#locked
     const options = { ...this.#options, fs: root ?? this.#options.fs }
@@ -89,7 +111,8 @@ export class LockedRoots {
         isDeepStrictEqual(readRootState(fs, target.dir), write.rootState)
       if (!isAsPlanned) return undefined
       const backup = write.backup && beginBackup(target, options, write.backup)
-      // A backup says whether its repair was finished, so the repair must be durable first.
+      // A backup records that its repair has finished, so the repair must be durable first, and
+      // only the recovery point may be deferred.
       const deferral = backup?.keeping.hasBegun === true ? 'recovery-point' : 'syncs'
       if (root === undefined) changeSideFiles(fs, write.change)
       else root.changeSideFiles(write.change, deferral)
@@ -97,7 +120,8 @@ export class LockedRoots {
     }
     options.beforeChange?.()
     if (root === undefined) return withLocks(fs, target, options, change)
-    // Every writer of a partition first takes the lock of its log directory.
+    // The partition needs no lock of its own, because every writer first takes the lock of the log
+    // directory.
     root.lock(options)
     return change()
   }
@@ -111,7 +135,10 @@ export class LockedRoots {
   }
 }
 
-/** A plan has not seen the recovery points of the other partitions, so it lacks the size of their file. */
+/**
+ * Corrects the result's entry for the recovery point checkpoint. A plan has not seen the recovery
+ * points of the other partitions, so it cannot know the size of that file.
+ */
 function withPoints(
   result: RepairResult,
   target: RepairTarget,

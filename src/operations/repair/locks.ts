@@ -2,7 +2,11 @@ import { dirname } from 'node:path'
 import { dataRootOf, type FileSystem, lockDataRoot, PartitionLock } from '../../storage/index.ts'
 import type { RepairTarget } from './result.ts'
 
-/** Keeps brokers and other writers out while whole files are replaced one by one, which leaves nothing half done for the next opening. */
+/**
+ * Runs `work` while holding the locks of a partition and of its log directory, which keep brokers
+ * and other writers out. It does not open the log, so it is for work that replaces whole files one
+ * by one, and leaves nothing half done for the next opening.
+ */
 export function withLocks<T>(
   fs: FileSystem,
   { dir, node }: RepairTarget,

@@ -1,4 +1,8 @@
-/** Where a log began when its backup was made, and what follows for the undoing if that has changed since. */
+/**
+ * Handles the log start offset in the backups of repairs. A backup records where the log began when
+ * it was made. If the start has moved since, the `restore` command must neither hide records nor
+ * bring back records that were deleted on purpose.
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import { highest } from '../../base/collections/highest.ts'
 import {
@@ -16,13 +20,19 @@ import {
 } from '../../storage/index.ts'
 import type { LogRange } from './removed-records.ts'
 
+/**
+ * Returns the log start offset: the stored one, or the base offset of the first segment if that is
+ * higher.
+ */
 export function logStartOf(fs: FileSystem, dir: string): bigint {
   return highest(segmentBases(fs, dir)[0] ?? 0n, readStoredStart(fs, dir))
 }
 
 /**
- * The manifest without the log start offset and the leader epochs, if the log begins before both already. Then an older backup was
- * restored first, because it could not see this one, and raising the start again would hide its records.
+ * Returns the manifest without its log start offset and leader epochs if the log already begins
+ * earlier, and otherwise unchanged. This happens when an older backup was restored first because
+ * this one was not visible to it. Raising the start again would hide the records of that older
+ * backup.
  */
 export function withoutLaterStart(manifest: BackupManifest, log: LogRange): BackupManifest {
   const { command, files, checkpoints = {}, logStartOffset } = manifest
@@ -30,7 +40,8 @@ export function withoutLaterStart(manifest: BackupManifest, log: LogRange): Back
     BigInt(logStartOffset ?? checkpoints[LOG_START_OFFSET_CHECKPOINT_NAME] ?? 0),
     command === 'retain' ? wholeSegments(manifest)[0] : undefined,
   )
-  // A truncation below the log start lowers it too, but then the log ends there.
+  // A truncation below the log start offset also lowers the start, but then the log ends before the
+  // backup's start.
   const isLowered = log.logStartOffset < start && start <= log.logEndOffset
   if (!isLowered || (command !== 'retain' && command !== 'truncate')) return manifest
   return {
@@ -43,8 +54,9 @@ export function withoutLaterStart(manifest: BackupManifest, log: LogRange): Back
 }
 
 /**
- * Whether the log start has since passed records that the backup may bring back.
- * @param logStartOffset the one after the undoing
+ * Whether the log start offset has since moved past records that the backup may bring back, so that
+ * they stay hidden.
+ * @param logStartOffset the log start offset after the backup is restored
  */
 export function hidesRecords(
   fs: FileSystem,
@@ -55,7 +67,8 @@ export function hidesRecords(
   const [first] = wholeSegments(manifest)
   const hasRaisedStart = manifest.checkpoints?.[LOG_START_OFFSET_CHECKPOINT_NAME] !== undefined
   if (first === undefined && !hasRaisedStart) return false
-  // Without the former start, only a segment that the command left and that is gone shows that the start has risen.
+  // If the manifest lacks the previous start, the only sign that the start has risen is that a
+  // segment which the command left is gone.
   const [present = 0n] = segmentBases(fs, dir)
   const hasLostSegment = Object.entries(manifest.sizesAfter ?? {}).some(
     ([file, size]) => size !== null && (offsetOfFileName(file) ?? present) < present,
@@ -64,7 +77,11 @@ export function hidesRecords(
   return highest(start, first) < logStartOffset
 }
 
-/** Puts files of a partition back, without undoing what a program has deleted since. */
+/**
+ * Runs `restore`, which puts files of a partition back. If that lowers the log start offset that is
+ * stored in the partition directory, the offset is raised again, so that records which a program
+ * has deleted since stay deleted.
+ */
 export function keepingOwnStart(fs: FileSystem, dir: string, restore: () => void): void {
   const { logStartOffset } = readConfirmedOffsets(fs, dir)
   restore()
@@ -75,7 +92,7 @@ export function keepingOwnStart(fs: FileSystem, dir: string, restore: () => void
   )
 }
 
-/** The base offsets of the segments that a backup has from their first byte on. */
+/** Returns the base offsets of the segments that a backup holds from their first byte on. */
 function wholeSegments({ files }: BackupManifest): bigint[] {
   return files
     .filter(({ file, from, kept }) => file.endsWith(LOG_SUFFIX) && from === 0 && kept !== null)

@@ -18,13 +18,21 @@ import { ranked } from '../../sources/locate/replicas.ts'
 import { resolvePath } from '../../sources/locate/resolve-path.ts'
 import { type RepairFinding, type RepairTarget, shownPath } from './result.ts'
 
-/** Keeps the snapshots of a metadata log in step with a repair of its segments. Other partitions have no such snapshots. */
+/**
+ * Keeps the KRaft snapshots of a metadata log consistent with a repair of its segments, so that
+ * Kafka can still start on it. Other partitions have no such snapshots, and these functions leave
+ * them alone.
+ */
 
+/** Another node's copy of the metadata log, from which a snapshot can be taken. */
 interface OtherCopy extends RepairTarget {
   readonly fs: FileSystem
 }
 
-/** Removes the snapshots of records that a truncation removes. Kafka would load the newest, and delete the whole log. */
+/**
+ * Removes the snapshots that hold records which a truncation removes, as chosen by `isLater`. Kafka
+ * would otherwise load the newest snapshot and delete the whole log.
+ */
 export function removeLaterSnapshots(
   fs: FileSystem,
   target: RepairTarget,
@@ -39,12 +47,16 @@ export function removeLaterSnapshots(
   )
 }
 
-/** Throws InvalidArgumentError if a plan leaves a metadata log without a snapshot of what came before its start. */
+/**
+ * Throws InvalidArgumentError if a repair would leave a metadata log without a snapshot of the
+ * records before its first segment. `before` and `after` give the files before and after the
+ * repair.
+ */
 export function refuseLostStart(
   { before, after }: Record<'before' | 'after', FileSystem>,
   { dir, shown }: RepairTarget,
 ): void {
-  // A copy may have any name.
+  // A copy of a metadata log may have any name, so it is also recognized by its snapshots.
   const isMetadata = basename(dir) === METADATA_FOLDER || snapshotsIn(before, dir).length > 0
   if (!isMetadata || !lacksStart(after, dir) || lacksStart(before, dir)) return
   const [start = 0n] = segmentBases(before, dir)
@@ -60,7 +72,7 @@ export function refuseLostStart(
   )
 }
 
-/** Throws RepairRefusedError if Kafka does not start with the snapshots of a metadata log. */
+/** Throws RepairRefusedError if Kafka would not start with the snapshots of a metadata log. */
 export function refuseUnusableSnapshot(fs: FileSystem, { dir, shown }: RepairTarget): void {
   if (basename(dir) !== METADATA_FOLDER) return
   const refuse = new FindingReporter(({ severity, message, file, position, hint = '' }) => {
@@ -72,8 +84,9 @@ export function refuseUnusableSnapshot(fs: FileSystem, { dir, shown }: RepairTar
 }
 
 /**
- * Makes up for a newest snapshot that is damaged or lost, with one of another copy or with the log itself. Throws RepairRefusedError
- * if neither has its records.
+ * Repairs a metadata log whose newest snapshot is damaged or lost. It copies a snapshot from one of
+ * the `others`, or removes the damaged one if an older snapshot and the log hold the same records.
+ * Throws RepairRefusedError if neither is possible.
  */
 export function mendSnapshots(
   fs: FileSystem,
@@ -117,7 +130,11 @@ export function mendSnapshots(
   ]
 }
 
-/** An intact snapshot of the same history from which the log reaches `needed`. One beyond the log's end comes last, because Kafka then deletes the log. */
+/**
+ * Finds an intact snapshot in another copy with the same history, from which the log can be
+ * replayed up to the offset `needed`. A snapshot beyond the end of the log is the last choice,
+ * because Kafka then deletes the log.
+ */
 function findSnapshot(
   fs: FileSystem,
   { dir }: RepairTarget,

@@ -1,4 +1,8 @@
-/** Decides whether a repair takes anything from a partition that somebody could want back. */
+/**
+ * Decides whether a repair needs a backup, which it does if it takes anything from a partition that
+ * somebody could want back. A `RoutineContext` gives the partition's files before and after the
+ * repair (operations/repair/routine.ts).
+ */
 import { basename, join } from 'node:path'
 import {
   type Backup,
@@ -18,11 +22,14 @@ import { epochsIn, isRoutine, type RoutineContext } from './routine.ts'
 import { writtenSince } from './written-since.ts'
 
 /**
- * The changes that go into the backup: none if a broker would discard the same at its start. One change
- * that needs a backup puts all files into it, so that undoing gives the partition as it was.
+ * Returns the changes that the backup must cover. If a broker would make all of them at its start
+ * anyway, none is needed, unless an earlier backup depends on the present files. One change that
+ * needs a backup puts all changed files into it, so that undoing the repair restores the partition
+ * exactly.
  *
- * @param changes in the order of `plan.filesChanged`
- * @param backupDir may have backups of earlier releases, which left no pointers
+ * @param changes the changes of the repair, in the order of `plan.filesChanged`
+ * @param backupDir the value of `--backup-dir`. It may hold backups of earlier releases, which left
+ * no pointer to them in the partition directory.
  */
 export function changesToKeep(
   plan: Pick<RepairResult, 'filesChanged'>,
@@ -42,19 +49,29 @@ export function changesToKeep(
   return isInterrupted ? changes : changes.filter(({ path }) => !path.endsWith(DELETED_SUFFIX))
 }
 
-/** A valid snapshot or transaction index is different: it may know of batches that are gone. */
+/**
+ * Whether the change replaces an offset or time index that was valid, which needs no backup. A
+ * valid producer snapshot or transaction index does need one, because it may describe batches that
+ * are gone.
+ */
 function isValidIndex({ path }: FileChange, isValid: boolean): boolean {
   const { kind } = parseFileName(basename(path)) ?? {}
   return isValid && (kind === 'offset-index' || kind === 'time-index')
 }
 
-/** A leader epoch beyond the log end shows that the log was longer. */
+/**
+ * Whether the old file is evidence of lost records: a leader epoch that starts beyond the log end
+ * shows that the log was longer.
+ */
 function tellsOfRecords({ path }: FileChange, { before, logEndOffset }: RoutineContext): boolean {
   if (basename(path) !== LEADER_EPOCH_CHECKPOINT_NAME) return false
   return epochsIn(before, path)?.some(({ startOffset }) => startOffset > logEndOffset) === true
 }
 
-/** An earlier backup may have only the end of an index, so it needs the files as they are now. */
+/**
+ * Returns the earlier backups that can still be restored. Such a backup may hold only the tail of
+ * an index, so it depends on the files as they are now.
+ */
 function undoableBackups(
   { before: fs, dir }: RoutineContext,
   backupDir: string | undefined,
