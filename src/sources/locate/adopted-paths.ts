@@ -1,3 +1,9 @@
+/**
+ * Chooses the partition directories that `kafkats adopt` copies into a new log directory. If the
+ * source is a cluster, the best replica of each partition is taken and checked for damage. An
+ * omission, which is a part of the source that would be missing (sources/omission.ts), stops the
+ * adoption unless the user has accepted the loss.
+ */
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import {
   DELETE_FOLDER_SUFFIX,
@@ -19,6 +25,7 @@ import { ERASED_MAY_BE_BACK } from './replica-notes.ts'
 import { type PartitionReplicas, type Replica, takenPath } from './replicas.ts'
 import { survey } from './survey.ts'
 
+/** The suffixes of directories that a broker has retired, each with its wording in a note. */
 const ASIDE = [
   [STRAY_FOLDER_SUFFIX, 'has renamed as stray'],
   [DELETE_FOLDER_SUFFIX, 'is about to delete'],
@@ -26,20 +33,31 @@ const ASIDE = [
 
 export interface AdoptedPaths {
   readonly fs: FileSystem
+  /** The partition directories to adopt, spelled as the user gave them. */
   readonly dirs: readonly string[]
-  /** The same directories, by the `topic-partition` of their copies. */
+  /** The same directories, keyed by the `topic-partition` name that each copy gets. */
   readonly sources: ReadonlyMap<string, PartitionPath>
-  /** The cluster of each log directory among whose replicas was chosen, by its absolute path. */
+  /**
+   * The layout of the cluster for each log directory that took part in the choice of replicas,
+   * keyed by the directory's absolute path.
+   */
   readonly clusters: ReadonlyMap<string, ClusterLayout>
-  /** The log start of each replica that has missed a deletion, by its absolute path. */
+  /**
+   * The corrected log start offset of each replica that has missed a deletion of records, keyed by
+   * the replica's absolute path.
+   */
   readonly logStarts: ReadonlyMap<string, bigint>
-  /** What the source lacks. The new log directory has other checkpoints, so it may not show that. */
+  /**
+   * The offsets and logs that the source lacks. They are passed on because the new log directory
+   * has other checkpoints, and may not show these losses.
+   */
   readonly absences: readonly LogAbsence[]
 }
 
 /**
- * The partition directories that an adoption takes of a source, after notes on what it leaves out.
- * Throws NotAPartitionError for a file, and the first omission of the source.
+ * Returns the partition directories to adopt from a source, and emits notes on the directories that
+ * are left out.
+ * @throws NotAPartitionError if a path is a file, or the error of the source's first omission
  */
 export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths {
   if (acceptLoss) source.omissions.excuse('elsewhere', 'lost')
@@ -92,9 +110,11 @@ function absencesIn(source: Source, isAdopted: (dir: string) => boolean): LogAbs
 }
 
 /**
- * A closed log is copied unread, so each replica that was chosen among several is checked here. Throws its damage, unless an intact
- * replica holds the same or the loss is accepted.
- * @returns the directory that takes the place of each damaged one
+ * Checks each replica that was chosen among several for damage, because the adoption copies a
+ * cleanly closed log without reading it. Throws the damage unless an intact replica has the same
+ * records or the loss is accepted.
+ * @returns the display path of the replacement for each damaged replica, keyed by the display path
+ * of that replica
  */
 function replacementsOfDamaged(
   source: Source,
@@ -144,7 +164,10 @@ function firstDamageOf(replica: Replica): KafkatsError | undefined {
   return errors[0]
 }
 
-/** Sentences on the directories of a log directory that are adopted only if they are named. */
+/**
+ * Words the notes on the `-stray` and `-delete` directories of a log directory, which are adopted
+ * only if the user names them.
+ */
 function asideNotes(
   { shown: root, partitions }: DataRootPath,
   named: ReadonlySet<string>,

@@ -1,4 +1,9 @@
-/** Finds the backups of repairs, and reads their manifests. */
+/**
+ * Finds the backups of repairs, and reads their manifests. Before a repair changes a partition, it
+ * saves the bytes that it removes in a directory `kafkats-cut-TIME`, with a manifest from which
+ * `kafkats restore` undoes the repair. That directory is inside the partition directory, or
+ * elsewhere with a pointer to it in the partition directory.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { InvalidInputError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -17,7 +22,10 @@ import {
 } from '../../storage/index.ts'
 
 const MAX_MANIFEST_BYTES = 64 * 1024 * 1024
-/** This empty file is in a backup that stays after its undoing, so that older backups do not wait for it. */
+/**
+ * The name of an empty file that marks a backup which was restored and kept. Backups are restored
+ * newest first, and a marked one does not block the older ones.
+ */
 export const RESTORED_NAME = 'restored'
 
 export interface Backup {
@@ -25,7 +33,10 @@ export interface Backup {
   readonly manifest: BackupManifest
 }
 
-/** The directories of a partition's backups that still exist, with or without a manifest: those inside it, and those that it points to. */
+/**
+ * Returns the existing backup directories of a partition, with or without a manifest: those inside
+ * the partition directory, and those that it points to.
+ */
 export function backupFoldersOf(
   fs: FileSystem,
   dir: string,
@@ -36,7 +47,7 @@ export function backupFoldersOf(
   ].filter(({ path }) => isFolder(fs, path))
 }
 
-/** The backups of a partition that are still to be restored, wherever they are. */
+/** Returns the backups of a partition that have not been restored, wherever they are. */
 export function backupsOf(fs: FileSystem, dir: string): Backup[] {
   // A copy of a partition has the pointers of the original, whose backups do not fit it.
   const elsewhere = toRestore(fs, backupsElsewhere(fs, dir)).filter(
@@ -45,7 +56,10 @@ export function backupsOf(fs: FileSystem, dir: string): Backup[] {
   return [...backupsIn(fs, dir), ...elsewhere]
 }
 
-/** The backups in a directory that are still to be restored. */
+/**
+ * Returns the backups directly inside `parent` that have not been restored, in the order of their
+ * names.
+ */
 export function backupsIn(fs: FileSystem, parent: string): Backup[] {
   return toRestore(fs, foldersIn(fs, parent))
 }
@@ -63,7 +77,10 @@ function toRestore(fs: FileSystem, folders: readonly string[]): Backup[] {
   })
 }
 
-/** The path of a backup for the user, who has named its partition as `shown`. */
+/**
+ * Returns the path of a backup for messages. A backup inside the partition directory is spelled
+ * from the partition's `displayPath`.
+ */
 export function shownBackup(
   { dir, shown }: { readonly dir: string; readonly shown: string },
   backupDir: string,
@@ -71,12 +88,17 @@ export function shownBackup(
   return dirname(resolve(backupDir)) === resolve(dir) ? join(shown, basename(backupDir)) : backupDir
 }
 
-/** Whether the command that made a backup, or its undoing, has begun and not ended. */
+/**
+ * Whether the repair that made a backup, or the restore of that backup, has begun and not finished.
+ */
 export function isUnfinished(fs: FileSystem, backupDir: string): boolean {
   return fs.exists(join(backupDir, BACKUP_UNFINISHED_NAME))
 }
 
-/** The backup to restore first. */
+/**
+ * Returns the newest backup directory among `paths`, which must be restored first. Returns
+ * undefined if there is none.
+ */
 export function newestBackup(paths: readonly string[]): string | undefined {
   return paths
     .filter((path) => basename(path).startsWith(BACKUP_FOLDER_PREFIX))
@@ -84,7 +106,10 @@ export function newestBackup(paths: readonly string[]): string | undefined {
     .at(-1)
 }
 
-/** Throws InvalidInputError for a directory that is no backup. */
+/**
+ * Reads and validates the manifest of the backup at `path`. Throws InvalidInputError if the
+ * directory is not a valid backup.
+ */
 export function readManifest(fs: FileSystem, path: string): BackupManifest {
   const backupDir = resolve(path)
   const file = join(backupDir, BACKUP_MANIFEST_NAME)
@@ -145,7 +170,7 @@ function isCheckpointedOffsets(checkpoints: CheckpointedOffsets): boolean {
   )
 }
 
-/** A file in the directory, and nothing outside of it. */
+/** Whether a value is a plain file name, which cannot refer to anything outside its directory. */
 function isName(name: unknown): name is string {
   return typeof name === 'string' && name !== '' && !/^\.\.?$|[/\\\0]/.test(name)
 }

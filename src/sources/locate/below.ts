@@ -1,3 +1,8 @@
+/**
+ * Searches below a directory that is neither a partition directory nor a log directory, such as a
+ * mounted volume or a backup, so that the error can name the log directories further down. It also
+ * recognizes Redpanda's data directories, which kafkats cannot read.
+ */
 import { basename, join, relative, sep } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
@@ -13,20 +18,33 @@ import {
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
-/** Enough for a volume, a backup of volumes, or a copy of `/var/lib/kafka/data`. */
+/**
+ * The number of directory levels that are searched. It is enough for a volume, a backup of volumes,
+ * or a copy of `/var/lib/kafka/data`.
+ */
 export const MAX_DEPTH = 4
-/** A path such as `/` is not searched to its end. */
+/**
+ * The maximum number of directories in one search, so that a path such as `/` is not searched
+ * completely.
+ */
 const MAX_DIRECTORIES = 2000
+/** The number of entries in each directory that are searched for Redpanda's segments. */
 const SAMPLED_NAMES = 3
 
 /** Redpanda names the files of a segment `BASE-TERM-v1.log`, `.base_index` and `.compaction_index`. */
 const REDPANDA_FILE = /^\d+-\d+-v\d+\.(log|base_index|compaction_index)/
 
-/** Where NetApp, ZFS, CephFS, Snapper and Synology show snapshots, and where desktops keep their trash. */
+/**
+ * Matches the directories in which NetApp, ZFS, CephFS, Snapper and Synology expose snapshots, and
+ * those in which desktops keep their trash.
+ */
 const SNAPSHOTS_OR_TRASH =
   /^(?:[.~#]snapshots?|\.snap|\.zfs|\.Trash(?:es|-\d+)?|#recycle|\$RECYCLE\.BIN)$/i
 
-/** Whether a path below a directory leads into the snapshots or the trash of its file system, which hold what it had earlier. */
+/**
+ * Whether a path below `dir` leads into a file system snapshot or the trash, which contain only
+ * earlier copies of files.
+ */
 export function isInSnapshotOrTrash(dir: string, path: string): boolean {
   return relative(dir, path)
     .split(sep)
@@ -50,24 +68,30 @@ export function refuseRedpanda(path: string, names: readonly string[]): void {
   )
 }
 
-/** What to tell somebody who writes partitions into Redpanda's data directory; undefined elsewhere. */
+/**
+ * Words the warning for a user who writes partitions into Redpanda's data directory. Returns
+ * undefined for any other directory.
+ */
 export function redpandaNote(root: string, fs: FileSystem = diskFileSystem): string | undefined {
   const hasSegment = (dir: string, depth: number): boolean => {
     const names = bestEffort(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
     if (depth === 0) return names.some(isRedpandaName)
     return names.slice(0, SAMPLED_NAMES).some((name) => hasSegment(join(dir, name), depth - 1))
   }
-  // Its segments are in NAMESPACE/TOPIC/PARTITION_REVISION, and `root` may be the namespace `kafka`.
+  // Redpanda's segments are in NAMESPACE/TOPIC/PARTITION_REVISION, and `logDir` may itself be the
+  // namespace `kafka`.
   const namespaces = basename(root) === 'kafka' ? ['.', 'kafka', 'redpanda'] : ['kafka', 'redpanda']
   if (!namespaces.some((each) => hasSegment(join(root, each), 2))) return undefined
   return `${root} belongs to Redpanda, which keeps its topics in another format and will not see these records; --bootstrap-server writes to a running Redpanda`
 }
 
 /**
- * Throws NotAPartitionError for a directory that is itself neither a partition nor a log directory, and has log directories or
- * Redpanda's data further down: a volume, or a backup. The hint names the log directories.
+ * Throws NotAPartitionError if a directory has log directories or Redpanda's data further down, as
+ * a volume or a backup does. The hint names the log directories. A directory that has the journal
+ * of an unfinished copy is refused too. Call it only for a directory that is neither a partition
+ * directory nor a log directory.
  *
- * @param shown the directory as the user named it
+ * @param displayPath the directory as the user named it
  */
 export function refuseVolume(fs: FileSystem, dir: string, shown: string): void {
   if (fs.exists(join(dir, UNFINISHED_NAME))) {
@@ -84,7 +108,10 @@ export function refuseVolume(fs: FileSystem, dir: string, shown: string): void {
   throw new VolumeError(shown, below, { areLogs: bestEffort(() => below.every(isLog)) === true })
 }
 
-/** A directory has log directories further down. */
+/**
+ * The error for a directory that is not a log directory itself, but has log directories further
+ * down. `below` lists their display paths.
+ */
 export class VolumeError extends NotAPartitionError {
   override readonly name = 'NotAPartitionError'
   readonly below: readonly string[]
@@ -106,8 +133,10 @@ export function holdsLogsBelow(fs: FileSystem, dir: string): boolean {
 }
 
 /**
- * The paths, from `shown` on, of the directories that have a broker's files or a directory with segments.
- * Only links to a log directory are followed, and what cannot be read, such as `lost+found`, is skipped.
+ * Returns the directories below `dir` that have a broker's files or a subdirectory with segments,
+ * spelled from `displayPath`. A direct child with segments is returned itself. Symbolic links are
+ * followed only if they lead to a log directory, and unreadable directories, such as `lost+found`,
+ * are skipped.
  */
 function logDirectoriesBelow(
   fs: FileSystem,

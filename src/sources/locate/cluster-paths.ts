@@ -14,11 +14,18 @@ import {
 } from './resolve-path.ts'
 import { MetadataChoice } from './metadata-choice.ts'
 
-/** The log directories of several nodes of one cluster. The replicas of a topic are ranked when they are first asked for. */
+/**
+ * The log directories of several nodes of one cluster, which the user has named together. This
+ * class ranks the replicas of each partition (sources/locate/replicas.ts), so that a command can
+ * read the best one. A topic's replicas are ranked when they are first asked for.
+ */
 export class ClusterPaths {
   readonly roots: readonly DataRootPath[]
   readonly nodes: readonly NodePaths[]
-  /** All directories as one node, with the newest metadata. */
+  /**
+   * The layout that treats all the log directories as one node, and uses the newest copy of the
+   * metadata log.
+   */
   readonly layout: ClusterLayout
   readonly #byTopic: ReadonlyMap<string, readonly PlacedPartition[]>
   readonly #ranked = new Map<string, readonly PartitionReplicas[]>()
@@ -42,17 +49,22 @@ export class ClusterPaths {
     this.#byTopic = Map.groupBy(placed, ({ path }) => path.topic)
   }
 
-  /** The topics that have a partition directory. */
+  /** The names of the topics that have at least one partition directory. */
   get topicNames(): readonly string[] {
     return [...this.#byTopic.keys()]
   }
 
+  /** The choice among the nodes' copies of the metadata log. */
   get metadataChoice(): MetadataChoice {
     const paths = this.#placed(METADATA_TOPIC).map(({ path }) => path)
     return (this.#choice ??= new MetadataChoice(paths, this.roots))
   }
 
-  /** Throws if the newest metadata is lost, unless its node shows that the replicas of these partitions are of current topics. */
+  /**
+   * Throws if the newest copy of the metadata cannot be read and these partitions need it. They do
+   * not need it if each has a replica on the node with that copy, and none has a replica of another
+   * topic with the same name.
+   */
   requireMetadataFor(partitions: readonly PartitionReplicas[]): void {
     const { loss, copies } = this.metadataChoice
     const isCurrent = ({ replicas }: PartitionReplicas): boolean =>
@@ -61,7 +73,10 @@ export class ClusterPaths {
     if (loss !== undefined && !partitions.every(isCurrent)) throw loss
   }
 
-  /** The replicas of each partition of a topic, or of all topics, in the order of topics and numbers. */
+  /**
+   * Returns the ranked replicas of each partition of a topic, or of all topics, sorted by topic and
+   * partition number.
+   */
   replicas(topic?: string): readonly PartitionReplicas[] {
     if (topic === undefined)
       return this.topicNames.flatMap((each) => this.replicas(each)).sort(byTopicAndNumber)
@@ -75,7 +90,10 @@ export class ClusterPaths {
     return found
   }
 
-  /** The directories that a partition has now. A metadata log of another history is no replica. */
+  /**
+   * Returns the directories of the partition `name` that exist on the disks at this moment. A
+   * metadata log whose history conflicts with the chosen copy is not a replica, and is left out.
+   */
   placesOf(name: string): readonly PartitionPath[] {
     const { layout } = this
     const others = this.#otherHistories
@@ -84,15 +102,23 @@ export class ClusterPaths {
       .map(({ dir, shown }) => partitionPath(layout.fs, join(dir, name), join(shown, name), layout))
   }
 
-  /** Whether even the best replica is left from a topic that is known to be deleted. */
+  /**
+   * Whether even the best replica of a partition is a leftover of a topic that is known to be
+   * deleted.
+   */
   isDeleted({ best }: PartitionReplicas): boolean {
     if (best?.topicId === undefined || best.path.topic === METADATA_TOPIC) return false
-    // A topic that only another history has was never deleted.
+    // If the copies of the metadata conflict, the nodes' own copies prove nothing: a topic that
+    // only the other history has was never deleted.
     const earlier = this.metadataChoice.conflicts.size === 0 ? this.nodes : []
     return isDeletedTopic(best.topicId, this.layout, earlier)
   }
 
-  /** The replicas of the partition whose best replica is at a path, or has a file there. Undefined for metadata that none of them can repair. */
+  /**
+   * Returns the replicas of the partition whose best replica is the directory `path` or contains
+   * the file `path`. Only topics that are already ranked are searched. Returns undefined if there
+   * is no such partition, or if it is the metadata log and no other copy can repair it.
+   */
   replicasAround(path: string): PartitionReplicas | undefined {
     const dirs = [resolve(path), dirname(resolve(path))]
     const found = [...this.#ranked.values()]
@@ -103,7 +129,7 @@ export class ClusterPaths {
       : found
   }
 
-  /** The cluster as one node that has only these of its current partitions. */
+  /** Presents the cluster as a single node that has only the given partitions. */
   asNode(partitions: readonly PartitionPath[]): NodePaths {
     const node = this.layout
     const byRoot = Map.groupBy(partitions, ({ dir }) => dirname(dir))
@@ -113,12 +139,16 @@ export class ClusterPaths {
     }
   }
 
-  /** Copying a path lists its directory, so only those of a wanted topic get the cluster's layout. */
+  /**
+   * Returns the replicas of a topic with the cluster's layout in place of their node's. Spreading a
+   * `PartitionPath` lists its directory, so this is done only for a topic that is needed.
+   */
   #placed(topic: string): readonly PlacedPartition[] {
     const own = this.#byTopic.get(topic) ?? []
     return own.map(({ path, brokerId }) => ({ path: { ...path, node: this.layout }, brokerId }))
   }
 
+  /** The directories of the metadata logs whose history conflicts with that of the chosen copy. */
   get #otherHistories(): ReadonlySet<string> {
     return new Set(Array.from(this.metadataChoice.conflicts.keys(), ({ path }) => path.dir))
   }

@@ -1,3 +1,7 @@
+/**
+ * Recognizes which of the log directories that a command names belong to the same cluster, so that
+ * each partition can be read from one replica only.
+ */
 import { join } from 'node:path'
 import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
@@ -16,8 +20,10 @@ import {
 import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
 
 /**
- * The log directories of each cluster of which several nodes are among the paths. A directory that names no cluster id, because its
- * `meta.properties` is lost or is that of an old Kafka, belongs to the cluster with which it has a topic in common.
+ * Groups the log directories among the paths by cluster, and returns only the groups that have
+ * several nodes. A log directory may name no cluster id, because its `meta.properties` is lost or
+ * was written by an old Kafka. It then joins the cluster with which it shares a topic, unless it
+ * shares topics with several clusters.
  */
 export function groupByCluster(
   paths: readonly ResolvedPath[],
@@ -42,7 +48,10 @@ export function groupByCluster(
   return groups.filter(areOfSeveralNodes)
 }
 
-/** Container images give many clusters the same id. An id does not count if two of its directories have no voter in common. */
+/**
+ * Groups log directories by cluster id. Container images give many clusters the same id, so an id
+ * is treated as unknown if two of its directories have no KRaft voter in common.
+ */
 function byClusterId(
   roots: readonly DataRootPath[],
   fs: FileSystem,
@@ -63,7 +72,11 @@ function areOfSeveralNodes(roots: readonly DataRootPath[]): boolean {
   return new Set(roots.flatMap(({ node }) => node.nodeId ?? [])).size > 1
 }
 
-/** What only the directories of one cluster have in common: topic ids, and before Kafka had those, batches. Any readable partition will do. */
+/**
+ * Returns values that only the log directories of one cluster have in common: topic ids, or the
+ * checksums of batches for a Kafka without topic ids. Unreadable partitions are skipped, because
+ * any shared value is enough.
+ */
 function marksOf(root: DataRootPath): readonly string[] {
   return currentPartitions(root)
     .filter(({ topic }) => topic !== METADATA_TOPIC)
@@ -79,8 +92,9 @@ function firstBatchesOf({ fs, dir, name }: PartitionPath): readonly string[] {
 }
 
 /**
- * {@link resolvePath} of each path. A directory above log directories stands for them if they all are of one cluster, and
- * the paths have several of its nodes. Throws NotAPartitionError.
+ * Resolves each path with {@link resolvePath}. A directory that has log directories further down is
+ * replaced by them if they all belong to one cluster, and the paths include several nodes of that
+ * cluster. Throws NotAPartitionError.
  */
 export function resolvePaths(
   paths: readonly string[],

@@ -7,8 +7,9 @@ import { lostStartNote } from './log-start.ts'
 import { repairCommand } from '../hints.ts'
 
 /**
- * Files beside the logs of partitions that cannot be read, one sentence each. A command that only looks does
- * without them: checkpoints of the log directory, leader epochs and topic ids.
+ * Words one note for each side file of these partitions that cannot be read: the checkpoints of the
+ * log directory, the leader epochs and the topic id. A command that only reads continues without
+ * such a file. A partition that has lost its log start offset gets a note too.
  */
 export function damageNotes(partitions: readonly PartitionPath[]): readonly string[] {
   const roots = new Set<string>()
@@ -19,7 +20,7 @@ export function damageNotes(partitions: readonly PartitionPath[]): readonly stri
     if (isNew) roots.add(root)
     const damaged = [
       ...(isNew ? damagedRootFiles(fs, root) : []),
-      // Who reads a directory reports that it may not be listed.
+      // A directory that cannot be listed is reported by the code that reads its records.
       ...(denial === undefined ? sideFilesOf(partition).damaged : []),
     ]
     const notes = damaged.map(({ file, reason, isCorrupt }) => {

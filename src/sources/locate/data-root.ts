@@ -12,10 +12,12 @@ import { refuseVolume } from './below.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 
 /**
- * Throws InvalidArgumentError for a path that cannot be a log directory: a file, a volume with log directories further down, or the
- * directory of one partition, in which a broker would write its files between those of the log.
- * A path that does not exist is a new log directory, but not in another one.
- * @param isAdopting what a killed command has staged there is replaced
+ * Throws InvalidArgumentError for a path that cannot be used as a log directory: a file, a volume
+ * with log directories further down, or a partition directory, in which a broker would put its own
+ * files among the segments. A path that does not exist is accepted as a new log directory, unless
+ * it is inside another log directory.
+ * @param isAdopting whether the command is an adoption, which replaces the files that a killed
+ * command has staged in the directory
  */
 export function requireDataRoot(dir: string, fs: FileSystem, isAdopting = false): void {
   refuseNewStranger(fs, dir)

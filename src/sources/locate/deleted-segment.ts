@@ -1,3 +1,7 @@
+/**
+ * Lets a command read a `.log.deleted` file that the user has named, as if the broker had not
+ * deleted the segment.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import {
@@ -21,7 +25,11 @@ export function isDeletedSegment(found: ResolvedPath): boolean {
   return parsed?.kind === 'log' && parsed.suffix === DELETED_SUFFIX
 }
 
-/** The partition of a `.log.deleted` file as if it began with that segment. The later ones tell how its transactions have ended. */
+/**
+ * Returns the partition of a `.log.deleted` file as if its log began with that segment, and the
+ * segment's base offset. The later segments are included, because they have the markers of the
+ * segment's transactions.
+ */
 export function undeletedLog({ path, name, partition }: FilePath): {
   readonly partition: PartitionPath
   readonly segment: bigint
@@ -42,7 +50,11 @@ interface Offsets {
   readonly lastOffset: bigint
 }
 
-/** Shows deleted files under their former names. Compaction may have put other segments in the place of the first, and those are hidden. */
+/**
+ * Presents the `.deleted` files of a partition directory under their original names, from the named
+ * segment on. Compaction may have replaced that segment by others that cover the same offsets, and
+ * those are hidden.
+ */
 class UndeletedView extends RenamingFileSystem {
   readonly #dir: string
   readonly #first: Offsets

@@ -1,3 +1,7 @@
+/**
+ * Checks the directory that a writer such as `append` is told to write to. The directory may be
+ * named like a partition (`orders-0`), or be a freely named log (`events`), which no broker opens.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
@@ -23,10 +27,11 @@ import { follow } from './resolve-path.ts'
 import { refuseVolume } from './below.ts'
 
 /**
- * The absolute path of a partition directory to append to, which may not exist yet. Links are followed as by `resolvePath`.
+ * Returns the absolute path of a partition directory to append to, which may not exist yet.
+ * Symbolic links are followed as by `resolvePath`.
  *
- * Throws InvalidArgumentError for a path that cannot be a log, and for a link out of its data
- * root unless `followLinks` is set.
+ * Throws InvalidArgumentError for a path that cannot be a log, and for a link that leads out of its
+ * log directory unless `followLinks` is set.
  */
 export function destinationOf(
   path: string,
@@ -47,8 +52,9 @@ export function destinationOf(
 }
 
 /**
- * Throws InvalidArgumentError if the partitions of a new topic would lie inside a log, where no command would read them with it.
- * The last word of a shell's pattern becomes such a destination if the real one is forgotten.
+ * Throws InvalidArgumentError if the partitions of a new topic would be created inside an existing
+ * log, where no command would read them with that log. This happens if the user forgets the
+ * destination, so that the last match of a shell pattern is taken for it.
  */
 export function refuseTopicInLog(root: string, topic: string): void {
   const fs = diskFileSystem
@@ -56,7 +62,8 @@ export function refuseTopicInLog(root: string, topic: string): void {
   while (!fs.exists(dir) && dir !== dirname(dir)) dir = dirname(dir)
   if (!isFolder(fs, dir) || isDataRoot(fs, dir)) return
   const isPartition = isPartitionName(dir) && isNamedPartition(fs, dir)
-  // A user may be allowed to write to a directory without listing it, and that proves no log.
+  // A user may be allowed to write to a directory but not to list it. A directory that cannot be
+  // listed is not assumed to be a log.
   if (!isPartition && bestEffort(() => isLogFolder(fs, dir)) !== true) return
   const isRoot = dir === resolve(root)
   if (isRoot && fs.list(dir).some((name) => parsePartitionFolder(name)?.topic === topic)) return
@@ -67,9 +74,13 @@ export function refuseTopicInLog(root: string, topic: string): void {
   )
 }
 
-/** Why a writer does not take a directory that is not named like a partition. */
+/**
+ * Returns the reason why a writer refuses a directory that is not named like a partition, or
+ * undefined if it accepts the directory.
+ */
 function refusalOf(fs: FileSystem, path: string, dir: string): NameRefusal | undefined {
-  // These are an unset variable, standard input, an address and a URL.
+  // The pattern matches an empty string (an unset variable), `-` for standard input, `host:port`
+  // and a URL.
   if (/^(-?$|[\w.-]{2,}:(\d+$|\/\/))/.test(path))
     return {
       reason: 'does not name a directory',
@@ -86,9 +97,9 @@ function refusalOf(fs: FileSystem, path: string, dir: string): NameRefusal | und
 }
 
 /**
- * What a writer finds at a path that is not named like a partition: a log, segments that were only
- * copied there, or the place for a new log. Undefined for a path that it refuses, and for one that is
- * named like a partition.
+ * Classifies a destination that is not named like a partition: it has a `log`, only `segments` that
+ * were copied there, or no segments, so that the log would be `new`. Returns undefined for a path
+ * that a writer refuses, and for a path that is named like a partition.
  */
 export function freelyNamed(path: string): 'log' | 'segments' | 'new' | undefined {
   const fs = diskFileSystem
@@ -98,15 +109,21 @@ export function freelyNamed(path: string): 'log' | 'segments' | 'new' | undefine
   return isLogFolder(fs, dir) ? 'log' : 'segments'
 }
 
-/** The name of a partition that is closest to that of a directory. */
+/**
+ * Returns the valid `topic-partition` name that is closest to the name of a directory, or
+ * `orders-0` if there is none.
+ */
 export function partitionNameFor(dir: string): string {
   const name = basename(dir).replaceAll(/[^\w.-]/g, '_')
-  // A longer number is hardly a partition's.
+  // A number with more than four digits is unlikely to be a partition number.
   const [, topic = name, partition = '0'] = /^(.*?[^-_.\d])[-_.]*(\d{0,4})$/.exec(name) ?? []
   return isValidTopicName(topic) ? partitionFolderName(topic, Number(partition)) : 'orders-0'
 }
 
-/** Whether a path ends in topic-partition. */
+/**
+ * Whether the last part of a path is a valid `topic-partition` name without a suffix such as
+ * `-delete`.
+ */
 export function isPartitionName(path: string): boolean {
   const folder = parsePartitionFolder(basename(resolve(path)))
   return folder !== undefined && folder.suffix === undefined && isValidTopicName(folder.topic)

@@ -1,4 +1,9 @@
-/** Makes the omissions for records that a read needs of a bucket, or of files that it passes over. */
+/**
+ * Creates the omissions with the cause `elsewhere`. An omission is a part of the source that the
+ * answer lacks (sources/omission.ts). These omissions are for records that exist but are not read:
+ * they are in tiered storage that was not given, or in a file or directory that the command skips
+ * (sources/locate/passed-over.ts).
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -17,7 +22,9 @@ import { type PartitionPath, type ResolvedPath, shownOn } from './resolve-path.t
 import { partitionsAt, type Source } from './source.ts'
 import { findUnreadOffsets, holdsUnreadLog, unreadLogsIn } from './unread-records.ts'
 
-/** The records that are read of each partition; all by default. */
+/**
+ * The range of records that a command reads from each partition. All records are read by default.
+ */
 export interface ReadRange {
   readonly startAt?: bigint | 'earliest' | 'latest' | undefined
   readonly startTimestamp?: bigint | undefined
@@ -25,20 +32,32 @@ export interface ReadRange {
   readonly endTimestamp?: bigint | undefined
 }
 
-/** What a command reads of its source. */
+/** Describes which part of its source a command reads. */
 export interface Reading {
-  /** The partitions that are read; the chosen ones by default. */
+  /** The partitions that are read. The default is all partitions that the source has chosen. */
   readonly read?: readonly PartitionPath[]
-  /** Logs in the named directories that the command takes by itself. */
+  /**
+   * Additional logs in the named directories that the command finds and reads on its own, and that
+   * therefore do not count as skipped.
+   */
   readonly taken?: readonly PartitionPath[]
   readonly range?: ReadRange | undefined
-  /** How the user tells the command that the part will do. It ends the hint. */
+  /**
+   * The last part of the hint, which says how the user can accept a partial answer. The default
+   * proposes `--skip-damaged`.
+   */
   readonly otherwise?: string
-  /** The command takes the topic and the partition of each log from its name. */
+  /**
+   * Whether the command takes the topic and the partition number of each log from the name of its
+   * directory.
+   */
   readonly needsPartitionNames?: boolean
 }
 
-/** The omissions of a range of one partition, for a reader that learns its range only after the survey. */
+/**
+ * Returns the omissions within a range of one partition, for a reader that learns its range only
+ * after the source was surveyed (sources/locate/survey.ts).
+ */
 export function omissionsInRange(
   source: Source,
   partition: PartitionPath,
@@ -50,7 +69,10 @@ export function omissionsInRange(
   return [...remoteOmissions([partition], { range }), ...unreadOmissions(source, unread, {})]
 }
 
-/** What is passed over, and has records of the answer. A directory that is not named like a partition is of no chosen topic. */
+/**
+ * Returns the skipped files and directories that have records which belong in the answer. A
+ * directory that is not named like a partition counts only if no topic is chosen.
+ */
 export function unreadIn(
   source: Source,
   { read, taken = [], range = {} }: Reading,
@@ -66,7 +88,8 @@ export function unreadIn(
     const { path, kind, around } = each
     if (around !== undefined) return dirs.has(around.dir) && isInRange(each, range)
     const partition = kind === 'unreadable' ? parsePartitionFolder(basename(path)) : undefined
-    // The metadata log tells more of a partition that it knows.
+    // A partition that the metadata log knows is reported as an absent partition instead, with more
+    // detail.
     if (partition !== undefined && roots.some(({ node }) => node.absenceOf(partition))) return false
     const isChosen = partition === undefined ? topics === undefined : chooses(partition)
     return (
@@ -87,6 +110,10 @@ function isInRange(
   return startsBefore(file.around, to, startTimestamp)
 }
 
+/**
+ * Returns one omission for all the skipped entries in `unread`, with a hint for the first of them.
+ * Returns none if `unread` is empty.
+ */
 export function unreadOmissions(
   source: Source,
   unread: readonly PassedOver[],
@@ -105,7 +132,10 @@ export function unreadOmissions(
   return elsewhere(passedOverNotes(fs, unread, command), hint, options, shownOn(fs, path))
 }
 
-/** How a command gets the records from an offset on, which are in a file that it has passed over in a partition. */
+/**
+ * Words the hint on how to read the records from the offset `from` on, which are in a skipped file
+ * of a partition directory.
+ */
 function segmentHint(around: PartitionPath, from: bigint): string {
   if (isRepairBackup(around))
     return `"kafkats copy ${shellQuoted(around.shown)} TOPIC-0" makes a partition of all records in this backup`
@@ -115,7 +145,7 @@ function segmentHint(around: PartitionPath, from: bigint): string {
     : gunzipHint(around.shown, gzipped)
 }
 
-/** How a command gets the logs of a directory that it has passed over. */
+/** Words the hint on how to read the logs in a skipped directory. */
 function directoryHint(
   { fs, named }: Source,
   { path, kind }: PassedOver,
@@ -131,7 +161,10 @@ function directoryHint(
   return `choose with --topic, or rename ${misnamed.shown} to TOPIC-0 with the name of a new topic${isInRoot ? '' : ', and name it too'}`
 }
 
-/** The omission of the offsets in a range that are only in a bucket which was not given; none if there are no such offsets. */
+/**
+ * Returns one omission for the offsets in the range that are only in tiered storage, whose bucket
+ * was not given. Returns none if there are no such offsets.
+ */
 export function remoteOmissions(
   partitions: readonly PartitionPath[],
   options: Reading,
@@ -140,7 +173,11 @@ export function remoteOmissions(
   return elsewhere(remoteNotes(tiered, 'are left out'), REMOTE_HINT, options)
 }
 
-/** A reader itself refuses to start at an offset that is not on the disk. */
+/**
+ * Whether the range begins before the first local offset of a tiered partition. An explicit start
+ * offset is not checked here, because the reader itself refuses to start at an offset that is not
+ * on the disk.
+ */
 function needsRemote(
   partition: PartitionPath,
   { startAt = 'earliest', startTimestamp }: ReadRange,
@@ -148,12 +185,16 @@ function needsRemote(
   if (startAt !== 'earliest') return false
   const { origin, node, dir, logNames } = partition
   const tiering = remoteOffsetsOf(node, dir, offsetOfFileName(logNames[0] ?? ''))
-  // What a given bucket lacks is reported as damage where its segments are joined.
+  // If the bucket was given, the offsets that it lacks are reported as damage when its segments are
+  // joined to the local ones.
   if (tiering === undefined || origin.remotePart !== undefined) return false
   return startsBefore(partition, tiering.localLogStartOffset, startTimestamp)
 }
 
-/** Whether a read from a time on begins before the record at an offset. */
+/**
+ * Whether a read from `timestamp` on begins before the record at `startOffset`. Without a
+ * timestamp, the read begins at the log start, and the result is true.
+ */
 function startsBefore(
   { fs, dir }: PartitionPath,
   startOffset: bigint,
@@ -164,7 +205,10 @@ function startsBefore(
   return first === undefined || timestamp < first.timestamp
 }
 
-/** One omission for all sentences; none without a sentence. */
+/**
+ * Combines the sentences in `texts` into one omission with the cause `elsewhere`. Returns none if
+ * there are no sentences.
+ */
 export function elsewhere(
   texts: readonly string[],
   hint: string,
@@ -184,7 +228,10 @@ export function elsewhere(
   ]
 }
 
-/** A segment that is named by itself lacks nothing. */
+/**
+ * Returns the partitions that are named as a whole. Files are left out, because a segment that is
+ * named by itself lacks nothing.
+ */
 export function wholeIn(named: readonly ResolvedPath[]): readonly PartitionPath[] {
   return named.filter(({ kind }) => kind !== 'file').flatMap(partitionsAt)
 }

@@ -1,4 +1,7 @@
-/** Tells which of Kafka's files a renamed one is, from what is left of its name and from its bytes. */
+/**
+ * Identifies which of Kafka's files a renamed file or a stream is, from the remains of its name and
+ * from its bytes. Throughout this file, `head` is the first bytes of the file.
+ */
 import { extname } from 'node:path'
 import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 import { NotAPartitionError } from '../../base/errors.ts'
@@ -27,20 +30,24 @@ export const SEGMENT_SUFFIXES = ['.log', '.index', '.timeindex', '.txnindex'] as
 export type SegmentSuffix = (typeof SEGMENT_SUFFIXES)[number]
 export type Suffix = SegmentSuffix | '.snapshot' | '.checkpoint'
 
+/** The size of one entry in each kind of index. */
 export const ENTRY_BYTES: Readonly<Partial<Record<Suffix, number>>> = {
   '.index': OFFSET_INDEX_ENTRY_BYTES,
   '.timeindex': TIME_INDEX_ENTRY_BYTES,
   '.txnindex': ABORTED_TXN_BYTES,
 }
 
-/** The beginning of a path that is named like an archive that kafkats does not read. */
+/** Matches a path up to the end of the name of an archive whose format kafkats does not read. */
 export const OTHER_ARCHIVE = /^.*?\.(?:tar\.(?:xz|zst|bz2|lz4)|txz|tzst|tbz2?|7z|rar)(?=$|[/\\])/is
 
 const LAST_SUFFIX = /^(.*)(\.(?:log|index|timeindex|txnindex|snapshot|checkpoint))(?![a-z])(.*)$/s
 const SCANNED_BYTES = 64 * 1024
 const ANY_OFFSET = { first: 0n, last: MAX_INT64 }
 
-/** The four checkpoints of offsets have one format, so any of their names will do. */
+/**
+ * The patterns that identify Kafka's text files by their contents, keyed by the file's name. The
+ * four offset checkpoints have the same format, so one name stands for all of them.
+ */
 const TEXT_FILES: Readonly<Record<string, RegExp>> = {
   [LEADER_EPOCH_CHECKPOINT_NAME]: /^0\r?\n\d+\r?\n(?:\d+ \d+\r?\n|$)/,
   [REPLICATION_OFFSET_CHECKPOINT_NAME]: /^0\r?\n\d+\r?\n\S+ \d+ \d+\r?\n/,
@@ -48,7 +55,7 @@ const TEXT_FILES: Readonly<Record<string, RegExp>> = {
   [META_PROPERTIES_NAME]: /^(?=[^]*cluster\.id=)(?:(?:#|(?:version|[a-z]+\.id)=).*\r?\n)+$/,
 }
 
-/** The first bytes of compressed files, by the program that unpacks them. */
+/** The magic bytes of compressed files in hex, keyed by the program that decompresses them. */
 const PACKERS: Readonly<Record<string, string>> = {
   gzip: '1f8b08',
   zstd: '28b52ffd',
@@ -57,7 +64,10 @@ const PACKERS: Readonly<Record<string, string>> = {
   lz4: '04224d18',
 }
 
-/** Splits `a.log.bak` into `a`, `.log` and `.bak`. A name without a suffix of Kafka's loses its own. */
+/**
+ * Splits a name around its last Kafka suffix, such as `a.log.bak` into `a`, `.log` and `.bak`. If
+ * there is no such suffix, the stem is the name without its extension.
+ */
 export function splitName(name: string): {
   readonly stem: string
   readonly suffix: Suffix | undefined
@@ -67,12 +77,18 @@ export function splitName(name: string): {
   return { stem, suffix: suffix as Suffix | undefined, rest }
 }
 
-/** Every batch has a zero byte in its header. */
+/**
+ * Whether the bytes look like text. A segment never does, because every batch has a zero byte in
+ * its header.
+ */
 export function isText(head: Buffer): boolean {
   return head.length > 0 && head.every((byte) => byte >= 0x07)
 }
 
-/** The name of a file that has no offset in it, such as `leader-epoch-checkpoint`. */
+/**
+ * Returns Kafka's name for a file whose name has no offset, such as `leader-epoch-checkpoint`,
+ * judging by the present name or the contents. Returns undefined for any other file.
+ */
 export function findFixedName(name: string, head: Buffer): string | undefined {
   if (head.length > 0 && !isText(head)) return undefined
   const text = head.toString('latin1')
@@ -82,12 +98,15 @@ export function findFixedName(name: string, head: Buffer): string | undefined {
   )
 }
 
-/** Undefined for a file that is not Kafka's. A damaged file is believed to be what its name says. */
+/**
+ * Returns the suffix that Kafka would give a file, or undefined if the file is not one of Kafka's.
+ * A damaged file is assumed to be what its name says.
+ */
 export function findSuffix(name: string, file: OpenFile, head: Buffer): Suffix | undefined {
   const { stem, suffix } = splitName(name)
   if (packerOf(head) !== undefined) return undefined
   if (isText(head)) return /^\d{20}/.test(stem) ? suffix : undefined
-  // Only the name speaks for or against an empty file.
+  // An empty file can be judged only by its name.
   if (head.length === 0) return suffix ?? (['', '.gz'].includes(extname(name)) ? '.log' : undefined)
   if (suffix === '.log' || suffix === '.checkpoint') return suffix
   using walk = walkFromAnyOffset(file, 'checked')
@@ -96,7 +115,8 @@ export function findSuffix(name: string, file: OpenFile, head: Buffer): Suffix |
     return ifIntact(() => isSnapshotHeader(first.batch)) === true ? '.checkpoint' : '.log'
   if (suffix !== undefined) return suffix
   if (first?.kind === 'unreadable' && first.next === 'batch') return '.log'
-  // A batch at offset 0 begins with zeros, up to the last byte of its size.
+  // A file of only zeros is unknown. A shorter one may be a truncated batch at offset 0, which
+  // begins with zeros up to the last byte of its length field.
   if (head.length >= LOG_OVERHEAD_BYTES && isOnlyZeros(file)) return undefined
   const isCutHeader = head.length < RECORD_BATCH_OVERHEAD && head[0] === 0
   const isLog =
@@ -114,12 +134,18 @@ function isOnlyZeros(file: OpenFile): boolean {
   return true
 }
 
-/** A walk over a log whose base offset is not known. Close it. */
+/**
+ * Starts a walk over the batches of a segment whose base offset is not known. The caller must close
+ * it.
+ */
 export function walkFromAnyOffset(file: OpenFile, read: LogWalkOptions['read']): LogWalk {
   return new LogWalk(file, { read, bounds: () => ANY_OFFSET })
 }
 
-/** Says what a file is for which no suffix was found. */
+/**
+ * Creates the error for a file for which {@link findSuffix} found no suffix. The message says what
+ * the file is instead.
+ */
 export function foreignFileError(file: string, head: Buffer): NotAPartitionError {
   const packer = packerOf(head)
   if (packer !== undefined) {
@@ -141,19 +167,28 @@ export function foreignFileError(file: string, head: Buffer): NotAPartitionError
   })
 }
 
-/** The program that unpacks a file with these first bytes. */
+/**
+ * Returns the name of the program that decompresses a file with these first bytes, or undefined if
+ * the file is not compressed.
+ */
 export function packerOf(head: Buffer): string | undefined {
   const hex = head.toString('hex', 0, 8)
   return Object.entries(PACKERS).find(([, magic]) => hex.startsWith(magic))?.[0]
 }
 
 const SNAPSHOT_HEADER_BYTES = 10
-/** If the size does not speak for an index, more entries have to. */
+/**
+ * The number of rising entries that identify an index whose size is not a multiple of the entry
+ * size. With a fitting size, one entry is enough.
+ */
 const MIN_ENTRIES_IF_CUT = 3
-/** Times in milliseconds from 1973 to 2286. */
+/** The range of plausible timestamps in milliseconds, from 1973 to 2286. */
 const TIMES = { first: 10n ** 11n, last: 10n ** 13n }
 
-/** Indexes have no magic number, but their entries rise. */
+/**
+ * Recognizes an index or a producer snapshot by its bytes. Indexes have no magic number, but the
+ * fields of their entries increase strictly.
+ */
 function suffixOfEntries(head: Buffer, size: number): Suffix | undefined {
   const rise = (
     entryBytes: number,
@@ -183,7 +218,10 @@ function suffixOfEntries(head: Buffer, size: number): Suffix | undefined {
     : undefined
 }
 
-/** The whole entries of an index, without the zeros that a broker has preallocated. */
+/**
+ * Returns the complete entries at the start of an index, up to the zeros that a broker has
+ * preallocated.
+ */
 export function entriesIn(head: Buffer, entryBytes: number): Buffer[] {
   const entries: Buffer[] = []
   for (let at = 0; at + entryBytes <= head.length; at += entryBytes) {

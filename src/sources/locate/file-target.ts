@@ -1,3 +1,7 @@
+/**
+ * Decides from a file's name whether the `dump` command can print it, and in which format it is
+ * read.
+ */
 import { basename, join } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
@@ -18,17 +22,20 @@ import {
 import { type FilePath, shownOn } from './resolve-path.ts'
 import { BOOTSTRAP_NAME } from '../../internal-topics/metadata/log.ts'
 
-/** `properties` are files of names and values: `meta.properties`, `quorum-state`, `.kafka_cleanshutdown`. */
+/**
+ * The format of a file. `properties` stands for the files of names and values: `meta.properties`,
+ * `quorum-state` and `.kafka_cleanshutdown`.
+ */
 export type DumpKind = PartitionFileKind | 'offset-checkpoint' | 'properties'
 
 /** A file that can be dumped. */
 export interface DumpTarget {
-  /** As given. */
+  /** The path as it was given. */
   readonly path: string
-  /** Last part of the path. */
+  /** The last part of the path. */
   readonly name: string
   readonly kind: DumpKind
-  /** The offset in the name, undefined if it has none. */
+  /** The offset in the file's name, or undefined if the name has none. */
   readonly baseOffset: bigint | undefined
 }
 
@@ -60,8 +67,9 @@ const KIND_OF_TYPE: Readonly<Record<string, DumpKind>> = {
 }
 
 /**
- * What a file is by its name, which may be less strict than those Kafka writes: `copy-of.log` is a log, and
- * `bootstrap.checkpoint` a KRaft snapshot. Undefined for any other name.
+ * Identifies a file by its name, which may be less strict than the names that Kafka writes:
+ * `copy-of.log` is a log, and `bootstrap.checkpoint` is a KRaft snapshot. Returns undefined for any
+ * other name.
  */
 export function dumpTarget(path: string): DumpTarget | undefined {
   const name = basename(path)
@@ -76,7 +84,7 @@ export function dumpTarget(path: string): DumpTarget | undefined {
   return kind === undefined ? undefined : { path, name, kind, baseOffset: offsetOfFileName(name) }
 }
 
-/** Throws NotAPartitionError for a file that cannot be dumped. */
+/** Like {@link dumpTarget}, but throws NotAPartitionError for a file that cannot be dumped. */
 export function needDumpTarget({ shown }: FilePath): DumpTarget {
   const target = dumpTarget(shown)
   if (target !== undefined) return target

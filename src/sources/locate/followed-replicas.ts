@@ -1,3 +1,8 @@
+/**
+ * Supports `read --follow` on the log directories of a running cluster. The reader follows one
+ * replica of a partition, which may fall behind, be truncated or disappear. This file compares it
+ * with the other replicas, and says when to switch.
+ */
 import { join } from 'node:path'
 import { lowest } from '../../base/collections/highest.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
@@ -8,18 +13,30 @@ import { extentOf, type ReplicaExtent } from './replica-extent.ts'
 import { ranked } from './replicas.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 
-/** The replicas are compared at this interval. A follower in good health copies a batch in far less time. */
+/**
+ * The interval at which the replicas are compared. A healthy follower copies a batch in far less
+ * time.
+ */
 const COMPARE_MS = 1000
-/** Each broker writes its high watermarks every 5 s, and not at the same moment as the others. */
+/**
+ * The time for which a replica's checkpointed high watermark may lag behind another's. Each broker
+ * writes its high watermarks every 5 s, and not at the same moment as the others.
+ */
 const CHECKPOINT_LAG_MS = 10_000
 
-/** How far a log reaches. The epoch counts first, because a leader that was cut off may have the longest log. */
+/**
+ * The leader epoch and the offset at which a log ends. The epoch is compared first, because a
+ * leader that was cut off may have the longest log.
+ */
 export interface Reach {
   readonly epoch: number
   readonly offset: bigint
 }
 
-/** What a reader has read, and where. */
+/**
+ * The position that a reader has reached, with the directory and the topic id of the replica that
+ * it is reading.
+ */
 export interface ReadSoFar extends Reach {
   readonly dir: string
   readonly topicId: string | undefined
@@ -35,17 +52,26 @@ export class FollowedReplicas {
   readonly #cluster: ClusterPaths
   readonly #name: string
   readonly #isCommitted: boolean
-  /** By directory. A log is read again only if its last segment has changed. */
+  /**
+   * The most recent result for each replica, keyed by its directory. A replica is read again only
+   * if `state` differs, which describes its first and last segment and its high watermark.
+   */
   readonly #seen = new Map<string, { readonly state: string; readonly replica: SeenReplica }>()
   readonly #seenIds = new Set<string | undefined>()
-  /** The ids that were seen when the reader came to its topic. Any other is that of a newer topic. */
+  /**
+   * The topic ids that had been seen when the reader arrived at its current topic id. Any other id
+   * belongs to a newer topic of the same name.
+   */
   #formerIds: ReadonlySet<string | undefined> = new Set()
   #topicId: string | undefined
   #comparedAtMs = performance.now()
-  /** Where another replica was when it was first found ahead. */
+  /**
+   * The end of the replica that was found ahead of the reader's, and the time at which that was
+   * noticed. Undefined if no replica was ahead.
+   */
   #lead: (Reach & { readonly atMs: number }) | undefined
 
-  /** @param isCommitted the reader stops at the high watermark in the checkpoint */
+  /** @param isCommitted whether the reader stops at the checkpointed high watermark */
   constructor(cluster: ClusterPaths, { name, topic }: PartitionPath, isCommitted: boolean) {
     this.#cluster = cluster
     this.#name = name
@@ -54,11 +80,16 @@ export class FollowedReplicas {
     for (const { topicId } of found?.replicas ?? []) this.#seenIds.add(topicId)
   }
 
+  /** Whether it is time to call {@link findAhead} again. */
   get isDue(): boolean {
     return performance.now() >= this.#comparedAtMs + COMPARE_MS
   }
 
-  /** A replica that has stayed ahead of the reader's, or one of a newer topic. */
+  /**
+   * Returns the replica to switch to, or undefined to stay. The reader switches to a newer topic of
+   * the same name at once. It switches to a replica that is ahead only if its own replica has not
+   * reached the point at which the other was in an earlier comparison.
+   */
   findAhead(read: ReadSoFar): PartitionPath | undefined {
     const atMs = (this.#comparedAtMs = performance.now())
     const reachOf = this.#isCommitted ? committedEndOf : logEndOf
@@ -76,7 +107,11 @@ export class FollowedReplicas {
     return undefined
   }
 
-  /** For a reader whose replica is gone or truncated: a better one, if that is not behind what was read. */
+  /**
+   * Returns a replacement for a replica that is gone or was truncated: a replica of a newer topic,
+   * or a better replica that is not behind the reader's position. Returns undefined if there is
+   * none.
+   */
   findSubstitute(read: ReadSoFar): PartitionPath | undefined {
     const { best, newer } = this.#compare(read, logEndOf)
     return (newer ?? best)?.path
@@ -102,7 +137,8 @@ export class FollowedReplicas {
         (own === undefined || isAhead(reachOf(each), reachOf(own))),
     )
     const [best] = ranked(ahead, [
-      // Retention may have removed the next records from some of them.
+      // Retention may have removed the reader's next records from some replicas, so those rank
+      // last.
       (each) => each.logStartOffset <= read.offset,
       (each) => each.lastEpoch,
       (each) => reachOf(each).offset,
@@ -119,7 +155,7 @@ export class FollowedReplicas {
     const last = logNames.at(-1)
     const stat = last === undefined ? undefined : fs.stat(join(dir, last))
     if (stat === undefined) return undefined
-    // The checkpoint is read before the log, so that it is never the newer one.
+    // The checkpoint is read before the log, so that it is never newer than the log.
     const highWatermark = rootStateOf(path)?.highWatermark
     const state = [logNames[0], last, stat.inode, stat.size, stat.mtimeMs, highWatermark].join()
     const seen = this.#seen.get(dir)

@@ -1,3 +1,8 @@
+/**
+ * Keeps commands from creating a directory that would stop a broker from starting: a directory in a
+ * log directory that is not a partition, or a second directory for a partition that lives
+ * elsewhere.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
@@ -11,11 +16,11 @@ import { whereaboutsText } from '../../internal-topics/placement/notes.ts'
 import { nodeAround } from './resolve-path.ts'
 
 /**
- * Refuses a directory in a log directory: brokers refuse to start when the log directory holds a directory that is not a partition. Inside
- * a partition directory it is allowed.
+ * Throws InvalidArgumentError if `dir` is a log directory or lies in one, because brokers refuse to
+ * start when a log directory contains a directory that is not a partition. A partition directory
+ * and anything inside it are allowed.
  *
- * @param option the flag that named the directory, for the hint; none if it was an argument
- * Throws InvalidArgumentError.
+ * @param option the flag that named the directory, for the hint. Undefined if it was an argument.
  */
 export function refuseStrangerInDataRoot(fs: FileSystem, folder: string, option?: string): void {
   for (let path = resolve(folder); ; path = dirname(path)) {
@@ -35,7 +40,11 @@ export function refuseStrangerInDataRoot(fs: FileSystem, folder: string, option?
   }
 }
 
-/** The same for a directory that a command creates if it is missing. It also refuses a partition that lives elsewhere. */
+/**
+ * Like {@link refuseForeignDir}, for a directory that the command creates if it is missing. An
+ * existing directory is accepted. A new partition directory is also refused if the metadata log
+ * places that partition elsewhere.
+ */
 export function refuseNewStranger(
   fs: FileSystem,
   folder: string,
@@ -47,7 +56,11 @@ export function refuseNewStranger(
   refuseSecondDirectory(fs, folder, nodes)
 }
 
-/** Kafka does not start with a partition in two log directories, and sets aside one that belongs on other brokers. */
+/**
+ * Throws InvalidArgumentError if the metadata log places the partition on another disk or broker.
+ * Kafka does not start with a partition in two log directories, and renames a partition that
+ * belongs on other brokers to `-stray`.
+ */
 function refuseSecondDirectory(
   fs: FileSystem,
   folder: string,

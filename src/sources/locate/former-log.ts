@@ -1,3 +1,9 @@
+/**
+ * The expected log of a partition: the offsets and segments that the log should have according to
+ * its side files, which are the indexes, producer snapshots, leader epochs and checkpoints.
+ * Comparing it with the `.log` files that exist shows which offsets are lost
+ * (sources/losses/missing-offsets.ts), and what a repair has to restore.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
@@ -31,12 +37,12 @@ import {
 import { unlisted } from '../scan/partition-listing.ts'
 import type { PartitionDir } from './log-place.ts'
 
-/** What the indexes of a segment say of its log. */
+/** The contents of a segment according to its offset index and its time index. */
 export interface FormerSegment {
   readonly entries: readonly OffsetPosition[]
-  /** The last entry of the time index. */
+  /** The last entry of the time index, or undefined if it has none. */
   readonly newest: TimestampOffset | undefined
-  /** The offset after the last one that they name; the base offset if they name none. */
+  /** The offset after the last one that the indexes name, or the base offset if they name none. */
   readonly endOffset: bigint
 }
 
@@ -51,35 +57,61 @@ type EntryReader = <E extends { readonly offset: bigint }>(
   keyOf: (entry: E) => number | bigint,
 ) => E[]
 
-/** What the files beside a log say that it held before it was damaged. Only their names and the checkpoints are read at once. */
+/**
+ * The contents of a log before any damage, according to its side files. The constructor reads only
+ * the file names and the checkpoints. Indexes and leader epochs are read on demand.
+ */
 export class FormerLog {
-  /** It shows the segments of a finished compaction under their final names. */
+  /**
+   * The file system in which the `.swap` segments of a finished compaction appear under their final
+   * names.
+   */
   readonly fs: FileSystem
-  /** It shows the files under the names that they have. */
+  /** The file system in which all files have their stored names. */
   readonly storedFs: FileSystem
   readonly dir: string
-  /** The entries of the directory. */
+  /** The entries of the partition directory, as `fs` lists them. */
   readonly names: readonly string[]
+  /**
+   * The partition's entries in the checkpoints of its log directory. Undefined outside a log
+   * directory.
+   */
   readonly root: RootState | undefined
-  /** Offsets below it were deleted on purpose. */
+  /** The offset below which records were deleted on purpose. */
   readonly logStartOffset: bigint
-  /** The base offsets of the segments that are there, rising. */
+  /** The base offsets of the segments that have a `.log` file, in ascending order. */
   readonly bases: readonly bigint[]
-  /** The base offsets of segments that have an offset index and no log, rising. */
+  /**
+   * The base offsets of the segments that have an offset index but no `.log` file, in ascending
+   * order.
+   */
   readonly lostBases: readonly bigint[]
-  /** Offsets at which a segment began or the log was closed, rising. */
+  /**
+   * The offsets of the producer snapshots, in ascending order. At each of them a segment began or
+   * the log was closed.
+   */
   readonly snapshots: readonly bigint[]
-  /** The base offsets of the logs that a cleaner is writing, is putting in place, or has replaced. Retention deletes logs too. */
+  /**
+   * The base offsets of the `.log.cleaned`, `.log.swap` and `.log.deleted` files, which the cleaner
+   * is writing, is putting in place, or has replaced. Retention creates `.log.deleted` files too.
+   */
   readonly cleanerLogs: Readonly<Record<'cleaned' | 'swapped' | 'deleted', readonly bigint[]>>
   readonly #cleanedTo: () => bigint | undefined
   readonly #readCleanedTo: () => bigint | undefined
-  /** The partition's own files show that the cleaner has reached this offset. */
+  /**
+   * The offset that the cleaner has reached according to the files in the partition directory
+   * itself.
+   */
   readonly #markedBelow: bigint
   #epochs: readonly EpochEntry[] | undefined
   #largestBytes: number | undefined
   #last: { readonly base: bigint; readonly segment: FormerSegment } | undefined
 
-  /** @param checkpoints `last-read` takes the view that the node has, and the listing if `fs` is one, for a first look at each partition */
+  /**
+   * @param checkpoints `current` checks the disk for newer checkpoints and lists the directory
+   * again. `last-read` reuses the checkpoints that the node has already read, and the cached
+   * listing of `log.fs`, for a cheap first look at each partition.
+   */
   constructor(log: PartitionDir, checkpoints: 'current' | 'last-read' = 'current') {
     const current = unlisted(log.fs)
     const fs = checkpoints === 'current' ? current : log.fs
@@ -111,7 +143,8 @@ export class FormerLog {
     const deleted = offsetsOfFiles(names, DELETED_SUFFIX)
     const known = new Set([...this.bases, ...deleted])
     const [firstBase = 0n] = this.bases
-    // Retention renames a segment's files first, and a crash may come before any other file tells of it.
+    // Retention first renames a segment's files to `.deleted`, and a crash may come before any
+    // other file records the new log start.
     const retainedFrom = deleted.some((base) => base < firstBase) ? firstBase : 0n
     this.logStartOffset = highest(retainedFrom, stored.logStartOffset, keptStartOffset)
     this.lostBases = offsetsOfFiles(names, OFFSET_INDEX_SUFFIX).filter((base) => !known.has(base))
@@ -123,17 +156,26 @@ export class FormerLog {
     }
   }
 
-  /** The cleaner's checkpoint. A failed read of it is thrown only here, because a log without gaps does not need it. */
+  /**
+   * The partition's offset in `cleaner-offset-checkpoint`, or undefined if it has none. A failed
+   * read of that file is thrown only here, because a log without gaps does not need it.
+   */
   get cleanedTo(): bigint | undefined {
     return this.#cleanedTo()
   }
 
-  /** The cleaner may have removed offsets below it. Unlike a checkpoint, it says nothing of those above. */
+  /**
+   * The offset below which the cleaner may have removed records. Unlike the checkpoint, it does not
+   * prove that the offsets above it are uncompacted.
+   */
   get compactedBelow(): bigint {
     return highest(this.#markedBelow, this.cleanedTo)
   }
 
-  /** Whether the cleaner's checkpoint has reached an offset by now. A pass may have ended since the node's checkpoints were read. */
+  /**
+   * Reads the cleaner's checkpoint again, and returns whether it has reached `offset`. A running
+   * cleaner may have finished since the node's checkpoints were read.
+   */
   isCleanedByNow(offset: bigint): boolean {
     return this.root !== undefined && (this.#readCleanedTo() ?? 0n) >= offset
   }
@@ -142,7 +184,7 @@ export class FormerLog {
     return (this.#epochs ??= knownEpochs(this.fs, this.dir))
   }
 
-  /** The size of the largest segment. */
+  /** The size of the largest `.log` file in bytes. */
   get largestBytes(): number {
     return (this.#largestBytes ??= this.bases.reduce(
       (most, base) => Math.max(most, this.fs.stat(join(this.dir, logFileName(base)))?.size ?? 0),
@@ -155,7 +197,10 @@ export class FormerLog {
     return this.#last.segment
   }
 
-  /** The `endOffset` of {@link segment} if it is above an offset. Otherwise only the last entries are read. */
+  /**
+   * Returns the `endOffset` of {@link segment} if it is above `offset`, and otherwise undefined. In
+   * the second case, usually only the last entries of the indexes are read.
+   */
   indexedBeyond(base: bigint, offset: bigint): bigint | undefined {
     if (this.#read(base, lastEntry).endOffset <= offset) return undefined
     const { endOffset } = this.segment(base)
@@ -178,7 +223,10 @@ export class FormerLog {
   }
 }
 
-/** An index that is absent or damaged proves nothing, and gives no entries. */
+/**
+ * Opens an index, reads entries from it and closes it. An index that is absent or damaged proves
+ * nothing, and gives no entries.
+ */
 function withIndex<E>(open: () => Index<E>, read: (index: Index<E>) => E[]): E[] {
   const index = ifIntact(open)
   try {
@@ -188,7 +236,10 @@ function withIndex<E>(open: () => Index<E>, read: (index: Index<E>) => E[]): E[]
   }
 }
 
-/** The entries of an index up to its preallocated zeros; none if they are out of order. */
+/**
+ * Reads the entries of an index up to its preallocated zeros. Returns none if they are out of
+ * order.
+ */
 const risingEntries: EntryReader = (index, keyOf) => {
   const entries: ReturnType<typeof index.entry>[] = []
   for (let n = 0; n < index.entries; n++) {
@@ -200,7 +251,10 @@ const risingEntries: EntryReader = (index, keyOf) => {
   return entries
 }
 
-/** The search doubles its step from the start, so that it reads no more of the preallocated zeros than there are entries. */
+/**
+ * Reads only the last used entry of an index. The search doubles its step from the start, so that
+ * it reads no further into the preallocated zeros than there are entries.
+ */
 const lastEntry: EntryReader = (index, keyOf) => {
   const isUsed = (n: number): boolean => n < index.entries && keyOf(index.entry(n)) > 0
   let bound = 1

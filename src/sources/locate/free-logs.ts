@@ -1,4 +1,9 @@
-/** Tells the logs of a directory that are not named like partitions from the spare copies of its other logs. */
+/**
+ * Finds the freely named logs in a directory. A freely named log is a log whose directory is not
+ * named `topic-partition`, such as `events`. Such a directory may also be a spare copy of another
+ * log, such as `orders-0.bak`, and spare copies are left out so that their records are not read
+ * twice.
+ */
 import { join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
@@ -17,11 +22,13 @@ import {
   sideFilesOf,
 } from './resolve-path.ts'
 
+/** The identity of a batch, by which it is recognized in another log. */
 type Mark = Pick<Batch, 'lastOffset' | 'crc'>
 
 /**
- * Takes a directory that has only freely named logs for a directory of partitions that has none yet.
- * @param error why the path did not resolve. It is thrown again for any other directory.
+ * Resolves a directory that has only freely named logs as a log directory without partitions.
+ * @param error the error with which resolving the path has failed. It is rethrown for any other
+ * kind of directory.
  */
 export function asDirectoryOfLogs(
   error: unknown,
@@ -39,7 +46,10 @@ export function asDirectoryOfLogs(
   return { kind: 'data-root', dir, shown, partitions: [], otherNames, node: nodes(dir) }
 }
 
-/** The freely named logs in a directory, without spare copies and those that are named by themselves. */
+/**
+ * Returns the freely named logs in a log directory, except spare copies, backups of repairs, and
+ * logs that the user has also named directly.
+ */
 export function freeLogsOf(
   root: DataRootPath,
   named: readonly ResolvedPath[],
@@ -55,8 +65,10 @@ export function freeLogsOf(
 }
 
 /**
- * Leaves out each log that is a copy of an original or of another one. A log that is named after another needs only its topic id or
- * one of its batches for that, because the original may have changed since. Any other must have both its ends in the original.
+ * Returns `logs` without those that are copies of one of `originals` or of another of `logs`. If a
+ * log's name contains the other's name, a common topic id or a common first or last batch proves
+ * the copy, because the original may have changed since. Otherwise both the first and the last
+ * batch must be in the original.
  */
 export function withoutSpares(
   logs: readonly PartitionPath[],
@@ -80,7 +92,7 @@ export function withoutSpares(
     const namesakes = all.filter(({ name }) => log.name.includes(name))
     const first = firstOf(log)
     const twins = first === undefined ? [] : (byStart.get(first.crc) ?? [])
-    // Of two logs that are copies of each other, only a name can tell the original.
+    // If two logs are copies of each other, only their names can show which is the original.
     const isOriginal = (of: PartitionPath): boolean =>
       originals.includes(of) ||
       (log.name !== of.name && log.name.includes(of.name)) ||
@@ -89,7 +101,10 @@ export function withoutSpares(
   })
 }
 
-/** The first batch that reaches an offset, in the segment that would have it. Throws StorageIoError. */
+/**
+ * Returns the first batch whose last offset is at least `offset`, in the segment that would contain
+ * that offset. Returns undefined if the segment has no such batch. Throws StorageIoError.
+ */
 export function findBatch({ fs, dir, logNames }: PartitionPath, offset: bigint): Mark | undefined {
   const name = logNames.findLast((each) => (offsetOfFileName(each) ?? 0n) <= offset)
   for (const { lastOffset, crc } of name === undefined ? [] : believedHeaders(fs, join(dir, name)))

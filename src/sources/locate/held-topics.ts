@@ -1,3 +1,7 @@
+/**
+ * Keeps the partitions of a topic readable while a running broker may delete it. To pin a file is
+ * to keep it open, so that it can still be read after its deletion (sources/scan/held-files.ts).
+ */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
@@ -11,7 +15,9 @@ import {
 } from './live-partition.ts'
 import type { PartitionPath } from './resolve-path.ts'
 
-/** Names the files that a read needs of a partition, the most important ones first. */
+/**
+ * Returns the names of the files of a partition that a read needs, the most important ones first.
+ */
 export type NeededFiles = (listed: ListedPartition) => readonly string[]
 
 export const WHOLE_LOG: NeededFiles = ({ fs }) => fs.filesOf({})
@@ -19,28 +25,39 @@ export const WHOLE_LOG: NeededFiles = ({ fs }) => fs.filesOf({})
 interface Entry {
   readonly live: LivePartition
   readonly topic: Topic
-  /** The base offsets of the first and the last segment that were named; undefined for a whole log. */
+  /**
+   * The base offsets of the first and the last segment that the user named, both included.
+   * Undefined if the whole log is read.
+   */
   named: { readonly from: bigint; readonly to: bigint } | undefined
   state: 'new' | 'reading' | 'read'
 }
 
 interface Topic {
   readonly entries: Entry[]
-  /** Those that are neither begun nor held. */
+  /** The partitions that are neither being read nor pinned yet. */
   readonly waiting: Set<Entry>
-  /** Whether any of its partitions was still there when the first one was missed. */
+  /**
+   * Whether the answer has other records of the topic. It is determined once, when the first
+   * partition is found to be deleted.
+   */
   hasRest?: boolean
 }
 
 /**
- * The partitions of one answer. When the first partition of a topic is begun, the files of the others are held too, so that the
- * deletion of the topic leaves none out. If descriptors run short, the partition that is being read goes first. Close it.
+ * Pins the files of the partitions that one command reads. When reading begins on the first
+ * partition of a topic, the topic's other partitions are pinned too, so that a deletion of the
+ * topic leaves none out. If file descriptors run short, the partition that is being read has
+ * priority. The owner must close this object.
  */
 export class HeldTopics {
   readonly #entries = new Map<PartitionPath, Entry>()
   readonly #holding = new Set<Entry>()
 
-  /** @param logs the named segments of one directory share its path */
+  /**
+   * @param logs the logs or single segments to read. Segments of one directory must share the same
+   * `PartitionPath` object.
+   */
   constructor(logs: readonly { partition: PartitionPath; segment?: bigint | undefined }[]) {
     const topics = new Map<string, Topic>()
     for (const { partition, segment } of logs) {
@@ -51,7 +68,8 @@ export class HeldTopics {
         known.named = named && { from: lowest(named.from, from), to: highest(named.to, to) }
         continue
       }
-      // A directory that was set aside goes by itself.
+      // A directory with a suffix such as `-delete` or `-stray` does not belong to the live topic,
+      // and forms a group of its own.
       const isAside = parsePartitionFolder(partition.name)?.suffix !== undefined
       const key = isAside ? partition.dir : partition.topic
       const topic = topics.get(key) ?? { entries: [], waiting: new Set() }
@@ -67,14 +85,18 @@ export class HeldTopics {
     return new HeldTopics(partitions.map((partition) => ({ partition })))
   }
 
-  /** Undefined for a path that is not one of these partitions. */
+  /**
+   * Returns the {@link LivePartition} that tracks a partition, or undefined if the partition was
+   * not passed to the constructor.
+   */
   liveOf(partition: PartitionPath): LivePartition | undefined {
     return this.#entries.get(partition)?.live
   }
 
   /**
-   * Lists a partition whose files stand still, and holds them and the rest of its topic until {@link release}.
-   * Throws PartitionDeletedError, and as {@link requireFinished} does.
+   * Starts the reading of a partition, and returns a consistent listing of it. Its needed files and
+   * those of the rest of its topic stay pinned until {@link release}. Throws PartitionDeletedError,
+   * and the errors of {@link requireFinished}.
    */
   begin(partition: PartitionPath, needed: NeededFiles = WHOLE_LOG): ListedPartition {
     const live = this.liveOf(partition) ?? new LivePartition(partition)
@@ -86,7 +108,10 @@ export class HeldTopics {
     return listed
   }
 
-  /** Holds files of a partition that is being read. Its listing is outdated afterwards if one of them has changed. */
+  /**
+   * Pins files of a partition that is being read, and releases idle partitions if there is no room.
+   * If one of the files has changed since the listing, the listing is marked as outdated.
+   */
   hold(partition: PartitionPath, listed: ListedPartition, names: readonly string[]): void {
     const entry = this.#entries.get(partition)
     if (entry === undefined) return
@@ -102,8 +127,9 @@ export class HeldTopics {
   }
 
   /**
-   * Holds the other partitions of a topic.
-   * @param onHeld is called with each whole log. If it throws, that partition is listed again in its turn.
+   * Pins the other partitions of the partition's topic, as far as file descriptors are available.
+   * @param onPinned is called with each whole log that was pinned. If it throws, that partition is
+   * listed again in its turn.
    */
   holdRest(
     partition: PartitionPath,
@@ -123,19 +149,23 @@ export class HeldTopics {
           if (live.hold(listed, namesOf(listed)) && named === undefined) onHeld?.(listed)
         })
       } catch {
-        // The error comes again in the turn of that partition, after the records before it.
+        // The error is ignored here. It recurs when that partition is read, after the records that
+        // precede it.
         live.renew()
       }
     }
   }
 
-  /** A partition is not read now. Its files stay held for another pass, unless their descriptors are needed. */
+  /**
+   * Marks a partition as not being read at present. Its files stay pinned for a later read, unless
+   * their descriptors are needed.
+   */
   pause(partition: PartitionPath): void {
     const entry = this.#entries.get(partition)
     if (entry?.state === 'reading') entry.state = 'read'
   }
 
-  /** A partition needs its files no longer. */
+  /** Releases the pinned files of a partition. */
   release(partition: PartitionPath): void {
     const entry = this.#entries.get(partition)
     if (entry === undefined) return
@@ -144,7 +174,10 @@ export class HeldTopics {
     entry.topic.waiting.delete(entry)
   }
 
-  /** Whether the answer has records of a topic, so that it is not whole without a partition that a broker has deleted. */
+  /**
+   * Whether a partition that a broker has deleted leaves the answer incomplete. That is so if the
+   * answer has other records of its topic.
+   */
   isMissed(partition: PartitionPath): boolean {
     const topic = this.#entries.get(partition)?.topic
     // A partition that cannot be listed is reported in its own turn.
@@ -154,7 +187,10 @@ export class HeldTopics {
     return topic !== undefined && (topic.hasRest ??= topic.entries.some(isInAnswer))
   }
 
-  /** Reports that a broker has deleted a partition, and throws any other error. */
+  /**
+   * Reports that a broker has deleted a partition: as an omission (sources/omission.ts) if that
+   * leaves the answer incomplete, and otherwise as a note. Any other error is rethrown.
+   */
   reportDeleted(partition: PartitionPath, error: unknown, { onNote, onOmission }: Reporting): void {
     if (!(error instanceof PartitionDeletedError)) throw error
     if (this.isMissed(partition)) onOmission(deletedPartition(error.file ?? partition.shown))
@@ -174,7 +210,10 @@ export class HeldTopics {
   }
 }
 
-/** What an answer lacks without a partition that {@link HeldTopics.isMissed}. */
+/**
+ * Creates the omission for a deleted partition for which {@link PinnedTopics.isNeededInAnswer} is
+ * true.
+ */
 export function deletedPartition(shown: string): Omission {
   const text = `${shown} was deleted while it was read; its other records are left out`
   return { cause: 'overtaken', text }

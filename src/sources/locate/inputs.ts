@@ -11,25 +11,34 @@ import {
 
 const STDIN_NAME = '-'
 
-/** What a command reads from the disk. It tells how a destination relates to that. */
+/**
+ * The files and directories that a command reads. A command asks this class before it writes or
+ * removes a destination, so that it never destroys its own input.
+ */
 export class Inputs {
   readonly #paths: readonly string[]
   #files: readonly (BigIntStats | undefined)[] | undefined
 
   /** @param paths files, directories, paths into archives, and `-` for stdin; those that are not on the disk are ignored */
   constructor(paths: readonly (string | undefined)[]) {
-    // A program without types may pass null or false for none.
+    // A JavaScript caller may pass null or false for an absent path.
     this.#paths = paths.filter((path) => typeof path === 'string')
   }
 
-  /** Whether writing into the file or directory at this path would change an input. */
+  /**
+   * Whether `path` is the same file or directory as an input, so that writing to it would change
+   * that input.
+   */
   includes(path: string): boolean {
     const file = findFile(path)
     this.#files ??= this.#paths.map((each) => (each === STDIN_NAME ? stdin() : findFile(each)))
     return this.#files.some((each) => isSameFile(each, file))
   }
 
-  /** Whether removing this name would take an input away: it is one, or an archive, a directory or a link on the way to one. */
+  /**
+   * Whether removing the directory entry `path` would make an input unreachable. That is so if the
+   * entry is an input, or is an archive, a directory or a link on the way to an input.
+   */
   dependOn(path: string): boolean {
     const entry = findEntry(path)
     if (entry === undefined) return false
@@ -38,7 +47,8 @@ export class Inputs {
     const hasOneName = entry.isDirectory() || entry.nlink === 1n
     const names = new Set(this.#paths.flatMap((each) => [each, resolve(each)]))
     for (const name of names) {
-      // Another hard link of an input can go.
+      // Removing another hard link to an input is harmless, so a file with several links is also
+      // compared by its location.
       if (isSameFile(entry, findEntry(name)) && (hasOneName || placeOf(name) === placeOf(path)))
         return true
       for (const next of [dirname(name), ...linkChain(name)]) names.add(next)
@@ -47,7 +57,7 @@ export class Inputs {
   }
 }
 
-/** The refusal of a destination that is an input. */
+/** Creates the error that refuses a destination which is also an input. */
 export function inputError(path: string, hint: string): InvalidArgumentError {
   return new InvalidArgumentError(`cannot write ${path}: it is a source of this command`, {
     file: path,

@@ -4,7 +4,10 @@ import type { PartitionPath } from './resolve-path.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { storedStartOf } from './log-start.ts'
 
-/** From the log start on. What is damaged is put into `errors`. */
+/**
+ * Yields the intact batches of a partition from its log start offset on. The walk continues past
+ * damage, and adds an error to `errors` for each damaged range.
+ */
 export function* intactBatches(
   partition: PartitionPath,
   errors: KafkatsError[],

@@ -4,8 +4,9 @@ import type { ReplicaExtent } from './replica-extent.ts'
 export type IsrMembership = 'in' | 'out' | 'unknown'
 
 /**
- * Tells which brokers were the last in sync for a partition. A replica with a leader epoch that the metadata does not know yet
- * shows that its ISR is out of date.
+ * Returns a function that says whether a broker was in the last known ISR of a partition. Every
+ * answer is `unknown` if there is no metadata for the partition, or if a replica has a newer leader
+ * epoch than the metadata, which shows that the recorded ISR is out of date.
  */
 export function isrMembership(
   state: PartitionState | undefined,

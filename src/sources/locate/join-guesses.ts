@@ -1,11 +1,18 @@
-/** Says which files are taken for one log, or kept apart, where no name confirms that. `joined-log.ts` does so for named files. */
+/**
+ * Words the notes that tell the user when kafkats has guessed whether files belong to one log, for
+ * directories and archives. The notes for files that are named one by one are in
+ * sources/locate/joined-log.ts.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { isConfirmedLog, offsetOfFileName } from '../../storage/index.ts'
 import { isRepairBackup } from './repair-backup.ts'
 import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
 
-/** One sentence for each named directory of which only the names of its files say that they are one log. */
+/**
+ * Words one note for each named directory whose segments are read as one log, although only their
+ * file names suggest that they belong together.
+ */
 export function folderGuessNotes(named: readonly ResolvedPath[]): string[] {
   return named.flatMap((found) => {
     if (found.kind !== 'partition' || found.partition >= 0) return []
@@ -16,7 +23,10 @@ export function folderGuessNotes(named: readonly ResolvedPath[]): string[] {
   })
 }
 
-/** A log, or one segment of it, with the archive or the file in which it was named. */
+/**
+ * A log or a single segment that the user has named. `place` is the path of its archive or of the
+ * file itself, and `base` is its first base offset.
+ */
 interface Part {
   readonly place: string
   readonly isArchive: boolean
@@ -24,12 +34,16 @@ interface Part {
   readonly base: bigint
 }
 
-/** One sentence for each set of archives in a directory that may hold the segments of one partition. */
+/**
+ * Words one note for each set of archives in a directory that are read as separate logs, but may
+ * contain the segments of one partition.
+ */
 export function archiveGuessNotes(named: readonly ResolvedPath[]): string[] {
   if (named.length < 2) return []
   const parts = named.flatMap(partsOf)
   return [...Map.groupBy(parts, ({ place }) => dirname(place)).values()].flatMap((beside) => {
-    // A name or a base offset can show that two archives are not of one log.
+    // Different partition names, or equal base offsets, show that two archives are not parts of one
+    // log.
     const nameOf = ({ partition, isArchive }: Part): string =>
       isArchive && partition.partition >= 0 ? partition.name : ''
     const groups = Map.groupBy(beside, nameOf)
@@ -54,7 +68,7 @@ function partsOf(found: ResolvedPath): Part[] {
   return partitions.flatMap((partition) => {
     const { dir, root, logNames } = partition
     const { archive, looseFile } = partition.origin
-    // The partitions of a log directory are whole replicas.
+    // The partitions of a log directory are complete replicas, and never parts of another log.
     if (root !== undefined || (archive === undefined && found.kind !== 'file')) return []
     const file = found.kind === 'file' ? found : undefined
     const place = archive ?? resolve(looseFile?.shown ?? file?.path ?? dir)

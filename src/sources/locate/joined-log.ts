@@ -1,4 +1,11 @@
-/** The one place that decides which files are the segments of one log. */
+/**
+ * Decides which of the segment files that the user has named one by one form a single log. Files
+ * are joined if they are in the same directory and their offsets do not overlap. No other code
+ * makes this decision.
+ *
+ * A standalone file is a stream or a file that lacks Kafka's name. It is presented in a virtual
+ * partition directory of its own (sources/mount/loose-mount.ts).
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { countUpTo } from '../../base/collections/count-while.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
@@ -27,11 +34,11 @@ import { type PartitionPath, partitionPath } from './resolve-path.ts'
 /** A `.log` file, and the partition directory in which it can be read by itself. */
 export interface SegmentFile {
   readonly partition: PartitionPath
-  /** Its base offset. */
+  /** The base offset of the segment. */
   readonly segment: bigint
 }
 
-/** A file with the offsets from its base offset to its end. */
+/** A file and its offsets, from its base offset up to the offset after its last batch. */
 export interface PlacedFile extends OffsetSpan {
   readonly file: SegmentFile
 }
@@ -40,11 +47,16 @@ export interface Arrangement {
   /** The files that overlap no other, in the order of their offsets. */
   readonly placed: readonly PlacedFile[]
   readonly overlapping: readonly SegmentFile[]
-  /** Files without a batch, whose base offset is unknown or lies in another file. */
+  /**
+   * The files that have no batch, and whose base offset is unknown or lies within the offsets of
+   * another file.
+   */
   readonly unplaced: readonly SegmentFile[]
 }
 
-/** Puts the files of one directory into the order of a log. */
+/**
+ * Sorts the files of one directory by offset, and separates those that cannot be part of one log.
+ */
 export function arrange(files: readonly SegmentFile[]): Arrangement {
   const limitOf = limitsAmong(files)
   const all = files
@@ -67,8 +79,10 @@ export function arrange(files: readonly SegmentFile[]): Arrangement {
 }
 
 /**
- * Gives the base offset of the next file, if both are segments in the directory of a writer. Those are one log whatever their
- * batches claim, so an overlap is damage, which their reader reports.
+ * Returns a function that gives the upper limit of a file's offsets, or undefined if it has none.
+ * The limit is the next file's base offset, if both are segments in a directory that a writer
+ * maintains. Such segments are one log whatever their batches claim, so an overlap is damage, which
+ * their reader reports.
  */
 function limitsAmong(files: readonly SegmentFile[]): (file: SegmentFile) => bigint | undefined {
   const limits = new Map<SegmentFile, bigint | undefined>()
@@ -83,11 +97,11 @@ function limitsAmong(files: readonly SegmentFile[]): (file: SegmentFile) => bigi
   return (file) => limits.get(file)
 }
 
-/** Files that were named one by one. */
+/** The result of joining the files that were named one by one. */
 export interface JoinedFiles {
-  /** Only of the files that are joined to another. */
+  /** The log of each file that is joined to another. Other files have no entry. */
   readonly logs: ReadonlyMap<SegmentFile, JoinedLog>
-  /** What was guessed, and which files stay apart. */
+  /** The notes for the user on which joins were guessed, and which files are read separately. */
   readonly notes: readonly string[]
 }
 
@@ -109,7 +123,10 @@ export function joinFiles(fs: FileSystem, files: readonly SegmentFile[]): Joined
   return { logs, notes }
 }
 
-/** A `.log.deleted` file is joined only if the partition of the first file shows it, and no segment that has replaced it. */
+/**
+ * Leaves out a `.log.deleted` file unless the partition of the first file lists that very file, and
+ * not a segment that has replaced it.
+ */
 function withoutReplaced(fs: FileSystem, files: readonly SegmentFile[]): readonly SegmentFile[] {
   const first = files.reduce((a, b) => (b.segment < a.segment ? b : a))
   const view = files.some((file) => looseOf(file) !== undefined) ? fs : first.partition.fs
@@ -124,7 +141,10 @@ export function overlapText(files: readonly SegmentFile[]): string {
   return `the offsets of ${namesText(files.map(ownPathOf))} overlap`
 }
 
-/** No batch names its partition, so only names can confirm that files belong together. */
+/**
+ * Words a note that the files were joined on a guess, or none if their names confirm the join. No
+ * batch names its partition, so only names can confirm that files belong together.
+ */
 export function guessNotes(fs: FileSystem, dir: string, placed: readonly PlacedFile[]): string[] {
   const isConfirmed = ({ file }: PlacedFile): boolean =>
     looseOf(file) === undefined || basename(ownPathOf(file)).startsWith(logFileName(file.segment))
@@ -134,9 +154,12 @@ export function guessNotes(fs: FileSystem, dir: string, placed: readonly PlacedF
   ]
 }
 
-/** The log of several files that were named. Each can still be read by itself, under its own name. */
+/**
+ * A log that consists of several files which the user named. Each file can still be read by itself,
+ * under its own name.
+ */
 export class JoinedLog {
-  /** The directory of the files. */
+  /** The directory of the files, spelled as the user gave it. */
   readonly shown: string
   readonly placed: readonly [PlacedFile, ...PlacedFile[]]
   readonly #fs: FileSystem
@@ -150,7 +173,10 @@ export class JoinedLog {
     this.#indexes = new Map(placed.map(({ file }, at) => [file, at]))
   }
 
-  /** The offsets from a file's base offset up to that of the next file; undefined for a file without a place. */
+  /**
+   * Returns the offsets from a file's base offset up to that of the next file, which is excluded.
+   * `to` is undefined for the last file. Returns undefined for a file that is not in `placed`.
+   */
   spanOf(
     file: SegmentFile,
   ): { readonly from: bigint; readonly to?: bigint | undefined } | undefined {
@@ -158,12 +184,15 @@ export class JoinedLog {
     return at === undefined ? undefined : { from: file.segment, to: this.placed[at + 1]?.from }
   }
 
-  /** The partition of the files. It also has the ordinary segments beside them, which may hold their markers. */
+  /**
+   * The partition that contains the files. It also has the ordinary segments beside them, which may
+   * contain the markers of their transactions.
+   */
   get whole(): PartitionPath {
     return (this.#whole ??= this.#findWhole())
   }
 
-  /** A partition that has only these files. */
+  /** A view of the partition that has only the named files. */
   get chosen(): PartitionPath {
     const { fs, dir, shown, node, keptStartOffset } = this.whole
     const view = new ChosenView(fs, dir, new Set(this.placed.map(({ from }) => from)))
@@ -174,7 +203,10 @@ export class JoinedLog {
     })
   }
 
-  /** The offsets between the files that may have records. */
+  /**
+   * Returns the ranges of offsets between the files in which records may exist. Gaps that
+   * compaction or deletion explains are left out.
+   */
   gaps(): OffsetSpan[] {
     const { placed, whole } = this
     const beside = (ifIntact(() => this.#fs.list(this.shown)) ?? [])
@@ -214,7 +246,10 @@ export class JoinedLog {
   }
 }
 
-/** The path under which a file is opened. */
+/**
+ * Returns the path under which a file is opened. For a standalone file, that is a path in its
+ * virtual directory.
+ */
 export function logPathOf({ partition, segment }: SegmentFile): string {
   return join(partition.shown, logFileName(segment))
 }
@@ -227,7 +262,10 @@ function looseOf({ partition }: SegmentFile): LogOrigin['looseFile'] {
   return partition.origin.looseFile
 }
 
-/** Whoever reads the file reports why it cannot be read. */
+/**
+ * Returns the offset after the last batch of a file. A file that cannot be read counts as empty
+ * here, and its reader reports the failure.
+ */
 function endOf({ partition: { fs, dir }, segment }: SegmentFile): bigint {
   const end = bestEffort(() =>
     endOfSegmentAt(readingContext(fs, dir), segment, { read: 'headers' }),

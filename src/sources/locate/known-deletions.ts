@@ -1,4 +1,7 @@
-/** What the other nodes of a cluster show to be deleted, although a stale node still has it. */
+/**
+ * Uses the other nodes of a cluster to recognize topics and records that were deleted, although a
+ * stale node still has them on its disk.
+ */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
@@ -9,8 +12,10 @@ import type { ReplicaExtent } from './replica-extent.ts'
 import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 
 /**
- * Whether the metadata of a cluster shows that a topic was deleted. That it lacks the topic is not enough, because it may be older
- * than the topic. A snapshot forgets deletions, so it also counts if an earlier copy of the same metadata has the topic.
+ * Whether the cluster's newest metadata proves that a topic was deleted. The mere absence of the
+ * topic proves nothing, because the metadata may be older than the topic. The proof is either a
+ * record of the deletion or, since snapshots drop such records, an earlier copy of the same
+ * metadata that has the topic.
  */
 export function isDeletedTopic(
   topicId: string,
@@ -26,7 +31,11 @@ export function isDeletedTopic(
   })
 }
 
-/** A controller that came back empty has deleted nothing. */
+/**
+ * Whether two states of the metadata have the same history, as a common broker registration or
+ * topic shows. A controller that came back with an empty disk starts a new history, and has deleted
+ * nothing.
+ */
 function areRelated(earlier: MetadataState, newest: MetadataState): boolean {
   return (
     [...earlier.brokers].some(([id, { brokerEpoch, incarnationId }]) => {
@@ -41,15 +50,20 @@ interface ReplicaLog extends ReplicaExtent {
   readonly isr: IsrMembership
 }
 
-/** The log start of a replica after the deletions that it has missed, by all replicas of its partition. */
+/**
+ * Returns the log start offset that a replica would have if it had not missed any deletion of
+ * records. The deletions are inferred from `all`, the replicas of its partition. The result is
+ * never below the replica's own log start.
+ */
 export function startAfterDeletions(replica: ReplicaLog, all: readonly ReplicaLog[]): bigint {
   const { logStartOffset, logEndOffset, lastEpoch, isr } = replica
   if (all.every((each) => each.logStartOffset <= logStartOffset)) return logStartOffset
-  // A start beyond the end is a damaged checkpoint.
+  // A log start beyond the log end comes from a damaged checkpoint, and is ignored.
   const sound = all.filter((each) => each.path.hasLog && each.logStartOffset <= each.logEndOffset)
   const inSync = isr === 'out' ? sound.filter((each) => each.isr === 'in') : []
   const [served] = inSync.map(recordedStart).sort((a, b) => (a < b ? -1 : 1))
-  // After an unclean election, the offsets that an older epoch has deleted may hold new records.
+  // Replicas of an older epoch are ignored. After an unclean election, the offsets that they have
+  // deleted may hold new records.
   const requested = sound
     .filter((each) => each.lastEpoch >= lastEpoch && !(isr === 'in' && each.isr === 'out'))
     .map(requestedStart)
@@ -57,12 +71,19 @@ export function startAfterDeletions(replica: ReplicaLog, all: readonly ReplicaLo
   return highest(logStartOffset, lowest(start, logEndOffset))
 }
 
-/** A replica's own retention removes whole segments, so a start inside of one comes from DeleteRecords or from the leader. */
+/**
+ * Returns the log start offset if it lies inside the first segment, and otherwise 0. A replica's
+ * own retention removes whole segments, so such a start comes from DeleteRecords or from the
+ * leader.
+ */
 function requestedStart({ firstBase, logStartOffset }: ReplicaLog): bigint {
   return logStartOffset > firstBase ? logStartOffset : 0n
 }
 
-/** The checkpoints begin before the first segment if earlier ones are lost, or are in tiered storage. */
+/**
+ * Returns the log start offset that a replica's checkpoints record. It is below the first segment
+ * if earlier segments are lost or are in tiered storage.
+ */
 function recordedStart({ path, logStartOffset }: ReplicaLog): bigint {
   if (logStartOffset === 0n) return 0n
   const [first] = knownEpochs(path.fs, path.dir)

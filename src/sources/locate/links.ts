@@ -4,10 +4,12 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { dataRootOf, type FileSystem } from '../../storage/index.ts'
 
 /**
- * Throws InvalidArgumentError for a partition directory of a log directory that is a symbolic link out of the root. Reading follows
- * it, as a broker does; a write must be requested, because the directory may belong to another root.
+ * Throws InvalidArgumentError if a partition directory in a log directory is a symbolic link that
+ * leads out of that log directory. Readers follow such a link, as a broker does. A writer needs
+ * `--follow-links`, because the target may belong to another log directory.
  *
- * @param folder `dir` is absolute, `shown` is the directory as it was given
+ * @param partitionDir the directory's absolute path `dir`, and its `displayPath` as the user gave
+ * it
  */
 export function refuseLinkOutOfRoot(
   fs: FileSystem,

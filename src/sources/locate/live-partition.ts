@@ -1,3 +1,9 @@
+/**
+ * Reads partitions consistently while a running broker may roll, compact, truncate, move or delete
+ * them. Work on a partition sees a single listing of its directory
+ * (sources/scan/partition-listing.ts). If the files change under that listing, the work is repeated
+ * on a new one, so that the broker's change is not reported as damage.
+ */
 import { join, resolve } from 'node:path'
 import { NotAPartitionError, StorageIoError } from '../../base/errors.ts'
 import { ifIntact, isDataError } from '../../base/machine-failure.ts'
@@ -29,7 +35,10 @@ import {
   type ResolvedPath,
 } from './resolve-path.ts'
 
-/** A broker that overtakes a reader so often in a row is faster than it. */
+/**
+ * The number of consecutive repetitions after which a reader gives up. A broker that invalidates
+ * the listing that often is faster than the reader.
+ */
 const MAX_ATTEMPTS = 20
 
 /** A partition whose files are read through one listing of its directory. */
@@ -37,7 +46,10 @@ export interface ListedPartition extends PartitionPath {
   readonly fs: PartitionListing
 }
 
-/** A broker has deleted the partition since the command began. A list of partitions notes that, and leaves it out. */
+/**
+ * Thrown if a broker has deleted the partition since the command began. A command that works
+ * through a list of partitions emits a note and leaves the partition out.
+ */
 export class PartitionDeletedError extends NotAPartitionError {
   override readonly name = 'NotAPartitionError'
 
@@ -46,34 +58,43 @@ export class PartitionDeletedError extends NotAPartitionError {
   }
 }
 
-/** A broker has deleted the topic since the command began, and has created another one of its name. */
+/**
+ * Thrown if a broker has deleted the topic since the command began, and has created another topic
+ * with the same name.
+ */
 export class TopicReplacedError extends StorageIoError {
   override readonly name = 'StorageIoError'
 }
 
 /**
- * A partition that a broker may be changing. It decides when what was read has to be read again, and then lists the directory again,
- * wherever the broker has moved it.
+ * Tracks a partition that a broker may be changing. It decides when a read has to be repeated, and
+ * then lists the directory again, even if the broker has moved it to another log directory.
  */
 export class LivePartition {
   #path: PartitionPath
   #listed: ListedPartition | undefined
   #attempts = 0
-  /** What the attempt before has found wrong. */
+  /** The fault that the previous attempt found, or undefined if it found none. */
   #fault: string | undefined
 
-  /** @param path its listing is the first one, if it has one */
+  /**
+   * @param path the partition. If its file system is already a listing, that is used as the first
+   * listing.
+   */
   constructor(path: PartitionPath) {
     this.#path = path
     if (path.fs instanceof PartitionListing) this.#listed = path as ListedPartition
   }
 
-  /** Where it was last found. */
+  /** The location at which the partition was last found. */
   get path(): PartitionPath {
     return this.#path
   }
 
-  /** Throws PartitionDeletedError, and StorageIoError for a replaced topic or a directory that cannot be listed. */
+  /**
+   * The current listing, which is created if there is none. Throws PartitionDeletedError, and
+   * StorageIoError for a replaced topic or a directory that cannot be listed.
+   */
   get listed(): ListedPartition {
     if (this.#listed !== undefined) return this.#listed
     const listed = listedAt(this.#path) ?? listedElsewhere(this.#path)
@@ -84,7 +105,10 @@ export class LivePartition {
     return (this.#listed = listed)
   }
 
-  /** Throws TopicReplacedError if the path has a topic id, and the directory has another one by now, unless its file is held. */
+  /**
+   * Throws TopicReplacedError if the path has a topic id and the directory has a different one by
+   * this time. If `partition.metadata` is pinned, the old id is still read, and nothing is thrown.
+   */
   requireSameTopic(): void {
     const { fs, dir, shown, topic, topicId } = this.#path
     const files = this.#listed?.fs.unwatched ?? unlisted(fs)
@@ -96,8 +120,9 @@ export class LivePartition {
   }
 
   /**
-   * Holds files of {@link listed} until it is released or renewed.
-   * @returns false if there is no room for all
+   * Pins files of {@link listed}, which keeps them open and readable after a deletion, until
+   * {@link release} or {@link renew}.
+   * @returns false if there are not enough file descriptors for all of them
    */
   hold(listed: ListedPartition, names: readonly string[]): boolean {
     const offsets = offsetsOf(listed)
@@ -110,7 +135,10 @@ export class LivePartition {
     this.#listed?.fs.release(this)
   }
 
-  /** Repeats work until a listing has outlasted it, and returns that listing. Throws as {@link listed} does. */
+  /**
+   * Repeats `work` until the listing is still valid after it, and returns that listing. Throws the
+   * errors of {@link listed}.
+   */
   untilStill(work: (listed: ListedPartition) => unknown): ListedPartition {
     for (;;) {
       const { listed } = this
@@ -126,18 +154,24 @@ export class LivePartition {
     return this.listed
   }
 
-  /** For a reader that continues in a topic which is created again. */
+  /**
+   * Turns off the check of the topic id, for a reader that continues in a topic which was deleted
+   * and created again.
+   */
   acceptAnyTopic(): void {
     this.#path = { ...this.#path, topicId: undefined }
   }
 
-  /** Makes the next reader list another replica. */
+  /** Switches to another replica, which the next use of {@link listed} lists. */
   moveTo(path: PartitionPath): void {
     this.#path = path
     this.renew()
   }
 
-  /** Makes the next reader list the directory, and read the checkpoints, again. */
+  /**
+   * Discards the listing and refreshes the checkpoints, so that the next use of {@link listed}
+   * lists the directory again.
+   */
   renew(): void {
     const { node, root } = this.#path
     this.release()
@@ -146,11 +180,13 @@ export class LivePartition {
   }
 
   /**
-   * Whether what was read through a listing does not count. Then {@link listed} is a new one. A fault counts if nothing has changed,
-   * or if it is found a second time. Throws StorageIoError if the files never stand still.
+   * Whether the result of reading through a listing must be discarded. If so, {@link listed} gives
+   * a new listing for the next attempt. A fault is accepted as real if nothing has changed, or if
+   * it is found twice in a row. Throws StorageIoError if the files keep changing.
    *
-   * @param fault says what the reader has found wrong, if anything
-   * @param hasChanged by default any change of the directory may have caused the fault
+   * @param fault a description of the damage that the reader found, or undefined if it found none
+   * @param hasChanged checks for a change that could have caused the fault. By default, any change
+   * of the directory counts.
    */
   mustRepeat(
     { fs }: ListedPartition,
@@ -175,7 +211,7 @@ export class LivePartition {
     return true
   }
 
-  /** {@link mustRepeat} for an error that reading has thrown. */
+  /** Like {@link mustRepeat}, for an error that reading has thrown. */
   mustRepeatAfter(listed: ListedPartition, error: unknown): boolean {
     if (error instanceof SegmentsChanged) {
       this.renew()
@@ -201,12 +237,13 @@ export function requireFinished({ fs, dir, shown }: ListedPartition): void {
   refuseUnfinished(fs.current, shown, dir)
 }
 
-/** Says what a result has found wrong; undefined if nothing. */
+/** Describes the damage that a result reports. Returns undefined if it reports none. */
 export type FaultOf<T> = (result: T) => string | undefined
 
 /**
- * Does work on one listing of each of some partitions, and does it again if a broker has changed one under it. So the work must have
- * no effect but its result. Throws PartitionDeletedError.
+ * Runs a walk (sources/operation.ts) on one listing of each partition, and runs it again if a
+ * broker has changed any of them meanwhile. The walk must therefore have no side effects. Throws
+ * PartitionDeletedError.
  */
 export function* walkOnListings<T>(
   partitions: readonly PartitionPath[],
@@ -241,7 +278,7 @@ export function walkOnListing<T>(
   return walkOnListings([partition], (all) => work(...(all as [ListedPartition])), faultOf)
 }
 
-/** {@link walkOnListing} for work that shows no progress. */
+/** {@link walkOnListing} for a synchronous function that reports no progress. */
 export function onListing<T>(
   partition: PartitionPath,
   work: (listed: ListedPartition) => T,
@@ -254,7 +291,7 @@ export function onListing<T>(
   return resultOf(walkOnListing(partition, walk, faultOf))
 }
 
-/** {@link walkOnListing} for work that waits. */
+/** {@link walkOnListing} for an asynchronous function. */
 export async function waitOnListing<T>(
   partition: PartitionPath,
   work: (listed: ListedPartition) => T | Promise<T>,
@@ -273,7 +310,10 @@ export async function waitOnListing<T>(
   }
 }
 
-/** Undefined if the partition was deleted meanwhile, which is noted. */
+/**
+ * Runs a walk and returns its result. If the partition is deleted meanwhile, it emits a note and
+ * returns undefined.
+ */
 export function* unlessDeleted<T>(
   walk: Generator<number, T, void>,
   onNote?: (text: string) => void,
@@ -287,7 +327,11 @@ export function* unlessDeleted<T>(
   }
 }
 
-/** Resolves paths again if a partition has moved between two of their log directories meanwhile. It would be in both, or in neither. */
+/**
+ * Calls `resolveAll` again if the partitions of one of several log directories have changed
+ * meanwhile. A partition that a broker moves between two of them could otherwise be found in both,
+ * or in neither.
+ */
 export function untilNoneMoves(
   fs: FileSystem,
   resolveAll: () => readonly ResolvedPath[],
@@ -301,7 +345,7 @@ export function untilNoneMoves(
   }
 }
 
-/** Undefined if the directory is gone. */
+/** Lists a partition at its known location. Returns undefined if the directory is gone. */
 function listedAt(partition: PartitionPath): ListedPartition | undefined {
   try {
     const fs = new PartitionListing(partition.fs, partition.dir)
@@ -314,14 +358,21 @@ function listedAt(partition: PartitionPath): ListedPartition | undefined {
   }
 }
 
-/** A broker writes the id of a new topic after it has created the empty log. */
+/**
+ * Whether the directory belongs to a new topic of the same name that has no id yet. A broker writes
+ * the id of a new topic only after it has created the empty log.
+ */
 function isCreatedAgain(listed: ListedPartition): boolean {
   const { fs, topicId } = listed
   if (topicId === undefined || fs.names.includes(PARTITION_METADATA_NAME)) return false
   return logBytesOf({ ...listed, fs: fs.current, logNames: fs.logNames }) === 0
 }
 
-/** A broker moves a replica between its log directories by giving the copy the name of the partition. */
+/**
+ * Looks for the partition in the node's other log directories, and returns undefined if none has
+ * it. A broker moves a replica between its log directories by copying it and then giving the copy
+ * the partition's name.
+ */
 function listedElsewhere(partition: PartitionPath): ListedPartition | undefined {
   const { name, root, node, namedPaths, topicId } = partition
   if (root === undefined) return undefined
@@ -338,7 +389,10 @@ function listedElsewhere(partition: PartitionPath): ListedPartition | undefined 
   return undefined
 }
 
-/** A copy of a log directory has its directory id. Kafka wrote none before 3.7. */
+/**
+ * Whether two log directories are different disks of one node, and not copies of the same disk. A
+ * copy has the same directory id as its original. Kafka wrote no such id before 3.7.
+ */
 function areDisksOfOneNode(...[a, b]: Parameters<typeof mayBeOfOneNode>): boolean {
   if (a.meta === undefined || b.meta === undefined || !mayBeOfOneNode(a, b)) return false
   return a.meta.directoryId === undefined || a.meta.directoryId !== b.meta.directoryId

@@ -1,4 +1,8 @@
-/** Tells from its name and its first bytes whether a file that nobody has named holds a part of a log. */
+/**
+ * Judges from its name and first bytes whether a file may contain records of a log. It is used for
+ * the files that lie in a named directory but are not read, such as renamed or compressed segments
+ * and archives, so that the user can be warned (sources/locate/passed-over.ts).
+ */
 import { basename } from 'node:path'
 import { constants, gunzipSync, inflateRawSync } from 'node:zlib'
 import { closeAfter } from '../../base/close-after.ts'
@@ -13,25 +17,41 @@ import { ReadOnlyFile } from '../objects/read-only-mount.ts'
 import { countIntactBatches, findFirstBatchSize } from '../scan/first-batches.ts'
 import { isText, OTHER_ARCHIVE, packerOf, splitName, walkFromAnyOffset } from './file-kind.ts'
 
+/**
+ * The way in which a file may contain records. An `archive` is a tar or zip file in which a segment
+ * was found.
+ */
 export type Likeness =
-  /** `head` has its first bytes, and `size` counts all, both decompressed. */
+  /**
+   * A segment, possibly gzipped. `head` is its first bytes and `size` is its length in bytes, both
+   * after decompression.
+   */
   | {
       readonly kind: 'segment'
       readonly head: Buffer
       readonly size: number
       readonly isGzipped: boolean
-      /** The offset of the first batch that was found. */
+      /** The base offset of the first batch that was found, or undefined if none was found. */
       readonly firstOffset: bigint | undefined
     }
   | { readonly kind: 'archive' }
-  /** Only another program shows what it holds. */
+  /**
+   * A file in a compressed format that kafkats does not read. `packer` names the program that
+   * decompresses it, if that is known.
+   */
   | { readonly kind: 'packed'; readonly packer: string | undefined }
-  /** An archive that is too large to search, and that begins with other files. */
+  /**
+   * An archive that is too large to search completely, and has no segment in the part that was
+   * searched.
+   */
   | { readonly kind: 'large-archive' }
 
 const HEAD_BYTES = 16 * 1024
 const ARCHIVE_HEAD_BYTES = 4 * 1024 * 1024
-/** Room for a damaged batch and two more, at Kafka's default limit of 1 MiB each. */
+/**
+ * The number of bytes that are searched for a batch. It is enough for a damaged batch and two more,
+ * at Kafka's default limit of 1 MiB each.
+ */
 const SEARCHED_BYTES = 4 * 1024 * 1024
 const MAX_INFLATED_BYTES = 32 * 1024 * 1024
 const TAR_BLOCK_BYTES = 512
@@ -41,8 +61,9 @@ const ZIP_ENTRY_BYTES = 30
 const ZIP_DEFLATED = 8
 
 /**
- * Undefined for any other file, and for an empty segment. Throws StorageIoError.
- * @param options.name that of the file, or of the link to it
+ * Classifies a file. Returns undefined for an empty segment, and for a file that does not look as
+ * if it had records. Throws StorageIoError.
+ * @param options.name the name of the file, or of the symbolic link to it
  */
 export function findLikeness(
   fs: FileSystem,
@@ -53,7 +74,8 @@ export function findLikeness(
     const stored = bytesAt(file, 0, HEAD_BYTES)
     const head = decompressed(stored)
     const packer = packerOf(head)
-    // A broker's packed server.log looks the same, but lies in no partition.
+    // A broker's compressed server.log looks like a compressed segment, but is neither in a
+    // partition directory nor named by a number.
     const mayBeSegment =
       splitName(name).suffix === '.log' && (isInPartition || /^\d+[. ]/.test(name))
     if (
@@ -66,7 +88,8 @@ export function findLikeness(
     const found = mayBeDamaged
       ? findFirstOffset((length) => decompressed(bytesAt(file, 0, length)))
       : undefined
-    // Nothing can be decompressed of a file whose beginning is damaged.
+    // A gzip file whose beginning is damaged decompresses to nothing, so its stored bytes are
+    // judged instead.
     if (
       found === undefined &&
       !isSegment(name, head.length === 0 && isDamagedGzip(stored) ? stored : head)
@@ -74,15 +97,16 @@ export function findLikeness(
       return undefined
     const firstOffset = findFirstBatchSize(head) === undefined ? found : head.readBigInt64BE()
     const isGzipped = isGzip(stored)
-    // gzip ends with the size of its data.
+    // The last four bytes of a gzip file give the size of the uncompressed data.
     const size = isGzipped ? bytesAt(file, file.size() - 4, 4).readUInt32LE() : file.size()
     return { kind: 'segment', head, size, isGzipped, firstOffset }
   })
 }
 
 /**
- * The offset of the first batch that can be found in a file, whose beginning may be damaged. Undefined for a file that is no segment.
- * @param peek gives the first bytes of the file, decompressed
+ * Returns the base offset of the first batch that can be found in a file whose beginning may be
+ * damaged. Returns undefined if the file is not a segment.
+ * @param peek returns the first bytes of the file, decompressed
  */
 export function findFirstOffset(peek: (length: number) => Buffer): bigint | undefined {
   const head = peek(HEAD_BYTES)
@@ -91,7 +115,8 @@ export function findFirstOffset(peek: (length: number) => Buffer): bigint | unde
     return head.readBigInt64BE()
   const bytes = peek(SEARCHED_BYTES)
   using walk = walkFromAnyOffset(new ReadOnlyFile('', bytesOf(bytes)), 'checked')
-  // A heap dump or a capture of the network also has batches, but other bytes lie between those.
+  // A heap dump or a network capture also contains batches, but with other bytes between them. A
+  // batch therefore counts only if it is at the start, or if another batch or the end follows it.
   let offset: bigint | undefined
   for (let event; (event = walk.next()) !== undefined;) {
     if (event.kind === 'batch' && offset !== undefined) break
@@ -106,7 +131,10 @@ export function isNamedLikeSegment(name: string): boolean {
   return /^\d{20}/.test(name) && splitName(name).suffix === '.log'
 }
 
-/** The base offset of the last batch that begins in the first megabytes of a segment, which may be gzipped. Throws StorageIoError. */
+/**
+ * Returns the base offset of the last batch that begins in the first 4 MiB of a segment, which may
+ * be gzipped. Returns undefined if there is no batch. Throws StorageIoError.
+ */
 export function findLastBase(fs: FileSystem, path: string): bigint | undefined {
   return closeAfter(fs.open(path, 'read'), (file) => {
     const bytes = decompressed(bytesAt(file, 0, ARCHIVE_HEAD_BYTES))
@@ -125,7 +153,7 @@ function isSegment(name: string, head: Buffer): boolean {
   const { suffix } = splitName(name)
   if ((suffix ?? '.log') !== '.log') return false
   const size = findFirstBatchSize(head)
-  // The export of a segment may be named after it.
+  // A text export of a segment may be named after the segment, so text does not count.
   if (size === undefined) return isNamedLikeSegment(name) && head.length > 0 && !isText(head)
   if (suffix === '.log') return true
   return size > head.length
@@ -144,7 +172,10 @@ function likenessOfArchive(file: OpenFile, head: Buffer): Likeness | undefined {
   return isWhole ? undefined : { kind: 'large-archive' }
 }
 
-/** The libraries that list archives are not loaded for this, because every command asks. */
+/**
+ * Scans the headers of a tar file for a segment. The archive libraries are not used, because every
+ * command runs this check and would have to load them.
+ */
 function tarHoldsSegment(bytes: Buffer): boolean {
   for (let at = 0; at + TAR_BLOCK_BYTES <= bytes.length; at += TAR_BLOCK_BYTES) {
     if (!isArchive(bytes.subarray(at, at + TAR_BLOCK_BYTES))) continue
@@ -173,12 +204,18 @@ function isSegmentEntry(path: string, head: Buffer): boolean {
   return isNamedLikeSegment(name) || isSegment(name, decompressed(head))
 }
 
-/** The first bytes of a file, decompressed as far as they can be if it is gzipped. */
+/**
+ * Decompresses as much as possible of the first bytes of a gzip file. The bytes of any other file
+ * are returned unchanged.
+ */
 function decompressed(stored: Buffer): Buffer {
   return isGzip(stored) ? inflated(stored, gunzipSync) : stored
 }
 
-/** node:zlib returns nothing if it meets damage or the limit, so a shorter beginning is tried. */
+/**
+ * Inflates as long a prefix as it can. node:zlib returns nothing if it meets damage or the output
+ * limit, so the input is halved until the call succeeds.
+ */
 function inflated(stored: Buffer, inflate: typeof gunzipSync): Buffer {
   const options = { finishFlush: constants.Z_SYNC_FLUSH, maxOutputLength: MAX_INFLATED_BYTES }
   for (let length = stored.length; length > 0; length >>= 1) {

@@ -1,3 +1,7 @@
+/**
+ * Describes a log for the code that reads its records: its directory, its origin (such as a disk,
+ * an archive or a bucket), and whether the directory has all segments of the log.
+ */
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import {
   dataRootOf,
@@ -10,39 +14,58 @@ import {
 import { logNamesIn } from '../scan/partition-listing.ts'
 import { isRepairBackup } from './repair-backup.ts'
 
-/** A partition directory, and what the caller knows about it that its files do not show. */
+/**
+ * A partition directory, with the facts that the caller knows about it and that its files do not
+ * show.
+ */
 export interface PartitionDir {
   readonly fs: FileSystem
   readonly dir: string
-  /** The layout of the log directory around it, which is read if this is left out. */
+  /**
+   * The layout of the log directory that contains the partition. If it is absent, it is read from
+   * the disk when needed.
+   */
   readonly node?: NodeLayout | undefined
-  /** Replaces the checkpointed log start, because other replicas show a later one, or because a deleted segment is read. */
+  /**
+   * A log start offset that overrides the checkpointed one, because other replicas show a later
+   * one, or because a deleted segment is being read.
+   */
   readonly keptStartOffset?: bigint | undefined
-  /** A program compacts the log, whether or not a checkpoint says so. */
+  /** Whether a program is known to compact the log, even if no checkpoint says so. */
   readonly isCleaned?: boolean | undefined
-  /** The user has chosen the segments, so the offsets that they lack are no loss. */
+  /**
+   * Whether the user has picked individual segments, so that the offsets outside them do not count
+   * as lost.
+   */
   readonly isChosen?: boolean | undefined
 }
 
 /**
  * Whether a directory has all segments of its log. Unless it is `whole`, a missing transaction
- * marker may be in a file that was not given, so a commit must be proven.
+ * marker may be in a file that was not given, so a transaction counts as committed only with proof.
  *
  *   whole       The directory is that of the log's writer, or a full copy of it.
- *   uncertain   The directory may lack segments: it is a repair's backup, a bucket alone, a single
- *               renamed file, or a copy without the writer's other files.
- *   collected   Somebody has picked the files, so a gap probably is a file that was left out.
+ *   uncertain   The directory may lack segments: it is a repair's backup, a bucket without its
+ *               local log, a single renamed file, or a copy without the writer's other files.
+ *   collected   Somebody has picked the files, so a gap is probably a file that was left out.
  */
 export type Completeness = 'whole' | 'uncertain' | 'collected'
 
 /** A partition directory with the facts that reading it depends on. {@link logPlace} finds them. */
 export interface LogPlace extends PartitionDir {
   readonly origin: LogOrigin
-  /** Each call may look at the disk, and most reads need none. */
+  /**
+   * Determines the completeness. It is a function because it may have to look at the disk, and most
+   * reads do not need it.
+   */
   readonly completeness: () => Completeness
 }
 
-/** @param known replaces what the files show. A repair takes the log that it changes for `whole`. */
+/**
+ * Adds the origin and the completeness to a partition directory.
+ * @param known overrides the completeness that the files suggest. A repair passes `whole` for the
+ * log that it changes.
+ */
 export function logPlace<T extends PartitionDir>(log: T, known?: Completeness): T & LogPlace {
   const origin = originOf(log.fs, log.dir)
   return { ...log, origin, completeness: () => known ?? completenessOf(log, origin) }
@@ -54,7 +77,8 @@ function completenessOf(log: PartitionDir, origin: LogOrigin): Completeness {
   if (origin.looseFile !== undefined || isRepairBackup(log)) return 'uncertain'
   if (log.node !== undefined || dataRootOf(fs, dir) !== undefined) return 'whole'
   if (origin.remotePart === undefined) return hasWriterFiles(fs, dir) ? 'whole' : 'uncertain'
-  // A bucket alone is shown with an empty segment in the place of the local ones.
+  // A bucket without its local log is presented with one empty segment in place of the local
+  // segments.
   const last = logNamesIn(fs.list(dir)).at(-1)
   return last !== undefined && (fs.stat(pathIn(dir, last))?.size ?? 0) > 0 ? 'whole' : 'uncertain'
 }

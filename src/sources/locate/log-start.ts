@@ -1,3 +1,8 @@
+/**
+ * Reads the log start offset and the high watermark that are stored for a partition. They are in
+ * the checkpoints of its log directory or, for a log outside a log directory, in a checkpoint that
+ * kafkats keeps in the partition directory.
+ */
 import { join } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import {
@@ -15,8 +20,10 @@ import { highest } from '../../base/collections/highest.ts'
 import { isRepairBackup } from './repair-backup.ts'
 
 /**
- * The log start that is stored for a partition; undefined if only its first segment tells.
- * @param root from a caller that has it already
+ * Returns the stored log start offset of a partition. Returns undefined if none is stored, so that
+ * the log starts at its first segment.
+ * @param logDirState the partition's entries in the checkpoints, if the caller has already read
+ * them
  */
 export function storedStartOf(
   partition: PartitionPath,
@@ -26,14 +33,18 @@ export function storedStartOf(
   return (held ?? storedOffsetsOf(unlisted(partition.fs), partition.dir, root)).logStartOffset
 }
 
-/** The stored log start and the high watermark. Those of a partition whose files are held stay as they were then. */
+/**
+ * Returns the stored log start offset and high watermark. If the partition's files are pinned (kept
+ * open for a read), the values are those from the moment of pinning.
+ */
 export function offsetsOf(partition: PartitionPath, checkpoints?: 'last-read'): StoredOffsets {
   const held = heldOffsetsOf(partition)
   if (held !== undefined) return held
   const root = rootStateOf(partition, checkpoints)
   return {
     logStartOffset: storedStartOf(partition, root),
-    // Most readers do without the high watermark, and so without its checkpoint.
+    // A getter, because most readers do not need the high watermark, and should not depend on its
+    // checkpoint file.
     get highWatermark() {
       return root?.highWatermark
     },
@@ -45,10 +56,12 @@ function heldOffsetsOf({ fs }: PartitionPath): StoredOffsets | undefined {
 }
 
 /**
- * Says that deleted records may be back, because the log start in a partition's own checkpoint does
- * not count. If that file is damaged, the first leader epoch still shows where the log began.
+ * Words a warning that deleted records may be visible again, because the log start offset in the
+ * partition's own checkpoint is damaged or does not apply. If that file is damaged, the first
+ * leader epoch still shows where the log began. Returns undefined if the log start is intact.
  *
- * @param isExpected a missing file counts too. Most partitions are Kafka's, and never had one.
+ * @param isExpected whether a missing checkpoint file counts as a loss too. By default it does not,
+ * because most partitions are Kafka's and never had one.
  */
 export function lostStartNote(
   log: PartitionDir & { readonly shown?: string },
