@@ -56,7 +56,9 @@ export class BatchLookahead {
   #codec: CompressionType = 'none'
   #lastStart = 0
   #lastEnd = 0
+  /** The position in the reader's buffer up to which batches have been submitted. */
   #givenEnd = 0
+  /** The bytes that the reader has read since its last jump, which limit the read-ahead. */
   #steadyBytes = 0
 
   constructor(slots: CodecSlots) {

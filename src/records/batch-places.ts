@@ -37,6 +37,7 @@ export class BatchPlaces {
     if (unit === undefined) this.#nextLine = -1
   }
 
+  /** Returns the place in the input of the batch's record with this index. */
   at(index: number): InputPlace {
     const input = this.#inputs.findLast(({ start }) => start <= index)
     const run = this.#runs.findLastIndex((first, at) => at % 2 === 0 && first <= index)

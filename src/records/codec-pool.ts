@@ -34,6 +34,7 @@ export type PoolThreads = Omit<CodecPool, 'open'>
 class CodecPool {
   #threads: PoolThreads | undefined
   #start: (() => PoolThreads | undefined) | undefined
+  /** The bytes that must still pass through the codecs before the workers are started. */
   #bytesLeft = 0
 
   /**
@@ -64,10 +65,12 @@ class CodecPool {
     else take(compressFor(task, bytes))
   }
 
+  /** Whether a result of {@link compress} has yet to be delivered. */
   get hasWaiting(): boolean {
     return this.#threads?.hasWaiting === true
   }
 
+  /** Waits for all jobs of {@link compress}, and delivers their results. */
   finish(): void {
     this.#threads?.finish()
   }
@@ -76,7 +79,7 @@ class CodecPool {
    * Returns the records of `batch` encoded with `codec` (decompressed, for `none`), if the
    * read-ahead (records/batch-lookahead.ts) has prepared them, and otherwise undefined. They are
    * valid until the next call.
-   *  @param maxBytes the caller's limit for the size of the decompressed records
+   * @param maxBytes the caller's limit for the size of the decompressed records
    */
   recordsOf(batch: RecordBatch, codec: CompressionType, maxBytes?: number): Buffer | undefined {
     // Decompressing gzip ahead gains nothing.

@@ -26,7 +26,8 @@ interface Compression {
 
 /**
  * Lets the codec pool use several cores. The caller must close the returned pool.
- *  @param threads the number of threads, including the caller's; if it is given, the workers start with the first job
+ * @param threads the number of threads, including the caller's; if it is given, the workers start
+ * with the first job
  */
 export function openCodecPool(threads?: number): Pick<typeof codecPool, 'close'> {
   codecPool.open(threads === undefined ? THREADS_FROM_BYTES : 0, () =>

@@ -7,8 +7,8 @@ import type { LogRecord } from './record.ts'
  * log, and not a producer's data. Its key is an int16 version and an int16 type, and its value
  * depends on the type:
  *
- *    0 ABORT, 1 COMMIT   int16 version 0, int32 coordinatorEpoch
- *    2 LEADER_CHANGE, 3 SNAPSHOT_HEADER, 4 SNAPSHOT_FOOTER, 5 KRAFT_VERSION, 6 KRAFT_VOTERS   only in KRaft logs
+ *   0 ABORT, 1 COMMIT   int16 version 0, int32 coordinatorEpoch
+ *   2 to 6              these occur only in KRaft logs
  *
  * Kafka: common/record/ControlRecordType.java, EndTransactionMarker.java
  */

@@ -59,7 +59,8 @@ export class DecompressedOutput {
   /**
    * Allocates one buffer for all pieces, so that they need not be kept in addition to the joined
    * result. Call it before the first piece.
-   *  @param bytes the total size of the pieces as far as it is known; the caller keeps it in proportion to the size of the input
+   * @param bytes the total size of the pieces as far as it is known; the caller keeps it in
+   * proportion to the size of the input
    */
   expect(bytes: number): void {
     this.#whole = unpooledBuffer(Math.min(bytes, this.room))

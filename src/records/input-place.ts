@@ -54,7 +54,7 @@ export function isTooLarge(error: unknown): error is KafkatsError {
  * Changes the error of a batch that is too large or has an invalid record, so that it names the
  * place in the input. A rejected batch has no position or offset in any log to name instead.
  * Returns the same error object, and leaves any other error unchanged.
- *  @param placeOf returns the place of the batch's record with the given index
+ * @param placeOf returns the place of the batch's record with the given index
  */
 export function namingInput(
   error: unknown,

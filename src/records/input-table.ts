@@ -90,6 +90,7 @@ export class InputTable {
   readonly #timestamps = new Array<bigint | undefined>(MAX_ROWS).fill(undefined)
   readonly #partitions = new Array<string | undefined>(MAX_ROWS).fill(undefined)
   #common: EncodedHeaders = { headers: [], source: NO_BYTES, length: 0 }
+  /** The buffer for fields that the table has to copy, of which `#copiedBytes` are used. */
   #copies = NO_BYTES
   #copiedBytes = 0
   #sizeInBytes = 0
@@ -237,7 +238,7 @@ export class InputTable {
   /**
    * Adds rows that have only a key and a value. `ranges` has the layout of
    * {@link InputTable.ranges}.
-   *  @param source the buffer that holds the keys and values of all rows of the table
+   * @param source the buffer that holds the keys and values of all rows of the table
    */
   addRanges(source: Views, ranges: Int32Array, sizeInBytes: number, hasKeys: boolean): void {
     if (hasKeys) this.#usualSources[KEY] = source

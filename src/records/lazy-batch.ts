@@ -11,7 +11,7 @@ export class LazyBatch extends RecordBatch {
 
   /**
    * Points this view at the batch from `start` up to `end` (excluded) of the window.
-   *  @param words a DataView of the whole window
+   * @param words a DataView of the whole window
    */
   within(words: DataView, start: number, end: number): this {
     this.narrow(words, start, end)

@@ -1,17 +1,16 @@
 /**
- * A decoder of raw LZ4 blocks in JavaScript, which records/lz4.ts uses for small blocks instead of
- * the native library.
+ * A decoder of raw LZ4 blocks in JavaScript, which records/lz4-frame.ts uses for small blocks
+ * instead of the native library.
  */
 
 /**
- * The length of the shortest match. A raw LZ4 block is a series of sequences, each with this
- * layout:
+ * The length of the shortest match. A raw LZ4 block is a series of sequences with this layout:
  *
- *    token     uint8      bits 4-7 the count of literals, bits 0-3 the length of the match minus 4
- *    count     bytes      only if the token's count is 15: each byte is added, up to the first below 255
- *    literals  bytes      the last sequence ends here
- *    distance  uint16 LE  how far back in the output the match begins
- *    length    bytes      extends the length of the match in the same way as the count
+ *   token     uint8      bits 4-7 the count of literals, bits 0-3 the length of the match minus 4
+ *   count     bytes      only after a count of 15: each is added, up to the first below 255
+ *   literals  bytes      the last sequence ends here
+ *   distance  uint16 LE  how far back in the output the match begins
+ *   length    bytes      extends the length of the match in the same way as the count
  */
 export const MIN_MATCH_BYTES = 4
 const STEP_BYTES = 8

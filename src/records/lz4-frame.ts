@@ -34,19 +34,30 @@ const FLG_INDEPENDENT = 0x20
 const BD_RESERVED = 0x8f
 const SMALLEST_SIZE_CODE = 4
 
-/** Each further byte of a match length represents at most 255 bytes. */
+/**
+ * The most bytes to which one byte of a block can expand: each further byte of a match length adds
+ * at most 255.
+ */
 const MAX_EXPANSION = 255
 
-/** Up to this size, adding up the lengths in a block is faster than setting aside memory that it does not fill. */
+/**
+ * A block of up to this size is scanned for its exact decompressed size. That is faster than
+ * allocating memory for the worst case, which it would not fill.
+ */
 const MEASURED_BLOCK_BYTES = 4096
 
-/** Level 9 is Kafka's name for its fast compressor; the others ask for its slower, denser one. */
+/**
+ * Kafka's lz4 levels. Level 9 selects its fast compressor, and all others its slower
+ * high-compression one.
+ */
 export const LZ4_LEVELS = { min: 1, max: 17, default: 9 } as const
 
 interface Lz4 {
-  /** Raw block after its uncompressed length (uint32 LE). */
+  /** Returns the uncompressed length (uint32 LE), followed by the raw block. */
   compressSync(input: Buffer): Buffer
-  /** The length before it may be an upper bound. */
+  /**
+   * Takes the layout that `compressSync` returns, in which the length may be just an upper bound.
+   */
   uncompressSync(input: Buffer): Buffer
 }
 
@@ -65,14 +76,18 @@ function headerChecksum(bytes: Buffer): number {
   return (xxh32(bytes) >>> 8) & 0xff
 }
 
-/** Always the fast compressor, at every level: no library offers the dense one for raw blocks. */
+/**
+ * Compresses `bytes` as one frame, and returns its consecutive pieces. It uses the fast compressor
+ * at every level, because no library offers the high-compression one for raw blocks.
+ */
 export function writeLz4(bytes: Buffer, magic: number): Buffer[] {
   const library = lz4()
   const header = Buffer.allocUnsafe(7)
   header.writeUInt32LE(FRAME_MAGIC, 0)
   header[4] = WRITE_FLG
   header[5] = WRITE_BD
-  // Producers of magic 0 summed the frame's magic too, and its readers may still expect that.
+  // Producers of magic 0 included the frame's magic number in the checksum, and readers of that
+  // format may still expect it.
   header[6] = magic === 0 ? headerChecksum(header.subarray(0, 6)) : WRITE_HC
   const pieces: Buffer[] = [header]
   for (let at = 0; at < bytes.length; at += WRITE_BLOCK_BYTES) {
@@ -143,8 +158,9 @@ export function readLz4(bytes: Buffer, magic: number, output: DecompressedOutput
 }
 
 /**
- * Decompresses a frame of one block with the header that Kafka and librdkafka write for magic 2. Returns where its content ends, or
- * -1 if it needs {@link readLz4}.
+ * Decompresses into `target` a frame of one block that has the header that Kafka and librdkafka
+ * write for magic 2. Returns the position after the content, or -1 if the frame needs
+ * {@link readLz4}.
  */
 export function readSmallLz4({ words, start, end }: Span, room: Span): number {
   const block = { words, start: start + 11, end: end - 4 }
@@ -164,7 +180,7 @@ interface FrameHeader {
   readonly maxBlockBytes: number
   readonly blockChecksums: boolean
   readonly contentChecksum: boolean
-  /** Index of the first block. */
+  /** The position after the header, where the first block begins. */
   readonly end: number
 }
 
@@ -221,7 +237,8 @@ function readBlock(
 /** Decompresses a raw block, which has no frame around it. Throws what the library throws. */
 export function readLz4Block(data: Buffer, maxBytes: number): Buffer {
   const sized = Buffer.allocUnsafe(4 + data.length)
-  // The library sets this much aside, so many tiny blocks must not each ask for a full one.
+  // The library allocates the size that it is given, so many tiny blocks must not each ask for the
+  // maximum block size.
   const most =
     data.length <= MEASURED_BLOCK_BYTES ? contentBytes(data) : data.length * MAX_EXPANSION
   sized.writeUInt32LE(Math.min(maxBytes, most), 0)
@@ -230,8 +247,9 @@ export function readLz4Block(data: Buffer, maxBytes: number): Buffer {
 }
 
 /**
- * What a block decompresses to, if it is valid. Each of its sequences has a token with two lengths of 4 bits, the literals, and the
- * distance of a match in 2 bytes. A length of 15 continues in further bytes, and the last sequence has no match.
+ * Returns the size to which a raw block decompresses, if the block is valid. Each of its sequences
+ * has a token with two lengths of 4 bits, the literals, and the distance of a match in 2 bytes. A
+ * length of 15 continues in further bytes, and the last sequence has no match.
  */
 function contentBytes(block: Buffer): number {
   let total = 0

@@ -7,7 +7,9 @@ const SEED = 0x9747b28c
 const M = 0x5bd1e995
 const R = 24
 
-/** The hash of a key, or of a part of these bytes, as an int32. */
+/**
+ * Returns the hash, as an int32, of the bytes of `key` from `start` up to `end`, which is excluded.
+ */
 export function murmur2(key: Uint8Array, start = 0, end = key.length): number {
   let h = SEED ^ (end - start)
   let at = start
@@ -30,7 +32,10 @@ export function murmur2(key: Uint8Array, start = 0, end = key.length): number {
   return h ^ (h >>> 15)
 }
 
-/** The partition of a key, which may be empty, among all partitions of its topic, whether they are available or not. */
+/**
+ * Returns the partition to which Kafka's Java producer sends a key, which may be empty.
+ * `partitionCount` counts all partitions of the topic, whether they are available or not.
+ */
 export function partitionForKey(key: Uint8Array, partitionCount: number): number {
   return (murmur2(key) & 0x7fffffff) % partitionCount
 }

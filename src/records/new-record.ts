@@ -1,3 +1,7 @@
+/**
+ * Checks the types of the records and numbers that a user of the library passes to `BatchBuilder`,
+ * because callers in plain JavaScript have no compiler to do so.
+ */
 import { types } from 'node:util'
 import { InvalidArgumentError } from '../base/errors.ts'
 import type { RecordInput } from './record.ts'
@@ -12,8 +16,9 @@ export interface NewRecord {
 }
 
 /**
- * The record in the form that the encoder takes. Callers in plain JavaScript have no compiler, and the encoder would write a
- * string as zeros. A record that has this form already is returned as it is.
+ * Validates a record, and returns it in the form that the encoder takes, with null for a missing
+ * key or value. Without this check the encoder would write a string as zeros. A record that already
+ * has that form is returned as it is.
  * @throws InvalidArgumentError for a field of the wrong type
  */
 export function checkedRecord(record: NewRecord): RecordInput {
@@ -45,7 +50,10 @@ type Header = NonNullable<NewRecord['headers']>[number]
 
 const BYTES = 'a Buffer or a Uint8Array'
 
-/** This runs for every record, so it allocates nothing. */
+/**
+ * Whether a record already has the form that the encoder takes. This runs for every record, so it
+ * allocates nothing.
+ */
 function isComplete(record: NewRecord | null | undefined): record is RecordInput {
   if (record === null || record === undefined) return false
   const { key, value, headers } = record
@@ -57,7 +65,10 @@ function isCompleteHeader(header: Header | null | undefined): boolean {
   return isBytes(header?.key) && (header.value === null || isBytes(header.value))
 }
 
-/** `instanceof` is quick, but it fails for the arrays of another realm, such as Jest's. */
+/**
+ * Whether `value` is a Uint8Array, which includes a Buffer. `instanceof` comes first because it is
+ * quick, but it fails for arrays from another realm, such as Jest's.
+ */
 export function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || types.isUint8Array(value)
 }

@@ -9,15 +9,25 @@ import { readSmallZstd } from './zstd.ts'
 import { codecPool } from './codec-pool.ts'
 import { copyShared } from './codec-tasks.ts'
 
-/** A larger batch gains nothing from sharing a buffer, because copying its payload costs more than a buffer of its own. */
+/**
+ * The size of the largest batch that is accepted. A larger batch gains nothing from sharing a
+ * buffer, because copying its payload costs more than a buffer of its own.
+ */
 const MAX_BATCH_BYTES = 8 * 1024
 
-/** The decompressed payloads of small batches, one after the other in a buffer of a fixed size. */
+/**
+ * A buffer of a fixed size that collects the decompressed records (the payloads) of several small
+ * batches, one after the other. A reader can then decode them together, without a buffer for each
+ * batch.
+ */
 export class PayloadBuffer {
   readonly bytes: Buffer
   length = 0
   readonly #words: DataView
-  /** Most batches lie in the same buffer as the one before, so its DataView is kept. */
+  /**
+   * The buffer that held the last lz4 batch, and its DataView. It is cached because most batches
+   * are in the same buffer as the one before.
+   */
   #source: { readonly bytes: Buffer; readonly words: DataView } | undefined
 
   constructor(capacity: number) {
@@ -25,6 +35,7 @@ export class PayloadBuffer {
     this.#words = asDataView(this.bytes)
   }
 
+  /** Whether a batch is small enough to be added. */
   static suits(batch: RecordBatch): boolean {
     return batch.sizeInBytes <= MAX_BATCH_BYTES
   }
@@ -33,7 +44,13 @@ export class PayloadBuffer {
     this.length = 0
   }
 
-  /** Returns false if the payload does not fit or does not decompress; `RecordBatch.payload` then says why. */
+  /**
+   * Decompresses the payload of `batch` to the end of the buffer. Returns false if the batch is too
+   * large, or the payload does not fit or does not decompress. The caller then uses
+   * `RecordBatch.payload`, which reports any error.
+   * @param usesPool whether to ask the codec pool (records/codec-pool.ts) for a payload that a
+   * worker has decompressed already
+   */
   add(batch: RecordBatch, maxDecompressedBytes = Infinity, usesPool = false): boolean {
     if (!PayloadBuffer.suits(batch)) return false
     const maxBytes = Math.min(maxDecompressedBytes, this.bytes.length - this.length)

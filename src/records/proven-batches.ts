@@ -1,3 +1,7 @@
+/**
+ * Verifies the checksums of several consecutive v2 batches in one call, which speeds up a scan of
+ * small batches (storage/segments/batch-scanner.ts).
+ */
 import { CLAIM_WORDS, countCrc32cMatches } from '../base/bytes/checksum.ts'
 import {
   ATTRIBUTES_POSITION,
@@ -7,15 +11,23 @@ import {
   SIZE_POSITION,
 } from './layout.ts'
 
-/** Batches that begin within so many bytes are checked together. They stay in the processor's first cache until they are read. */
+/**
+ * Batches that begin within this many bytes are checked together. They stay in the processor's
+ * first-level cache until they are read.
+ */
 const AHEAD_BYTES = 16 * 1024
 
+/**
+ * The input of `countCrc32cMatches`, with three numbers for each batch: the start and the end of
+ * the bytes that its CRC covers, and the stored CRC.
+ */
 const claims = new Int32Array(CLAIM_WORDS * Math.ceil(AHEAD_BYTES / RECORD_BATCH_OVERHEAD))
 
 /**
- * Checks the CRC-32C of the batch at `start`, and of some after it that are complete before `end`. Returns the index up to which
- * all of them are right, which is `start` if the first is not. It does not look at their magic.
- * @param words the same memory as `bytes`
+ * Checks the CRC-32C of the batch at `start`, and of some following batches that are complete
+ * before `end`. Returns the position up to which all checksums are correct, which is `start` if the
+ * first is not. The magic of the batches is not checked.
+ * @param words a DataView of the same memory as `bytes`
  */
 export function endOfProvenBatches(
   bytes: Buffer,

@@ -1,20 +1,26 @@
 import type { Batch } from './batch.ts'
 import { readControlRecordType } from './control-record.ts'
 
-/** The fields of a record's batch that belong to each of its records. */
+/**
+ * The header fields of a batch that apply to each of its records, such as the producer and the
+ * leader epoch.
+ */
 export interface RecordContext {
   readonly timestampType: 'CreateTime' | 'LogAppendTime' | 'NoTimestampType'
   readonly partitionLeaderEpoch: number
-  /** -1 for none. */
+  /** The producer id, or -1 if the batch has none. */
   readonly producerId: bigint
   readonly producerEpoch: number
   readonly isTransactional: boolean
   readonly isControl: boolean
-  /** Of control records, such as `COMMIT`. */
+  /** The type of a control record, such as `COMMIT`. It is absent for any other record. */
   readonly controlType?: string
 }
 
-/** The context of a record of a batch. The key matters only in a control batch. */
+/**
+ * Returns the context of a record of `batch`. The record's key is needed only in a control batch,
+ * where it holds the type.
+ */
 export function contextOf(batch: Batch, key: Buffer | null): RecordContext {
   const { timestampType, partitionLeaderEpoch, producerId, producerEpoch } = batch
   const { isTransactional, isControl } = batch

@@ -5,14 +5,16 @@ import { incrementSequence } from './sequences.ts'
 type Step = IteratorResult<LogRecord, void>
 
 /**
- * The records of a v2 batch as objects. It acts as a generator does: it begins its work at the first `next`, and ends after an error
- * or a `break`. V8 cannot compile a generator into the loop that uses it, which doubles the time for small records.
+ * Iterates over the records of a v2 batch as objects. It behaves like a generator: it begins its
+ * work at the first `next`, and ends after an error or a `break`. It is written as a class because
+ * V8 cannot inline a generator into the loop that uses it, which doubles the time for small
+ * records.
  */
 export class RecordIterator
   extends Iterator<LogRecord, void, void>
   implements Generator<LogRecord, void, void>
 {
-  /** It is undefined once the work has begun. */
+  /** The batch to read. It is undefined once the iteration has begun or ended. */
   #batch: Batch | undefined
   #cursor: RecordCursor | undefined
   readonly #options: ReadRecordsOptions | undefined
@@ -24,7 +26,7 @@ export class RecordIterator
     this.#options = options
   }
 
-  /** One object literal lets V8 avoid allocating the result. */
+  /** The result comes from a single object literal, which lets V8 avoid allocating it. */
   next(): Step {
     const value = this.#nextRecord()
     return { value, done: value === undefined } as Step

@@ -1,7 +1,10 @@
 /**
- * A batch that our builder has compressed, or has made of an input's rows, is not read again to
- * append it. This file keeps what the append needs under the batch's buffer and checksum, so a copy
- * or a changed batch is checked in full.
+ * Summarizes the records of a v2 batch, so that a leader can validate an append
+ * (storage/append/ordinary-records.ts) without an object for each record.
+ *
+ * `BatchBuilder` stores the summary of a batch that it has compressed, or has built from the rows
+ * of an input, so that the append need not read the records again. The summary is stored under the
+ * batch's Buffer object and checksum, so a copy or a changed batch is checked in full.
  */
 import type { ReadRecordsOptions } from './batch.ts'
 import { DEFAULT_MAX_DECOMPRESSED_BYTES } from './compression.ts'
@@ -9,14 +12,20 @@ import { CRC_POSITION, RECORD_BATCH_OVERHEAD } from './layout.ts'
 import type { RecordBatch } from './record-batch.ts'
 import { NEGATIVE_OR_LONG, RecordCursor } from './record.ts'
 
-/** What a leader has to know of the records of a v2 batch, which are well-formed. */
+/**
+ * The facts that a leader needs to validate the records of a v2 batch. Only well-formed records
+ * have a summary.
+ */
 export interface RecordSummary {
-  /** The least and the greatest timestamp delta. They are rounded beyond 2^53. */
+  /** The smallest and the largest timestamp delta. They are rounded beyond 2^53. */
   readonly minDelta: number
   readonly maxDelta: number
-  /** It may be true by mistake, so a refusal has to find the record. */
+  /**
+   * Whether a record may have a null key. This can be true although none has, so a caller must find
+   * the record before it rejects the batch.
+   */
   readonly hasNullKeys: boolean
-  /** The offset deltas are 0, 1, 2 … */
+  /** Whether the offset deltas are 0, 1, 2 and so on. */
   readonly isConsecutive: boolean
 }
 
@@ -26,28 +35,40 @@ interface BuiltBatch {
   readonly summary: RecordSummary
 }
 
-/** The batches that a builder has returned. A copy or another view of their bytes is not among them. */
+/**
+ * The stored summaries, by the Buffer that a builder has returned. A copy or another view of the
+ * same bytes has no entry.
+ */
 const built = new WeakMap<Buffer, BuiltBatch>()
 
-/** Spares {@link summaryOf} decompressing a batch that was just compressed from `payload`. */
+/**
+ * Computes and stores the summary of a batch that was just compressed from `payload`, so that
+ * {@link recordSummaryOf} need not decompress it.
+ */
 export function rememberBuilt(batch: Buffer, payload: Buffer, count: number): void {
   try {
     const summary =
       summaryOfPlain(payload, 0, count) ?? summaryOfAny(new RecordCursor(payload, count, {}))
     rememberSummary(batch, payload.length, summary)
   } catch {
-    // The builder's owner has changed its memory. An append then finds the fault, as in any other batch.
+    // The caller has overwritten the builder's memory. No summary is stored, so an append finds the
+    // fault as in any other batch.
   }
 }
 
-/** Spares {@link summaryOf} reading the records of a batch, because its builder has seen them all. */
+/**
+ * Stores the summary of a batch whose builder has seen all its records, so that
+ * {@link recordSummaryOf} need not read them.
+ */
 export function rememberSummary(batch: Buffer, payloadBytes: number, summary: RecordSummary): void {
   built.set(batch, { crc: batch.readUInt32BE(CRC_POSITION), payloadBytes, summary })
 }
 
 /**
- * Reads the records of a batch, and throws what its cursor throws.
- * @param batch has records, and a checksum that is verified or trusted: that is how a change to a built batch shows
+ * Returns the stored summary of a batch, or else reads its records. Throws the errors of
+ * `RecordCursor`.
+ * @param batch must have records, and a checksum that is verified or trusted, because only the
+ * checksum reveals that a built batch was changed
  */
 export function summaryOf(batch: RecordBatch, options: ReadRecordsOptions): RecordSummary {
   const { buffer, count } = batch
@@ -79,20 +100,27 @@ function summaryOfAny(cursor: RecordCursor): RecordSummary {
   return { minDelta, maxDelta, hasNullKeys, isConsecutive }
 }
 
-/** {@link NEGATIVE_OR_LONG} for a fourth byte. */
+/**
+ * Like {@link NEGATIVE_OR_LONG}, but for a varint of up to three bytes: the sign bit, and the bit
+ * that says that a fourth byte follows.
+ */
 const NEGATIVE_OR_LONGER = 0x20_0001
+/** The zigzag encoding of the length -1. */
 const NULL_LENGTH = 1
 
 /**
- * The same for what producers mostly send: consecutive records without headers, below 1 MiB, with keys and deltas below 8192. Those are within
- * any bounds. It keeps its state in local variables, and returns undefined for everything else.
+ * The fast path of {@link summaryOfAny}, for the records that producers usually send: consecutive,
+ * without headers, below 1 MiB, and with key lengths and deltas below 8192. Such records are within
+ * any `RecordBounds`. It keeps its state in local variables, and returns undefined for all other
+ * records.
  */
 function summaryOfPlain(bytes: Buffer, start: number, count: number): RecordSummary | undefined {
   let at = start
   let minTime = NEGATIVE_OR_LONG
   let maxTime = 0
   let hasNullKeys = false
-  // A position only rises, so the last byte of a record shows whether its fields were inside the bytes.
+  // The position only rises, so checking the last byte of a record shows whether all its fields
+  // were inside the buffer.
   for (let index = 0; index < count; index++) {
     let length = bytes[at++] ?? 0
     if (length >= 0x80) length = (length & 0x7f) | ((bytes[at++] ?? 0) << 7)

@@ -1,3 +1,7 @@
+/**
+ * The decoded form in which commands such as `read` and `export` pass on many records at once. Each
+ * record is a row of numbers that point into one buffer, so no object is created for it.
+ */
 import assert from 'node:assert'
 import { NO_SEQUENCE } from './batch.ts'
 import {
@@ -13,7 +17,11 @@ import { incrementSequence } from './sequences.ts'
 import { contextOf, type RecordContext } from './record-context.ts'
 import type { LogRecord, RecordHeader } from './record.ts'
 
-/** The int32 fields of a row, which `print.c` reads too. `HEADERS` is where the count of headers lies, or -1 if there are none. */
+/**
+ * The indexes of a row's int32 fields, which packages/loops/print.c reads too. `HEADERS` is the
+ * position of the record's header count, or -1 if it has no headers. `BATCH` and `CONTEXT` are the
+ * indexes of its batch and its context in the table.
+ */
 const KEY_START = 0
 const KEY_LENGTH = 1
 const VALUE_START = 2
@@ -23,21 +31,37 @@ const SEQUENCE = 5
 const BATCH = 6
 const CONTEXT = 7
 export const ROW_FIELDS = 8
-/** The int32 fields of a context: the lower and upper half of the producer id, the leader epoch, and the rest. */
+/**
+ * The number of int32 fields of a context (the batch header's fields that apply to each record):
+ * the lower and the upper half of the producer id, the leader epoch, and one field with the
+ * attributes and the producer epoch.
+ */
 export const CONTEXT_FIELDS = 4
 
-/** A row takes 48 bytes and a record as few as 7, so the size of a payload does not bound the table well enough. */
+/**
+ * The most rows of a table. A row takes 48 bytes and a record as few as 7, so the size of a payload
+ * does not bound the table's memory well enough.
+ */
 const MAX_ROWS = 256 * 1024
 const MIN_RECORD_BYTES = 7
-/** Positions are stored as int32, and one beyond this marks a varint that is too long. */
+/**
+ * The highest position in the buffer, because positions are stored as int32. `MAX_POSITION + 1`
+ * marks a varint that is too long.
+ */
 const MAX_POSITION = 2 ** 30
-/** An offset or timestamp below this is exact as a number, also with the delta of a record added. */
+/**
+ * A base offset or base timestamp up to this magnitude is exact as a number, even with the delta of
+ * a record added.
+ */
 const MAX_BASE = 2 ** 52
 const MAX_TIMESTAMP_DELTA_BYTES = 7
 const NO_BYTES = Buffer.alloc(0)
 const NO_HEADERS: readonly RecordHeader[] = []
 
-/** Is told where a header lies in `bytes`. A null value has the length -1. */
+/**
+ * A callback that receives the position of one record header in `bytes`. A null value has the
+ * length -1.
+ */
 export type HeaderVisitor = (
   bytes: Buffer,
   keyStart: number,
@@ -47,25 +71,38 @@ export type HeaderVisitor = (
 ) => void
 
 /**
- * The records of several v2 batches as rows of positions in one buffer; `record.ts` has the layout of a record. The table takes a
- * batch whole or not at all, and names no damage: what it declines is left to `RecordCursor`. A null has the length -1.
+ * Holds the records of several v2 batches as rows of positions in one buffer. The layout of a
+ * record is in records/record.ts. A null key or value has the length -1.
+ *
+ * The table accepts a batch whole or not at all, and never reports damage. The caller reads a batch
+ * that the table declines with `RecordCursor`, which does report it.
  */
 export class RecordTable {
   bytes: Buffer = NO_BYTES
-  /** The part of {@link bytes} in which the rows lie. */
+  /**
+   * The range of {@link bytes} that holds the rows' records, from `start` up to `end`, which is
+   * excluded.
+   */
   start = 0
   end = 0
   rowCount = 0
-  /** Changes whenever the table is cleared, because {@link bytes} may be the same buffer with other contents. */
+  /**
+   * A counter that rises whenever the table is cleared, because {@link bytes} may then be the same
+   * buffer with other contents.
+   */
   generation = 0
+  /** The int32 fields of all rows, `ROW_FIELDS` for each. */
   fields = new Int32Array(0)
   /** The offset and the timestamp of each row. */
   numbers = new Float64Array(0)
   #batchCount = 0
   #contexts: RecordContext[] = []
-  /** The bits of the header that each context was made of. */
+  /** The header fields from which each of `#contexts` was made, `CONTEXT_FIELDS` for each. */
   #contextFields = new Int32Array(16 * CONTEXT_FIELDS)
-  /** What the records of the last batch take from its header. */
+  /**
+   * The header fields of the batch being added from which its records' offsets, timestamps and
+   * sequences are computed.
+   */
   readonly #bases = {
     hasOwnTimes: true,
     baseOffset: 0,
@@ -73,10 +110,13 @@ export class RecordTable {
     baseSequence: 0,
     lastOffsetDelta: 0,
   }
-  /** Where the next varint begins. */
+  /** The position in {@link bytes} of the next varint to read. */
   #at = 0
 
-  /** Removes all rows. The next ones lie in `bytes`. */
+  /**
+   * Removes all rows, and sets the buffer that will hold the next records. The last context is
+   * kept, so that the next batch can share it.
+   */
   clear(bytes: Buffer): void {
     this.bytes = bytes
     this.start = this.end = this.rowCount = this.#batchCount = 0
@@ -88,8 +128,9 @@ export class RecordTable {
   }
 
   /**
-   * Adds the records of a batch, which lie decompressed from `start` to `end`. Returns false, and adds nothing, for damaged records,
-   * control records, too many records, and those that need bigints or lie outside of the batch's offsets.
+   * Adds the records of a batch, which are in {@link bytes}, decompressed, from `start` up to
+   * `end`. Returns false, and adds nothing, if the records are damaged, are control records, are
+   * too many, need bigints or lie outside the batch's offset range.
    */
   add(batch: RecordBatch, start: number, end: number): boolean {
     const { count } = batch
@@ -105,7 +146,11 @@ export class RecordTable {
     return true
   }
 
-  /** Removes all rows, for {@link addCopy}. The table keeps its bytes, and is valid as long as the other. */
+  /**
+   * Removes all rows, and prepares the table to receive rows of `other` through {@link addCopy}.
+   * The table keeps its own buffer but shares the contexts of `other`, so it is valid only as long
+   * as `other` is.
+   */
   clearFor(other: RecordTable): void {
     this.end = this.rowCount = 0
     this.generation++
@@ -114,7 +159,11 @@ export class RecordTable {
     if (other.rowCount * ROW_FIELDS > this.fields.length) this.#grow(other.rowCount)
   }
 
-  /** Adds a row of that other table, whose key, value and headers the caller has put into {@link bytes}. */
+  /**
+   * Adds a copy of `row` of the table that was given to {@link clearFor}. The caller has put the
+   * key and, directly after it, the value into {@link bytes}. `headers` is the position of the
+   * header count there, or -1 for no headers.
+   */
   addCopy(
     other: RecordTable,
     row: number,
@@ -152,7 +201,7 @@ export class RecordTable {
     this.rowCount = kept
   }
 
-  /** Removes the rows of later batches. */
+  /** Removes the rows of all batches after the one that `row` belongs to. */
   endWithBatchOf(row: number): void {
     while (this.batchIndex(this.rowCount - 1) > this.batchIndex(row)) this.rowCount--
   }
@@ -167,7 +216,10 @@ export class RecordTable {
     this.numbers = numbers
   }
 
-  /** Neighbours mostly have the same context, and comparing it costs less than making it. */
+  /**
+   * Adds the batch's context, unless it equals the last one. Neighbouring batches usually have the
+   * same context, and comparing it costs less than creating it.
+   */
   #noteContext(batch: RecordBatch): void {
     const leaderEpoch = batch.partitionLeaderEpoch
     const high = batch.int32(PRODUCER_ID_POSITION)
@@ -191,7 +243,10 @@ export class RecordTable {
     this.#contexts.push(contextOf(batch, null))
   }
 
-  /** Returns false if the batch needs bigints. */
+  /**
+   * Fills `#bases` from the batch's header. Returns false if its offsets or timestamps need
+   * bigints.
+   */
   #readBases(batch: RecordBatch): boolean {
     const bases = this.#bases
     bases.hasOwnTimes = batch.timestampType === 'CreateTime'
@@ -204,7 +259,11 @@ export class RecordTable {
     return Math.abs(bases.baseOffset) <= MAX_BASE && Math.abs(bases.baseTime) <= MAX_BASE
   }
 
-  /** A position only rises, so one comparison at the end of a record shows whether all its fields were inside it. */
+  /**
+   * Decodes a batch's records into the rows up to `rowCount`, and returns false if they are
+   * malformed. The position only rises, so one comparison at the end of a record shows whether all
+   * its fields were inside it.
+   */
   #readRows(start: number, end: number, rowCount: number): boolean {
     const { hasOwnTimes, baseOffset, baseTime, baseSequence, lastOffsetDelta } = this.#bases
     const { bytes, fields, numbers } = this
@@ -255,7 +314,9 @@ export class RecordTable {
     return left === 0
   }
 
-  /** This function is short, so that V8 inlines all its calls. */
+  /**
+   * Reads the zigzag varint at `#at`. This method is kept short, so that V8 inlines all its calls.
+   */
   #varint(bytes: Buffer): number {
     const at = this.#at
     let raw = bytes[at] ?? 0
@@ -268,7 +329,10 @@ export class RecordTable {
     return (raw >> 1) ^ -(raw & 1)
   }
 
-  /** A varint of more than 4 bytes moves the position beyond the end of any record. */
+  /**
+   * Reads the third and fourth byte of a varint. A longer varint moves the position beyond the end
+   * of any record, so that the batch is declined.
+   */
   #restOfVarint(twoBytes: number): number {
     let raw = (twoBytes & 0x3fff) | ((this.bytes[this.#at++] ?? 0) << 14)
     if (raw >= 1 << 21) raw = (raw & 0x1f_ffff) | ((this.bytes[this.#at++] ?? 0) << 21)
@@ -276,7 +340,10 @@ export class RecordTable {
     return raw
   }
 
-  /** Reads a timestamp delta again that was too long for a varint. One that needs a bigint leaves the position as it is. */
+  /**
+   * Rereads a timestamp delta that was too long for `#varint`. If it needs a bigint, the position
+   * stays beyond the end, so that the batch is declined.
+   */
   #varlong(bytes: Buffer, start: number): number {
     let raw = 0
     for (let at = start, scale = 1; at < start + MAX_TIMESTAMP_DELTA_BYTES; at++, scale *= 128) {
@@ -309,7 +376,7 @@ export class RecordTable {
     return this.fields[row * ROW_FIELDS + SEQUENCE] ?? 0
   }
 
-  /** How many batches were added before that of the row. */
+  /** Returns the index of the row's batch among those that were added to the table. */
   batchIndex(row: number): number {
     return this.fields[row * ROW_FIELDS + BATCH] ?? 0
   }
@@ -322,12 +389,15 @@ export class RecordTable {
     return this.numbers[2 * row + 1] ?? 0
   }
 
-  /** It never falls from one row to the next. */
+  /** Returns the index of the row's context, which never falls from one row to the next. */
   contextIndex(row: number): number {
     return this.fields[row * ROW_FIELDS + CONTEXT] ?? 0
   }
 
-  /** The fields of the contexts from that of row `from` to that of the row before `end`. */
+  /**
+   * Returns the int32 fields of the contexts of the rows from `from` up to `end`, which is
+   * excluded.
+   */
   contextFieldsOf(from: number, end: number): Int32Array {
     return this.#contextFields.subarray(
       this.contextIndex(from) * CONTEXT_FIELDS,
@@ -356,7 +426,7 @@ export class RecordTable {
     return this.fields[row * ROW_FIELDS + HEADERS] !== -1
   }
 
-  /** Where the count of a row's headers lies, if it has any. */
+  /** Returns the position of the row's header count, or -1 if it has no headers. */
   headersStart(row: number): number {
     return this.fields[row * ROW_FIELDS + HEADERS] ?? 0
   }
@@ -367,7 +437,10 @@ export class RecordTable {
     return this.#at
   }
 
-  /** Shows the headers of a row in order, without making buffers. `visit` must not ask the table for headers. */
+  /**
+   * Calls `visit` for each header of a row, in order, without creating buffers. `visit` must not
+   * read headers from this table, because that would move the shared position.
+   */
   visitHeaders(row: number, visit: HeaderVisitor): void {
     if (!this.hasHeaders(row)) return
     const { bytes } = this
@@ -392,7 +465,7 @@ export class RecordTable {
     return headers
   }
 
-  /** A row as an object, whose buffers are views of {@link bytes}. */
+  /** Returns a row as an object, whose buffers are views of {@link bytes}. */
   record(row: number): LogRecord {
     return {
       offset: BigInt(this.offset(row)),

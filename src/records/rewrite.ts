@@ -1,3 +1,7 @@
+/**
+ * Builds a copy of an existing batch with other records or another codec, and keeps the rest of its
+ * header.
+ */
 import { crc32 } from '../base/bytes/checksum.ts'
 import { writeRecordBatchHeader } from './batch-builder.ts'
 import { compress, compressionTypeId, type CompressionType } from './compression.ts'
@@ -13,21 +17,22 @@ import type { LegacyBatch } from './legacy-message.ts'
 import type { RecordBatch } from './record-batch.ts'
 
 /**
- * The bytes of a v2 batch with other records or another codec. Every field of the header stays, but for size, codec and checksum.
+ * Returns the bytes of a v2 batch with other records or another codec. All header fields are kept,
+ * except the size, the codec and the checksum.
  *
- * @param payload the encoded records, not compressed; as many as the batch has
+ * @param payload the encoded records, not compressed; there must be as many as the batch has
  */
 export function rewriteBatch(
   batch: RecordBatch,
   payload: Buffer,
   compressionType: CompressionType = batch.compressionType,
 ): Buffer {
-  // A batch that compaction has emptied has no stream.
+  // A batch that compaction has emptied has no compressed stream, and so no codec.
   const type = payload.length === 0 ? 'none' : compressionType
   return withRecords(batch, compress(type, payload), type)
 }
 
-/** The same with records that are in the codec already. */
+/** Like {@link rewriteBatch}, but for `records` that are already compressed with `type`. */
 export function withRecords(batch: RecordBatch, records: Buffer, type: CompressionType): Buffer {
   const bytes = Buffer.allocUnsafe(RECORD_BATCH_OVERHEAD + records.length)
   records.copy(bytes, RECORD_BATCH_OVERHEAD)
@@ -46,7 +51,10 @@ export function withRecords(batch: RecordBatch, records: Buffer, type: Compressi
   return bytes
 }
 
-/** The bytes of a compressed message of magic 0 or 1 with other messages in it. All else stays, but for size and checksum. */
+/**
+ * Returns the bytes of a compressed wrapper message of magic 0 or 1 with other inner messages. All
+ * other fields are kept, except the size and the checksum.
+ */
 export function rewriteWrapper(wrapper: LegacyBatch, messages: Buffer): Buffer {
   const value = compress(wrapper.compressionType, messages)
   const before = wrapper.fields().value?.length ?? 0
@@ -59,7 +67,11 @@ export function rewriteWrapper(wrapper: LegacyBatch, messages: Buffer): Buffer {
   return bytes
 }
 
-/** A compressed message of magic 0 or 1 without its messages below an offset. The others count from the last, and so keep theirs. */
+/**
+ * Returns the bytes of a compressed wrapper message of magic 0 or 1 without its inner messages
+ * below `offset`. The remaining messages keep their offsets, because relative offsets are resolved
+ * from the last message.
+ */
 export function wrapperFrom(wrapper: LegacyBatch, offset: bigint): Buffer {
   const messages = wrapper.payload()
   let position = 0

@@ -17,18 +17,30 @@ import { loadCodecLibrary } from './codec-library.ts'
  */
 const MAGIC = Buffer.from('82534e4150505900', 'hex')
 const HEADER = Buffer.from('82534e41505059000000000100000001', 'hex')
-/** The first four bytes of the header, where a chunk length is expected. */
+/**
+ * The first four bytes of the header as an int32, by which a repeated header is recognized where a
+ * chunk length is expected.
+ */
 const HEADER_START = MAGIC.readInt32BE(0)
 const OLDEST_VERSION = 1
 const WRITE_CHUNK_BYTES = 32 * 1024
 
-/** A raw block grows at most from a 3-byte copy to 64 bytes, so a larger stated length is a lie. */
+/**
+ * The most that a raw block can expand, because at best a copy element of 3 bytes yields 64. A
+ * larger stated length must be false.
+ */
 const MAX_EXPANSION = 22
 
-/** From this many bytes on, the pieces of a stream take too much memory beside the whole. */
+/**
+ * A stream that decompresses to at least this size goes into one preallocated buffer, because
+ * keeping its pieces as well as the joined result would take too much memory.
+ */
 const LARGE_BYTES = 1024 * 1024
 
-/** Results in memory that V8 counts: it collects others too late, and those of a large batch pile up. */
+/**
+ * The option that makes the library return its results in memory that V8 accounts for. V8 collects
+ * other memory too late, so the results for a large batch would pile up.
+ */
 const COPIED = { copyOutputData: true } as const
 
 interface Snappy {
@@ -40,7 +52,10 @@ function snappy(): Snappy {
   return loadCodecLibrary('snappy') as Snappy
 }
 
-/** One raw block without the framing, as Parquet's pages are. */
+/**
+ * Compresses `bytes` as one raw block without the framing, which is the form that Parquet's pages
+ * use.
+ */
 export function writeSnappyBlock(bytes: Buffer): Buffer {
   return snappy().compressSync(bytes, COPIED)
 }
@@ -83,7 +98,10 @@ export function readSnappy(bytes: Buffer, output: DecompressedOutput): void {
   }
 }
 
-/** What the chunks before anything unusual say they hold, as far as that is possible. */
+/**
+ * Returns the sum of the decompressed sizes that the chunks state, each capped by `MAX_EXPANSION`.
+ * It stops at a repeated header or any other negative chunk length, so the sum is only an estimate.
+ */
 function statedTotal(bytes: Buffer): number {
   let total = 0
   for (let at = HEADER.length; at + 4 < bytes.length;) {
@@ -129,7 +147,10 @@ function readBlock(block: Buffer, at: number, output: DecompressedOutput): void 
   output.add(typeof piece === 'string' ? Buffer.from(piece) : piece)
 }
 
-/** The unsigned varint at the start of a raw block, or undefined when it does not end within 32 bits. */
+/**
+ * Returns the decompressed size that a raw block states in its leading unsigned varint, or
+ * undefined if that varint does not end within 32 bits.
+ */
 function statedLength(block: Buffer): number | undefined {
   let value = 0
   for (let i = 0; i < 5 && i < block.length; i++) {

@@ -1,3 +1,10 @@
+/**
+ * Moves the broker's expensive work on batches off the event loop, into two worker threads.
+ *
+ * A batch is "ordinary" if it stays within the `ORDINARY_…` limits below, and so is known to be
+ * quick. Every append is first tried under those limits. Only one that exceeds them is repeated
+ * under the caller's own limits, so that a huge batch does not hold up the ordinary ones.
+ */
 import { asBuffer } from '../../base/bytes/views.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
@@ -10,38 +17,53 @@ import { PreparationQueue, type Requester } from './preparation-queue.ts'
 import type { SentAppend } from './preparation-worker.ts'
 import type { PreparationParams, PreparedAppend } from './prepared.ts'
 
-/** A batch that takes longer is not one that a producer made to be read. */
+/**
+ * The default time limit for one job. No batch that a producer sends in good faith takes longer.
+ */
 const MAX_MS = 15_000
-/** Producers fill a batch to a MB at most, which seldom unpacks to more. */
+/**
+ * The largest decompressed size of an ordinary batch. Producers fill a batch to at most 1 MB, which
+ * seldom decompresses to more than this.
+ */
 const ORDINARY_BYTES = 8 * 1024 * 1024
-/** Times its size: short requests must not take long. */
+/**
+ * An ordinary batch decompresses to at most this many times its size, so that a short request
+ * cannot take long.
+ */
 const ORDINARY_GROWTH = 100
-/** Whatever its size. */
+/** A decompressed size up to this is ordinary, whatever the batch's compressed size. */
 const ALWAYS_ORDINARY_BYTES = 1024 * 1024
+/** The most record headers in an ordinary batch. */
 const ORDINARY_HEADERS = 200_000
-/** Of an ordinary batch that is rebuilt. */
+/** The most records and headers, together, in an ordinary batch that has to be rebuilt. */
 const ORDINARY_ITEMS = 100_000
-/** Of one that has to be compressed. */
+/** The most bytes of records in an ordinary batch that has to be compressed. */
 const ORDINARY_COMPRESSED_BYTES = 1024 * 1024
 
 /**
- * Prepares appends, and compresses and decompresses large batches, outside of the event loop. Who waits for an answer before the next
- * call can have no more than one batch in the queues.
+ * Prepares appends (validates them, and rebuilds them if necessary), and compresses and
+ * decompresses large batches, outside the event loop. A caller that waits for each result before
+ * its next call has at most one batch in the queues.
  */
 export class BatchWorkers implements BatchCodecs {
-  /** For ordinary batches that stay packed as they are. They must not wait for one that takes seconds. */
+  /**
+   * The queue for ordinary batches that need little or no compression, which must not wait behind
+   * one that takes seconds. All other work goes to `#slow`.
+   */
   readonly #quick: PreparationQueue
   readonly #slow: PreparationQueue
 
-  /** @param maxMs how long one append may take */
+  /** @param maxMs the time limit for one job */
   constructor(maxMs = MAX_MS) {
     this.#quick = new PreparationQueue(maxMs)
     this.#slow = new PreparationQueue(maxMs)
   }
 
   /**
-   * Rejects with what the log would refuse the batch with, and with ResourceUnavailableError if the thread fails or takes too long.
-   * @param bytes stay as they are until the promise is settled
+   * Prepares a producer's batch for the append in a worker. Rejects with the error that the log
+   * would throw for the batch, and with ResourceUnavailableError if the thread fails or takes too
+   * long.
+   * @param bytes must not change until the promise is settled
    * @returns undefined if `bytes` hold no complete batch
    */
   async prepare(
@@ -92,8 +114,9 @@ export class BatchWorkers implements BatchCodecs {
   }
 
   /**
-   * The same for one client: what has not begun when `signal` is aborted rejects with CompressionFailedError.
-   * @param topic of its appends; topics take turns
+   * Returns these workers bound to one client. A preparation or decompression that has not begun
+   * when `signal` is aborted rejects with CompressionFailedError.
+   * @param topic the topic of the client's appends; topics take turns in the queues
    */
   until(
     signal: AbortSignal | undefined,
@@ -106,13 +129,14 @@ export class BatchWorkers implements BatchCodecs {
     }
   }
 
-  /** Ends the threads; what waits is refused. */
+  /** Ends the threads, and rejects the jobs that are waiting. */
   close(): void {
     this.#quick.close()
     this.#slow.close()
   }
 }
 
+/** Returns `params` with their limits lowered to those of an ordinary batch. */
 function ordinary(
   { length }: Buffer,
   params: PreparationParams,
@@ -132,6 +156,10 @@ function ordinary(
   }
 }
 
+/**
+ * Returns a rejection handler that calls `next` if a batch exceeded its limits, and rethrows any
+ * other error.
+ */
 function ifTooLarge<Result>(next: () => Result): (error: unknown) => Result {
   return (error) => {
     if (error instanceof KafkatsError && error.code === 'KAFKATS_DECOMPRESSED_TOO_LARGE')

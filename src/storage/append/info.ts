@@ -1,3 +1,7 @@
+/**
+ * The result of an append, and the first step of its validation, which examines the headers and
+ * checksums of the batches before any offsets are assigned.
+ */
 import {
   InvalidRecordError,
   OffsetsOutOfOrderError,
@@ -10,26 +14,35 @@ import { RecordBatch } from '../../records/record-batch.ts'
 import { MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
 
-/** What one append did. Kafka: storage/internals/log/LogAppendInfo.java */
+/** The result of one append. Kafka: storage/internals/log/LogAppendInfo.java */
 export interface AppendInfo {
-  /** First offset in the log; -1 for a follower's append of magic 0 or 1, if finding it would take decompressing. */
+  /**
+   * The offset of the first appended record. It is -1 for a follower's append of magic 0 or 1, if
+   * finding it would require decompression.
+   */
   readonly firstOffset: bigint
-  /** Last offset in the log, included; -1 if nothing was appended. */
+  /** The offset of the last appended record, or -1 if nothing was appended. */
   readonly lastOffset: bigint
   readonly maxTimestamp: bigint
-  /** -1 unless the topic's timestamps are LogAppendTime; of a duplicate: the stored batch's timestamp. */
+  /**
+   * The append time if the topic's timestamp type is LogAppendTime, and otherwise -1. For a
+   * duplicate, it is the stored batch's timestamp.
+   */
   readonly logAppendTime: bigint
   readonly logStartOffset: bigint
-  /** Bytes of complete batches that were taken from the input. */
+  /** The size of the complete batches that were taken from the input. */
   readonly validBytes: number
   readonly batchCount: number
-  /** The batch was in the log already; nothing was written, and the offsets are the stored ones. */
+  /**
+   * Whether the batch was already in the log. If so, nothing was written, and the offsets are those
+   * of the stored batch.
+   */
   readonly isDuplicate: boolean
-  /** A new segment was started for it. */
+  /** Whether a new segment was started for this append. */
   readonly rolled: boolean
 }
 
-/** The answer to an append without a complete batch. */
+/** Returns the result of an append whose input holds no complete batch. */
 export function nothingAppended(logStartOffset: bigint): AppendInfo {
   return {
     firstOffset: -1n,
@@ -44,11 +57,11 @@ export function nothingAppended(logStartOffset: bigint): AppendInfo {
   }
 }
 
-/** What is known of an append before offsets are assigned. */
+/** The facts about an append that its batch headers give, before offsets are assigned. */
 export interface AnalyzedRecords {
   readonly batches: readonly Batch[]
   readonly validBytes: number
-  /** Of a v2 batch; undefined if the first batch is of magic 0 or 1. */
+  /** The base offset of the first batch, or undefined if that batch has magic 0 or 1. */
   readonly firstOffset: bigint | undefined
   readonly lastOffset: bigint
   readonly lastOffsetOfFirstBatch: bigint
@@ -59,16 +72,17 @@ export interface AnalyzedRecords {
 export interface AnalyzeParams {
   readonly origin: AppendOrigin
   readonly leaderEpoch: number
-  /** Undefined: any size. */
+  /** The largest allowed size of a batch, or undefined for no limit. */
   readonly maxMessageBytes: number | undefined
   readonly requireOffsetsMonotonic: boolean
-  /** See `LogAppend.trustsChecksum`. */
+  /** Whether the checksums go unverified. See `LogAppend.trustsChecksum`. */
   readonly trustsChecksum?: boolean | undefined
 }
 
 /**
- * Examines every batch of an append: base offset, size, checksum, order. An incomplete last batch is left out; as a
- * replica, everything from the first batch of a later leader epoch on is left out too.
+ * Checks the base offset, size, checksum and order of every batch of an append. An incomplete last
+ * batch is left out. With the origin `replication`, the first batch of a later leader epoch and all
+ * batches after it are left out too.
  *
  * Kafka: storage/internals/log/UnifiedLog.java, analyzeAndValidateRecords
  */
@@ -133,14 +147,20 @@ export function analyzeRecords(bytes: Buffer, params: AnalyzeParams): AnalyzedRe
   }
 }
 
-/** The batch of an append that is one v2 batch and nothing else, as a producer's is; anything else needs a walk. */
+/**
+ * Returns the one batch of `bytes` if they are exactly one v2 batch, as a producer's append is.
+ * Otherwise it returns undefined, and the caller must iterate over the batches.
+ */
 function loneBatch(bytes: Buffer): readonly RecordBatch[] | undefined {
   if (bytes.length < RECORD_BATCH_OVERHEAD) return undefined
   const batch = new RecordBatch(bytes, undefined, 0)
   return batch.magic === MAGIC_VALUE_V2 && batch.sizeInBytes === bytes.length ? [batch] : undefined
 }
 
-/** Compares the id: a codec's name is looked up with the batch's place, for its error. */
+/**
+ * Whether a batch is of v2 and not compressed. It compares the codec's id, which is cheaper than
+ * looking up the name and cannot throw for an unknown codec.
+ */
 export function isUncompressedV2(batch: Batch): batch is RecordBatch {
   return batch instanceof RecordBatch && batch.compressionId === 0
 }

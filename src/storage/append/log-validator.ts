@@ -26,24 +26,30 @@ import type { LogRecord, RecordBounds, RecordCursor } from '../../records/record
 import type { AppendOrigin } from '../producers/append-info.ts'
 import { checkOrdinaryRecords } from './ordinary-records.ts'
 
-/** What a broker allows a client's batch. */
+/** The limits that the broker sets for a client's batch, beyond those of Kafka. */
 export interface AppendBounds extends RecordBounds {
-  /** Lowers `max.message.bytes`. */
+  /** The largest size of a batch, which applies if it is below `max.message.bytes`. */
   readonly batchBytes?: number
-  /** Records and headers of a batch that has to be rebuilt; each becomes an object. More are a DecompressedTooLargeError. */
+  /**
+   * The most records and headers, together, of a batch that has to be rebuilt, where each becomes
+   * an object. More cause a DecompressedTooLargeError.
+   */
   readonly rebuiltItems: number
-  /** Bytes of records that have to be compressed. More are a DecompressedTooLargeError; no bound by default. */
+  /**
+   * The most bytes of records that may have to be compressed. More cause a
+   * DecompressedTooLargeError. By default there is no limit.
+   */
   readonly compressedBytes?: number
 }
 
 export interface ValidationParams {
   readonly origin: Exclude<AppendOrigin, 'replication'>
-  /** Offset of the first record. */
+  /** The offset to assign to the first record. */
   readonly firstOffset: bigint
   readonly sourceCompression: CompressionType
   readonly targetCompression: CompressionType
   readonly targetCompressionLevel: number | undefined
-  /** Records need keys. */
+  /** Whether the topic is compacted, so that every record needs a key. */
   readonly compact: boolean
   readonly timestampType: 'CreateTime' | 'LogAppendTime'
   readonly timestampBeforeMaxMs: bigint
@@ -52,49 +58,52 @@ export interface ValidationParams {
   readonly now: bigint
   readonly maxDecompressedBytes: number | undefined
   readonly bounds?: AppendBounds | undefined
-  /** `topic-partition`, for the messages that clients get. */
+  /** The partition's name as `topic-partition`, for the error messages that clients get. */
   readonly topicPartition: string
 }
 
 export interface Validated {
-  /** The batches to write: the given bytes with new header fields, or a batch rebuilt. */
+  /** The bytes to write: either the given bytes with new header fields, or a rebuilt batch. */
   readonly bytes: Buffer
   readonly batches: readonly Batch[]
   readonly lastOffset: bigint
   readonly maxTimestamp: bigint
-  /** The batch was rebuilt, so its size must be checked again. */
+  /** Whether the batch was rebuilt, so that its size must be checked again. */
   readonly sizeMayHaveChanged: boolean
 }
 
-/** What a leader examines in a record before it decides. */
+/** The fields of a record that a leader validates. */
 interface RecordCheck {
   readonly timestamp: bigint
   readonly offset: bigint
-  /** Negative for a null key, as the value's. */
+  /** The length of the key, which is negative for null, as is `valueLength`. */
   readonly keyLength: number
   readonly valueLength: number
 }
 
-/** Why a record is refused: in our words for who sees the error, in Kafka's for a client. */
+/**
+ * The reason why a record is rejected. `text` is for the thrown error, and `clientText` has Kafka's
+ * wording, for the response to a client.
+ */
 interface RecordFault {
   readonly isTimestamp: boolean
-  /** It follows the words that name the record. */
+  /** The rest of a sentence that begins by naming the record, such as "has no key". */
   readonly text: string
   readonly clientText: string
   readonly hint?: string
 }
 
-/** How many errors of records the message of the whole shows. */
+/** The number of record errors that the message for the whole batch lists. */
 const SHOWN_RECORD_ERRORS = 3
 
 const LOG_APPEND_TIME_BIT = 0x08
-/** Only the bits that Kafka writes survive when it writes a batch's attributes. */
+/** The attribute bits that Kafka keeps when it rewrites a batch's attributes. */
 const KEPT_ATTRIBUTE_BITS = 0x7f
 
 /**
- * Checks batches as a leader does before it appends them, and assigns their offsets: in place if the bytes may
- * stay, otherwise by building one new batch. Nothing is changed before everything is checked but the headers of
- * earlier batches of a legacy append, which is discarded with the refusal.
+ * Validates batches as a leader does before it appends them, and assigns their offsets: in place if
+ * the records can stay as they are, and otherwise by building one new batch. The given bytes are
+ * not changed until everything has been checked.
  *
  * Kafka: storage/internals/log/LogValidator.java
  */
@@ -125,7 +134,7 @@ export function validateAndAssignOffsets(
       ? checkRecordsInPlace(batch as RecordBatch, params)
       : checkRecords(batch, params, kept)
     if (batch.magic > 0 && records.maxTimestamp > maxTimestamp) maxTimestamp = records.maxTimestamp
-    // offsets in uncompressed batches are not checked, only counted
+    // The offsets in an uncompressed batch are not checked. Its records are only counted.
     if (compressed && !records.consecutive) inPlace = false
     count += records.count
   }
@@ -144,7 +153,10 @@ function limits({ maxDecompressedBytes, bounds }: ValidationParams): ReadRecords
   return { maxDecompressedBytes, bounds }
 }
 
-/** The records of a batch that is rebuilt. */
+/**
+ * Returns the records of a batch that is to be rebuilt. The iteration throws once they exceed
+ * `bounds.rebuiltItems`.
+ */
 function recordsToRebuild(batch: Batch, params: ValidationParams): Iterable<LogRecord> {
   const most = params.bounds?.rebuiltItems ?? Infinity
   let items = 0
@@ -199,11 +211,14 @@ type PlacedFault = RecordFault & { readonly index: number }
 interface CheckedRecords {
   readonly count: number
   readonly maxTimestamp: bigint
-  /** The offsets are 0, 1, 2 … */
+  /** Whether the records' offsets are 0, 1, 2 and so on. */
   readonly consecutive: boolean
 }
 
-/** Collects the errors of a batch's records: one invalid record refuses the batch; an invalid timestamp sets the error's name. */
+/**
+ * Collects the errors of a batch's records. One invalid record rejects the whole batch: with
+ * InvalidTimestampError if any timestamp is invalid, and otherwise with InvalidRecordError.
+ */
 class RecordErrors {
   #count = 0
   #first: PlacedFault | undefined
@@ -299,13 +314,16 @@ class RecordErrors {
   }
 }
 
-/** As Kafka prints a record. Kafka: common/record/DefaultRecord.java */
+/** Formats a record as Kafka prints it. Kafka: common/record/DefaultRecord.java */
 function describe({ offset, timestamp, keyLength, valueLength }: RecordCheck): string {
   const [key, value] = [Math.max(0, keyLength), Math.max(0, valueLength)]
   return `DefaultRecord(offset=${offset}, timestamp=${timestamp}, key=${key} bytes, value=${value} bytes)`
 }
 
-/** Reads the varints in place; no record becomes an object, and no field a bigint while numbers are exact. */
+/**
+ * Validates the records of a v2 batch that may be appended without rebuilding. No record becomes an
+ * object, and the fast path, which is tried first, also needs no bigints.
+ */
 function checkRecordsInPlace(batch: RecordBatch, params: ValidationParams): CheckedRecords {
   const ordinary =
     batch.timestampType === 'CreateTime'
@@ -323,6 +341,10 @@ function checkRecordsInPlace(batch: RecordBatch, params: ValidationParams): Chec
     : { ...ordinary, maxTimestamp: BigInt(ordinary.maxTimestamp) }
 }
 
+/**
+ * The general path of {@link checkRecordsInPlace}, which computes with bigints and reports each
+ * invalid record.
+ */
 function checkAnyRecords(batch: RecordBatch, params: ValidationParams): CheckedRecords {
   const errors = new RecordErrors(batch, params)
   const cursor = batch.cursor(limits(params))
@@ -355,7 +377,7 @@ function checkAnyRecords(batch: RecordBatch, params: ValidationParams): CheckedR
   return { count, maxTimestamp, consecutive }
 }
 
-/** The same for batches that will be rebuilt; the records are gathered in `kept`. */
+/** Validates the records of a batch that will be rebuilt, and adds them to `kept`. */
 function checkRecords(batch: Batch, params: ValidationParams, kept: LogRecord[]): CheckedRecords {
   const errors = new RecordErrors(batch, params)
   let count = 0

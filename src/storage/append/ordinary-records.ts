@@ -1,16 +1,24 @@
+/**
+ * The fast path of a leader's validation of records (storage/append/log-validator.ts). Records are
+ * "ordinary" if a summary of them shows that they are all valid, and their timestamps are exact as
+ * numbers. This path never rejects a record: it leaves all doubtful batches to the full check.
+ */
 import { int64NumberAt, int64ToNumber } from '../../base/bytes/int64.ts'
 import type { ReadRecordsOptions } from '../../records/batch.ts'
 import { BASE_TIMESTAMP_POSITION, OFFSET_POSITION } from '../../records/layout.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'
 import { summaryOf } from '../../records/record-summary.ts'
 
-/** A timestamp beside one of these, or their sum, is exact as a number. */
+/**
+ * The largest magnitude of a time in this check. The sum of two such values is still exact as a
+ * number.
+ */
 const MAX_EXACT_MS = 2 ** 52
 
 export interface OrdinaryRules extends ReadRecordsOptions {
-  /** Records need keys. */
+  /** Whether the topic is compacted, so that every record needs a key. */
   readonly compact: boolean
-  /** Timestamps must lie between `now - beforeMs` and `now + afterMs`, unless they are -1. */
+  /** Whether timestamps other than -1 must lie between `now - beforeMs` and `now + afterMs`. */
   readonly checksTime: boolean
   readonly now: bigint
   readonly beforeMs: bigint
@@ -19,15 +27,16 @@ export interface OrdinaryRules extends ReadRecordsOptions {
 
 export interface OrdinaryRecords {
   readonly count: number
-  /** -1 if no record has a larger timestamp. */
+  /** The largest timestamp of the records, and at least -1. */
   readonly maxTimestamp: number
-  /** The offsets are 0, 1, 2 … */
+  /** Whether the records' offsets are 0, 1, 2 and so on. */
   readonly consecutive: boolean
 }
 
 /**
- * Checks the records of a v2 batch of type CreateTime in place: no record becomes an object, and no field a bigint.
- * Undefined if a timestamp is not exact as a number, or a record may have to be refused: then another check finds which and why.
+ * Validates the records of a v2 batch of type CreateTime, without objects for records or bigints
+ * for fields. Returns undefined if a timestamp is not exact as a number, or a record may be
+ * invalid. The caller's full check then finds which record that is, and why.
  */
 export function checkOrdinaryRecords(
   batch: RecordBatch,
@@ -51,7 +60,11 @@ export function checkOrdinaryRecords(
   return { count, maxTimestamp: Math.max(newest, -1), consecutive: isConsecutive }
 }
 
-/** A distance in time, exact, or infinite if no exact timestamp is so far from another; undefined between. */
+/**
+ * Converts a limit on the distance between timestamps to a number. Returns Infinity for a limit
+ * that no two exact timestamps can exceed, and undefined for one that is neither that large nor
+ * exact.
+ */
 function boundMs(ms: bigint): number | undefined {
   const value = int64ToNumber(ms)
   if (value <= MAX_EXACT_MS) return value

@@ -1,3 +1,8 @@
+/**
+ * The fast path of a leader's append, for a "plain" batch: a single valid, uncompressed v2 batch of
+ * data with CreateTime timestamps. The general path is `planLeaderAppend` in
+ * storage/append/plan.ts.
+ */
 import { int32At, putInt32 } from '../../base/bytes/int32.ts'
 import { crc32c } from '../../base/bytes/checksum.ts'
 import { int64At, int64NumberAt, int64Of, putInt64 } from '../../base/bytes/int64.ts'
@@ -25,13 +30,19 @@ import {
 import { checkOrdinaryRecords } from './ordinary-records.ts'
 import type { AppendPlan, LeaderAppendParams } from './plan.ts'
 
-/** Codec, LogAppendTime, control: a batch with any of these is not plain. */
+/**
+ * The attribute bits for a codec, LogAppendTime and a control batch. A batch with any of them is
+ * not plain.
+ */
 const NOT_PLAIN_BITS = COMPRESSION_MASK | TIMESTAMP_TYPE_MASK | CONTROL_MASK
 
 /**
- * The plan for most appends: one valid batch of a producer, not compressed, whose bytes stay unchanged except
- * its offset and leader epoch. It makes every check of `planLeaderAppend`, with numbers and no objects between. Undefined for
- * anything else, and for what is to be refused, with nothing changed: then `planLeaderAppend` decides, or reports why.
+ * Validates a plain batch, writes its base offset and leader epoch into `bytes`, and returns the
+ * plan of its append. It makes every check of `planLeaderAppend`, but with numbers and without
+ * intermediate objects.
+ *
+ * Returns undefined, with `bytes` unchanged, for any other input and for a batch that must be
+ * rejected. `planLeaderAppend` then handles it, or reports the error.
  */
 export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): AppendPlan | undefined {
   const { config, logEndOffset, origin, trustsRecords = false } = params
@@ -59,7 +70,8 @@ export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): Appe
   }
   const batch = new RecordBatch(bytes, undefined, 0)
   const maxTimestamp = int64NumberAt(bytes, MAX_TIMESTAMP_POSITION)
-  // A header with another value is corrected, which changes the checksum.
+  // A wrong `maxTimestamp` in the header must be corrected, which changes the checksum, so it is
+  // left to the general path.
   if (!trustsRecords && maxTimestampOf(batch, params) !== maxTimestamp) return undefined
   putInt64(bytes, OFFSET_POSITION, logEndOffset)
   putInt32(bytes, PARTITION_LEADER_EPOCH_POSITION, params.leaderEpoch)
@@ -77,7 +89,10 @@ export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): Appe
   }
 }
 
-/** Undefined unless all records are ordinary. */
+/**
+ * Validates the records, and returns their largest timestamp. Returns undefined if they need the
+ * full check.
+ */
 function maxTimestampOf(batch: RecordBatch, params: LeaderAppendParams): number | undefined {
   const { config } = params
   return checkOrdinaryRecords(batch, {
