@@ -1,3 +1,8 @@
+/**
+ * The base class of the read-only commands that give one result for each partition: `offsets`,
+ * `epochs`, `producers` and `transactions`. A source is a list (`Source.isList`) if the user has
+ * named a log directory or several paths, and not just one partition.
+ */
 import { Args, type Interfaces } from '@oclif/core'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
@@ -18,29 +23,50 @@ import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
 import { readOrOmit } from '../../sources/omission.ts'
 
-/** The result of one partition, or why it has none. */
+/** The name of one partition with its result, or with the error that prevented a result. */
 export type PartitionOutcome<R> = RowName & ({ readonly result: R } | { readonly error: ErrorJson })
 
-/** What a command does with each partition. */
+/**
+ * The callbacks with which a command inspects each partition. `F` is the type that `inspect`
+ * returns.
+ */
 interface Inspection<F> {
-  /** It is repeated if a broker changes the partition meanwhile, so it must print nothing. */
+  /**
+   * Reads one partition. It is called again if a running broker changes the partition meanwhile, so
+   * it must print nothing.
+   */
   readonly inspect: (partition: PartitionPath) => F | Promise<F>
-  /** What a change may have caused, so that the inspection is repeated after one; by default its damage. */
+  /**
+   * Returns the fault in a result that a concurrent change by a broker may have caused. If there is
+   * one and the partition has changed, the inspection is repeated. The default is the result's
+   * damage.
+   */
   readonly faultOf?: FaultOf<F>
-  /** The missing offsets that bear on a result; by default those at the two ends of the log. */
+  /**
+   * Chooses the ranges of missing offsets that affect the result, and are therefore reported. The
+   * default is those at the start and at the end of the log.
+   */
   readonly absences?: (missing: MissingOffsets, found: F) => readonly (Absence | undefined)[]
-  /** @param row.count of all partitions */
+  /**
+   * Is called once for each partition, with its final result.
+   * @param row.label the partition's name for the text output
+   * @param row.count the number of all partitions
+   */
   readonly onFound?: (
     found: F,
     row: { readonly partition: PartitionPath; readonly label: string; readonly count: number },
   ) => void
 }
 
+/**
+ * Returns the ranges of offsets that are missing at the start and at the end of a log. An entry is
+ * undefined if none are.
+ */
 export function atBothEnds(missing: MissingOffsets): readonly (Absence | undefined)[] {
   return [missing.atStart(), missing.atEnd()]
 }
 
-/** What a command over partitions takes. */
+/** The positional argument of a command that takes any number of partitions. */
 export const partitionArgs = {
   dir: Args.string({
     description: 'One or more partition directories or log directories.',
@@ -50,8 +76,12 @@ export const partitionArgs = {
 }
 
 /**
- * A read-only command over partitions. `--json` prints the result itself for one partition directory, and a list of results
- * with their names for a log directory or several paths: the shape depends on what is named, not on what is found.
+ * A read-only command over partitions. `--json` prints the result itself for one partition
+ * directory, and a list of named results for a log directory or several paths. The shape therefore
+ * depends on the command line, and not on how many partitions are found.
+ *
+ * `R` is the result of one partition, `Named` is an entry of the list, and `OfCluster` is the
+ * result for a running cluster if that has another shape.
  */
 export abstract class PartitionsCommand<R, Named, OfCluster = never> extends ReadingCommand<
   R | readonly (Named | PartitionError)[] | OfCluster
@@ -62,10 +92,16 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
   static override flags = topicFlags
 
   protected override readonly showsAllReplicas = true
-  /** Whether the named files of one log get one result, and not one each. */
+  /**
+   * Whether segment files of one log that the user names one by one get a single result, instead of
+   * one each.
+   */
   protected readonly joinsFiles: boolean = false
 
-  /** Asks each partition in turn. In a list, a failing partition does not stop the others. */
+  /**
+   * Inspects each partition in turn, and reports its damage and its lost offsets. In a list, a
+   * failing partition does not stop the others.
+   */
   protected async outcomes<F extends Inspected<R>>(
     source: Source,
     {
@@ -110,13 +146,19 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
     return outcomes
   }
 
-  /** Reports the error of a partition in a list, and throws that of a single one. */
+  /**
+   * Handles the error of one partition. In a list it is reported and returned as an entry, and for
+   * a single partition it is thrown.
+   */
   protected failed(partition: string, error: unknown, isList: boolean): PartitionError {
     if (!isList) throw error
     return this.partitionError(partition, error)
   }
 
-  /** What `run()` returns. */
+  /**
+   * Builds the value that `run()` returns: the only result for a single partition, and otherwise
+   * the list, whose entries `named` makes.
+   */
   protected resultOf(
     { isList }: Source,
     outcomes: readonly PartitionOutcome<R>[],
@@ -131,7 +173,10 @@ export abstract class PartitionsCommand<R, Named, OfCluster = never> extends Rea
     })
   }
 
-  /** Prints a text for each partition; in a list, under its name. */
+  /**
+   * Prints the text of each result. If there are several partitions, each gets a heading with its
+   * name.
+   */
   protected printEach(outcomes: readonly PartitionOutcome<R>[], text: (result: R) => string): void {
     const parts = labelled(outcomes).flatMap((outcome) => {
       if ('error' in outcome) return []

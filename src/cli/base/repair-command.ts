@@ -1,3 +1,10 @@
+/**
+ * The base classes of the commands that change the files of a stopped log: `recover`, `reindex`,
+ * `truncate`, `compact`, `retain`, `erase` and `restore`. All of these count as repairs here. A
+ * repair is first planned as a dry run, and its plan has the same type as its result. The classes
+ * turn flags into `RepairOptions`, ask the user before records are lost, and print the results. The
+ * work itself is in operations/repair/run.ts.
+ */
 import { Args } from '@oclif/core'
 import { dirname } from 'node:path'
 import { pendingSignals } from '../../base/concurrency/yield-every.ts'
@@ -34,11 +41,16 @@ import type { RepairFlags } from '../flags/repair.ts'
 import { agrees, asksFirst, withConsent } from '../question.ts'
 import { damageInResult } from '../../sources/omission.ts'
 
-/** A command that repairs, cuts or removes. */
+/** A command that repairs a log, truncates it or removes records from it. */
 export abstract class RepairCommand<R> extends BaseCommand<R> {
   static override enableJsonFlag = true
+  /** Adds to a result what the shorter log means for consumer groups and open transactions. */
   protected readonly consequences = new Consequences()
 
+  /**
+   * Builds the options of a repair from its flags. The file system in them is released when the
+   * command ends.
+   */
   protected optionsOf(flags: RepairFlags): RepairOptions {
     const options = onDisk(
       {
@@ -52,8 +64,8 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
         acceptLoss: flags['accept-loss'],
         acceptsCut: flags.yes,
         followLinks: flags['follow-links'],
-        // While a repair is planned, a signal may end the process at once. After that the partition
-        // is finished first.
+        // While a repair is being planned, a signal may end the process at once. From the first
+        // change on, signals are deferred until the partition is finished.
         beforeChange: () => this.interruption.hold(),
         onLoss: (text) => this.note(text),
       },
@@ -63,7 +75,10 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     return options
   }
 
-  /** Repairs take their paths as they are on the disk. */
+  /**
+   * Resolves the paths of a repair. Unlike {@link open}, it takes them as plain paths on the disk,
+   * and opens no buckets or archives.
+   */
   protected sourceOf(
     paths: readonly unknown[],
     { topic, topics, partition, takesLost, takesFreeLogs }: SourceOptions,
@@ -88,7 +103,10 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     return error instanceof RepairRefusedError ? EXIT.corrupt : exitStatusFor(error)
   }
 
-  /** Shows a plan and asks. After a no it says that nothing was changed, which is a failure. */
+  /**
+   * Shows a plan, and returns whether the user agrees to it. After a no, it notes that nothing was
+   * changed and sets exit status 1.
+   */
   protected async confirms(plan: string): Promise<boolean> {
     if (await agrees(`${plan}Do it?`)) return true
     this.note('nothing was changed')
@@ -96,7 +114,10 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     return false
   }
 
-  /** Ends a dry run with the refusal that the repair itself would meet. */
+  /**
+   * Runs the check `ensure` at the end of a dry run, and reports its error, which is the refusal
+   * that the real repair would end with.
+   */
   protected reportRefusal(ensure: () => void): void {
     try {
       ensure()
@@ -106,7 +127,11 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
     }
   }
 
-  /** Prints the errors of the partitions of a list, and ends it at a signal. What is wrong with a file of their log directory is printed once. */
+  /**
+   * Runs `work` over a list of partitions, with observers that print the error of each failing
+   * partition and that end the list at a signal. An error about a file of the log directory itself
+   * is printed once, followed by the number of other partitions that it affects.
+   */
   protected async printFailures<T>(work: (observers: EachObservers) => Promise<T>): Promise<T> {
     const inRoot = new Map<string, number>()
     const onFailure: EachObservers['onFailure'] = (error, target) => {
@@ -132,19 +157,25 @@ export abstract class RepairCommand<R> extends BaseCommand<R> {
   }
 }
 
-/** What a command does with one partition. */
+/** The callbacks with which a command repairs one partition. */
 interface PartitionRepair<R> {
-  /** Throws if the command does not work on the partition, before anything is printed. */
+  /**
+   * Throws if the command cannot work on this partition. It is called before anything is printed.
+   */
   readonly refuse?: (target: RepairTarget, options: RepairOptions) => void
-  /** The settings that decide, of those that are known. */
+  /**
+   * Picks from the known topic configs those that decide what the command does. They are printed
+   * before the work.
+   */
   readonly settings?: (target: RepairTarget, options: RepairOptions) => RepairOptions['config']
   readonly repair: (target: PartitionPath, options: RepairOptions) => R
   readonly text?: (result: R, length?: TextLength) => string
 }
 
 /**
- * `truncate`, `compact` and `retain` on one partition directory. Its topic's settings come from the metadata log of the data
- * root, and `--config` goes before them. `L` is the result of a command that also takes a list of partitions.
+ * The base class of `truncate`, `compact` and `retain`, which work on one partition directory. The
+ * topic's configs come from the metadata log of the log directory, and `--config` overrides them.
+ * `L` is the result of a command that also takes a list of partitions.
  */
 export abstract class PartitionRepairCommand<
   R extends RepairResult,
@@ -155,8 +186,9 @@ export abstract class PartitionRepairCommand<
   }
 
   /**
-   * Does the work on one partition and prints the result. In a terminal it first shows what will go, and asks; after a no the
-   * result is that of a dry run.
+   * Repairs one partition, and prints the result. In a terminal it first shows what would be
+   * removed, and asks. If the user declines, nothing is changed: either the dry run's result is
+   * returned, or the repair throws because the loss was not accepted.
    */
   protected async repairOne(
     path: string,
@@ -174,7 +206,8 @@ export abstract class PartitionRepairCommand<
     if (!options.dryRun && asksFirst(flags)) {
       const plan = this.consequences.addTo(repair(target, { ...options, dryRun: true }), target)
       const shown = text(plan, { ...layout, isQuestion: true })
-      // Without consent the repair itself refuses to lose valid records, and names them.
+      // A no needs no handling in this branch. Without consent the repair itself refuses to lose
+      // valid records, and names them.
       if ((plan.recordsRemoved ?? 0) > 0 || plan.lost !== undefined || plan.takesKeptRecords) {
         const warning = plan.takesKeptRecords ? 'This mirror may have their only copy. ' : ''
         options.acceptLoss = await agrees(`${shown}${warning}Do it?`)
@@ -186,14 +219,19 @@ export abstract class PartitionRepairCommand<
     return result
   }
 
-  /** Prints the settings that decide, before anything is done, and notes the defaults that would decide otherwise. */
+  /**
+   * Prints the configs that decide the repair, before anything is done. It also notes each withheld
+   * default that would decide otherwise. A default of the broker or the cluster is withheld if
+   * applying it could remove more records (sources/locate/topic-settings.ts).
+   */
   #printSettings(decide: () => RepairOptions['config'], known: TopicSettings): void {
     let settings: RepairOptions['config'] | undefined
     try {
       settings = decide()
       this.print(wrap(settingsText(settings, known.configs), this.width))
     } finally {
-      // If the known settings do not suffice, any default may be the one that the user looks for.
+      // If `decide` has thrown because the known configs do not suffice, all withheld defaults are
+      // noted, since the user may be looking for any of them.
       for (const each of known.withheld) {
         if (settings === undefined || (settings[each.name] ?? each.value) !== each.value)
           this.note(withheldText(each))
@@ -203,8 +241,9 @@ export abstract class PartitionRepairCommand<
 }
 
 /**
- * `recover` and `reindex`: any number of partitions. `--json` prints the result itself for one partition directory, and a
- * list of results for a log directory or several paths.
+ * The base class of `recover` and `reindex`, which take any number of partitions. `--json` prints
+ * the result itself for one partition directory, and a list of results for a log directory or
+ * several paths.
  */
 export abstract class PartitionsRepairCommand<
   R extends { readonly partition: string },
@@ -213,8 +252,9 @@ export abstract class PartitionsRepairCommand<
   static override args = partitionArgs
 
   /**
-   * Runs the repair of all partitions with observers that ask before records go, and print each result. A dry run that finds
-   * work ends with status 3, and so does a repair that leaves damage.
+   * Runs `repairAll` with observers that ask before records are lost, and that print the result of
+   * each partition. The exit status is 3 if a dry run finds work to do, or if a repair leaves
+   * damage.
    */
   protected async printRepairs(
     options: RepairOptions,
@@ -230,7 +270,8 @@ export abstract class PartitionsRepairCommand<
         try {
           return repair(acceptLoss)
         } catch (error) {
-          // A signal ends the process at the question, and one that came earlier replaces it.
+          // Stop deferring signals, so that one can end the process while the question waits. If a
+          // signal has already arrived, the question is not asked.
           if (error instanceof LossNotAcceptedError) {
             await this.interruption.release()
             this.interruption.signal.throwIfAborted()

@@ -3,9 +3,15 @@ import type { SummaryOptions } from '../../sources/operation.ts'
 import { ReadingCommand } from './reading-command.ts'
 import { withOperationProgress } from '../progress.ts'
 
-/** A command that looks at the log directories of a node and at its metadata. */
+/**
+ * The base class of `topics`, `groups` and `metadata`, which summarize the log directories of a
+ * node, including its metadata log.
+ */
 export abstract class RootCommand<T> extends ReadingCommand<T> {
-  /** Prints a summary, and below it the notes and errors that came up. */
+  /**
+   * Runs `summarize` with a progress line, and prints its result as text. The notes and errors that
+   * came up meanwhile are printed below the result.
+   */
   protected async printSummary<R>(
     summarize: (options: SummaryOptions) => Promise<R>,
     text: (result: R) => string,

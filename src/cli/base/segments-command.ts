@@ -5,8 +5,10 @@ import { ReadingCommand } from './reading-command.ts'
 import { labelled, type RowName } from '../../operations/summary/row-names.ts'
 
 /**
- * A read-only command that sums up segments. `--json` prints the result itself for one partition directory or file, and a
- * list of results for a log directory or several paths: the shape depends on what is named, not on what is found.
+ * The base class of `segments` and `stats`, which are read-only and summarize segments. `--json`
+ * prints the result itself for one partition directory or file, and a list of results for a log
+ * directory or several paths. The shape therefore depends on the command line, and not on how many
+ * partitions are found.
  */
 export abstract class SegmentsCommand<R, Named extends RowName> extends ReadingCommand<
   R | readonly Named[]
@@ -24,12 +26,15 @@ export abstract class SegmentsCommand<R, Named extends RowName> extends ReadingC
 
   protected override readonly showsAllReplicas = true
 
-  /** Prints each result, then what was damaged; returns what `--json` prints. */
+  /**
+   * Prints the results, and then the errors about damage. Returns the value that `--json` prints,
+   * which `options.single` makes if one partition or file was named.
+   */
   protected finish(
     { results: named, isList, errors }: SegmentSummaries<Named>,
     options: {
       readonly text: (result: Named) => string
-      /** Of several; by default the texts one after the other. */
+      /** Renders a list of results. The default joins the `text` of each. */
       readonly overview?: (results: readonly Named[]) => string
       readonly single: (result: Named) => R
     },

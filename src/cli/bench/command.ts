@@ -16,10 +16,18 @@ import {
   type BenchFlags,
 } from './flags.ts'
 
-/** A benchmark: the command names its modes, the base measures and shows them. One mode has one result, several have a list. */
+/**
+ * The base class of `bench write`, `read`, `verify` and `open`. A command turns its flags into
+ * modes, each of which is one combination of settings to measure (`BenchMode` in
+ * operations/bench/result.ts), and passes them to {@link measure}.
+ */
 export abstract class BenchCommand extends BaseCommand<BenchResult | readonly BenchResult[]> {
   static override enableJsonFlag = true
 
+  /**
+   * Measures the modes, and prints a table with notes. Returns the value for `--json`: the result
+   * itself for one mode, and a list for several.
+   */
   protected async measure(
     modes: readonly BenchMode[],
     flags: BenchFlags,
@@ -33,7 +41,10 @@ export abstract class BenchCommand extends BaseCommand<BenchResult | readonly Be
   }
 }
 
-/** A benchmark that reads what it has written, with one mode for each codec. */
+/**
+ * The base class of `bench read` and `bench verify`, which write a log and then read it, with one
+ * mode for each codec.
+ */
 export abstract class ReadingBenchCommand extends BenchCommand {
   static override flags = { ...benchFlags, rounds: roundsFlag }
 

@@ -4,7 +4,7 @@ import { yieldToEventLoop, startProgress, type Progress } from '../progress.ts'
 
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
-/** Flags of all benchmarks. */
+/** The flags that all `bench` subcommands share. */
 export const benchFlags = {
   size: sizeFlag({
     summary: 'Write or read this many bytes in each round.',
@@ -40,7 +40,7 @@ export const benchFlags = {
   }),
 }
 
-/** How many times each mode is measured. */
+/** `--rounds`: how many times each combination of settings is measured. */
 export const roundsFlag = Flags.integer({
   summary: 'Measure N times [default: 5, fewer if that takes more than 10 s].',
   helpValue: 'N',
@@ -48,19 +48,22 @@ export const roundsFlag = Flags.integer({
   min: 1,
 })
 
-/** The values of a flag, each once; `all` means every one of them. */
+/** Returns the distinct values of a flag, with `all` expanded to `every` allowed value. */
 export function withAll<T extends string>(given: readonly (T | 'all')[], every: readonly T[]): T[] {
   return [...new Set(given.flatMap((value) => (value === 'all' ? every : [value])))]
 }
 
-/** What a long run calls: the progress line, and a pause for signals. */
+/**
+ * The command line's `BenchWatch` (operations/bench/result.ts). It shows a progress line during a
+ * benchmark, and yields to the event loop so that signals are handled.
+ */
 export const benchWatch = {
   start: (text: string, totalBytes: number): Promise<Progress> =>
     startProgress({ text, totalBytes }),
   yieldToEventLoop,
 }
 
-/** What all benchmarks read from their flags. */
+/** The parsed values of {@link benchFlags} and {@link roundsFlag}. */
 export interface BenchFlags {
   readonly size: number
   readonly 'record-size': number
@@ -70,12 +73,15 @@ export interface BenchFlags {
   readonly rounds?: number | undefined
 }
 
-/** The codecs of `--compression`. One that is named twice is measured twice, which shows the noise. */
+/**
+ * Returns the codecs of `--compression`, with `all` expanded. A codec that is named twice is
+ * measured twice, which shows how noisy the results are.
+ */
 export function codecsOf({ compression }: BenchFlags): (typeof CODECS)[number][] {
   return compression.flatMap((codec) => (codec === 'all' ? CODECS : [codec]))
 }
 
-/** The sizes, as a run takes them. */
+/** Returns the sizes of the flags under the names that `BenchMode` uses. */
 export function benchSizesOf(
   flags: Pick<BenchFlags, 'size' | 'record-size' | 'records-per-batch'>,
 ): { readonly size: number; readonly recordSize: number; readonly recordsPerBatch: number } {

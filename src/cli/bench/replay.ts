@@ -1,12 +1,20 @@
+/**
+ * Checks the command line of `bench write LOG`, which replays the records of an existing log in
+ * place of generated ones.
+ */
 import { dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { isPartitionName } from '../../sources/locate/destination.ts'
 import { inputError, Inputs } from '../../sources/locate/inputs.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
 
+/** The flags that describe generated records. */
 const OF_GENERATED_RECORDS = ['record-size', 'records-per-batch', 'payload-file', 'keys', 'header']
 
-/** Throws InvalidArgumentError for a flag that sets what the replayed log decides. */
+/**
+ * Throws InvalidArgumentError if a flag for generated records was typed, because the replayed log
+ * decides the records and their batches.
+ */
 export function refuseRecordFlags(isTyped: (name: string) => boolean): void {
   const name = OF_GENERATED_RECORDS.find(isTyped)
   if (name !== undefined)
@@ -15,7 +23,10 @@ export function refuseRecordFlags(isTyped: (name: string) => boolean): void {
     )
 }
 
-/** Throws InvalidArgumentError if the benchmark would write inside the partition that it replays. */
+/**
+ * Throws InvalidArgumentError if `dir`, where the benchmark would write, is inside the partition
+ * that it replays.
+ */
 export function refuseDirInLog(dir: string, source: Source): void {
   const logs = new Inputs(
     source.named

@@ -1,8 +1,8 @@
 import type { CompletedCommand } from './fish.ts'
 
 /**
- * A script for bash that completes commands, flags and the values that a flag is limited to. If it knows nothing, bash
- * completes paths.
+ * Returns a bash script that completes commands, flags, and the values of flags with a fixed
+ * choice. Where the script has no suggestion, bash completes file names.
  */
 export function bashCompletion(bin: string, commands: readonly CompletedCommand[]): string {
   const shown = commands
@@ -50,20 +50,28 @@ complete -o bashdefault -o default -F _${bin} ${bin}
 `
 }
 
-/** `bench:write` returns the empty path, `bench` and `bench:write`. */
+/**
+ * Returns all prefixes of a command's id. For `bench:write` they are '', `bench` and `bench:write`.
+ */
 function prefixesOf(id: string): string[] {
   const words = id.split(':')
   return ['', ...words.map((_, i) => words.slice(0, i + 1).join(':'))]
 }
 
-/** The word after `path` in `id`, if there is one. */
+/**
+ * Returns the word that follows the prefix `path` in `id` as a list of one, or an empty list if
+ * there is none.
+ */
 function nextWord(id: string, path: string): string[] {
   const prefix = path === '' ? '' : `${path}:`
   if (!id.startsWith(prefix) || id === path) return []
   return id.slice(prefix.length).split(':').slice(0, 1)
 }
 
-/** Words of a command, each after a blank: ` bench write`. */
+/**
+ * Returns the words of a command's id as the script collects them, each after a blank: ` bench
+ * write`.
+ */
 function pathOf(id: string): string {
   return id === '' ? '' : ` ${id.replaceAll(':', ' ')}`
 }

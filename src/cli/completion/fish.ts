@@ -1,6 +1,9 @@
-/** What a completion has to know of a command; oclif's own commands and those of its manifest fit. */
+/**
+ * The parts of a command's definition that a completion script needs. Both oclif's loaded commands
+ * and the entries of its manifest have them.
+ */
 export interface CompletedCommand {
-  /** With `:` between topic and command. */
+  /** The command's id, with `:` before a subcommand, as in `bench:write`. */
   readonly id: string
   readonly summary?: string | undefined
   readonly description?: string | undefined
@@ -19,7 +22,12 @@ interface CompletedFlag {
   readonly options?: readonly string[] | undefined
 }
 
-/** A script for the fish shell that completes commands, flags and the values that a flag is limited to; else files. */
+/**
+ * Returns a fish script that completes commands, flags, and the values of flags with a fixed
+ * choice. Elsewhere fish completes file names.
+ * @param topicTexts the descriptions of oclif's topics, which are groups of subcommands such as
+ * `completion`, and not Kafka's topics
+ */
 export function fishCompletion(
   bin: string,
   commands: readonly CompletedCommand[],
@@ -54,7 +62,10 @@ export function fishCompletion(
   return `${lines.join('\n').replaceAll('<%= config.bin %>', bin)}\n`
 }
 
-/** `__bin_at [--exact] WORD...`: whether the words so far, without flags, begin with these, or are just these. */
+/**
+ * Returns the fish function `__BIN_at [--exact] WORD...`. It tests whether the words typed so far,
+ * without flags, begin with the given ones, or with `--exact` are just those.
+ */
 function helpers(bin: string): string {
   return `function __${bin}_at
     set -l words (commandline -opc)
@@ -90,7 +101,7 @@ function topicOf(id: string): string {
   return id.slice(0, id.indexOf(':'))
 }
 
-/** In single quotes fish knows two escapes. */
+/** Quotes a text for fish, which has two escapes inside single quotes: `\\` and `\'`. */
 function quote(text: string): string {
   return `'${text.replace(/[\\']/g, '\\$&')}'`
 }

@@ -1,3 +1,7 @@
+/**
+ * The flags of `append`, of which `import` and `copy` share a part, and the functions that check
+ * them and turn them into a destination and into options for operations/append.
+ */
 import { Flags } from '@oclif/core'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -30,7 +34,7 @@ import { parseConfig, parseOffset } from './parse.ts'
 /** Kafka's names for the codecs. */
 export const COMPRESSION_TYPES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
-/** How records become batches; spread them into `flags`. */
+/** The flags that say how records become batches. A command spreads them into its `flags`. */
 export const batchFlags = {
   compression: Flags.option({
     summary: 'Compress batches with this codec.',
@@ -45,7 +49,10 @@ export const batchFlags = {
   }),
 }
 
-/** How a directory is written; spread them into `flags`. */
+/**
+ * The flags of all commands that write records: the partitioning, the topic's configs and the
+ * safety checks. A command spreads them into its `flags`.
+ */
 export const writeFlags = {
   partitioner: Flags.string({
     summary: `Choose partitions like this: ${PARTITIONERS.join(', ')}, or a module's path [default: as the topic has its keys].`,
@@ -90,7 +97,10 @@ export const charsetFlag = Flags.string({
   parse: parseCharset,
 })
 
-/** The records of `append`. */
+/**
+ * The flags that only `append` has in full: the format of its input, the fields of its records, and
+ * the producer that it acts as.
+ */
 export const appendFlags = {
   key: Flags.string({
     summary: 'Give this key to records that have none.',
@@ -266,7 +276,11 @@ export interface AppendFlags extends WriteFlags {
   readonly 'topic-id'?: string | undefined
 }
 
-/** How `appendToFolder` writes, from the flags that import has too. */
+/**
+ * Returns the options for writing to a directory from the flags that `append`, `import` and `copy`
+ * share.
+ * @param command the command's name, which the backup of a damaged log records
+ */
 export function folderOptionsOf(
   command: string,
   flags: WriteFlags,
@@ -276,7 +290,8 @@ export function folderOptionsOf(
     config: parseConfig(flags.config ?? []),
     now: () => nowOf(flags.now),
     brokerIsStopped: flags['broker-is-stopped'],
-    // The input is often a pipe, also if somebody is there to read the refusal.
+    // Only the flag can accept a loss. An append asks no question, because stdin is often its input
+    // even when a user is at the terminal.
     acceptLoss: flags['accept-loss'],
     batchBytes: flags['batch-size'],
     compressionType: flags.compression,
@@ -284,7 +299,10 @@ export function folderOptionsOf(
   }
 }
 
-/** How `append` writes a directory. */
+/**
+ * Returns the options with which `append` writes to a directory, including the leader epoch and the
+ * producer.
+ */
 export function appendOptionsOf(flags: AppendFlags): Omit<FolderAppendOptions, 'onNote'> {
   const { 'producer-id': id, commit, abort } = flags
   return {
@@ -306,12 +324,12 @@ export function appendOptionsOf(flags: AppendFlags): Omit<FolderAppendOptions, '
   }
 }
 
-/** The headers of `--header`. */
+/** Parses the values of `--header`. */
 export function headersOf(flags: Pick<AppendFlags, 'header'>): ReturnType<typeof parseHeader>[] {
   return (flags.header ?? []).map(parseHeader)
 }
 
-/** Flags that control how records are made. */
+/** The flags that control how records are made, which are refused with `--input batches`. */
 const OF_RECORDS = [
   'key',
   'empty-as-null',
@@ -354,21 +372,27 @@ export function checkAppendFlags(
   }
 }
 
-/** Where records go: to a topic of a cluster, one partition directory, or several of a log directory. */
+/**
+ * The place where records go: a topic of a running cluster, one partition directory (`folder`), or
+ * several partitions of a log directory (`root`).
+ */
 export type Destination =
   | { readonly kind: 'cluster'; readonly cluster: ClusterTarget }
   | { readonly kind: 'folder'; readonly dir: string }
-  /** Without a topic each record goes to the partition that it was exported from. */
+  /** If `topic` is undefined, each record goes to the partition that it was exported from. */
   | { readonly kind: 'root'; readonly root: string; readonly topic: string | undefined }
 
-/** The destination, and the files that the records come from. */
+/** The destination, and the paths of the input files. */
 export type AppendTarget = Destination & { readonly paths: readonly string[] }
 
 /**
- * What the arguments name. With a cluster there is no directory, and all arguments are files; with a topic alone the directory is a
- * log directory. Throws InvalidArgumentError.
+ * Splits the positional arguments into the destination and the input files. With
+ * `--bootstrap-server` all arguments are files. Otherwise the first is a partition directory, or
+ * with `--topic` a log directory.
  *
- * @param options.acceptsRoot a directory that is not named like a partition and is no log already is a log directory
+ * @param options.acceptsLogDir whether a directory counts as a log directory even without
+ * `--topic`, if it is not named like a partition and does not already hold a log
+ * @throws InvalidArgumentError if the arguments name no valid destination, or two
  */
 export function appendTargetOf(
   args: readonly string[],
@@ -377,7 +401,8 @@ export function appendTargetOf(
 ): AppendTarget {
   const cluster = clusterTargetOf(flags)
   const [dir = '', ...paths] = args
-  // A partition directory before the files is a second target, and not a directory of files.
+  // With a cluster, a first argument that is named like a partition directory is a second
+  // destination, and not a directory of input files.
   const isSecondTarget = paths.length > 0 && isPartitionName(dir) && !isFileOnDisk(dir)
   needOneTarget(cluster === undefined || isSecondTarget ? args.length : 0, cluster)
   if (cluster !== undefined) return { kind: 'cluster', cluster, paths: args }
@@ -394,7 +419,7 @@ export function appendTargetOf(
   return { kind: 'folder', dir: destinationOf(path, { followLinks }), paths }
 }
 
-/** How the appender of a topic makes batches. */
+/** Returns the options with which records are partitioned and batched for a topic of a cluster. */
 export function topicOptionsOf(
   flags: WriteFlags,
   { partition }: ClusterTarget,
@@ -410,7 +435,7 @@ export function topicOptionsOf(
   return { partition, chooser, batchBytes, compressionType, acceptLoss: flags['accept-loss'] }
 }
 
-/** Flags that control how a directory is written. */
+/** The flags that apply only to a directory, and are refused for a cluster. */
 const OF_FOLDERS = [
   'leader-epoch',
   'allow-lower-epoch',
@@ -421,7 +446,9 @@ const OF_FOLDERS = [
   'follow-links',
 ] as const
 
-/** Throws InvalidArgumentError for flags that mean nothing to a cluster. */
+/**
+ * Throws InvalidArgumentError if a flag that applies only to a directory was given for a cluster.
+ */
 export function refuseFolderFlags(flags: Partial<AppendFlags>): void {
   const given =
     flags.fsync !== 'end'

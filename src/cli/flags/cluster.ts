@@ -1,3 +1,7 @@
+/**
+ * The flags with which commands name a running cluster and log in to it, and the functions that
+ * turn them into connection options.
+ */
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { commaList } from '../../base/text/comma-list.ts'
@@ -9,19 +13,24 @@ import { topicFlags } from './topic.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as const
-/** Node's timers overflow at 24 days. */
+/** The limit of `--retry-timeout`, one day. Node's timers overflow at 24 days. */
 const MAX_RETRY_SECONDS = 86_400
 
 type Mechanism = (typeof MECHANISMS)[number]
 type AddressFlag = 'bootstrap-server' | 'bootstrap-controller'
 
-/** Lets a flag stand only beside one of those that name the nodes. */
+/**
+ * Returns the oclif options that allow a flag only together with one of the given address flags.
+ */
 const beside = (addresses: readonly AddressFlag[]) =>
   addresses.length === 1
     ? { dependsOn: [...addresses] }
     : { relationships: [{ type: 'some' as const, flags: [...addresses] }] }
 
-/** How a client or a broker connects and logs in. */
+/**
+ * Returns the flags for TLS and SASL that clients and brokers share. They need one of the given
+ * address flags.
+ */
 const loginFlagsFor = (...addresses: AddressFlag[]) => ({
   'tls-ca': Flags.string({
     summary: 'Connect with TLS and trust the CA certificates in FILE (PEM).',
@@ -50,7 +59,10 @@ const loginFlagsFor = (...addresses: AddressFlag[]) => ({
   })(),
 })
 
-/** How a client connects to the nodes that one of `addresses` names. */
+/**
+ * Returns all flags with which a client connects to the nodes that one of the given address flags
+ * names.
+ */
 const clientFlagsFor = (...addresses: AddressFlag[]) => ({
   'command-config': Flags.string({
     summary: 'Connect with the configs in this client.properties or kcat.conf.',
@@ -74,7 +86,10 @@ const clientFlagsFor = (...addresses: AddressFlag[]) => ({
   }),
 })
 
-/** How to connect to the cluster of `--bootstrap-server`; spread them into `flags`. */
+/**
+ * The flags that say how to connect to the cluster of `--bootstrap-server`. A command spreads them
+ * into its `flags`.
+ */
 export const connectionFlags = clientFlagsFor('bootstrap-server')
 
 const clusterInsteadFlag = Flags.string({
@@ -83,10 +98,10 @@ const clusterInsteadFlag = Flags.string({
   helpGroup: 'CLUSTER',
 })
 
-/** For a command that describes a log directory or a whole cluster; spread them into `flags`. */
+/** The flags of a command that describes either a log directory or a whole running cluster. */
 export const summaryFlags = { 'bootstrap-server': clusterInsteadFlag, ...connectionFlags }
 
-/** The same for a command that can ask the controllers too. */
+/** Like {@link summaryFlags}, for a command that can also ask the controllers. */
 export const controllerFlags = {
   'bootstrap-server': clusterInsteadFlag,
   'bootstrap-controller': Flags.string({
@@ -98,7 +113,7 @@ export const controllerFlags = {
   ...clientFlagsFor('bootstrap-server', 'bootstrap-controller'),
 }
 
-/** How a broker connects to the other nodes of its cluster; spread them into `flags`. */
+/** The flags with which the broker of `serve` connects to the other nodes of its cluster. */
 export const clusterBrokerFlags = {
   ...loginFlagsFor('bootstrap-controller'),
   'controller-protocol': Flags.option({
@@ -121,7 +136,7 @@ export const clusterBrokerFlags = {
   }),
 }
 
-/** A topic of a running cluster instead of a directory; spread them into `flags`. */
+/** The flags of a command that can work on a topic of a running cluster instead of a directory. */
 export const clusterFlags = {
   'bootstrap-server': Flags.string({
     summary: 'Work on a topic of this running cluster instead of a directory.',
@@ -169,19 +184,28 @@ interface Login {
   readonly password: string
 }
 
-/** How to connect and log in to a node. */
+/**
+ * The CA certificates and the SASL login that the flags give. Each is undefined if its flag is
+ * absent.
+ */
 export interface Credentials {
   readonly tlsCa: Buffer | undefined
   readonly sasl: Login | undefined
 }
 
-/** How to connect to a cluster. */
+/**
+ * The address of a cluster and the way to connect to it, as the flags give them. `propertiesFile`
+ * is the file of `--command-config`, which has not been read yet.
+ */
 export interface Connection extends Pick<Credentials, 'tlsCa'> {
   readonly bootstrap: string
   readonly propertiesFile: string | undefined
   readonly tls: boolean | undefined
   readonly tlsProtocol: string | undefined
-  /** Without a mechanism, the file may name it. */
+  /**
+   * The SASL login of the flags. Its mechanism is undefined without `--sasl-mechanism`, so that the
+   * properties file can name one.
+   */
   readonly sasl:
     | (Omit<Login, 'mechanism'> & { readonly mechanism: Mechanism | undefined })
     | undefined
@@ -189,13 +213,19 @@ export interface Connection extends Pick<Credentials, 'tlsCa'> {
   readonly onNote: (text: string) => void
 }
 
-/** A topic of a cluster, and how to connect. */
+/**
+ * A topic of a running cluster, and the connection to it. `partition` is undefined if all
+ * partitions are meant.
+ */
 export interface ClusterTarget extends Connection {
   readonly topic: string
   readonly partition: number | undefined
 }
 
-/** The topic that the flags name; undefined if they name none. Throws InvalidArgumentError for an invalid address. */
+/**
+ * Returns the topic and the cluster that the flags name, or undefined without `--bootstrap-server`.
+ * Throws InvalidArgumentError for an invalid address.
+ */
 export function clusterTargetOf(flags: ClusterFlags): ClusterTarget | undefined {
   const { 'bootstrap-server': bootstrap, topic, partition } = flags
   if (bootstrap === undefined || topic === undefined) return undefined
@@ -207,8 +237,9 @@ interface GivenIsolation {
 }
 
 /**
- * The cluster from which a command reads records, if the flags name one. Unless `--isolation` is
- * given, the `isolation.level` of the file counts.
+ * Returns the cluster from which a command reads records, if the flags name one, and the isolation
+ * level. Without `--isolation`, the level is the `isolation.level` in the file of
+ * `--command-config`.
  */
 export async function consumerOf(
   flags: Omit<ClusterFlags, 'topic' | 'partition'> & GivenIsolation,
@@ -223,7 +254,10 @@ export async function consumerOf(
   return { target, isolation: target.resolved.isolation }
 }
 
-/** The cluster that {@link summaryFlags} name; undefined for paths. Throws InvalidArgumentError unless exactly one of the two is named. */
+/**
+ * Returns the connection that {@link summaryFlags} name, or undefined if the command reads paths
+ * instead. Throws InvalidArgumentError unless exactly one of the two is given.
+ */
 export function connectionInsteadOf(
   paths: readonly unknown[],
   flags: Omit<ClusterFlags, 'topic' | 'partition'>,
@@ -235,7 +269,11 @@ export function connectionInsteadOf(
   return bootstrap === undefined ? undefined : connectionOf(bootstrap, flags)
 }
 
-/** Throws InvalidArgumentError for an invalid address. */
+/**
+ * Returns the connection to a comma-separated list of addresses. Throws InvalidArgumentError for an
+ * invalid address.
+ * @param flag the flag that gave the addresses, for the error
+ */
 export function connectionOf(
   bootstrap: string,
   flags: ConnectionFlags,
@@ -285,8 +323,9 @@ function authoritiesIn(file: string): Buffer {
 }
 
 /**
- * The same for the controllers of a broker that connects to the others with `credentials`.
- * @throws InvalidArgumentError if their protocol needs more
+ * Returns the credentials with which a broker connects to the controllers. They are those that it
+ * uses for other brokers, changed by `--controller-protocol` and `--controller-mechanism`.
+ * @throws InvalidArgumentError if the protocol needs a CA or a login that was not given
  */
 export function controllerCredentialsOf(
   { tlsCa, sasl }: Credentials,
@@ -311,7 +350,11 @@ export function controllerCredentialsOf(
   return { tlsCa: needsTls ? tlsCa : undefined, sasl: needsLogin ? login : undefined }
 }
 
-/** Throws InvalidArgumentError unless exactly one of a directory and a cluster is named. */
+/**
+ * Throws InvalidArgumentError unless the command line names either paths or a cluster, but not
+ * both.
+ * @param paths the number of paths
+ */
 export function needOneTarget(paths: number, cluster: Connection | undefined): void {
   if (paths === 0 && cluster === undefined) {
     throw new InvalidArgumentError(

@@ -14,7 +14,7 @@ import {
 } from '../../formats/export/parquet.ts'
 import { type DecoderFlags, decodingOptionsOf } from './value-decoder.ts'
 
-/** How a command writes records to a table; spread them into `flags`. */
+/** The flags of `export` that choose the file format and the types of its columns. */
 export const columnFlags = {
   format: Flags.option({
     summary: 'Write this format [default: by the name of FILE, else ndjson].',
@@ -53,7 +53,10 @@ interface ColumnFlags extends DecoderFlags {
   readonly compression?: ParquetOptions['codec'] | undefined
 }
 
-/** Throws InvalidArgumentError for what only a Parquet file can have. The hint says what the format has in its place. */
+/**
+ * Throws InvalidArgumentError for a flag that only a Parquet file can honour. The hint names the
+ * equivalent for the chosen format.
+ */
 function refuseParquetFlags(flags: ColumnFlags, format: ExportFormat, isCsv: boolean): void {
   for (const part of ['value', 'key'] as const) {
     const kind = flags[`${part}-as`]
@@ -75,7 +78,8 @@ function refuseParquetFlags(flags: ColumnFlags, format: ExportFormat, isCsv: boo
 }
 
 /**
- * What keys and values are in a table. JSON and typed columns are of JSON texts unless another decoder is given.
+ * Decides how keys and values become columns in an export. If a column is to hold JSON or decoded
+ * fields and no decoder was given, the bytes are decoded as JSON.
  *
  * Throws InvalidArgumentError for a flag that belongs to another format.
  */
@@ -84,7 +88,10 @@ export function columnsOf(
   format: ExportFormat,
 ): {
   readonly parquet: ParquetOptions
-  /** Present if CSV or TSV has a column for each field. */
+  /**
+   * The kinds of the key and value columns if a CSV or TSV file has a column for each decoded
+   * field, and otherwise undefined.
+   */
   readonly fieldColumns: ColumnKinds | undefined
   readonly decoders: Readonly<Record<'key-decoder' | 'value-decoder', string | undefined>>
 } {

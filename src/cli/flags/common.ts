@@ -1,39 +1,47 @@
+/** The flags and the kinds of flags that many commands share. */
 import { Flags } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseConfig, parseOffset, parseSize, parseTime } from './parse.ts'
 
-/** How bytes are written as text. */
+/** The encodings in which the bytes of keys and values can be written as text. */
 export const ENCODINGS = ['utf8', 'base64', 'hex'] as const
 
 export type Encoding = (typeof ENCODINGS)[number]
 
-/** A flag that takes `64KiB` and returns bytes. */
+/** Defines a flag that takes a size such as `64KiB`, and gives it in bytes. */
 export const sizeFlag = Flags.custom<number>({
   helpValue: 'SIZE',
   parse: (text) => Promise.resolve(parseSize(text)),
 })
 
-/** A flag that takes a time, see {@link parseTime}, as milliseconds. A bigint default is not for the manifest, which is JSON. */
+/**
+ * Defines a flag that takes a time (see {@link parseTime}), and gives it in milliseconds since
+ * 1970. `noCacheDefault` keeps a default out of oclif's manifest, which is JSON and cannot hold a
+ * bigint.
+ */
 export const timeFlag = Flags.custom<bigint>({
   helpValue: 'TIME',
   noCacheDefault: true,
   parse: (text) => Promise.resolve(parseTime(text)),
 })
 
-/** A flag that takes an offset. */
+/** Defines a flag that takes a log offset. */
 export const offsetFlag = Flags.custom<bigint>({
   helpValue: 'N',
   noCacheDefault: true,
   parse: (text) => Promise.resolve(parseOffset(text)),
 })
 
-/** `--config name=value`, repeatable: `config: configFlag()`, then `parseConfig(flags.config ?? [])`. */
+/**
+ * Defines the repeatable flag `--config name=value`. Declare it as `config: configFlag()`, and read
+ * it with `parseConfig(flags.config ?? [])`.
+ */
 export const configFlag = Flags.custom<string[]>({
   summary: 'Set a topic config by its Kafka name; repeatable.',
   helpValue: 'NAME=VALUE',
   helpGroup: 'SETTINGS',
   multiple: true,
-  // A greedy flag would take the directory that follows it for another setting.
+  // A greedy flag would take a directory that follows it as another config.
   multipleNonGreedy: true,
   parse: (text) => {
     parseConfig([text])
@@ -42,7 +50,7 @@ export const configFlag = Flags.custom<string[]>({
   },
 })
 
-/** `--now TIME`: the clock for a command that writes. */
+/** `--now TIME`, which replaces the clock of a command. */
 export const nowFlag = timeFlag({
   summary: 'Use TIME instead of the current time.',
   helpGroup: 'SETTINGS',
@@ -67,12 +75,15 @@ export const followLinksFlag = Flags.boolean({
   helpGroup: 'SAFETY',
 })
 
-/** The time a command works with, in milliseconds. */
+/** Returns the time of `--now`, or else the current time, in milliseconds since 1970. */
 export function nowOf(flag: bigint | undefined): bigint {
   return flag ?? BigInt(Date.now())
 }
 
-/** `--encoding`, `--key-encoding`, `--value-encoding`; spread them into `flags`. */
+/**
+ * The flags `--encoding`, `--key-encoding` and `--value-encoding`. A command spreads them into its
+ * `flags`.
+ */
 export const encodingFlags = {
   encoding: Flags.option({
     summary: 'Represent keys and values in this text encoding.',
@@ -92,7 +103,10 @@ export const encodingFlags = {
   })(),
 }
 
-/** The encodings in force. */
+/**
+ * Returns the encodings of keys and of values. `--key-encoding` and `--value-encoding` override
+ * `--encoding`.
+ */
 export function encodingsOf(flags: {
   readonly encoding: Encoding
   readonly 'key-encoding'?: Encoding | undefined
@@ -113,7 +127,8 @@ export const threadsFlag = Flags.integer({
 })
 
 /**
- * A rate in records per second. As in Kafka's ThroughputThrottler, a negative one means no limit.
+ * Defines a flag that takes a rate in records per second. As in Kafka's ThroughputThrottler, a
+ * negative rate means no limit.
  */
 export const throughputFlag = Flags.custom<number>({
   summary: 'Write N records per second in all, or with -1 as many as possible [default: -1].',

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 
-/** The destination of raw bytes. */
+/** The destination to which `kafkats stream --to` sends the raw bytes of a log. */
 export type Endpoint =
   | { readonly kind: 'tcp'; readonly host: string; readonly port: number }
   | { readonly kind: 'unix'; readonly path: string }
@@ -9,7 +9,10 @@ export type Endpoint =
 const TCP =
   /^tcp:\/\/(?:\[(?<ipv6>[0-9a-f:.]+(?:%[\w.-]+)?)\]|(?<host>[^\s:/?#@[\]]+)):(?<port>\d{1,5})$/i
 
-/** An endpoint from `tcp://HOST:PORT`, `tcp://[::1]:9000`, `unix:PATH` or `-`. Throws InvalidArgumentError. */
+/**
+ * Parses `tcp://HOST:PORT`, `tcp://[::1]:9000`, `unix:PATH`, or `-` for stdout. Throws
+ * InvalidArgumentError for any other text.
+ */
 export function parseEndpoint(text: string): Endpoint {
   if (text === '-') return { kind: 'stdout' }
   if (text.startsWith('unix:') && text.length > 5) return { kind: 'unix', path: text.slice(5) }

@@ -1,9 +1,16 @@
-/** Of a command that is not listed below. It need not have them all. */
+/**
+ * The everyday flags of a command that has no entry in `EVERYDAY_FLAGS`. The command need not have
+ * all of them.
+ */
 const USUAL = 'topic partition verbose json'
 
 const OF_BENCHES = 'size record-size records-per-batch compression rounds dir json'
 
-/** The flags that most people need, by the id of the command. `-h` shows only these, and `--help` begins with them. */
+/**
+ * The everyday flags of each command, which are those that most users need. The key is the
+ * command's id, and the names are separated by blanks. `-h` shows only these flags, and `--help`
+ * begins with them.
+ */
 export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   adopt: 'into topic link config json',
   append:
@@ -43,7 +50,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   verify: 'deep topic verbose quiet fail-on json',
 }
 
-/** The names of a command's everyday flags, in the order in which they are shown. */
+/** Returns the names of a command's everyday flags, in the order in which the help shows them. */
 export function everydayFlags({
   id,
   flags,
@@ -51,7 +58,7 @@ export function everydayFlags({
   readonly id: string
   readonly flags: object
 }): string[] {
-  // oclif's help writes ids with blanks.
+  // oclif's help passes ids with a blank in place of the colon.
   return (EVERYDAY_FLAGS[id.replaceAll(' ', ':')] ?? USUAL)
     .split(' ')
     .filter((name) => name in flags)

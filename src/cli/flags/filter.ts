@@ -7,7 +7,10 @@ import { parseOffset } from './parse.ts'
 import type { Encoding } from './common.ts'
 import { type DecoderFlags, decodingOptionsOf } from './value-decoder.ts'
 
-/** Whose records; the command is not `strict`, so that there can be several. */
+/**
+ * The positional argument of `read` and `export`, which names the logs to read. The commands set
+ * `strict = false`, so that it can be repeated.
+ */
 export const recordArgs = {
   path: Args.string({
     description:
@@ -16,7 +19,7 @@ export const recordArgs = {
   }),
 }
 
-/** Which records, by what is in them; spread them into `flags`. */
+/** The flags that select records by their content. A command spreads them into its `flags`. */
 export const filterFlags = {
   key: Flags.string({
     summary: 'Select only records with this key, or with one of several; repeatable.',
@@ -84,7 +87,11 @@ interface FilterFlags extends DecoderFlags {
   readonly transactional: boolean
 }
 
-/** The filter of the flags, undefined if none is given. Throws InvalidArgumentError for an invalid value. */
+/**
+ * Builds the record filter from {@link filterFlags}, or returns undefined if none of them was
+ * given. Throws InvalidArgumentError for an invalid value.
+ * @param encodings the encodings in which the texts of `--key` and `--header` are written
+ */
 export function filterOf(
   flags: FilterFlags,
   encodings: { readonly key: Encoding; readonly value: Encoding },

@@ -11,7 +11,7 @@ import { commaList } from '../../base/text/comma-list.ts'
 import { charsetFlag, type Destination } from './append.ts'
 import { encodingFlags, encodingsOf } from './common.ts'
 
-/** How `import` reads its input; spread them into `flags`. */
+/** The flags that say how the `import` command reads its input. */
 export const importFlags = {
   format: Flags.option({
     summary: 'Read FILE in this format [default: by its start or name].',
@@ -135,13 +135,21 @@ export function importOptionsOf(
   }
 }
 
-/** The directory of a target that may become a log directory or a log, as the first record decides. */
+/**
+ * Returns the destination's directory if the first record decides whether it becomes a log
+ * directory or a single log. That is so without `--topic`, for a directory that is not named like a
+ * partition and can take a log. Otherwise returns undefined.
+ */
 export function newLogOf(target: Destination): string | undefined {
   if (target.kind !== 'root' || target.topic !== undefined) return undefined
   return freelyNamed(target.root) === undefined ? undefined : target.root
 }
 
-/** Keys determine the partition of a topic's records, so its partitions may come together. */
+/**
+ * Decides which rows to import if the rows name the partitions that they were exported from. A
+ * whole topic as the destination may take all partitions of one exported topic, because keys decide
+ * where each record goes.
+ */
 function choiceOf(flags: ImportFlags, target: Destination): PartitionChoice {
   const name = flags['from-partition']
   if (name !== undefined) return { take: 'one', name }

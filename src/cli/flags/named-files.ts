@@ -1,6 +1,12 @@
 import type { Interfaces } from '@oclif/core'
 
-/** The files that flags name, except the flags of `outputs`. */
+/**
+ * Returns the input files that a command's flags name, so that the command can refuse to overwrite
+ * them. A flag names a file if its `helpValue` is FILE.
+ * @param values the parsed flags
+ * @param flags the definitions of the flags
+ * @param outputs the names of the flags whose files are written, which are left out
+ */
 export function filesOfFlags(
   values: Readonly<Record<string, unknown>>,
   flags: Interfaces.FlagInput,

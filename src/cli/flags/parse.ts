@@ -1,3 +1,7 @@
+/**
+ * Parsers for the values of flags: sizes, durations, times, offsets, configs and topics. Each
+ * throws InvalidArgumentError with the accepted forms.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseDateTime } from '../../base/text/date-time.ts'
 
@@ -21,7 +25,10 @@ const UNITS: Readonly<Record<string, number>> = {
   tb: 1e12,
 }
 
-/** Bytes from `1048576`, `64KiB`, `1.5 GiB`, `10MB` (thousands), `64K` (as KiB). */
+/**
+ * Parses a size into bytes. It accepts `1048576`, `64KiB`, `1.5 GiB`, `10MB` (powers of 1000) and
+ * `64K` (the same as KiB).
+ */
 export function parseSize(text: string): number {
   const [, digits, unit] = /^(\d+(?:\.\d+)?) ?([a-z]*)$/i.exec(text.trim()) ?? []
   const factor = UNITS[unit?.toLowerCase() ?? ' ']
@@ -45,7 +52,9 @@ const MS_OF_UNIT: Readonly<Record<string, bigint>> = {
   w: 604_800_000n,
 }
 
-/** Milliseconds from `90s`, `12h`, `30d` or `0`, and Infinity from `forever`. */
+/**
+ * Parses a duration such as `90s`, `12h`, `30d` or `0` into milliseconds. `forever` gives Infinity.
+ */
 export function parseRetention(text: string): number {
   const trimmed = text.trim()
   if (trimmed === 'forever') return Infinity
@@ -58,16 +67,22 @@ export function parseRetention(text: string): number {
   )
 }
 
-/** Units that other programs count in, and the number of digits that a time of 2001 to 2033 has then. */
+/**
+ * The other units in which programs count time since 1970, each with the number of digits that a
+ * time between 2001 and 2033 has in it.
+ */
 const OTHER_UNITS = [
   { digits: 10, unit: 'seconds', toMs: (value: bigint) => value * 1000n },
   { digits: 16, unit: 'microseconds', toMs: (value: bigint) => value / 1000n },
 ] as const
 
 /**
- * Milliseconds since 1970 from themselves, from ISO 8601 (in UTC without a zone, as times are printed), or from a time
- * before now: `-90s`, `-1h`, `2d ago`. Ten digits are refused, because they are seconds in most programs and 1970 here, and so are
- * eight that name a day.
+ * Parses a time into milliseconds since 1970. It accepts such a number itself, ISO 8601 (in UTC
+ * unless it has a zone, as our output is), and a time before now such as `-90s`, `-1h` or `2d ago`.
+ *
+ * A number of ten digits is refused, because most programs would mean seconds by it and here it
+ * would lie in 1970. So are sixteen digits, which look like microseconds, and eight digits that
+ * spell a date.
  */
 export function parseTime(text: string, now: () => bigint = () => BigInt(Date.now())): bigint {
   const trimmed = text.trim()
@@ -91,7 +106,10 @@ export function parseTime(text: string, now: () => bigint = () => BigInt(Date.no
   return BigInt(ms)
 }
 
-/** Throws InvalidArgumentError for a number that means another time than it says. */
+/**
+ * Throws InvalidArgumentError for a number that looks like a date (YYYYMMDD), like seconds or like
+ * microseconds.
+ */
 function refuseOtherUnit(text: string, value: bigint): void {
   const [, year, month, day] = /^((?:19|20)\d\d)(0[1-9]|1[0-2])([0-2]\d|3[01])$/.exec(text) ?? []
   if (year !== undefined) {
@@ -108,7 +126,7 @@ function refuseOtherUnit(text: string, value: bigint): void {
   )
 }
 
-/** An offset of the log, 0 to 2^63-1. */
+/** Parses a log offset, from 0 to 2^63-1. */
 export function parseOffset(text: string): bigint {
   const trimmed = text.trim()
   const offset = /^\d+$/.test(trimmed) ? BigInt(trimmed) : -1n
@@ -120,7 +138,7 @@ export function parseOffset(text: string): bigint {
   return offset
 }
 
-/** Kafka's names for the ends of a log, and kcat's. */
+/** The names that Kafka and kcat have for the two ends of a log. */
 const NAMED_OFFSETS = new Map<string, 'earliest' | 'latest'>([
   ['earliest', 'earliest'],
   ['beginning', 'earliest'],
@@ -128,12 +146,15 @@ const NAMED_OFFSETS = new Map<string, 'earliest' | 'latest'>([
   ['end', 'latest'],
 ])
 
-/** An offset, or an end of the log by its name. */
+/** Parses an offset, or the name of one end of the log. */
 export function parseStartOffset(text: string): bigint | 'earliest' | 'latest' {
   return NAMED_OFFSETS.get(text.toLowerCase()) ?? parseOffset(text)
 }
 
-/** Settings from `name=value` texts. If a name is repeated, the last one counts; names and values are not checked here. */
+/**
+ * Parses `name=value` texts into configs. If a name is repeated, its last value counts. Names and
+ * values are not validated here.
+ */
 export function parseConfig(texts: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     texts.map((text) => {
@@ -151,7 +172,10 @@ export function parseConfig(texts: readonly string[]): Record<string, string> {
 
 const FIRST_TOPIC = /^([^:]+)(?::(\d+))?$/
 
-/** From `orders:3`, or `orders` for as many partitions as the broker gives a topic. Throws InvalidArgumentError. */
+/**
+ * Parses a topic that `serve --topic` creates at the start: `orders:3`, or `orders`, for which
+ * `partitions` is undefined and the broker's default applies.
+ */
 export function parseFirstTopic(text: string): {
   readonly name: string
   readonly partitions: number | undefined

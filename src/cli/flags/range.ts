@@ -2,7 +2,10 @@ import { Flags } from '@oclif/core'
 import { offsetFlag, sizeFlag, timeFlag } from './common.ts'
 import { parseStartOffset } from './parse.ts'
 
-/** Which records of a partition; spread them into `flags`. */
+/**
+ * The flags that select a range of records in each partition, by offset, time or count, and say how
+ * it is read. A command spreads them into its `flags`.
+ */
 export const rangeFlags = {
   offset: Flags.custom<bigint | 'earliest' | 'latest'>({
     summary: 'Begin at this offset.',
@@ -80,7 +83,7 @@ of the last checkpoint.`,
   }),
 }
 
-/** The same ranges for whole batches. */
+/** The flags for offsets and times again, worded for `dump`, which selects whole batches. */
 export const batchRangeFlags: Pick<
   typeof rangeFlags,
   'offset' | 'timestamp' | 'until-offset' | 'until-timestamp'
@@ -105,7 +108,10 @@ export const batchRangeFlags: Pick<
   },
 }
 
-/** What the flags select, but for `--max-records`. */
+/**
+ * Returns the range that the flags select. The limits `--max-records` and `--max-messages` are not
+ * part of it.
+ */
 export function selectionOf(flags: {
   readonly offset?: bigint | 'earliest' | 'latest' | undefined
   readonly timestamp?: bigint | undefined
@@ -128,7 +134,10 @@ export function selectionOf(flags: {
   }
 }
 
-/** A note for a range that ends where it begins, or before; the end is not included. */
+/**
+ * Returns a note if the range of offsets or of times is empty, and otherwise undefined. The end of
+ * a range is excluded, so it is empty if it ends at or before its start.
+ */
 export function emptyRangeNote(
   flags: Pick<Parameters<typeof selectionOf>[0], keyof typeof batchRangeFlags>,
 ): string | undefined {
@@ -144,7 +153,10 @@ export function emptyRangeNote(
   return `the range is empty: --until-${empty.name} is exclusive, and must be after --${empty.name}`
 }
 
-/** Whether the flags select everything, so that the size of the logs is that of the work. */
+/**
+ * Returns whether the flags select whole logs. The size of the logs is then the amount of work,
+ * which a progress line needs.
+ */
 export function isWholeRange(
   flags: Parameters<typeof selectionOf>[0] &
     Readonly<Partial<Record<'max-records' | 'max-messages', number | undefined>>>,
@@ -161,6 +173,10 @@ export function isWholeRange(
   ].every((value) => value === undefined)
 }
 
+/**
+ * The range that the flags select. Starts are included, ends are excluded, and undefined means no
+ * bound.
+ */
 export interface RangeSelection {
   readonly startAt: bigint | 'earliest' | 'latest' | undefined
   readonly startTimestamp: bigint | undefined
@@ -168,6 +184,10 @@ export interface RangeSelection {
   readonly endOffset: bigint | undefined
   readonly endTimestamp: bigint | undefined
   readonly control: boolean
+  /**
+   * Whether `--skip-damaged` was given, which lets the reader correct a batch's false offsets
+   * instead of stopping.
+   */
   readonly corrects: boolean | undefined
   readonly maxDecompressedBytes: number | undefined
 }

@@ -4,7 +4,10 @@ import type { TopicChoice } from '../../sources/locate/source.ts'
 
 const helpGroup = 'REMOTE STORAGE'
 
-/** A command that has these flags takes `s3://` URLs, archives and the buckets of tiered storage as its paths. */
+/**
+ * The flags for reading from object storage. A command that has them accepts `s3://` URLs, archives
+ * and the buckets of tiered storage as its paths.
+ */
 export const remoteFlags = {
   remote: Flags.string({
     summary:
@@ -30,7 +33,10 @@ export const remoteFlags = {
   }),
 }
 
-/** The files of `--remote-key`, by key id. Throws InvalidArgumentError. */
+/**
+ * Parses the values of `--remote-key` into the path of each private key, by key id. Throws
+ * InvalidArgumentError for a value that is not ID=FILE.
+ */
 export function keyFilesOf(values: readonly string[] = []): Map<string, string> {
   const entries = values.map((value) => {
     const [, id, file] = /^([^=]+)=(.+)$/s.exec(value) ?? []
@@ -42,7 +48,10 @@ export function keyFilesOf(values: readonly string[] = []): Map<string, string> 
   return new Map(entries)
 }
 
-/** The flags that say what a command reads of its paths. */
+/**
+ * The parsed flags that `BaseCommand.open` uses to open a command's paths: the topic, the replicas
+ * and the object storage.
+ */
 export interface SourceFlags extends TopicChoice {
   readonly 'all-replicas'?: boolean | undefined
   readonly remote?: string | undefined

@@ -1,7 +1,10 @@
 import { Flags } from '@oclif/core'
 import { acceptLossFlag, configFlag, followLinksFlag, kafkaVersionFlag, nowFlag } from './common.ts'
 
-/** Flags of every command that repairs, cuts or removes; spread them into `flags`. */
+/**
+ * The flags of every command that repairs a log, truncates it or removes records from it. A command
+ * spreads them into its `flags`.
+ */
 export const repairFlags = {
   config: configFlag(),
   now: nowFlag,
@@ -30,7 +33,10 @@ export const repairFlags = {
   }),
 }
 
-/** Flags of those that open a log for writing, and so recover it first if it was not closed. */
+/**
+ * The flags of the repairs that can remove records. Such a command opens the log for writing, and
+ * so recovers it first if it was not closed cleanly.
+ */
 export const cutFlags = {
   ...repairFlags,
   'accept-loss': acceptLossFlag,
@@ -41,7 +47,7 @@ export const cutFlags = {
   }),
 }
 
-/** The values of {@link repairFlags} and {@link cutFlags}. */
+/** The parsed values of {@link repairFlags} and {@link cutFlags}. */
 export interface RepairFlags {
   readonly config?: readonly string[] | undefined
   readonly now?: bigint | undefined

@@ -1,3 +1,7 @@
+/**
+ * The flags of `kafkats groups --reset-offsets`, and the functions that turn them into a request
+ * for the reset.
+ */
 import { Flags, type Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ResetGoal } from '../../operations/groups/new-offset.ts'
@@ -11,13 +15,14 @@ import { repairFlags } from './repair.ts'
 
 const OF_RESET = { helpGroup: 'RESET', dependsOn: ['reset-offsets'] }
 
-/** The options of `kafka-consumer-groups.sh --reset-offsets`, under its names. */
+/** The options of `kafka-consumer-groups.sh --reset-offsets`, under the same names. */
 export const resetFlags = {
   'reset-offsets': Flags.boolean({
     summary: 'Plan new offsets for the groups of --group or --all-groups.',
     helpGroup: 'RESET',
   }),
-  // It needs no --reset-offsets, because people list groups with Kafka's --describe --all-groups.
+  // This flag is accepted without --reset-offsets, because users of Kafka's tool list groups with
+  // --describe --all-groups.
   'all-groups': Flags.boolean({
     summary: 'Reset every consumer group of the node or the cluster.',
     helpGroup: 'RESET',
@@ -86,7 +91,11 @@ type ResetFlags = Omit<Interfaces.InferredFlags<typeof resetFlags>, 'json'> & {
   readonly group: readonly string[] | undefined
 }
 
-/** What the flags and the file of `--from-file` ask for. Throws InvalidArgumentError unless they name groups, partitions and one goal. */
+/**
+ * Returns the reset that the flags ask for, and reads the file of `--from-file`. Throws
+ * InvalidArgumentError unless the flags name the groups, the partitions, and exactly one target
+ * such as `--to-earliest`.
+ */
 export function resetRequestOf(flags: ResetFlags, now: bigint): ResetRequest {
   const { topic } = flags
   const groupIds = flags.group ?? (flags['all-groups'] ? ('all' as const) : undefined)
@@ -101,7 +110,8 @@ export function resetRequestOf(flags: ResetFlags, now: bigint): ResetRequest {
   const goal = goalOf(flags, now)
   if (goal.kind === 'file') {
     if (topic === undefined) return { ...common, file: readOffsetsFile(goal.path) }
-    // Kafka's tool ignores --topic here, and so resets partitions that the user has not named.
+    // Kafka's tool ignores --topic with a file, and so resets partitions that the user has not
+    // named. We refuse the combination instead.
     throw new InvalidArgumentError('--from-file takes the partitions from the file', {
       hint: 'leave out --topic, and remove the rows that you do not want',
     })
@@ -117,7 +127,8 @@ type Goal = ResetGoal | { readonly kind: 'file'; readonly path: string }
 function goalOf(flags: ResetFlags, now: bigint): Goal {
   const { 'to-offset': offset, 'shift-by': by, 'from-file': path } = flags
   const { 'to-datetime': timestamp, 'by-duration': durationMs } = flags
-  // Kafka gives negative times other meanings.
+  // Kafka's ListOffsets gives negative timestamps special meanings, such as -1 for the latest
+  // offset.
   if (timestamp !== undefined && timestamp < 0n) {
     throw new InvalidArgumentError('--to-datetime is before 1970')
   }
@@ -143,7 +154,10 @@ function goalOf(flags: ResetFlags, now: bigint): Goal {
   return goal
 }
 
-/** ISO 8601 as java.time.Duration takes it, but without a minus: that would mean the future, and skip all records. */
+/**
+ * Matches a duration of ISO 8601 as java.time.Duration accepts it, but without a minus sign. A
+ * negative duration would name a time in the future, and skip all records.
+ */
 const DURATION =
   /^\+?P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)(?:[.,](\d{0,9}))?S)?)?$/i
 
@@ -167,7 +181,10 @@ function parseShift(text: string): bigint {
   return sign === '-' ? -parseOffset(digits) : parseOffset(digits)
 }
 
-/** The partitions that the values of `--topic` name. */
+/**
+ * Parses the values of `--topic`, such as `orders` or `orders:0,1`, into an entry for each whole
+ * topic and for each listed partition.
+ */
 export function topicChoicesOf(values: readonly string[] = []): readonly TopicChoice[] {
   return values
     .map(parseScope)

@@ -1,3 +1,7 @@
+/**
+ * The flags of `kafkats restore --bootstrap-server`, which restores topics from a backup into a
+ * running cluster.
+ */
 import { Flags, type Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { PlanOptions } from '../../operations/cluster/restore/plan.ts'
@@ -88,6 +92,7 @@ export const clusterRestoreFlags = {
 
 export type ClusterRestoreFlags = Omit<Interfaces.InferredFlags<typeof clusterRestoreFlags>, 'json'>
 
+/** Returns copies of `flags` that oclif refuses without `--bootstrap-server`. */
 function withCluster<F extends Interfaces.FlagInput>(flags: F): F {
   const entries = Object.entries(flags).map(([name, flag]) => [
     name,
@@ -96,7 +101,10 @@ function withCluster<F extends Interfaces.FlagInput>(flags: F): F {
   return Object.fromEntries(entries) as F
 }
 
-/** Throws InvalidArgumentError for a value of the wrong form. */
+/**
+ * Returns the options from which the restore is planned. Throws InvalidArgumentError for a
+ * malformed `--rename` or `--config`.
+ */
 export function planOptionsOf(flags: ClusterRestoreFlags): PlanOptions {
   return {
     excluded: flags['exclude-topic'] ?? [],

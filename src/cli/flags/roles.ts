@@ -1,20 +1,26 @@
+/**
+ * Checks the text values of a command line for every command, before it runs. It refuses an empty
+ * value where that would be dangerous, and a bucket or an archive where the command needs the disk.
+ * A new argument or text flag needs an entry in `ROLES`.
+ */
 import type { Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseS3Url, refuseStore } from '../../sources/mount/store-paths.ts'
 
 /**
- * What the text of an argument or a flag stands for. That decides what an empty one means, which
- * a script passes if a variable is not set, and whether it may be in a bucket or an archive.
+ * The role of an argument or a flag, which is the kind of thing that its text stands for. The role
+ * decides whether the value may be empty, as it is if a script passes an unset variable, and
+ * whether it may be in a bucket or an archive.
  *
- *   role        meaning                                               an empty one
- *   directory   a directory that the command changes or writes to     is refused
- *   output      a file that the command writes                        is refused
- *   pattern     a regular expression that selects what is removed     is refused
- *   header      the name of headers that are left out                 is refused
- *   secret      what keeps others from testing guesses of contents    is refused
- *   source      logs that are only read                               is refused
- *   input       other files that are only read                        is refused
- *   text        data, a name or a setting                             is left to the command
+ *    role        meaning                                               an empty value
+ *    directory   a directory that the command changes or writes to     is refused
+ *    output      a file that the command writes                        is refused
+ *    pattern     a regular expression that selects what is removed     is refused
+ *    header      the name of headers that are left out                 is refused
+ *    secret      the secret with which `redact` hides contents         is refused
+ *    source      logs that are only read                               is refused
+ *    input       other files that are only read                        is refused
+ *    text        data, a name or a setting                             is left to the command
  */
 export type Role =
   | 'directory'
@@ -26,27 +32,34 @@ export type Role =
   | 'input'
   | 'text'
 
-/** What oclif has parsed. */
+/** A command line as oclif has parsed it. `argv` has all positional arguments. */
 export interface CommandLine {
   readonly argv: unknown[]
   readonly args: Record<string, unknown>
   readonly flags: Record<string, unknown>
 }
 
-/** A value of the command line. The name is that of the help: `DIR` or `--backup-dir`. */
+/**
+ * One value of the command line, under the name that the help gives it, such as `DIR` or
+ * `--backup-dir`.
+ */
 interface NamedValue {
   readonly name: string
   readonly value: string
   readonly role: Role | undefined
 }
 
-/** The first row that fits counts. A flag needs none if its parser refuses an empty value. */
+/**
+ * The role of each argument and flag. `commands` is a command's id, or `*` for all, and the first
+ * matching row applies. A flag needs no row if its parser refuses an empty value.
+ */
 const ROLES: readonly (readonly [role: Role, commands: string, names: string])[] = [
   ['directory', 'redact', '--output'],
   ['pattern', 'erase', '--key-regex --value-regex'],
   ['header', '*', '--drop-header'],
   ['secret', '*', '--secret'],
-  // The first arguments are sources instead, as far as the command's `sourceCount` says so.
+  // The first `sourceCount` arguments of a command have the role `source` instead, whatever their
+  // names.
   ['directory', '*', 'BACKUP DESTINATION DIR PATH ROOT SOURCE A B'],
   ['directory', '*', '--adopt --backup-dir --dir --into --salvage'],
   ['output', '*', '--control-file --html --output --ready-file'],
@@ -54,12 +67,12 @@ const ROLES: readonly (readonly [role: Role, commands: string, names: string])[]
   ['input', '*', 'FILE --compare --from-file --key-schema --payload-file --value-schema'],
   ['input', '*', '--command-config --config-file --sasl-password-file --sasl-users'],
   ['input', '*', '--from-command-config --tls-ca --tls-cert --tls-key'],
-  // Records, and what selects or formats them.
+  // These values are records, or select or format records.
   ['text', '*', 'KEY --key --value --header --null-marker --key-separator --delimiter'],
   ['text', '*', '--key-regex --value-regex --where --offset --template'],
   ['text', '*', '--columns --key-column --value-column --timestamp-column --from-partition'],
   ['text', '*', '--key-decoder --value-decoder --header-decoder --key-subject --value-subject'],
-  // Names, addresses and settings.
+  // These values are names, addresses and settings.
   ['text', '*', 'COMMAND --topic --exclude-topic --rename --group --topic-id --cluster-id'],
   ['text', '*', '--from-topic --from-bootstrap-server'],
   ['text', '*', '--bootstrap-server --bootstrap-controller --s3-endpoint --schema-registry'],
@@ -69,7 +82,7 @@ const ROLES: readonly (readonly [role: Role, commands: string, names: string])[]
 
 const UNSET = 'a variable may not be set'
 
-/** Why an empty value is refused, and what to give instead. */
+/** For each role, the reason why an empty value is refused, and the advice for the hint. */
 const REFUSALS = {
   directory: [
     'does not name a directory',
@@ -86,7 +99,10 @@ const REFUSALS = {
   ],
 } as const
 
-/** @param name as the help writes it, such as `DIR` or `--backup-dir` */
+/**
+ * Returns the role of an argument or a flag of a command, or undefined if `ROLES` has none.
+ * @param name the name as the help writes it, such as `DIR` or `--backup-dir`
+ */
 export function findRole(command: string, name: string): Role | undefined {
   return ROLES.find(
     ([, commands, names]) =>
@@ -95,8 +111,9 @@ export function findRole(command: string, name: string): Role | undefined {
 }
 
 /**
- * Throws InvalidArgumentError for a value that its role does not allow.
- * @param command.sourceCount how many of the arguments, from the first on, are sources
+ * Throws InvalidArgumentError for a value of the command line that its role does not allow.
+ * @param command.sourceCount how many of the positional arguments, counted from the first, are
+ * sources
  */
 export function checkRoles(
   line: CommandLine,
@@ -108,7 +125,7 @@ export function checkRoles(
 ): void {
   const { id, sourceCount } = command
   const argNames = Object.keys(command.args ?? {}).map((name) => name.toUpperCase())
-  // With a cluster, append and import have no directory.
+  // With a cluster, append and import take no DIR, so their first argument is already a FILE.
   if (argNames.includes('FILE') && line.flags['bootstrap-server'] !== undefined) argNames.shift()
   const ofArgs = line.argv.map((value, i): NamedValue => {
     const name = argNames[i] ?? argNames.at(-1) ?? ''
@@ -128,7 +145,10 @@ export function checkRoles(
   }
 }
 
-/** The refusal of an empty value. @param subject such as `--key-regex` */
+/**
+ * Returns the error for an empty value in a role.
+ * @param subject the name of the value for the message, such as `--key-regex`
+ */
 export function emptyError(subject: string, role: keyof typeof REFUSALS): InvalidArgumentError {
   const [cause, remedy] = REFUSALS[role]
   return new InvalidArgumentError(`${subject} is empty, and ${cause}`, {

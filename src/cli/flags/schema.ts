@@ -5,7 +5,10 @@ import type { RecordEncoding } from '../../formats/encode/record-encoding.ts'
 import { topicOf } from '../../formats/input/partitions.ts'
 import type { Destination } from './append.ts'
 
-/** How keys and values are encoded; spread them into `flags`. */
+/**
+ * The flags with which `append` and `import` encode keys and values by a schema of Avro, Protobuf
+ * or JSON Schema.
+ */
 export const schemaFlags = {
   'value-subject': Flags.string({
     summary: "Encode values by this subject's latest schema, or by that of NAME@VERSION.",
@@ -58,6 +61,7 @@ export const schemaFlags = {
   }),
 }
 
+/** The flags that are refused unless a subject or a schema is named too. */
 const NEED_SCHEMA = [
   'schema-registry',
   'native-json',
@@ -68,7 +72,10 @@ const NEED_SCHEMA = [
 
 export type SchemaFlags = Omit<Interfaces.InferredFlags<typeof schemaFlags>, 'json'>
 
-/** Finds the schemas of the flags; undefined if they name none. Throws InvalidArgumentError and SchemaRegistryError. */
+/**
+ * Looks up the schemas that the flags name, and returns the encoding of records by them, or
+ * undefined if the flags name none. Throws InvalidArgumentError and SchemaRegistryError.
+ */
 export async function schemaEncodingOf(
   flags: SchemaFlags & {
     readonly 'dry-run'?: boolean
@@ -110,6 +117,10 @@ export async function schemaEncodingOf(
   )
 }
 
+/**
+ * Returns the destination's topic, which gives the default subjects, and as `beside` a partition
+ * directory next to which `_schemas-0` is looked for.
+ */
 function placeOf(target: Destination): Record<'topic' | 'beside', string | undefined> {
   switch (target.kind) {
     case 'cluster':

@@ -6,10 +6,13 @@ import { parseFirstTopic } from './parse.ts'
 import { parseHostPort, type HostPort } from '../../base/text/host-port.ts'
 
 export const DEFAULT_LISTEN = '127.0.0.1:9092'
-/** For a broker that a command is started with. */
+/**
+ * The default address of a broker that runs beside a child command (`serve -- COMMAND`). Port 0
+ * takes any free port.
+ */
 export const FREE_PORT = '127.0.0.1:0'
 
-/** What a broker of a cluster has no use for. */
+/** The flags that only a single node can use, and that a broker in a cluster refuses. */
 export const SINGLE_NODE_FLAGS = [
   'read-only',
   'adopt',
@@ -23,7 +26,7 @@ const addressFlag = Flags.custom<HostPort>({
   parse: (text) => Promise.resolve(parseHostPort(text)),
 })
 
-/** Flags of `serve`; spread them into `flags`. */
+/** The flags of the `serve` command. */
 export const serveFlags = {
   'config-file': Flags.string({
     summary: 'Read configs from a Kafka server.properties; flags override them.',
@@ -43,7 +46,7 @@ export const serveFlags = {
     multipleNonGreedy: true,
     parse: (text) => {
       parseFirstTopic(text)
-      // As for `configFlag`.
+      // oclif types the parser of a repeatable flag by the whole list, but calls it for each value.
       return Promise.resolve(text as unknown as string[])
     },
   })(),

@@ -1,29 +1,39 @@
 import { commaList } from '../../base/text/comma-list.ts'
 
 /**
- * What people type in place of our flags: those of kcat and of Kafka's tools, and obvious guesses. A command's own flag always
- * wins. Otherwise the first row that fits turns the flag into ours, or gives its error a hint.
+ * The table of flags that people type in place of ours: those of kcat and of Kafka's tools, and
+ * obvious guesses. A row is either an alias, which is rewritten into our own flags before parsing
+ * (cli/flags/typed-words.ts), or a hint for the error about the unknown flag
+ * (cli/flags/usage-hint.ts). A command's own flag always wins, and otherwise the first matching row
+ * applies.
  */
 
-/** As much of a command as decides which rows fit it. */
+/**
+ * The parts of a command's definition that decide which rows apply to it: its id, and its flags by
+ * name.
+ */
 export interface SpelledCommand {
   readonly id: string
   readonly flags: Readonly<Record<string, unknown>>
 }
 
 interface Row {
-  /** The flags as they are typed, with blanks between them. */
+  /** The flags as the user types them, separated by blanks. */
   readonly names: string
-  /** Ids of commands, or `--name` for all that have this flag, or `*` for all. */
+  /**
+   * The commands to which the row applies: their ids separated by blanks, or `--name` for all
+   * commands that have that flag, or `*` for all.
+   */
   readonly scope: string
 }
 
 export interface Alias extends Row {
-  /** Our flag, if the alias always stands for the same one. */
+  /** The name of our flag, without dashes, if the alias always stands for the same one. */
   readonly ours?: string
-  /** How the help writes it, if its value is not that of our flag. */
+  /** The form in which the help shows the alias, if its value differs from that of our flag. */
   readonly shown?: string
   readonly hasValue: boolean
+  /** Returns our words that replace the alias and its value. */
   readonly words: (value: string) => readonly string[]
 }
 
@@ -31,12 +41,18 @@ interface Hint extends Row {
   readonly hint: string
 }
 
-/** A flag with a value that only has another name here. */
+/**
+ * Returns an alias for a flag with a value that only has another name here. By default it applies
+ * to all commands that have our flag.
+ */
 function renamed(names: string, ours: string, scope = `--${ours}`): Alias {
   return { names, scope, ours, hasValue: true, words: (value) => [`--${ours}=${value}`] }
 }
 
-/** A flag without a value, and our words for it. None are needed where it asks for what the commands do anyway. */
+/**
+ * Returns an alias for a flag without a value, which is replaced by `words`. There are no words if
+ * the flag asks for our default behaviour.
+ */
 function means(names: string, scope: string, ...words: string[]): Alias {
   return { names, scope, hasValue: false, words: () => words }
 }
@@ -45,7 +61,10 @@ function hint(names: string, scope: string, text: string): Hint {
   return { names, scope, hint: text }
 }
 
-/** kcat's `-o`: an offset, `beginning`, `end`, `-N` for the last N, and `s@` or `e@` before a time. */
+/**
+ * Translates the value of kcat's `-o`: an offset, `beginning`, `end`, `-N` for the last N records,
+ * `s@TIME` for a start and `e@TIME` for an end.
+ */
 function offsetWords(value: string): string[] {
   const [, mark = '', rest = ''] = /^(-|s@|e@)?(.*)$/s.exec(value) ?? []
   const flag = { '-': 'last', 's@': 'timestamp', 'e@': 'until-timestamp' }[mark] ?? 'offset'
@@ -57,7 +76,7 @@ const DESTINATIONS = '-o --output --out --to --into --dest --destination'
 const FIELD_FLAGS = '--key-field --value-field --timestamp-field --key-path'
 
 const BENCHES = 'bench bench:write bench:read bench:open bench:verify bench:stream'
-/** The commands that take no path of Kafka's files, and ask no cluster. */
+/** The commands that neither read Kafka's files nor ask a cluster. */
 const WITHOUT_SOURCE = 'assign partition-of version help'
 const SOURCE_FLAGS =
   '-b --bootstrap-server --broker-list --zookeeper -t --topic -p --partition --files --file'
@@ -68,7 +87,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   renamed('--include --whitelist', 'topic', 'read export'),
   renamed('-p', 'partition'),
   renamed('--limit -c', 'max-messages'),
-  // The --offset of erase names single records, and no beginning.
+  // erase is left out, because its --offset names single records and not a start.
   renamed('--from-offset', 'offset', 'read export stream dump'),
   renamed('--epoch', 'to-epoch'),
   renamed('-o --output', 'html'),
@@ -143,7 +162,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   ),
   hint('-p --partition', '--all-topics', '--topic NAME:0,1 chooses partitions of a topic'),
   hint('-p --partition', '--read-only', 'a broker serves all partitions of its log directories'),
-  // Some repairs take only one partition.
+  // The scope --yes stands for the repairs, some of which take only one partition.
   hint(
     '-t --topic -p --partition',
     '--yes',
@@ -227,7 +246,8 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     '--group ID shows the state, members and offsets of a group',
   ),
   hint('--files', '*', 'give the paths as arguments, without a flag'),
-  // These are no flags of Kafka's tools, but what people try who know other command lines.
+  // The following flags are not those of Kafka's tools, but guesses by users of other command
+  // lines.
   hint(
     '--num --head --tail',
     '--max-records',
@@ -425,7 +445,7 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   hint('-v --verbose', 'read', '--json prints all fields of each record'),
   hint('-v --verbose', '--json', '--json prints all details'),
   hint('-v -V --version', '*', '"kafkats version" prints the version'),
-  // These rows are for values that a flag does not offer.
+  // The following rows are for values that a flag does not accept.
   hint(
     '--format=json --format=jsonl --format=jsonlines --format=json-lines',
     'verify',
@@ -453,7 +473,10 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
   ),
 ]
 
-/** What people call our commands. The error for such a name suggests ours. */
+/**
+ * Other names that people try for our commands, by the id of ours. The error for such a name
+ * suggests our command.
+ */
 export const COMMAND_SYNONYMS: Readonly<Record<string, readonly string[]>> = {
   read: ['consume', 'cat', 'head', 'tail', 'get', 'grep', 'search', 'find'],
   append: ['produce', 'write', 'put', 'send', 'create', 'init'],
@@ -479,17 +502,26 @@ function fits({ names, scope }: Row, name: string, { id, flags }: SpelledCommand
     : scope === '*' || scope.split(' ').includes(id)
 }
 
-/** What a flag such as `-t` or `--limit` stands for in a command that has no flag of that name. */
+/**
+ * Returns the alias for a flag such as `-t` or `--limit` that the command does not have itself, or
+ * undefined if there is none.
+ */
 export function findAlias(name: string, command: SpelledCommand): Alias | undefined {
   return SPELLINGS.filter((row) => 'words' in row).find((row) => fits(row, name, command))
 }
 
-/** What to use in place of a flag that the command refuses. */
+/**
+ * Returns the hint for a flag that the command refuses, which says what to use instead, or
+ * undefined if there is none.
+ */
 export function findHint(name: string, command: SpelledCommand): string | undefined {
   return SPELLINGS.filter((row) => 'hint' in row).find((row) => fits(row, name, command))?.hint
 }
 
-/** The aliases that the help names for a flag: the first of each row. */
+/**
+ * Returns the aliases that the help lists for one of our flags, which is the first name of each
+ * matching row.
+ */
 export function aliasesOf(flag: string, command: SpelledCommand): string[] {
   return SPELLINGS.flatMap((row) => {
     const [name = ''] = row.names.split(' ')

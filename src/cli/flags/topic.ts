@@ -1,6 +1,9 @@
 import { Flags } from '@oclif/core'
 
-/** Choose among the partitions that the paths name; spread them into `flags`. */
+/**
+ * `--topic` and `--partition`, which choose among the partitions that a command's paths name. A
+ * command spreads them into its `flags`.
+ */
 export const topicFlags = {
   topic: Flags.string({
     summary: 'Use only this topic.',
@@ -16,7 +19,10 @@ export const topicFlags = {
   }),
 }
 
-/** For the commands that take several topics; spread them after `clusterFlags`. */
+/**
+ * The same two flags for a command that takes several topics. It must spread them after
+ * `clusterFlags`, whose flags of the same names they replace.
+ */
 export const severalTopicFlags = {
   topic: Flags.string({
     summary: 'Use this topic, or those that an RE2 expression matches; repeatable.',
@@ -34,7 +40,10 @@ export const severalTopicFlags = {
   }),
 }
 
-/** For the commands that choose among the replicas of a cluster; spread them into `flags`. */
+/**
+ * `--all-replicas`, for the commands that otherwise read only the best replica of each partition in
+ * a cluster's log directories.
+ */
 export const replicaFlags = {
   'all-replicas': Flags.boolean({
     summary: "Read every replica in a cluster's directories, not only the best.",

@@ -1,9 +1,13 @@
+/**
+ * Rewrites the words that the user has typed into those that oclif's parser accepts, before every
+ * command is parsed. The aliases come from cli/flags/spellings.ts.
+ */
 import { existsSync } from 'node:fs'
 import { commaList } from '../../base/text/comma-list.ts'
 import { findAlias } from './spellings.ts'
 import { nameLike } from '../../base/text/name-like.ts'
 
-/** As much of oclif's definition of a flag as decides how its words are read. */
+/** The parts of oclif's definition of a flag that decide how its words are read. */
 interface FlagShape {
   readonly type: 'boolean' | 'option'
   readonly char?: string | undefined
@@ -17,20 +21,33 @@ interface CommandShape {
   readonly flags: Readonly<Record<string, FlagShape>>
 }
 
-/** Flags whose value is a list with commas, besides those that oclif splits. */
+/**
+ * The flags whose value is a comma-separated list, besides those with a `delimiter`, which oclif
+ * splits itself.
+ */
 const LIST_FLAGS = ['bootstrap-server', 'from-bootstrap-server', 'bootstrap-controller', 'files']
-/** No topic has a comma in its name, but a regular expression for topics may have one. */
+/**
+ * Matches a value of `--topic` that is a list of plain names. No topic has a comma in its name, but
+ * a regular expression for topics may have one, and must not be split.
+ */
 const TOPIC_LIST = /^[\w.:-]+ *,[\w.:, -]*$/
-/** These first look for a directory that has the whole list as its name. */
+/**
+ * The commands that split a list of topics themselves, because they first look for a directory that
+ * has the whole list as its name.
+ */
 const SPLITS_TOPICS_LATER = ['read', 'export']
-/** The numbers in `orders:0,3` are partitions, and no further topics. */
+/**
+ * Matches one topic of a list. In `orders:0,3` the numbers are partitions of that topic, and not
+ * further topics.
+ */
 const LISTED_TOPIC = /[^,:]+:\d+(?:,\d+)+(?=,|$)|[^,]+/g
 
 /**
- * A command line as oclif's parser needs it, from one as people type it: the flags of other tools become ours, option values get
- * their exact spelling, and lists lose their blanks. What is not understood stays as it is, for the parser to refuse.
+ * Returns the command line as oclif's parser needs it. The flags of other tools become ours, a
+ * value from a fixed choice gets its exact spelling, and lists lose their blanks. A word that is
+ * not understood stays as it is, so that the parser refuses it.
  *
- * @param onAlias is given each flag that was not ours, as it was typed
+ * @param onAlias is called with each alias, as it was typed
  */
 export function parserWords(
   argv: readonly string[],
@@ -45,7 +62,7 @@ export function parserWords(
     const isLong = word.startsWith('--')
     const [, typed = '', attached] =
       (isLong ? /^([^=]+)(?:=(.*))?$/s : /^(-[a-z])(?:=?(.+))?$/is).exec(word) ?? []
-    // -K= makes "=" the separator, but -o= lacks its path.
+    // In -K= the "=" is the value, but -o= is a flag whose path is empty.
     const next = word === '-o=' ? '' : (attached ?? rest.at(-1))
     const name = ownFlagName(typed, next, command)
     const flag = name === undefined ? undefined : flags[name]
@@ -71,7 +88,11 @@ export function parserWords(
   return words
 }
 
-/** The value of a flag in its exact spelling; several for a list of topics. It takes the rest of a list from `rest`. */
+/**
+ * Returns the value of a flag in its exact spelling, or several values for a list of topics.
+ * @param rest the remaining words in reverse order. The words that continue a list are removed from
+ * it.
+ */
 function valuesOf(
   first: string,
   rest: string[],
@@ -84,7 +105,7 @@ function valuesOf(
   if (!isTopics && flag?.delimiter === undefined && !LIST_FLAGS.includes(name))
     return [exact(first)]
   let list = first
-  // A shell has split "a, b" into two words.
+  // The shell has split a list such as "a, b" into two words.
   while (list.endsWith(',') && /^[^-]/.test(rest.at(-1) ?? '')) list += rest.pop() ?? ''
   const items = commaList(list).map(exact)
   const joined = items.join(',')
@@ -93,6 +114,10 @@ function valuesOf(
     : [joined]
 }
 
+/**
+ * Returns the name of the command's own flag that the typed long or short flag stands for, or
+ * undefined if it has none.
+ */
 function ownFlagName(
   typed: string,
   value: string | undefined,

@@ -1,3 +1,8 @@
+/**
+ * Finds typed flags that have no effect in combination with the rest of the command line, such as
+ * `--verbose` with `--json`. Such a flag gets a note, or an error if ignoring it would give a
+ * result that the user did not ask for.
+ */
 import type { Interfaces } from '@oclif/core'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseS3Url } from '../../sources/mount/store-paths.ts'
@@ -5,9 +10,9 @@ import type { CommandLine } from './roles.ts'
 
 type Parsed = CommandLine & Pick<Interfaces.ParserOutput, 'metadata'>
 
-/** A parsed command line, as far as it decides the mode of a command. */
+/** The facts of a parsed command line that decide whether a flag has an effect. */
 interface Mode {
-  /** Whether the user typed one of the flags. */
+  /** Returns whether the user has typed at least one of the flags. */
   readonly has: (...names: string[]) => boolean
   readonly format: unknown
   readonly input: unknown
@@ -15,10 +20,16 @@ interface Mode {
   readonly namesBucket: boolean
 }
 
-/** Returns what to do instead, if the result without a flag is not what its value asks for. */
+/**
+ * Decides whether an ineffective flag is an error. It returns the error's hint if ignoring the flag
+ * would not give what its value asks for, and undefined if a note is enough.
+ */
 type Refusal = (value: unknown, mode: Mode) => string | undefined
 
-/** The commands (`*` for all), their flags, and in words and as a test the mode in which those do nothing. */
+/**
+ * A row of `UNUSED`: the ids of the commands (`*` for all), their flags, and the condition under
+ * which those have no effect, both in words and as a test. Lists are separated by blanks.
+ */
 type UnusedFlags = readonly [
   commands: string,
   flags: string,
@@ -32,7 +43,11 @@ const OF_EXISTING_LOGS = 'accept-loss follow-links broker-is-stopped'
 const ON_CLUSTER = ['with --bootstrap-server', ({ has }: Mode) => has('bootstrap-server')] as const
 const WITHOUT_TOPIC = ['without --topic', ({ has }: Mode) => !has('topic')] as const
 
-/** Releases have accepted these combinations, so they get a note if the result is right without the flag. A new flag refuses with `dependsOn` or `exclusive`. */
+/**
+ * The combinations that earlier releases have accepted. They therefore get only a note, as long as
+ * the result is right without the flag. A new flag should instead be refused by oclif, with
+ * `dependsOn` or `exclusive`.
+ */
 const UNUSED: readonly UnusedFlags[] = [
   ['*', 's3-endpoint no-sign-request', 'without an s3:// path', ({ namesBucket }) => !namesBucket],
   [
@@ -103,7 +118,10 @@ const UNUSED: readonly UnusedFlags[] = [
   ['verify', 'verbose', 'with --format ndjson', ({ format }) => format === 'ndjson'],
 ]
 
-/** Tells the user of typed flags that do nothing in the mode of a command. */
+/**
+ * Knows which flags the user has typed, as opposed to those that have their defaults, and makes the
+ * notes for typed flags that have no effect.
+ */
 export class TypedFlags {
   readonly #parsed: Parsed
 
@@ -112,9 +130,9 @@ export class TypedFlags {
   }
 
   /**
-   * The notes for the modes that the command line alone shows.
+   * Returns the notes for the ineffective flags that the command line alone shows.
    *
-   * @throws InvalidArgumentError for a flag without which the result is not what it asks for
+   * @throws InvalidArgumentError if ignoring such a flag would not give the result that it asks for
    */
   modeNotes(command: string): readonly string[] {
     const { argv, flags } = this.#parsed
@@ -139,13 +157,16 @@ export class TypedFlags {
     })
   }
 
-  /** One note for each of the flags that was typed, unless `--quiet` was too. */
+  /**
+   * Returns a note for each of the flags that was typed, saying that it has no effect `when`. There
+   * are none with `--quiet`.
+   */
   notes(names: readonly string[], when: string): readonly string[] {
     if (this.has('quiet')) return []
     return names.filter((name) => this.has(name)).map((name) => `--${name} has no effect ${when}`)
   }
 
-  /** Whether the user typed the flag or an alias of it. */
+  /** Returns whether the user has typed the flag or an alias of it. */
   has(name: string): boolean {
     const { flags, metadata } = this.#parsed
     return (flags[name] ?? false) !== false && metadata.flags[name]?.setFromDefault !== true

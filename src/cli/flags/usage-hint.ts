@@ -2,14 +2,18 @@ import { nearestFlag } from '../nearest-command.ts'
 import { everydayFlags } from './everyday.ts'
 import { findHint, type SpelledCommand } from './spellings.ts'
 
-/** oclif's error for a value that a flag does not offer has the value only in its message. */
+/**
+ * Matches oclif's error for a value that a flag does not accept, and captures `--flag=value`. The
+ * error has them only in its message.
+ */
 const REFUSED_VALUE = /^Expected (--\S+) to be one of/
 
 const MAX_NAMED_COMMANDS = 5
 
 /**
- * What to do about an error of the parser: use our flag for what was meant, or read the help.
- * @param commands all that there are
+ * Returns the hint for an error of oclif's parser. It names our flag for what the user probably
+ * meant, or else points to the help.
+ * @param commands all commands, so that the hint can name those that have the unknown flag
  */
 export function usageHint(
   error: Error & { flags?: unknown },
@@ -26,7 +30,11 @@ export function usageHint(
   return findHint(name, command) ?? `${guessFor(name, command, commands)}${help} lists all flags`
 }
 
-/** For a flag that no table knows: the one that was mistyped, or the commands that have it and what this one has. */
+/**
+ * Returns the start of the hint for an unknown flag that cli/flags/spellings.ts does not list. It
+ * suggests a flag with a similar name, or else names the commands that have the flag and lists this
+ * command's most common flags.
+ */
 function guessFor(
   name: string,
   command: SpelledCommand,
@@ -34,7 +42,8 @@ function guessFor(
 ): string {
   const owners = commands.filter(({ flags }) => Object.hasOwn(flags, name.slice(2))).map(nameOf)
   const nearest = nearestFlag(name, Object.keys(command.flags))
-  // A flag of another command, such as --key, is not short for --key-encoding.
+  // A real flag of another command, such as --key, is not taken as an abbreviation of
+  // --key-encoding.
   const isShortened = `--${nearest}`.startsWith(`${name}-`)
   if (nearest !== undefined && !(isShortened && owners.length > 0))
     return `did you mean --${nearest}? `

@@ -3,7 +3,10 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { DECODERS } from '../../formats/decode/decoder.ts'
 import { type DecodingOptions, withPartDecoders } from '../../formats/decode/decoding.ts'
 
-/** How keys and values are decoded; spread them into `flags`. */
+/**
+ * The flags that say how keys, values and headers are decoded, and where their schemas are. A
+ * command spreads them into its `flags`.
+ */
 export const decoderFlags = {
   'value-decoder': Flags.string({
     summary: `Decode values: ${DECODERS.join(', ')}, or a module's path.`,
@@ -39,7 +42,7 @@ export const decoderFlags = {
     helpValue: 'URL',
     helpGroup: 'FORMAT',
   }),
-  // A command that can read a cluster replaces it with that of `clusterFlags`.
+  // A command that can also read a cluster replaces this flag with that of `clusterFlags`.
   'command-config': Flags.string({
     summary: "Take the registry's login from this client.properties.",
     helpValue: 'FILE',

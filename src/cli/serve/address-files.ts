@@ -1,3 +1,7 @@
+/**
+ * The address files of `serve`: `--ready-file` gets the broker's address and `--control-file` the
+ * URL of the control endpoint, so that a script can wait for them.
+ */
 import { messageOf } from '../../base/platform/system-errors.ts'
 import type { OutputPath } from '../../formats/output/output-path.ts'
 import { Inputs } from '../../sources/locate/inputs.ts'
@@ -8,7 +12,11 @@ import type { ServeFlags } from './settings.ts'
 
 const FLAGS = ['ready-file', 'control-file'] as const
 
-/** Throws InvalidArgumentError for a file that the broker reads. The code for outputs is loaded only if a flag names one. */
+/**
+ * Resolves the paths of the address files. Throws InvalidArgumentError if one of them is a file
+ * that the broker reads. The code for output files is loaded only if a flag names one.
+ * @param read the paths that the broker reads, besides those in its flags
+ */
 export async function addressFilesOf(
   flags: ServeFlags,
   read: readonly (string | undefined)[],
@@ -23,7 +31,11 @@ export async function addressFilesOf(
   return { readyFile, controlFile }
 }
 
-/** A file appears with its content, because a script may be waiting for it. A pipe gets it when its reader comes, until the signal. */
+/**
+ * Writes an address file, if there is one. A regular file appears atomically with its content,
+ * because a script may be waiting for it. A pipe or a device is written in the background when its
+ * reader arrives, unless `signal` is aborted first.
+ */
 export async function writeAddressFile(
   file: OutputPath | undefined,
   address: string,

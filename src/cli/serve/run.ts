@@ -1,3 +1,8 @@
+/**
+ * The part of `serve` that follows a successful start. It announces the broker, by printing its
+ * address and writing the address files, and then waits for the end: a signal, a failure, or the
+ * exit of the child command.
+ */
 import type { OutputPath } from '../../formats/output/output-path.ts'
 import type { Broker, TestCluster } from '../../server/index.ts'
 import { runChild } from '../child-command.ts'
@@ -8,29 +13,41 @@ import { startError } from '../start-error.ts'
 import { writeAddressFile } from './address-files.ts'
 import { openControl } from './control.ts'
 
-/** How a broker or a test cluster is announced once it is ready. */
+/** The ways in which a broker or a test cluster is announced once it is ready. */
 export interface Announcement {
-  /** Runs beside the broker, and ends it. */
+  /**
+   * The child command after `--`, if any. It runs beside the broker, which stops when the command
+   * ends.
+   */
   readonly command: readonly string[] | undefined
-  /** Is written when the broker is ready. */
+  /** The file that gets the broker's address when it is ready (`--ready-file`). */
   readonly readyFile: OutputPath | undefined
-  /** Where the control endpoint listens. */
+  /** The address of the control endpoint, through which tests inject faults (`--control`). */
   readonly control: HostPort | undefined
-  /** Gets the URL of the control endpoint before `readyFile` is written. */
+  /**
+   * The file that gets the URL of the control endpoint (`--control-file`). It is written before
+   * `readyFile`.
+   */
   readonly controlFile: OutputPath | undefined
   readonly lines: LogLines
   readonly print: (line: string) => void
 }
 
 export interface RunOptions extends Announcement {
-  /** What the command is given; the bound address by default. */
+  /**
+   * The address that the child command is given. The default is the address that the broker is
+   * bound to.
+   */
   readonly advertise: HostPort | undefined
   readonly metrics: HostPort | undefined
-  /** Resolves if the broker cannot go on. */
+  /** Resolves if the broker has failed and cannot go on. */
   readonly failed: Promise<void>
 }
 
-/** Announces a broker, and resolves at a signal, a failure of the broker, or the end of the command, whose exit status becomes ours. */
+/**
+ * Starts the metrics endpoint, if one is wanted, and announces the broker. Resolves at a signal, at
+ * a failure of the broker, or at the end of the child command, whose exit status becomes ours.
+ */
 export async function runServed(broker: Broker, options: RunOptions): Promise<void> {
   const { advertise: { host, port } = broker.address, metrics, lines } = options
   if (metrics !== undefined) await serveMetrics(broker, metrics, lines)
@@ -38,7 +55,10 @@ export async function runServed(broker: Broker, options: RunOptions): Promise<vo
   await runAnnounced(broker, { bound: formatHostPort(broker.address), advertised }, options)
 }
 
-/** {@link runServed} for whatever listens on the addresses. */
+/**
+ * Announces a broker or a test cluster that listens on the given addresses, and waits as
+ * {@link runServed} does. The address files are removed at the end.
+ */
 export async function runAnnounced(
   served: Broker | TestCluster,
   { bound, advertised }: { readonly bound: string; readonly advertised: string },
@@ -53,7 +73,8 @@ export async function runAnnounced(
     const { schemaRegistryUrl } = served
     if (schemaRegistryUrl !== undefined) lines.tell(`schema registry on ${schemaRegistryUrl}`)
     lines.stopWaiting()
-    // A signal that follows the announcement at once must already stop the broker cleanly.
+    // Listen for signals before the announcement, so that one which follows it at once already
+    // stops the broker cleanly.
     const stopped = command === undefined ? stopSignal() : undefined
     if (endpoint !== undefined) await writeAddressFile(options.controlFile, endpoint.url, writing)
     await writeAddressFile(options.readyFile, bound, writing)

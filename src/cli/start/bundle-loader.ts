@@ -1,27 +1,39 @@
+/**
+ * Loads the bundled command line with V8's code cache, so that a command starts without compiling
+ * its functions again. cli/start/stored-code.ts keeps that cache in files.
+ */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, sep } from 'node:path'
 import { Script } from 'node:vm'
 import { checksum, type FileCode, type StoredCode } from './stored-code.ts'
 
-/** A script of `node:vm` cannot import a user's module. This file of the bundle can, because Node loads it. */
+/**
+ * The one file of the bundle that Node itself loads. A script of `node:vm` cannot import a user's
+ * module, so the other files do that through this one.
+ */
 export const IMPORTER = 'seldom-import.cjs'
 
+/** Counts the calls of `BundleLoader.fits`, to give each of their scripts a new name. */
 let trials = 0
 
 interface LoadedFile {
   readonly script: Script
   readonly sourceChecksum: number
-  /** Whether V8 took stored code for it. */
+  /** Whether V8 has accepted the cached code for this file. */
   readonly wasStored: boolean
 }
 
 /**
- * Loads the CommonJS files of the bundle with the code that V8 compiled for them in an earlier run. Node's own compile cache is
- * taken before a file runs, so it lacks nearly all functions.
+ * Loads the CommonJS files of the bundle with the code that V8 compiled for them in an earlier run.
+ * Node's own compile cache is not used, because it is made before a file runs, and so lacks nearly
+ * all functions, which V8 compiles lazily.
  */
 export class BundleLoader {
-  /** What the files of the bundle get as their `require`. */
+  /**
+   * The `require` that the files of the bundle get. It loads other files of the bundle through this
+   * class, and everything else through Node.
+   */
   readonly #require: NodeJS.Require
   readonly #bundle: string
   readonly #stored: StoredCode
@@ -41,17 +53,20 @@ export class BundleLoader {
     this.#require = Object.assign(require, nodeRequire)
   }
 
-  /** The exports of a file, which runs at the first call. */
+  /** Returns the exports of a file of the bundle. The file runs at the first call. */
   load(name: string): unknown {
     return this.#exports.get(name) ?? this.#run(name)
   }
 
-  /** Whether a file had to be compiled without stored code. */
+  /** Whether at least one loaded file had to be compiled without cached code. */
   get hasCompiled(): boolean {
     return this.#loaded.values().some(({ wasStored }) => !wasStored)
   }
 
-  /** The code of all functions that have run so far, and the stored code of the files that this run did not need. */
+  /**
+   * Returns the cache to store: the code of all functions that have been compiled so far, and the
+   * earlier code of the files that this run did not load.
+   */
   code(): StoredCode {
     const own = Array.from(this.#loaded, ([name, file]): [string, FileCode] => [
       name,
@@ -61,7 +76,10 @@ export class BundleLoader {
     return new Map([...own, ...others])
   }
 
-  /** Whether V8 takes the stored code of a file. It would not look at it for a script that it knows, so this one has another name. */
+  /**
+   * Returns whether V8 accepts the cached code of a file, without running it. V8 ignores cached
+   * code for a script that it already knows, so the test compiles it under a new name.
+   */
   fits(name: string): boolean {
     return this.#compile(name, `trial ${trials++}`).wasStored
   }
@@ -70,7 +88,7 @@ export class BundleLoader {
     const source = readFileSync(join(this.#bundle, name))
     const sourceChecksum = checksum(source)
     const stored = this.#stored.get(name)
-    // V8 compares only the length of a source.
+    // V8 checks only the length of the source, so a changed source must be detected here.
     const cachedData = stored?.sourceChecksum === sourceChecksum ? stored.code : undefined
     const text = `(function(exports,require,module,__filename,__dirname){${source.toString()}\n})`
     const script = new Script(text, { filename, ...(cachedData && { cachedData }) })

@@ -5,9 +5,13 @@ import type { CodeStatus } from '../../render/version.ts'
 import { BundleLoader } from './bundle-loader.ts'
 import { CODE_SUFFIX, ownsBundle, readStoredCode } from './stored-code.ts'
 
-/** Tries the stored code of every command as its start would. */
+/**
+ * Finds out for `kafkats version --verbose` which commands have a code cache that V8 accepts
+ * (cli/start/stored-code.ts), and whether this user can store one. Each cache is tested as the
+ * start of its command would load it.
+ */
 export function findCodeStatus(): CodeStatus {
-  // The sources and a run with DEBUG go through Node's own loader.
+  // A run from the TypeScript sources, or with DEBUG set, uses Node's own loader and no such cache.
   if (!IS_BUNDLED || process.env['DEBUG']) return { commands: [], canStore: false }
   const bundle = packagedFile('dist/bundle')
   const files = readdirSync(bundle).filter((name) => name.endsWith(CODE_SUFFIX))

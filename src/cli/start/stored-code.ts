@@ -1,6 +1,12 @@
 /**
- * The file in which a command keeps the code that V8 compiled for it. It lies beside the bundle and nowhere else, so it needs no
- * more trust than the bundle. It has a checksum, the length of a list in JSON, that list of the bundle's files, and their code.
+ * Reads and writes the code cache of a command, `COMMAND.v8`, which holds the code that V8 compiled
+ * for it in an earlier run. The file lies beside the bundle and nowhere else, so it needs no more
+ * trust than the bundle itself.
+ *
+ *    bytes 0-3   checksum of the Node version, the platform and the rest of the file
+ *    bytes 4-7   length of the list
+ *    then        the list of the bundle's files, in JSON (`Listed`), padded to a multiple of 8
+ *    then        the code of each file, in the order of the list
  */
 import {
   closeSync,
@@ -20,7 +26,7 @@ export interface FileCode {
   readonly code: Buffer
 }
 
-/** The code of some files of the bundle, by their names. */
+/** The cached code of some files of the bundle, by file name. */
 export type StoredCode = ReadonlyMap<string, FileCode>
 
 type Listed = readonly [name: string, sourceChecksum: number, bytes: number]
@@ -31,7 +37,11 @@ const LIST_POSITION = 8
 
 let crc: ((bytes: Buffer, initial: number) => number) | undefined
 
-/** Loading `base/bytes/checksum.ts` or `node:zlib` would take longer than all the sums. */
+/**
+ * Computes a CRC-32C with the native addon, or zlib's CRC-32 where that is missing.
+ * base/bytes/checksum.ts is not used, because loading it or `node:zlib` takes longer than computing
+ * all these checksums.
+ */
 export function checksum(bytes: Buffer, initial = 0): number {
   try {
     const file = `../../packages/crc32c/prebuilt/${process.platform}-${process.arch}.node`
@@ -42,13 +52,19 @@ export function checksum(bytes: Buffer, initial = 0): number {
   return crc(bytes, initial)
 }
 
-/** V8 would run damaged code, and that of another Node which has the same V8. */
+/**
+ * Returns the checksum of a cache file, which also covers Node's version and platform. V8 itself
+ * would run damaged code, and code from another Node that has the same V8.
+ */
 function checksumOfFile(file: Buffer): number {
   const node = Buffer.from(`${process.version} ${process.platform} ${process.arch}`)
   return checksum(file.subarray(CHECKSUM_BYTES), checksum(node))
 }
 
-/** A file that is missing, damaged or of another Node has no code. */
+/**
+ * Reads the code cache of a command. The result is empty if the file is missing, is damaged or was
+ * written by another Node.
+ */
 export function readStoredCode(bundle: string, command: string): StoredCode {
   const stored = new Map<string, FileCode>()
   try {
@@ -59,21 +75,27 @@ export function readStoredCode(bundle: string, command: string): StoredCode {
     for (const [name, sourceChecksum, bytes] of list)
       stored.set(name, { sourceChecksum, code: file.subarray(at, (at += bytes)) })
   } catch {
-    // The command then compiles its code.
+    // The command then compiles its code anew.
   }
   return stored
 }
 
-/** Root must not leave its files in a user's installation. Windows has no such owner, and its permissions decide. */
+/**
+ * Returns whether the current user owns the bundle's directory, and so may store a cache there. The
+ * user root must not leave its files in another user's installation. On Windows this is always
+ * true, and the permissions decide.
+ */
 export function ownsBundle(bundle: string): boolean {
   const uid = process.geteuid?.()
   return uid === undefined || statSync(bundle).uid === uid
 }
 
 /**
- * Replaces a command's file in one step, or leaves it as it is without a word.
+ * Replaces the code cache of a command atomically. On any failure it silently leaves the old file
+ * as it is.
  *
- * @param code is called only if the file can be created, because it takes some milliseconds
+ * @param code makes the cache. It is called only once the file has been created, because it takes
+ * some milliseconds.
  */
 export function storeCode(bundle: string, command: string, code: () => StoredCode): void {
   const path = join(bundle, command + CODE_SUFFIX)
@@ -92,7 +114,7 @@ export function storeCode(bundle: string, command: string, code: () => StoredCod
       rmSync(partial, { force: true })
     }
   } catch {
-    // The next start is only as slow as this one.
+    // A failure is harmless: the next start is merely as slow as this one.
   }
 }
 
@@ -103,7 +125,8 @@ function encode(stored: StoredCode): Buffer {
     code.length,
   ])
   const json = JSON.stringify(listed)
-  // V8 copies code that does not begin at a multiple of 8. Its own lengths are such multiples.
+  // The list is padded, because V8 makes a copy of code that does not begin at a multiple of 8. The
+  // lengths of its code are such multiples already.
   const list = Buffer.from(json.padEnd(8 * Math.ceil(json.length / 8)))
   const codes = Array.from(stored.values(), ({ code }) => code)
   const file = Buffer.concat([zeroedBuffer(LIST_POSITION), list, ...codes])
