@@ -1,3 +1,8 @@
+/**
+ * Turns the bytes of a leader's or a follower's append into an `AppendPlan`: validated batches with
+ * their offsets. This step does not change the log. storage/log/append.ts then checks the producer
+ * state and writes the plan.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { UnexpectedAppendOffsetError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -9,20 +14,26 @@ import { type AppendBounds, validateAndAssignOffsets } from './log-validator.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
 import type { VerificationGuard } from '../producers/verification.ts'
 
-/** An append that has been checked as far as its own bytes go, and has its offsets. */
+/** An append that has passed all checks that need only its own bytes, and has its offsets. */
 export interface AppendPlan {
   readonly bytes: Buffer
   readonly batches: readonly Batch[]
-  /** -1 if finding it would take decompressing. */
+  /**
+   * The offset of the first record, or -1 for a follower's append of magic 0 or 1, where finding it
+   * could require decompression.
+   */
   readonly firstOffset: bigint
   readonly lastOffset: bigint
   readonly maxTimestamp: bigint
   readonly logAppendTime: bigint
   readonly validBytes: number
-  /** The base offset of a new segment. */
+  /** The base offset of the new segment, if this append causes a roll. */
   readonly rollOffset: bigint
   readonly origin: AppendOrigin
-  /** A batch above `segment.bytes` gets a segment of its own, and is not refused. */
+  /**
+   * Whether an append larger than `segment.bytes` gets a segment of its own, instead of being
+   * rejected.
+   */
   readonly ignoresSegmentBytes?: boolean | undefined
   /** See `LogAppend.requireVerified`. */
   readonly requireVerified?: boolean | VerificationGuard | undefined
@@ -45,11 +56,14 @@ export interface LeaderAppendParams {
   /** @internal See `LogAppend.trustsChecksum`. */
   readonly trustsChecksum?: boolean | undefined
   readonly ignoresRecordSize?: boolean | undefined
-  /** `topic-partition`. */
+  /** The partition's name as `topic-partition`, for error messages. */
   readonly topicPartition: string
 }
 
-/** Checks what a producer or coordinator sends and assigns its offsets; undefined if there is no complete batch. */
+/**
+ * Validates the batches that a producer or a coordinator sends, and assigns their offsets. Returns
+ * undefined if `bytes` hold no complete batch.
+ */
 export function planLeaderAppend(
   bytes: Buffer,
   params: LeaderAppendParams,
@@ -107,7 +121,10 @@ export function planLeaderAppend(
   }
 }
 
-/** The level that a topic sets for a codec. */
+/**
+ * Returns the compression level that a topic's config sets for a codec, or undefined for a codec
+ * without levels.
+ */
 export function compressionLevel(config: LogConfig, type: CompressionType): number | undefined {
   switch (type) {
     case 'gzip':
@@ -122,12 +139,19 @@ export function compressionLevel(config: LogConfig, type: CompressionType): numb
   }
 }
 
-/** Checks what a leader sends to its follower; undefined if there is no complete batch. */
+/**
+ * Validates the batches that a follower has fetched from its leader, which keep their offsets.
+ * Returns undefined if `bytes` hold no complete batch.
+ */
 export function planFollowerAppend(
   bytes: Buffer,
   params: {
     readonly leaderEpoch: number
     readonly logEndOffset: bigint
+    /**
+     * Whether a new segment begins at the log end offset, and not at the first batch, which may be
+     * higher.
+     */
     readonly rollsAtLogEnd?: boolean | undefined
     readonly ignoresSegmentBytes?: boolean | undefined
   },
@@ -162,7 +186,8 @@ export function planFollowerAppend(
     maxTimestamp: analyzed.maxTimestamp,
     logAppendTime: -1n,
     validBytes,
-    // offsets of one append differ by less than 2^31, so this is at or below the first one
+    // The first offset of a legacy batch is unknown. The offsets of one append differ by less than
+    // 2^31, so the last offset minus `MAX_OFFSET_DELTA` is at or below it.
     rollOffset:
       params.rollsAtLogEnd === true && lastOffset - logEndOffset <= MAX_OFFSET_DELTA
         ? logEndOffset

@@ -1,3 +1,8 @@
+/**
+ * One worker thread of `BatchWorkers` (storage/append/batch-workers.ts) and its queue. The thread
+ * prepares appends, which means that it validates and if necessary rebuilds a batch, and it
+ * compresses and decompresses batches.
+ */
 import { Worker } from 'node:worker_threads'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { FairQueue } from '../../base/collections/queues.ts'
@@ -11,15 +16,16 @@ import { clearTimeout, performance, setImmediate, setTimeout } from '../../base/
 import { workerEntry } from '../../base/platform/worker-entry.ts'
 import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'
 
-/** For whom a thread works. */
+/** The client on whose behalf a job runs. */
 export interface Requester {
-  /** No batch is begun after its abort. */
+  /** Once this signal is aborted, none of the client's waiting jobs is started. */
   readonly signal?: AbortSignal | undefined
-  /** Topics take turns. All work without one counts as one topic. */
+  /** The topic of the job. Topics take turns, and all jobs without a topic count as one topic. */
   readonly topic?: string | undefined
 }
 
 interface Job extends Pick<Requester, 'signal'> {
+  /** An ordinary job runs under size limits that keep it short. A huge job may take seconds. */
   readonly kind: 'ordinary' | 'huge'
   readonly order: PreparationOrder
   readonly done: (result: SentAppend | Uint8Array | undefined) => void
@@ -27,15 +33,19 @@ interface Job extends Pick<Requester, 'signal'> {
 }
 
 /**
- * A thread and the batches that wait for it. Ordinary ones and huge ones get equal times. Among each, topics take turns. The thread
- * starts with the first call and does not keep the process alive.
+ * Runs jobs in one worker thread, one at a time. Ordinary and huge jobs get equal shares of the
+ * thread's time, and within each kind the topics take turns. The thread starts with the first job,
+ * and does not keep the process alive.
  */
 export class PreparationQueue {
   readonly #waiting: Record<Job['kind'], FairQueue<Requester['topic'], Job>> = {
     ordinary: new FairQueue(),
     huge: new FairQueue(),
   }
-  /** How much longer the thread has worked on huge batches than on others, while both waited. */
+  /**
+   * How much longer the thread has worked on huge jobs than on ordinary ones, while both kinds were
+   * waiting.
+   */
   #hugeLeadMs = 0
   #startedAt = 0
   readonly #maxMs: number
@@ -44,7 +54,7 @@ export class PreparationQueue {
   #current: Job | undefined
   #timer: NodeJS.Timeout | undefined
 
-  /** @param maxMs how long one append may take */
+  /** @param maxMs the time limit for preparing one append, after which the thread is terminated */
   constructor(maxMs: number) {
     this.#maxMs = maxMs
   }
@@ -67,7 +77,7 @@ export class PreparationQueue {
     })
   }
 
-  /** Ends the thread; what waits is refused. */
+  /** Ends the thread, and rejects the running job and all waiting ones. */
   close(): void {
     const error = unwanted('the broker stops')
     for (const jobs of Object.values(this.#waiting))
@@ -85,7 +95,7 @@ export class PreparationQueue {
     const { order } = job
     try {
       this.#worker ??= this.#start()
-      // Of a request's memory that waits, no copy is made before its turn.
+      // The request's bytes are copied only now, so that a waiting job takes no extra memory.
       const bytes = order.work === 'prepare' ? lastingCopy(order.bytes) : order.bytes
       this.#worker.postMessage({ ...order, bytes }, [bytes.buffer as ArrayBuffer])
     } catch (cause) {
@@ -95,7 +105,10 @@ export class PreparationQueue {
     this.#startClock()
   }
 
-  /** A batch's time counts once the thread has loaded its modules, which takes long on a busy machine. */
+  /**
+   * Starts timing the current job. It is called again when the thread has loaded its modules, which
+   * takes long on a busy machine and must not count against the time limit.
+   */
   #startClock(): void {
     this.#startedAt = performance.now()
     if (!this.#isReady || this.#current?.order.work !== 'prepare') return
@@ -108,7 +121,8 @@ export class PreparationQueue {
 
   #skip(job: Job, error: KafkatsError): void {
     job.failed(error)
-    // There may be thousands.
+    // The next job starts in a later turn of the event loop, because thousands of jobs may be
+    // skipped in a row.
     setImmediate(() => this.#next())
   }
 
@@ -118,7 +132,7 @@ export class PreparationQueue {
     })
     this.#isReady = false
     worker.on('message', (answer: PreparationAnswer | 'ready') => {
-      // One that was given up may still answer.
+      // A worker that was terminated may still deliver an answer.
       if (worker !== this.#worker) return
       if (answer !== 'ready') return this.#answered(answer)
       this.#isReady = true
@@ -152,7 +166,10 @@ export class PreparationQueue {
     return job
   }
 
-  /** Gives up the batch in work, and the thread with it. */
+  /**
+   * Terminates the thread, and rejects the job that it is running. The next job starts a new
+   * thread.
+   */
   #stop(error: KafkatsError): void {
     void this.#worker?.terminate()
     this.#worker = undefined
@@ -161,7 +178,10 @@ export class PreparationQueue {
   }
 }
 
-/** The batch may be intact, so a client is told to send it again. */
+/**
+ * Returns the error for a job that was cancelled. The batch may be intact, so the error code tells
+ * a client to send it again.
+ */
 function unwanted(message = 'nobody waits for the batch any more'): CompressionFailedError {
   return new CompressionFailedError(message, { kafkaError: 'REQUEST_TIMED_OUT' })
 }

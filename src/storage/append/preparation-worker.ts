@@ -1,3 +1,7 @@
+/**
+ * The entry point of the worker thread that prepares, compresses and decompresses batches for the
+ * broker, and the messages that it exchanges with storage/append/preparation-queue.ts.
+ */
 import { parentPort } from 'node:worker_threads'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { KafkatsError, type ErrorCode, type KafkatsErrorOptions } from '../../base/errors.ts'
@@ -7,17 +11,24 @@ import type { BatchOrigin } from '../segments/unpacking.ts'
 import { prepareAppend, type PreparationParams, type PreparedAppend } from './prepared.ts'
 import { collectBuffersAbove } from '../../base/platform/collect-buffers.ts'
 
-/** What to do with `bytes`. */
+/** A message to the worker, which says what to do with `bytes`. */
 export type PreparationOrder = { readonly bytes: Uint8Array } & (
   | { readonly work: 'prepare'; readonly params: PreparationParams }
   | { readonly work: 'compress'; readonly type: CompressionType }
   | { readonly work: 'decompress'; readonly type: CompressionType; readonly origin: BatchOrigin }
 )
 
-/** {@link PreparedAppend} as it goes from one thread to another. */
+/**
+ * A {@link PreparedAppend} in a message between threads, where its Buffer becomes a plain
+ * Uint8Array.
+ */
 export type SentAppend = Omit<PreparedAppend, 'bytes'> & { readonly bytes: Uint8Array }
 
-/** What it came to, or the error, which loses its class between threads. */
+/**
+ * The worker's answer: the result, a failure of the machine (such as a lack of memory), or the
+ * error with which the batch is rejected. Errors are sent as plain fields, because they lose their
+ * class between threads.
+ */
 export type PreparationAnswer =
   | { readonly result: SentAppend | Uint8Array | undefined }
   | { readonly machineFailure: Pick<KafkatsError, 'message' | 'hint'> }
@@ -29,9 +40,15 @@ export type PreparationAnswer =
       }
     }
 
+/**
+ * After a task, the worker collects garbage if its buffers have grown by more than this many bytes.
+ */
 const GARBAGE_BYTES = 64 * 1024 * 1024
 
-/** Entry of the thread that does what takes long with a batch: one after the other, each answered in its turn. */
+/**
+ * Handles the tasks one at a time, and answers each in order. The memory of a result is
+ * transferred, not copied.
+ */
 parentPort?.on('message', (order: PreparationOrder) => {
   const answer = answerTo(order)
   const result = 'result' in answer ? answer.result : undefined
@@ -52,12 +69,14 @@ function answerTo(order: PreparationOrder): PreparationAnswer {
         }
         return { result: { ...prepared, bytes: lastingCopy(prepared.bytes) } }
       }
-      // Copies, as above, because the memory of a codec is not to be given away.
+      // The result is copied, as above, because it may be in memory that belongs to the codec and
+      // must not be transferred.
       case 'compress':
         return { result: lastingCopy(compress(order.type, bytes)) }
       case 'decompress': {
         const result = decompress(order.type, bytes, order.origin)
-        // These two can make 100 MB of a few KB, and leave it in memory of its own.
+        // gzip and zstd can expand a few KB to 100 MB. A large result of theirs has memory of its
+        // own, which can be transferred without a copy.
         const isOwn = ['gzip', 'zstd'].includes(order.type) && result.length > Buffer.poolSize
         return { result: isOwn ? result : lastingCopy(result) }
       }

@@ -1,8 +1,13 @@
+/**
+ * Splits a leader's append into two steps, so that the broker can run the slow one in a worker
+ * thread. `prepareAppend` validates a batch without knowing its offsets, and `planPrepared` then
+ * places it at the end of the log.
+ */
 import { batchAt } from '../../records/batches.ts'
 import { OFFSET_POSITION, PARTITION_LEADER_EPOCH_POSITION } from '../../records/layout.ts'
 import { planLeaderAppend, type AppendPlan, type LeaderAppendParams } from './plan.ts'
 
-/** A batch that was checked for a log, before its place there is known: another thread can do it. */
+/** A batch that has been validated for a log, but has no offsets in it yet. */
 export interface PreparedAppend {
   /** One v2 batch that begins at offset 0. */
   readonly bytes: Buffer
@@ -12,12 +17,15 @@ export interface PreparedAppend {
   readonly validBytes: number
 }
 
-/** What {@link planLeaderAppend} needs apart from the place in the log. */
+/**
+ * The parameters of {@link planLeaderAppend}, without those that depend on the current end of the
+ * log.
+ */
 export type PreparationParams = Omit<LeaderAppendParams, 'logEndOffset' | 'leaderEpoch'>
 
 /**
- * Does everything for an append that takes long: decompresses the batch, checks its records, and rebuilds it if it must change.
- * Throws what the log would refuse it with.
+ * Does all the slow work of an append: decompresses the batch, validates its records, and rebuilds
+ * it if it must change. Throws the error with which the log would reject the batch.
  *
  * @returns undefined if `bytes` hold no complete batch
  */
@@ -31,7 +39,10 @@ export function prepareAppend(
   return { bytes: plan.bytes, lastOffset, maxTimestamp, logAppendTime, validBytes }
 }
 
-/** The plan for a prepared batch at the end of the log. Its checksum covers neither offset nor leader epoch. */
+/**
+ * Writes the base offset and the leader epoch into a prepared batch, and returns the plan to append
+ * it at the log end. The checksum stays valid, because it covers neither field.
+ */
 export function planPrepared(
   { bytes, ...prepared }: PreparedAppend,
   params: Pick<LeaderAppendParams, 'logEndOffset' | 'leaderEpoch' | 'origin' | 'requireVerified'>,
@@ -51,7 +62,10 @@ export function planPrepared(
   }
 }
 
-/** The plan of a client's v2 batch that has waited, for where the log ends now. */
+/**
+ * Moves the plan of a client's v2 batch to the current log end offset, which may have changed while
+ * the append was waiting. It overwrites the base offset in the plan's bytes.
+ */
 export function movePlan(plan: AppendPlan, logEndOffset: bigint): AppendPlan {
   const { bytes, firstOffset, lastOffset } = plan
   const distance = logEndOffset - firstOffset

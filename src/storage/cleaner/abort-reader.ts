@@ -3,28 +3,39 @@ import type { AbortedTxn } from '../segments/txn-index.ts'
 import { RECORDS_PER_STEP } from './batch-filter.ts'
 import type { CleanedTransactions } from './cleaned-transactions.ts'
 
-/** About 30 MB. */
+/** The most aborted transactions that are read into memory at once, which take about 30 MB. */
 const AT_ONCE = 200_000
 
+/** The offset range, from `startOffset` on, whose aborted transactions are read. */
 export interface AbortRange {
   readonly startOffset: bigint
-  /** Those that begin at it or later are left out. */
+  /** Transactions that begin at or above this offset are left out. */
   readonly upperBound: bigint
-  /** Those that end below it are left out. */
+  /** Transactions whose abort marker is below this offset are left out. */
   readonly firstMarker: bigint
-  /** The entries of each segment's index, from the segment of an offset on. */
+  /**
+   * Returns the entries of each segment's transaction index, starting with the segment that holds
+   * `offset`.
+   */
   readonly indexesFrom: (offset: bigint) => Iterable<Iterable<AbortedTxn>>
 }
 
 /**
- * Gives the cleaner the aborted transactions of a range before it comes to them. Kafka reads them all first. There may be more than
- * the heap holds: then the indexes are read again for each part of the range.
+ * Reads the aborted transactions of an offset range from the transaction indexes, and adds them to
+ * `CleanedTransactions` before the cleaner reaches their batches.
+ *
+ * Kafka reads them all in advance. There may be more than the heap holds, so this class splits the
+ * range into parts if necessary, and reads the indexes again for each part. Its methods are
+ * generators that yield between short steps.
  */
 export class AbortReader {
   readonly #transactions: Pick<CleanedTransactions, 'add' | 'catchUp'>
   readonly #range: AbortRange
   readonly #most: number
-  /** Those that begin below it were given. */
+  /**
+   * All transactions that begin below this offset have been added. It is undefined before the first
+   * part.
+   */
   #givenTo: bigint | undefined
 
   constructor(
@@ -37,7 +48,10 @@ export class AbortReader {
     this.#most = most
   }
 
-  /** Before a batch that ends at `offset`. It takes at least one step. */
+  /**
+   * Makes sure that all aborted transactions that begin at or below `offset` are known. Call it
+   * before a batch that ends at `offset`. It yields at least once.
+   */
   *catchUp(offset: bigint): Steps<void> {
     for (;;) {
       do yield
@@ -48,6 +62,7 @@ export class AbortReader {
     }
   }
 
+  /** Reads the next part of the range, and adds its transactions. */
   *givePart(): Steps<void> {
     const { txns, end } = yield* this.#readPart()
     this.#givenTo = end
@@ -57,7 +72,11 @@ export class AbortReader {
     }
   }
 
-  /** The first part also has all that are open at the start of the range. */
+  /**
+   * Reads the transactions that begin in the next part, and returns them with the part's end
+   * offset. The part is halved until they are few enough. The first part also includes the
+   * transactions that are already open at the start of the range.
+   */
   *#readPart(): Steps<{ readonly txns: readonly AbortedTxn[]; readonly end: bigint }> {
     const { startOffset, upperBound, firstMarker, indexesFrom } = this.#range
     const start = this.#givenTo ?? startOffset
@@ -73,7 +92,8 @@ export class AbortReader {
           txns = txns.filter(({ firstOffset }) => firstOffset < middle)
           yield
         }
-        // Not at `end`: within an append of several batches an entry may name too high a stable offset, as in Kafka.
+        // This compares with `upperBound` and not with `end`, because within an append of several
+        // batches an entry may have too high a last stable offset, as in Kafka.
         if (txn.lastStableOffset >= upperBound) return { txns, end }
         if (++count % RECORDS_PER_STEP === 0) yield
       }

@@ -1,3 +1,8 @@
+/**
+ * Removes records from a single batch, for compaction (storage/cleaner/cleaner.ts) and for erasure
+ * (storage/cleaner/eraser.ts). The long functions are generators that yield between short steps, so
+ * that a large batch does not block the broker's event loop.
+ */
 import { InvalidRecordError } from '../../base/errors.ts'
 import { unpooledBuffer, zeroedBuffer } from '../../base/platform/allocation.ts'
 import { NO_TIMESTAMP, type Batch, type ReadRecordsOptions } from '../../records/batch.ts'
@@ -22,14 +27,20 @@ import { batchAt } from '../../records/batches.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { wrapperFrom } from '../../records/rewrite.ts'
 
-/** The fate of a batch: it is removed whole, it is removed if no record is left, or its header stays in any case. */
+/**
+ * How a batch is treated: `delete` removes it whole, `delete-empty` removes it if no record is
+ * left, and `retain-empty` keeps at least its header.
+ */
 export type BatchRetention = 'delete' | 'delete-empty' | 'retain-empty'
 
 export interface BatchFilter {
   /** Called once for each batch, before {@link retainsRecord}. */
   checkBatch(batch: Batch): {
     readonly retention: BatchRetention
-    /** It is a marker whose transaction has no data left: it may go once its delete horizon has passed. */
+    /**
+     * Whether the batch is a marker whose transaction has no data left, so that it may be removed
+     * once its delete horizon has passed.
+     */
     readonly containsMarkerForEmptyTxn: boolean
   }
   retainsRecord(batch: Batch, record: LogRecord): boolean
@@ -37,19 +48,26 @@ export interface BatchFilter {
   readonly deleteRetentionMs: bigint
 }
 
-/** After so many records the caller gets a turn: about a millisecond. */
+/** The number of records after which the generators yield, which is about a millisecond of work. */
 export const RECORDS_PER_STEP = 500
-/** What a rebuilt record may grow by: its time counts from another base, and its length may need a further byte. */
+/**
+ * The most bytes by which a record can grow when it is rebuilt: its timestamp delta has another
+ * base, and its length may need one more byte.
+ */
 const GROWTH_BYTES = 10
 
 /**
- * What is left of `batch`: its own bytes if nothing changed, a rebuilt batch, an empty one of 61 bytes, or undefined.
- * Yields between steps, and `batch` must be valid until the last one. Offsets, sequences, producer and epoch stay; a batch that still holds a tombstone, or a marker without
- * data, gets a delete horizon the first time.
+ * Applies `filter` to a batch, and returns the bytes that are left: the batch's own if nothing
+ * changed, a rebuilt batch, an empty batch of 61 bytes, or undefined if nothing is left. `batch`
+ * must stay valid until the last step.
+ *
+ * Offsets, sequences, the producer and the epochs are preserved. A batch that still holds a
+ * tombstone, or is a marker without data, gets a delete horizon if it has none yet.
  *
  * Kafka: common/record/MemoryRecords.java, filterTo
  *
- * @param codecs for large batches; without them nothing has to be waited for
+ * @param codecs compress and decompress large batches in another thread; without them no step has
+ * to wait
  */
 export function* filterBatch(
   batch: Batch,
@@ -77,7 +95,10 @@ function* filterRecords(
   },
 ): Steps<Buffer | undefined> {
   const { retention, containsMarkerForEmptyTxn } = verdict
-  /** Whether each record stays. A batch may unpack to millions, so the records themselves are read again. */
+  /**
+   * Whether each record is retained. A batch may hold millions, so the records are read again for
+   * the rebuild instead of being kept.
+   */
   const stays = new Flags()
   const isPauseDue = pauses(RECORDS_PER_STEP)
   let retainedCount = 0
@@ -123,7 +144,8 @@ function* rebuild(
 ): Steps<Buffer | undefined> {
   const isV2 = batch.magic >= 2
   const unpackedBytes = options.payload?.length ?? batch.sizeInBytes
-  // To grow, a builder copies all that it has. What is never written takes no memory.
+  // A builder copies all its bytes whenever it grows, so a large batch gets its worst-case size at
+  // once. Pages that are never written take no memory.
   const memory =
     unpackedBytes > BYTES_PER_STEP
       ? unpooledBuffer(RECORD_BATCH_OVERHEAD + unpackedBytes + GROWTH_BYTES * stays.length)
@@ -155,7 +177,8 @@ function* rebuild(
   const lastOffset = isV2 ? batch.lastOffset : undefined
   if (compressed === undefined || compressed.length <= BYTES_PER_STEP)
     return builder.build(lastOffset, compressed)
-  // The producer may have packed it a hundred times better.
+  // The result may be a hundred times larger than the producer's batch, so its buffer is prepared
+  // in steps too.
   const room = unpooledBuffer(RECORD_BATCH_OVERHEAD + compressed.length)
   yield* touch(room)
   const built = builder.build(lastOffset, compressed, room)
@@ -164,7 +187,10 @@ function* rebuild(
   return built
 }
 
-/** The part of a batch from an offset on, as a batch that begins there and ends with the same offset and sequence. */
+/**
+ * Returns the part of a batch from `baseOffset` on, as a batch that begins at that offset and has
+ * the same last offset and last sequence.
+ */
 export function batchFrom(batch: Batch, baseOffset: bigint): Batch {
   if (batch instanceof LegacyBatch) return batchAt(wrapperFrom(batch, baseOffset))
   const builder = new BatchBuilder({
@@ -181,7 +207,10 @@ export function batchFrom(batch: Batch, baseOffset: bigint): Batch {
   )
 }
 
-/** The header of a batch that is built again from `baseOffset` on. */
+/**
+ * Returns the builder options that keep a batch's header fields when it is rebuilt from
+ * `baseOffset` on.
+ */
 function headerOf(batch: Batch, baseOffset: bigint): BatchBuilderOptions {
   return {
     compressionType: batch.compressionType,
@@ -203,7 +232,10 @@ function sequenceAt(batch: Batch, offset: bigint): number {
     : incrementSequence(baseSequence, Number(offset - batch.baseOffset))
 }
 
-/** Before much is copied there in one step. Most of that time would go to the system, which gives memory when it is first written to. */
+/**
+ * Writes zeros to `memory` in steps, before a large copy into it that takes a single step. The
+ * system allocates pages at the first write, which would otherwise take most of that copy's time.
+ */
 function* touch(memory: Buffer): Steps<void> {
   for (let at = 0; at < memory.length; at += BYTES_PER_STEP) {
     memory.subarray(at, at + BYTES_PER_STEP).fill(0)
@@ -211,7 +243,10 @@ function* touch(memory: Buffer): Steps<void> {
   }
 }
 
-/** A list with a bit for each element. An array of millions takes 100 ms to grow. */
+/**
+ * A list of booleans with one bit for each. A plain array of millions of elements takes 100 ms to
+ * grow.
+ */
 class Flags {
   length = 0
   readonly #words: number[] = []
@@ -227,8 +262,9 @@ class Flags {
 }
 
 /**
- * The header alone, so that the producer's last sequence is not forgotten.
- * @param fields those that differ from the batch's own
+ * Returns the header of `batch` without records. Such an empty batch preserves the producer's last
+ * sequence.
+ * @param fields the base offset and largest timestamp to use instead of the batch's own
  */
 export function emptyBatch(
   batch: Batch,

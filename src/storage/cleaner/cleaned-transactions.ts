@@ -3,28 +3,38 @@ import type { Batch } from '../../records/batch.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
 import type { AbortedTxn, TransactionIndex } from '../segments/txn-index.ts'
 
-/** Hundreds of thousands may be open where a segment begins. */
+/**
+ * The most aborted transactions that {@link CleanedTransactions.catchUp} processes in one call.
+ * Hundreds of thousands may be open where a segment begins.
+ */
 const ABORTS_PER_STEP = 500
 
 interface OngoingAbort {
   readonly txn: AbortedTxn
-  /** A batch of it was seen, so its marker is still needed. */
+  /** Whether a data batch of the transaction was seen, in which case its marker is still needed. */
   isObserved: boolean
 }
 
 /**
- * Follows the transactions of a log while the cleaner reads it from the start: which batches were aborted, and which
- * markers have lost all their data. Batches must come in the order of their offsets.
+ * Tracks the transactions of a log while the cleaner reads it from the start, to tell which batches
+ * were aborted, and which markers have no data left. Batches must be given in the order of their
+ * offsets.
  *
  * Kafka: storage/internals/log/CleanedTransactionMetadata.java
  */
 export class CleanedTransactions {
-  /** Producers of which data of a committed transaction was seen since its last marker. */
+  /** The producers that have had a batch of a committed transaction since their last marker. */
   readonly #committed = new Set<string>()
+  /** The aborted transactions that are open at the current offset, by producer id. */
   readonly #aborted = new Map<string, OngoingAbort>()
-  /** Not reached yet: a binary heap, with the smallest first offset first. */
+  /**
+   * The aborted transactions that have not been reached yet, as a binary min-heap by first offset.
+   */
   readonly #pending: AbortedTxn[] = []
-  /** Where the aborted transactions that stay are listed again. */
+  /**
+   * The transaction index of the cleaned segment, to which the aborted transactions that are still
+   * needed are written.
+   */
   cleanedIndex: TransactionIndex | undefined
 
   add(txn: AbortedTxn): void {
@@ -53,7 +63,10 @@ export class CleanedTransactions {
     heap[at] = last
   }
 
-  /** Takes note of a data batch; true if its transaction was aborted, so that all its records go. */
+  /**
+   * Tracks a data batch. Returns true if its transaction was aborted, so that all its records can
+   * be removed.
+   */
   onDataBatch(batch: Batch): boolean {
     this.#consumeUpTo(batch.lastOffset)
     if (!batch.isTransactional) return false
@@ -66,7 +79,10 @@ export class CleanedTransactions {
     return false
   }
 
-  /** Takes note of a control batch, given whole; true if it is not needed any more. */
+  /**
+   * Tracks a control batch, which must have all its bytes. Returns true if the batch is no longer
+   * needed.
+   */
   onControlBatch(batch: Batch): boolean {
     this.#consumeUpTo(batch.lastOffset)
     const first = batch.records().next()
@@ -87,7 +103,11 @@ export class CleanedTransactions {
     }
   }
 
-  /** Before a batch that ends at `offset`, takes note of a step's worth of the aborts that have begun. @returns whether more are left */
+  /**
+   * Opens up to `ABORTS_PER_STEP` of the aborted transactions that begin at or below `offset`, and
+   * returns whether more are left. Calling it before a batch that ends at `offset` spreads that
+   * work over several steps.
+   */
   catchUp(offset: bigint): boolean {
     return this.#consumeUpTo(offset, ABORTS_PER_STEP)
   }

@@ -29,35 +29,44 @@ import { pauses, withUnpacked, type BatchCodecs } from '../segments/unpacking.ts
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 export interface CleanParams {
-  /** Everything below was cleaned before. */
+  /** The offset below which the log has been cleaned before. */
   readonly firstDirtyOffset: bigint
-  /** Base of the first segment that is left alone; the active one at the latest. */
+  /**
+   * The base offset of the first segment that must not be cleaned, which is the active segment at
+   * the latest.
+   */
   readonly firstUncleanableOffset: bigint
   readonly highWatermark: bigint
   readonly now: bigint
-  /** Memory for the keys of one pass, 24 bytes each; 128 MiB by default. */
+  /** The memory for the keys of one pass, at 24 bytes for each key; 128 MiB by default. */
   readonly dedupeBufferBytes?: number | undefined
-  /** For large batches; without it nothing has to be waited for. */
+  /** Codecs that handle large batches in another thread. Without them, no step has to wait. */
   readonly codecs?: BatchCodecs | undefined
   /**
-   * A segment whose indexes prove a loss ends the pass. This is for a caller that has not looked for losses itself.
+   * Whether the pass throws at a segment whose indexes prove that records are lost. This is for a
+   * caller that has not looked for lost records itself.
    * @internal
    */
   readonly refusesLoss?: boolean | undefined
   /**
-   * The records below this offset go too. Kafka keeps those below the log start until their whole segment goes.
+   * The records below this offset are removed too. Kafka keeps the records below the log start
+   * offset until their whole segment is deleted.
    * @internal
    */
   readonly removesBelow?: bigint | undefined
   /**
-   * The tombstones from this offset on stay even if they have expired, because a reader has yet to get them.
+   * The tombstones from this offset on are kept even if they have expired, because a reader has yet
+   * to fetch them.
    * @internal
    */
   readonly keepsTombstonesFrom?: bigint | undefined
 }
 
 export interface CleanResult {
-  /** Where the next pass begins: the new `cleaner-offset-checkpoint`. */
+  /**
+   * The offset at which the next pass begins, which is the new value for
+   * `cleaner-offset-checkpoint`.
+   */
   readonly endOffset: bigint
   readonly segmentsBefore: number
   readonly segmentsAfter: number
@@ -66,21 +75,34 @@ export interface CleanResult {
 }
 
 const DEFAULT_DEDUPE_BUFFER_BYTES = 134_217_728
-/** A damaged log may have more records than offsets. */
+/**
+ * The smallest estimate for the size of the offset map. It leaves slack, because a damaged log may
+ * have more records than offsets.
+ */
 const LEAST_MAP_BYTES = 1024 * 1024
-/** Two slots, so that a map that is large enough stays half empty. */
+/**
+ * The map's memory for each dirty offset: two slots, so that a map of the estimated size stays half
+ * empty.
+ */
 const MAP_BYTES_AN_OFFSET = 2 * SLOT_BYTES
 /** `log.cleaner.io.buffer.load.factor`: how full the map may become. */
 const LOAD_FACTOR = 0.9
-/** So much is written between two syncs: a sync holds up the whole process. */
+/**
+ * The cleaned segment is synced each time that this many bytes were written, because a long sync
+ * holds up the whole process.
+ */
 const BYTES_A_SYNC = 8 * 1024 * 1024
-/** A broker swaps a group in one step, with half a millisecond for each segment. Later passes merge on. */
+/**
+ * The most segments that a broker merges into one. It swaps a group in a single step, which takes
+ * half a millisecond for each segment. Later passes merge further.
+ */
 const SEGMENTS_A_SWAP = 20
 
 /**
- * One pass of the log cleaner: keeps of each key the last record, of aborted transactions nothing, of tombstones and
- * markers what readers may still need, and swaps the cleaned segments in. A crash at any point leaves the old or the new
- * segments for the loader to settle.
+ * One pass of the log cleaner. It keeps the last record of each key, removes the records of aborted
+ * transactions, keeps the tombstones and markers that readers may still need, and swaps the cleaned
+ * segments in. A crash at any point leaves either the old or the new segments, and the next load of
+ * the log completes or discards the swap.
  *
  * Kafka: storage/internals/log/Cleaner.java
  */
@@ -93,7 +115,10 @@ export class Cleaner {
   readonly #map: OffsetMap
   #isTakenBack = false
 
-  /** @param backlog of the log, if the steps can wait for it */
+  /**
+   * @param flusher the log's background flusher, if it has one and the caller can wait for promises
+   * between steps
+   */
   constructor(
     local: LocalLog,
     producerState: ProducerState,
@@ -109,14 +134,18 @@ export class Cleaner {
     this.#map = new OffsetMap(mapBytes(local, params))
   }
 
-  /** The pass has ended while it wrote a new segment, and nothing of that is left. */
+  /**
+   * Whether the pass ended while it was writing a new segment, and has deleted that segment's
+   * files.
+   */
   get isTakenBack(): boolean {
     return this.#isTakenBack
   }
 
   /**
-   * Yields between short steps. The log may grow meanwhile; who wants to take segments away or to close it ends this first
-   * (`return`), which leaves the segments that have not been swapped in yet as they were.
+   * Runs the pass, and yields between short steps. The log may grow between steps. Before segments
+   * are removed or the log is closed, the caller must end this generator with `return`, which
+   * leaves unchanged the segments that have not been swapped yet.
    */
   *run(): Steps<CleanResult> {
     try {
@@ -134,7 +163,8 @@ export class Cleaner {
       cleanBefore === undefined
         ? 0
         : cleanBefore.modifiedMs - Number(context.config.deleteRetentionMs)
-    // The snapshot of a roll is durable before records go from which it could be made again.
+    // Wait until the producer snapshots of earlier rolls are durable, before removing the records
+    // from which they could be rebuilt.
     if (this.#backlog !== undefined) yield this.#backlog.done
     yield* this.#buildOffsetMap()
     const endOffset = this.#map.latestOffset + 1n
@@ -150,7 +180,10 @@ export class Cleaner {
     return { endOffset, segmentsBefore: before.length, segmentsAfter, bytesBefore, bytesAfter }
   }
 
-  /** Begins to add the aborted transactions of a range; see `AbortRange`. */
+  /**
+   * Creates the reader of the aborted transactions of a range (see `AbortRange`), and lets it add
+   * the first part to `transactions`.
+   */
   *#readAborts(
     transactions: CleanedTransactions,
     startOffset: bigint,
@@ -173,12 +206,17 @@ export class Cleaner {
     return aborts
   }
 
-  /** Maps the keys of the dirty part, until the map is full; `latestOffset` then shows how far it came. */
+  /**
+   * Puts the keys of the dirty section into the offset map until it is full. The map's
+   * `latestOffset` is then the last offset that was covered.
+   */
   *#buildOffsetMap(): Steps<void> {
     const { firstDirtyOffset, firstUncleanableOffset } = this.#params
     const dirty = this.#local.segments.range(firstDirtyOffset, firstUncleanableOffset)
     const transactions = new CleanedTransactions()
-    // Kafka also takes the aborts whose markers it does not read. Their producers' later batches then count as aborted, and replace nothing.
+    // Kafka also includes the aborted transactions whose markers are below the dirty section. It
+    // never reads those markers, so their producers' later batches count as aborted, and replace no
+    // older records.
     const firstMarker = firstDirtyOffset > this.#logStartOffset ? firstDirtyOffset : undefined
     const aborts = yield* this.#readAborts(
       transactions,
@@ -190,13 +228,13 @@ export class Cleaner {
       const next = dirty[index + 1]?.baseOffset ?? firstUncleanableOffset
       yield
       const isFull = yield* this.#mapSegment(segment, transactions, aborts)
-      // The pass must not reach the first offset that is to be left alone.
+      // The pass must not reach the first uncleanable offset, whatever offsets the records claim.
       if (!isFull || this.#map.latestOffset >= next) this.#map.latestOffset = next - 1n
       if (isFull) return
     }
   }
 
-  /** @returns whether the map is full */
+  /** Puts the keys of one segment into the offset map, and returns whether the map is full. */
   *#mapSegment(
     segment: LogSegment,
     transactions: CleanedTransactions,
@@ -225,7 +263,8 @@ export class Cleaner {
           return false
         })
         if (isFull) {
-          // A producer may give its records any offsets. Kafka believes them.
+          // A producer can give its records offsets beyond the end of their batch. Kafka trusts
+          // those offsets.
           if (map.latestOffset > batch.lastOffset) map.latestOffset = batch.lastOffset
           return true
         }
@@ -236,6 +275,7 @@ export class Cleaner {
     return false
   }
 
+  /** Reads and checks the next whole batch. Returns undefined at the end of the segment. */
   *#next(scanner: BatchScanner, check: RewriteCheck): Steps<Batch | undefined> {
     const prefetched = this.#params.codecs && scanner.prefetch()
     if (prefetched !== undefined) yield prefetched
@@ -249,7 +289,11 @@ export class Cleaner {
     return whole
   }
 
-  /** The cleaned segment gets new indexes, after which the lost offsets from `end` on would look compacted. */
+  /**
+   * Throws, if `refusesLoss` is set, when a segment's batches end at `end` although its indexes
+   * name a later offset. The cleaned segment would get new indexes, after which the lost offsets
+   * would look as if they had been compacted.
+   */
   #refuseLoss(segment: LogSegment, end: bigint): void {
     if (this.#params.refusesLoss !== true) return
     const next = this.#local.segments.higher(segment.baseOffset)?.baseOffset ?? end
@@ -271,7 +315,7 @@ export class Cleaner {
     )
   }
 
-  /** Neighbours that together make one segment, by their sizes before. */
+  /** Groups consecutive segments that, by their sizes before cleaning, fit into one segment. */
   *#group(segments: readonly LogSegment[]): Steps<readonly (readonly LogSegment[])[]> {
     const { segmentBytes, segmentIndexBytes } = this.#local.context.config
     const most = this.#backlog === undefined ? Infinity : SEGMENTS_A_SWAP
@@ -311,7 +355,10 @@ export class Cleaner {
     return groups
   }
 
-  /** Writes one segment from a group and puts it in the group's place. Returns its size. */
+  /**
+   * Cleans a group of segments into one new segment, and swaps that in for the group. Returns its
+   * size in bytes.
+   */
   *#cleanGroup(
     group: readonly LogSegment[],
     transactions: CleanedTransactions,
@@ -322,13 +369,15 @@ export class Cleaner {
     if (first === undefined || last === undefined) return 0
     const { context, segments } = this.#local
     const cleaned = createCleanedSegment(context, first.baseOffset)
-    // Of no use until it is whole; a full disk especially needs the space.
+    // An unfinished segment is useless, so it is deleted at any failure. That matters most on a
+    // full disk.
     let isWhole = false
     try {
       transactions.cleanedIndex = cleaned.txnIndex
       for (const [index, segment] of group.entries()) {
         if (segment.size === 0) this.#refuseLoss(segment, segment.baseOffset)
-        // Only a batch takes aborts from the queue, and the next segment reads them all again.
+        // Skip an empty segment. Only a batch would consume its aborted transactions, and the next
+        // segment reads them all again.
         if (segment.size === 0 && segment.txnIndex.entries === 0) continue
         const upperBound = group[index + 1]?.baseOffset ?? (yield* readNextOffset(segment))
         const aborts = yield* this.#readAborts(transactions, segment.baseOffset, upperBound)
@@ -346,7 +395,7 @@ export class Cleaner {
       else for (const file of cleaned.filesToFlush()) yield* this.#sync(file)
       yield
       setSegmentModified(context, cleaned, last.modifiedMs)
-      // The swap passes over missing files, and would succeed in memory only.
+      // The swap ignores missing files, so it would succeed in memory only.
       if (!cleaned.isInPlace)
         throw new StorageIoError(`${cleaned.logPath} is gone`, { file: cleaned.logPath })
       isWhole = true
@@ -354,7 +403,8 @@ export class Cleaner {
       if (!isWhole) cleaned.deleteFiles()
       this.#isTakenBack = !isWhole
     }
-    // The snapshots go first, because one that outlives its segment in a kill would prove a loss.
+    // The snapshots are removed first. If the process is killed, a snapshot that outlived its
+    // segment would be taken as proof of lost records.
     for (const { baseOffset } of group.slice(1)) this.#producerState.removeSnapshotOf(baseOffset)
     replaceSegments(context, segments, [cleaned], group, this.#backlog === undefined)
     if (this.#backlog !== undefined) {
@@ -364,7 +414,10 @@ export class Cleaner {
     return cleaned.size
   }
 
-  /** Another thread waits for the disk, if the caller can wait for that. */
+  /**
+   * Syncs a file. If the caller can wait for promises, which it shows by giving `codecs`, another
+   * thread does the waiting for the disk.
+   */
   *#sync(file: OpenFile): Steps<void> {
     let failure: unknown
     if (this.#params.codecs !== undefined)
@@ -403,7 +456,8 @@ export class Cleaner {
       yield* aborts.catchUp(batch.lastOffset)
       const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
       if (bytes === undefined) continue
-      // A batch that is rebuilt may be packed worse, and nobody could open such a segment.
+      // A rebuilt batch may compress worse than the original, and a segment beyond 2 GiB could not
+      // be opened.
       if (target.size + bytes.length > MAX_INT32) {
         throw new RecordListTooLargeError(
           `compaction would make a segment of more than ${MAX_INT32} bytes`,
@@ -427,13 +481,13 @@ interface CleanerFilterParams extends Pick<CleanParams, 'removesBelow' | 'keepsT
   readonly transactions: CleanedTransactions
   readonly producerState: ProducerState
   readonly retainsLegacyTombstones: boolean
-  /** The batch that ends here stays, even without records. */
+  /** The batch that ends just before this offset is kept, even if no record is left in it. */
   readonly keptEnd: bigint
   readonly now: bigint
   readonly deleteRetentionMs: bigint
 }
 
-/** Which batches and records of a segment stay. */
+/** Decides which batches and records of a segment compaction retains. */
 class CleanerFilter implements BatchFilter {
   readonly now: bigint
   readonly deleteRetentionMs: bigint
@@ -465,7 +519,10 @@ class CleanerFilter implements BatchFilter {
     return { retention, containsMarkerForEmptyTxn: canDiscard && batch.isControl }
   }
 
-  /** The batch that holds a producer's last sequence, or if it has none the marker of its epoch. */
+  /**
+   * Whether the batch holds its producer's last sequence or, if the producer has no data batch, is
+   * a marker with its current epoch.
+   */
   #isLastOfProducer(batch: Batch): boolean {
     if (!batch.hasProducerId) return false
     const producer = this.#params.producerState.producer(batch.producerId)
@@ -492,7 +549,10 @@ class CleanerFilter implements BatchFilter {
   }
 }
 
-/** What the dirty records can fill, because a large map makes V8 collect the whole heap. Kafka, too, takes 2 GiB at most. */
+/**
+ * Returns the size of the offset map. It is no larger than the dirty records can fill, because a
+ * large allocation makes V8 collect the whole heap. As in Kafka, it is at most 2 GiB.
+ */
 function mapBytes(
   { logEnd }: LocalLog,
   { firstDirtyOffset, dedupeBufferBytes = DEFAULT_DEDUPE_BUFFER_BYTES }: CleanParams,

@@ -1,3 +1,8 @@
+/**
+ * An erasure removes records that the user has selected from anywhere in a log, whatever its
+ * cleanup policy, and leaves the other records at their offsets. This file decides what is left of
+ * each batch, and storage/cleaner/eraser.ts rewrites the segments.
+ */
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { type Batch, NO_TIMESTAMP } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
@@ -6,23 +11,36 @@ import type { ProducerState } from '../producers/state.ts'
 import { emptyBatch, filterBatch } from './batch-filter.ts'
 import type { LogRecord } from '../../records/record.ts'
 
-/** Which records to take out of a log. A range includes `last`. Transaction markers always stay. */
+/**
+ * Selects the records to erase from a log, and is told of those that are erased. A range includes
+ * `last`. Transaction markers are never erased.
+ */
 export interface Erasure {
-  /** Whether any offset of the range may be selected. Other segments and batches are not decoded. */
+  /**
+   * Whether any offset of the range may be selected. Segments and batches for which this is false
+   * are not decoded.
+   */
   reaches(first: bigint, last: bigint): boolean
-  /** Whether all records of a batch are selected, whatever they hold. Such a batch goes even if its records cannot be decoded. */
+  /**
+   * Whether all records of a batch are selected, whatever they hold. Such a batch is erased even if
+   * its records cannot be decoded.
+   */
   takesWhole(batch: Batch): boolean
+  /** Whether a record is selected. */
   takes(batch: Batch, record: LogRecord): boolean
-  /** Called in the order of the log with the records that go: `count` of them lie in the range. */
+  /**
+   * Reports that `count` records of the range were erased. The calls come in the order of the log.
+   */
   onErased(first: bigint, last: bigint, count: number): void
-  /** Called for each batch that has to stay without records. */
+  /** Reports a batch, by its last offset, that has to be kept without records. */
   onEmptyBatch?(last: bigint): void
 }
 
+/** The effect of an erasure on a batch: whether any records are erased, and whether any remain. */
 export interface BatchFate {
   readonly losesRecords: boolean
   readonly keepsRecords: boolean
-  /** The offset after what is left of the batch; undefined if nothing is. */
+  /** The offset after the remains of the batch, or undefined if nothing remains. */
   readonly endOffset: bigint | undefined
 }
 
@@ -49,7 +67,8 @@ export class ErasedBatches {
     let keptEnd: bigint | undefined
     for (const record of losesRecords ? [] : batch.records()) {
       if (erasure.takes(batch, record)) losesRecords = true
-      // What is left of a message of format 0 or 1 ends with its last record.
+      // A message of magic 0 or 1 has no last offset of its own, so its remains end with its last
+      // remaining record.
       else keptEnd = batch.magic < 2 ? record.offset + 1n : end
     }
     return {
@@ -60,9 +79,11 @@ export class ErasedBatches {
   }
 
   /**
-   * The batches that take the place of one.
-   * @param maxTimestamp the largest in the new segment so far. An empty batch gets it in place of an erased one: that changes no
-   * lookup by time, and keeps its producer from expiring at once when the log is replayed.
+   * Yields the batches that replace `batch`: its remaining records, and an empty batch if its last
+   * offset must be preserved.
+   * @param maxTimestamp the largest timestamp in the new segment so far. An empty batch gets it
+   * instead of that of an erased record. This changes no lookup by time, and keeps the producer
+   * from expiring at once when the log is replayed.
    */
   *remainsOf(batch: Batch, maxTimestamp: bigint): Generator<Batch, void> {
     const { losesRecords, keepsRecords } = this.fateOf(batch)
@@ -78,7 +99,11 @@ export class ErasedBatches {
     yield batchAt(emptyBatch(batch, { baseOffset, maxTimestamp }))
   }
 
-  /** Followers and consumers reach the log end only through a batch, and a replay learns sequences and open transactions from them. */
+  /**
+   * Whether a batch must be kept even without records: it ends the log, holds its producer's last
+   * sequence, or begins an open transaction. Followers and consumers reach the log end only through
+   * a batch, and a replay of the log rebuilds sequences and open transactions from batches.
+   */
   #isNeeded({ baseOffset, lastOffset, producerId }: Batch): boolean {
     const producer = this.#producerState.producer(producerId)
     return (
@@ -103,7 +128,8 @@ export class ErasedBatches {
           if (isTaken) erasure.onErased(record.offset, record.offset, 1)
           return !isTaken
         },
-        // This gives no delete horizon: the time for which a tombstone stays begins only when the cleaner sees it.
+        // These values set no delete horizon, because a tombstone's retention time begins only when
+        // the cleaner sees it.
         now: NO_TIMESTAMP,
         deleteRetentionMs: 0n,
       }),
@@ -112,7 +138,10 @@ export class ErasedBatches {
   }
 }
 
-/** A placeholder is all that shows where a mirror has a gap. */
+/**
+ * Whether a batch is never erased: a control batch, or a placeholder (records/placeholder.ts),
+ * which is the only evidence of offsets that a mirror has missed.
+ */
 function alwaysStays(batch: Batch): boolean {
   return batch.isControl || isPlaceholder(batch)
 }

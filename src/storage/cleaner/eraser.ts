@@ -1,3 +1,8 @@
+/**
+ * Erases selected records from a log by rewriting the segments that hold them. The other records
+ * keep their offsets. storage/cleaner/erased-batches.ts defines the selection (`Erasure`), and
+ * decides what is left of each batch.
+ */
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -23,8 +28,8 @@ interface NewSegment {
 }
 
 /**
- * Rewrites each segment that holds selected records, the active one too, and swaps it in as the cleaner does. So a crash leaves
- * either the old or the new form of each segment.
+ * Rewrites each segment that holds selected records, including the active one, and swaps it in as
+ * the cleaner does. A crash therefore leaves either the old or the new form of each segment.
  *
  * @throws CorruptBatchError for a damaged batch in a segment that has to be read
  */
@@ -32,7 +37,8 @@ export function eraseRecords(log: ErasedLog, erasure: Erasure): void {
   const { local, producerState } = log
   const batches = new ErasedBatches(erasure, producerState, local.logEnd.offset)
   const swaps = planSwaps(local, erasure, batches)
-  // The snapshots come first, because a dry run cannot read the segments that it has written.
+  // The snapshots for new base offsets are taken first, because a dry run cannot read the segments
+  // that it has written.
   for (const { baseOffset } of swaps.flat()) {
     if (local.segments.get(baseOffset) === undefined) takeSnapshotAt(log, baseOffset)
   }
@@ -40,19 +46,24 @@ export function eraseRecords(log: ErasedLog, erasure: Erasure): void {
 }
 
 /**
- * The new segments, in groups that are swapped in together. The segment after a changed one is rewritten too in two cases:
+ * Plans the new segments, in groups that are swapped in together. The segment after a changed one
+ * is rewritten too in two cases:
  *
- * - A segment that has no record left is merged with it. Kafka would date that segment by its file, and end lookups by time there.
- * - If a segment loses its last batches, the next one begins where it now ends. A gap between them would look like a lost file.
+ * - A segment that has no record left is merged with the next one. Kafka would otherwise date it by
+ *   its file's modification time, and end lookups by time there.
+ * - If a segment loses its last batches, the next one begins where it now ends. A gap between them
+ *   would look like a lost file.
  */
 function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): NewSegment[][] {
   const segments = local.segments.all
   const logEndOffset = local.logEnd.offset
   const swaps: NewSegment[][] = []
+  // The new segment that the next source segment must go into, in the two cases above.
   let continued: NewSegment | undefined
   let keptEnd = 0n
   for (const [i, segment] of segments.entries()) {
     const end = segments[i + 1]?.baseOffset ?? logEndOffset
+    // An empty active segment stays as it is if only its base offset preserves the log end offset.
     const holdsLogEnd = segment === local.activeSegment && segment.size === 0 && keptEnd < end
     if (holdsLogEnd || end - (continued?.baseOffset ?? end) > MAX_OFFSET_DELTA)
       continued = undefined
@@ -77,7 +88,10 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
   return swaps
 }
 
-/** The last segment has no next one, so the one before it takes its empty batches. */
+/**
+ * Merges the last new segment, which has no records left, into the one before it, because there is
+ * no next segment to take its empty batches.
+ */
 function mergeBack(local: LocalLog, swaps: NewSegment[][], last: NewSegment): void {
   const { segments, logEnd } = local
   const source = segments.lower(last.baseOffset)
@@ -91,6 +105,9 @@ function mergeBack(local: LocalLog, swaps: NewSegment[][], last: NewSegment): vo
   if (rest.length > 0) swaps.push(rest)
 }
 
+/**
+ * Sums up the effect of the erasure on a segment. `losesEnd` says whether its last offset is lost.
+ */
 function fateOf(
   local: LocalLog,
   segment: LogSegment,
@@ -108,7 +125,10 @@ function fateOf(
   return { losesRecords, keepsRecords, losesEnd, endOffset }
 }
 
-/** Recovery and truncation replay a segment from the snapshot at its base offset. */
+/**
+ * Writes a producer snapshot at the base offset of a new segment, because recovery and truncation
+ * replay a segment from that snapshot.
+ */
 function takeSnapshotAt(
   { local, producerState, logStartOffset }: ErasedLog,
   lastOffset: bigint,
@@ -138,7 +158,7 @@ function rewrite(
       for (const source of sources) copyRemains(local, source, cleaned, batches)
       cleaned.onBecomeInactiveSegment()
       cleaned.flush()
-      // Retention goes by this time where records have none.
+      // Retention uses the modification time for a segment whose records have no timestamps.
       setSegmentModified(context, cleaned, sources.at(-1)?.modifiedMs ?? 0)
     }
   } catch (error) {
@@ -166,7 +186,10 @@ function copyRemains(
   for (const txn of source.txnIndex.checkedTxns()) cleaned.txnIndex.append(txn)
 }
 
-/** A damaged neighbour is left alone, and does not stop the erasure. */
+/**
+ * Whether all batches of a segment are valid. A damaged neighbour of a changed segment is left
+ * alone, and does not stop the erasure.
+ */
 function isIntact(local: LocalLog, segment: LogSegment): boolean {
   try {
     for (const batches = validBatches(local, segment); batches.next().done !== true;);
@@ -177,7 +200,10 @@ function isIntact(local: LocalLog, segment: LogSegment): boolean {
   }
 }
 
-/** Each batch is good until the next. */
+/**
+ * Yields the batches of a segment, and throws CorruptBatchError at damage. Each batch is valid only
+ * until the next one is read.
+ */
 function* validBatches(local: LocalLog, segment: LogSegment): Generator<Batch, void> {
   const check = new RewriteCheck(local, segment)
   using scanner = segment.scanner({ read: 'whole' })

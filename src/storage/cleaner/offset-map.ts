@@ -8,17 +8,18 @@ const HASH_BYTES = 16
 export const SLOT_BYTES = HASH_BYTES + 8
 
 /**
- * The last offset of each key, in a fixed amount of memory: 24 bytes a slot, the key's MD5 and the offset. Keys with the
- * same MD5 are one key. It never forgets a key; who fills it stops in time.
+ * Maps each key to its last offset, in a fixed amount of memory. A slot has 24 bytes: the key's MD5
+ * and the offset. Keys with the same MD5 count as one key. Entries are never evicted, so the caller
+ * must stop before the map is full.
  *
  * Kafka: storage/internals/log/SkimpyOffsetMap.java
  */
 export class OffsetMap {
   readonly #slots: Buffer
-  /** How many keys fit. */
+  /** The number of keys that fit. */
   readonly slotCount: number
   #size = 0
-  /** The offset up to which (included) the log is in the map; -1 at the start. */
+  /** The last offset of the log that the map covers, or -1 at the start. */
   latestOffset = -1n
 
   /** @param memoryBytes `log.cleaner.dedupe.buffer.size` for one log */
@@ -27,7 +28,7 @@ export class OffsetMap {
     this.#slots = zeroedBuffer(this.slotCount * SLOT_BYTES)
   }
 
-  /** Number of keys. */
+  /** The number of keys in the map. */
   get size(): number {
     return this.#size
   }
@@ -47,22 +48,26 @@ export class OffsetMap {
     this.latestOffset = offset
   }
 
-  /** The offset of a key, -1 if it is not in the map. */
+  /** Returns the offset of a key, or -1 if it is not in the map. */
   get(key: Uint8Array): bigint {
     if (this.slotCount === 0) return -1n
     const { at, isEmpty } = this.#find(md5(key))
     return isEmpty ? -1n : this.#slots.readBigInt64BE(at + HASH_BYTES)
   }
 
-  /** Gives its memory back. Nothing can be put or looked up afterwards. */
+  /** Releases the map's memory. The map cannot be used afterwards. */
   free(): void {
     freeBuffer(this.#slots)
   }
 
-  /** The slot of a hash, or the empty one in which it would go; if all are taken, any that is not empty. */
+  /**
+   * Returns the position of the slot that holds a hash, or of the empty slot where it belongs, by
+   * linear probing. If the map is full and lacks the hash, it returns the first slot.
+   */
   #find(hash: Buffer): { readonly at: number; readonly isEmpty: boolean } {
     const slots = this.#slots
-    // Keys can be chosen so that their hashes are neighbours.
+    // The hash is scrambled again, because a producer could choose keys whose MD5s fall into
+    // neighbouring slots.
     let slot = (int32Key(hash.readInt32BE(0)) >>> 0) % this.slotCount
     for (let probes = 0; probes < this.slotCount; probes++) {
       const at = slot * SLOT_BYTES
@@ -77,7 +82,10 @@ export class OffsetMap {
 
 const lastHash = zeroedBuffer(HASH_BYTES)
 
-/** Valid until the next call. A `Hash` and a buffer for each key would pile up outside of the heap until they are collected. */
+/**
+ * Returns a key's MD5 in a shared buffer, which is valid until the next call. A `Hash` object and a
+ * buffer for each key would pile up outside the heap until they are collected.
+ */
 function md5(key: Uint8Array): Buffer {
   lastHash.write(digest('md5', key, 'binary'), 'binary')
   return lastHash

@@ -5,14 +5,17 @@ import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
 /**
- * Refuses the damage in a segment from which records are to be removed. Kafka's cleaner does not check. A rebuilt batch would get a
- * valid checksum over its damage, and a false key or offset would remove other records. Both methods throw CorruptBatchError.
+ * Checks a segment for damage, batch by batch, while compaction or an erasure reads it to remove
+ * records. Both methods throw CorruptBatchError.
+ *
+ * Kafka's cleaner makes no such check. Without it, a rebuilt batch would get a valid checksum over
+ * its damage, and a damaged key or offset would remove other records.
  */
 export class RewriteCheck {
-  /** The offset after the last batch; the segment's base offset before the first. */
+  /** The offset after the last checked batch, or the segment's base offset before the first. */
   nextOffset: bigint
   readonly #file: string
-  /** Base offset of the next segment. */
+  /** The base offset of the next segment, or undefined for the last segment. */
   readonly #limit: bigint | undefined
 
   constructor({ segments }: LocalLog, { baseOffset, logPath }: LogSegment) {
@@ -21,7 +24,10 @@ export class RewriteCheck {
     this.#limit = segments.higher(baseOffset)?.baseOffset
   }
 
-  /** Takes the next batch, with all its bytes. No checksum covers its base offset, so the order has to confirm that. */
+  /**
+   * Checks the next batch, which must have all its bytes. No checksum covers its base offset, so
+   * that is checked against the previous batch and the next segment.
+   */
   ensureSound(batch: Batch): void {
     batch.ensureValid()
     const { lastOffset } = batch
@@ -39,7 +45,10 @@ export class RewriteCheck {
     this.nextOffset = lastOffset + 1n
   }
 
-  /** Call it when the scanner finds no further batch. The copy would lack all that follows. */
+  /**
+   * Checks that no bytes are left once the scanner finds no further batch. The rewritten segment
+   * would lack them.
+   */
   ensureEnded({ position, end }: BatchScanner): void {
     if (position < end) throw beyondSegmentError(this.#file, position)
   }

@@ -1,36 +1,44 @@
+/**
+ * The differences between Kafka's releases that kafkats reproduces, in the log engine and in the
+ * output of `dump`. Other code asks for one of these rules, and never compares versions.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 
-/** What the releases of Kafka's engine decide differently, as far as it shows in answers or files. */
+/**
+ * The behaviours of Kafka's log engine that differ between releases, as far as they show in
+ * responses or files.
+ */
 export interface EngineRules {
   /**
-   * Closing a log opens both indexes of its active segment, which creates missing ones, and trims no others.
-   * Kafka: UnifiedLog.prepareActiveSegmentForClose
+   * Whether closing a log opens both indexes of its active segment, which creates missing ones, and
+   * trims no other indexes. Kafka: UnifiedLog.prepareActiveSegmentForClose
    */
   readonly closeEndsActiveSegment: boolean
   /**
-   * The cleaner keeps an emptied batch, so that the log does not end before it, at the high watermark; before, at the end of the
-   * range that it cleans. Kafka: Cleaner.cleanInto
+   * Whether the emptied batch that the cleaner keeps, so that the log does not end early, is the
+   * one at the high watermark. In earlier releases it is the one at the end of the cleaned range.
+   * Kafka: Cleaner.cleanInto
    */
   readonly cleanerKeepsBatchAtHighWatermark: boolean
   /**
-   * An entry of a `.txnindex` is refused if its whole version is not 0; before, if the first of its two bytes is above 0.
-   * Kafka: TransactionIndex.iterable
+   * Whether an entry of a `.txnindex` is refused if its whole version is not 0. Earlier releases
+   * refuse it if the first of the version's two bytes is above 0. Kafka: TransactionIndex.iterable
    */
   readonly readsWholeTxnVersion: boolean
   /**
-   * A transactional batch with an old producer epoch is refused for that epoch, before its verification and its marker are checked.
-   * Kafka: UnifiedLog.analyzeAndValidateProducerState
+   * Whether a transactional batch with an old producer epoch is refused for that epoch, before its
+   * verification and its marker are checked. Kafka: UnifiedLog.analyzeAndValidateProducerState
    */
   readonly checksProducerEpochFirst: boolean
 }
 
-/** What kafka-dump-log.sh of the releases prints differently. Kafka: DumpLogSegments */
+/** The output details of kafka-dump-log.sh that differ between releases. Kafka: DumpLogSegments */
 export interface DumpRules {
-  /** A stray `}` follows the checksum of a record of magic 0 or 1. */
+  /** Whether a stray `}` follows the checksum of a record of magic 0 or 1. */
   readonly hasBraceAfterCrc: boolean
-  /** The line of a producer without a batch ends with a blank. */
+  /** Whether the line of a producer without a batch ends with a space. */
   readonly hasBlankAfterProducer: boolean
-  /** The state of a transaction is its name, not its number. */
+  /** Whether the state of a transaction is printed as its name, and not as its number. */
   readonly hasTransactionStateNames: boolean
 }
 
@@ -60,8 +68,8 @@ const DUMP_4_3: DumpRules = {
 const DUMP_4_4: DumpRules = { ...DUMP_4_3, hasTransactionStateNames: true }
 
 /**
- * The only place that knows releases: each with its rules; what is equal in all of them is not here. The engines of 3.9 and 4.0
- * are not followed.
+ * The supported releases, each with its rules. `engine` is undefined for 3.9 and 4.0, whose engines
+ * kafkats does not reproduce.
  */
 const RELEASES = {
   '3.9': { engine: undefined, dump: DUMP_3_9 },
@@ -90,17 +98,23 @@ export function engineRulesOf(version: KafkaVersion): EngineRules {
   return RELEASES[version].engine
 }
 
-/** The first release whose engine has a rule that those before do not have. */
+/** Returns the first release in which an engine rule is true, or undefined if there is none. */
 export function firstReleaseWith(rule: keyof EngineRules): Release | undefined {
   return (Object.keys(RELEASES) as Release[]).find((release) => RELEASES[release].engine?.[rule])
 }
 
-/** Rules of `kafka-dump-log.sh` by a text such as `4.4` or `4.4.0`. Throws InvalidArgumentError for an unknown release. */
+/**
+ * Returns the rules of `kafka-dump-log.sh` for a version such as `4.4` or `4.4.0`. Throws
+ * InvalidArgumentError for an unknown release.
+ */
 export function dumpRulesOf(text: string): DumpRules {
   return RELEASES[releaseOf(text, Object.keys(RELEASES) as Release[])].dump
 }
 
-/** The release that a text such as `4.4` or `4.4.0` names. Throws InvalidArgumentError for one whose engine is not followed. */
+/**
+ * Parses a version such as `4.4` or `4.4.0`. Throws InvalidArgumentError for a release whose engine
+ * kafkats does not reproduce.
+ */
 export function parseKafkaVersion(text: string): KafkaVersion {
   return releaseOf(text, KAFKA_VERSIONS)
 }

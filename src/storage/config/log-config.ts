@@ -3,8 +3,9 @@ import { InvalidConfigError } from '../../base/errors.ts'
 import { COMPRESSION_TYPES, type CompressionType } from '../../records/compression.ts'
 
 /**
- * A topic's settings with Kafka's names, units, defaults and limits (4.1), but for `segment.bytes`, which may be as
- * small as 14: Kafka calls that `internal.segment.bytes`, and both names are taken.
+ * A topic's configs, with the names, units, defaults and limits of Kafka 4.1. The exception is
+ * `segment.bytes`, which may be as small as 14. Kafka allows that only for
+ * `internal.segment.bytes`, and both names are accepted.
  *
  * Kafka: storage/internals/log/LogConfig.java
  */
@@ -40,7 +41,7 @@ const LONG_MIN = -0x8000000000000000n
 const HOUR_MS = 3_600_000n
 const DAY_MS = 24n * HOUR_MS
 
-/** Settings by Kafka's names, as text. */
+/** Topic configs as text, by Kafka's names, such as `segment.bytes`. */
 export type ConfigProperties = Readonly<Record<string, string>>
 
 function invalid(name: string, value: string, wanted: string): InvalidConfigError {
@@ -74,7 +75,7 @@ function parsePolicies(name: string, value: string): readonly string[] {
     .map((policy) => parseChoice(name, policy, ['compact', 'delete']))
 }
 
-/** Names that a topic may have set but that decide nothing in a log. */
+/** The names of topic configs that are accepted but have no effect on a log. */
 export const CONFIGS_WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'unclean.leader.election.enable',
   'min.insync.replicas',
@@ -87,22 +88,26 @@ export const CONFIGS_WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'remote.log.delete.on.disable',
   'local.retention.ms',
   'local.retention.bytes',
-  // From 4.4 on.
+  // These exist from Kafka 4.4 on.
   'max.decompressed.message.bytes',
   'errors.deadletterqueue.group.enable',
   'remote.copy.lag.ms',
   'remote.copy.lag.bytes',
 ])
 
-/** What was read last: logs that are opened one after the other mostly have the same settings. */
+/**
+ * The names and values that were parsed last, with the result. Logs that are opened one after the
+ * other usually have the same configs.
+ */
 let last: { readonly words: readonly string[]; readonly config: LogConfig } | undefined
 
 /**
- * Reads settings; what is not named has Kafka's default.
- * Throws InvalidConfigError for an unknown name or a value out of range.
+ * Parses topic configs. A config that is not given has Kafka's default. Throws InvalidConfigError
+ * for an unknown name or a value out of range.
  */
 export function parseLogConfig(properties: ConfigProperties = {}): LogConfig {
-  // Values may be long, but the logs of a topic have the same strings, which are compared by their addresses.
+  // The comparison is cheap even for long values, because the logs of a topic share the same
+  // strings, which V8 compares by address.
   const words = [...Object.keys(properties), ...Object.values(properties)]
   if (last?.words.length !== words.length || last.words.some((word, i) => word !== words[i]))
     last = { words, config: parse(properties) }
@@ -110,7 +115,7 @@ export function parseLogConfig(properties: ConfigProperties = {}): LogConfig {
 }
 
 function parse(properties: ConfigProperties): LogConfig {
-  // A program without types may give numbers and booleans.
+  // A caller in plain JavaScript may give numbers and booleans.
   const left = new Map(Object.entries(properties).map(([name, value]) => [name, String(value)]))
   const take = (name: string): string | undefined => {
     const value = left.get(name)
@@ -194,7 +199,10 @@ function parse(properties: ConfigProperties): LogConfig {
     : config
 }
 
-/** How long a segment takes records before it rolls: `segment.ms`, for compacted topics at most `max.compaction.lag.ms`. */
+/**
+ * Returns the age at which a segment rolls: `segment.ms`, but for a compacted topic at most
+ * `max.compaction.lag.ms`.
+ */
 export function maxSegmentMs(config: LogConfig): bigint {
   return config.compact && config.maxCompactionLagMs < config.segmentMs
     ? config.maxCompactionLagMs

@@ -3,9 +3,10 @@ import { CorruptCheckpointError } from '../../base/errors.ts'
 const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' }
 
 /**
- * Java's properties format: comments, three kinds of separators, lines continued by a backslash, escapes.
- * @param file for errors
- * @throws CorruptCheckpointError for `\u` without four hexadecimal digits, as Java refuses it
+ * Parses Java's properties format, with its comments, three kinds of separators, lines continued by
+ * a backslash, and escapes.
+ * @param file the file's path, for error messages
+ * @throws CorruptCheckpointError for `\u` without four hexadecimal digits, which Java refuses too
  */
 export function parseProperties(text: string, file?: string): Map<string, string> {
   const properties = new Map<string, string>()
@@ -13,7 +14,7 @@ export function parseProperties(text: string, file?: string): Map<string, string
   for (let i = 0; i < lines.length; i++) {
     const first = withoutIndent(lines[i] ?? '')
     if (first === '' || first.startsWith('#') || first.startsWith('!')) continue
-    // Nothing is continued: the next line stands alone.
+    // A lone backslash has no text to continue, so the next line is parsed by itself.
     if (first === '\\' && i + 1 < lines.length) continue
     let line = ''
     let last = first
@@ -59,7 +60,10 @@ function unescape(text: string): string {
   )
 }
 
-/** A value as Java's `Properties.store` writes it, with escapes for what Latin-1 has not. */
+/**
+ * Escapes a value as Java's `Properties.store` does, with `\u` escapes for all characters outside
+ * printable ASCII.
+ */
 export function escapeProperty(value: string): string {
   return value
     .replace(/[\\:=#!]/g, (letter) => `\\${letter}`)

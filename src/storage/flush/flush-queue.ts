@@ -1,16 +1,22 @@
-// Not the global one, which a test beside the broker may replace.
+// `setImmediate` is imported because a test that runs beside the broker may replace the global one.
 import { FairQueue } from '../../base/collections/queues.ts'
 import { setImmediate } from '../../base/platform/timers.ts'
 
-/** Node has four threads for file operations, and password checks need one of them. */
+/**
+ * The most jobs that run at once. Node has four threads for file operations, and password checks
+ * need one of them.
+ */
 const JOBS_AT_ONCE = 3
-/** The topics that every client depends on. The empty name stands for the log directory itself. */
+/**
+ * The topics that every client depends on, and that therefore get priority. The empty name stands
+ * for the log directory itself.
+ */
 const SHARED = ['', '__consumer_offsets', '__transaction_state']
 
 /**
  * Queues the syncs of one log directory, which wait for the disk in other threads. Only a few run
  * at once, which bounds their file descriptors. Topics take turns, so that thousands of partitions
- * of one do not delay another, and the {@link SHARED} ones get every second turn.
+ * of one topic do not delay another, and the {@link PRIORITY_TOPICS} get every second turn.
  */
 export class FlushQueue {
   readonly #shared = new FairQueue<string, () => void>()
@@ -18,7 +24,7 @@ export class FlushQueue {
   #wasShared = false
   #runningCount = 0
 
-  /** Runs `job` when its turn has come. It must not wait for another job of this queue. */
+  /** Runs `job` when its turn has come. A job must not wait for another job of this queue. */
   async run(topic: string, job: () => Promise<void>): Promise<void> {
     if (this.#runningCount < JOBS_AT_ONCE) this.#runningCount++
     else {
@@ -28,8 +34,8 @@ export class FlushQueue {
     try {
       await job()
     } finally {
-      // The next job starts in a later turn, so that jobs that finish at once cannot add up to a
-      // long one.
+      // The next job starts in a later turn of the event loop, so that many jobs that finish
+      // immediately cannot add up to one long turn.
       setImmediate(() => this.#startNext())
     }
   }

@@ -14,36 +14,51 @@ import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
 
-/** A coordinator may append while a segment is synced for its roll. After so many syncs the roll itself does the rest. */
+/**
+ * The most times that the active segment is synced in the background for one roll. A coordinator
+ * may append during each sync, so after this many the roll itself syncs the rest.
+ */
 const SYNCS_BEFORE_ROLL = 3
 
-/** The recovery point of a log in the checkpoint of its log directory. */
+/** A log's entry in the recovery point checkpoint of its log directory. */
 export interface RootCheckpoint {
-  /** Told that a snapshot is durable, and that the recovery point has reached its segment. */
+  /** Called when a producer snapshot is durable and the recovery point has reached its segment. */
   onSnapshot(producerCount: number): void
-  /** The file may have a higher one than the log, as after a truncation. */
+  /**
+   * Whether the checkpoint file may have a higher recovery point than the log, as it does after a
+   * truncation.
+   */
   isTooHigh(): boolean
   /**
-   * Writes it if it is too high. A start always recovers the last segment, so this can wait for the
-   * next roll. Kafka writes it after each truncation: LogManager.truncateTo.
+   * Writes the checkpoint if it is too high. A start always recovers the last segment, so this can
+   * wait until the next roll. Kafka writes it after each truncation: LogManager.truncateTo.
    */
   lower(): void
-  /** Never rejects: {@link lower} meets the same failure. */
+  /**
+   * Does the work of {@link lower} in the background. It never rejects, because a later call of
+   * {@link lower} runs into the same failure and reports it.
+   */
   lowerAside(): Promise<void>
 }
 
-/** How a broker's log leaves waiting for the disk to other threads. */
+/**
+ * The options with which a log syncs its files in other threads, instead of blocking the event
+ * loop.
+ */
 export interface BackgroundSyncOptions {
-  /** Does a job when the disk has time for it. */
+  /** Runs a job when its turn at the disk has come (storage/flush/flush-queue.ts). */
   readonly run: (job: () => Promise<void>) => Promise<void>
-  /** Told why a job has left the log unusable. */
+  /** Called with the error when a failed job has made the log unusable. */
   readonly onFailure: (error: unknown) => void
   readonly checkpoint?: RootCheckpoint
-  /** Of a new log, for `partition.metadata`, which is durable before the first record is written. */
+  /**
+   * The topic id of a new log. It is written to `partition.metadata`, which is durable before the
+   * first record is written.
+   */
   readonly newTopicId?: string | undefined
 }
 
-/** What a flusher needs of its log. */
+/** The parts of a log that its flusher uses. */
 interface Owner {
   readonly local: LocalLog
   readonly leaderEpochs: LeaderEpochs
@@ -55,22 +70,31 @@ interface Owner {
 }
 
 /**
- * What a broker's log has yet to make durable, and the jobs that do it in other threads, one after the other. The log is in use
- * meanwhile; whoever depends on the outcome and cannot wait does the same at once ({@link settle}).
+ * Tracks what a broker's log has yet to make durable, and runs the jobs that sync it in other
+ * threads, one after the other. The log stays in use meanwhile. A caller that depends on the
+ * outcome and cannot wait does the same work synchronously with {@link settle}.
  *
- * The recovery point rises only when all below it is durable, and a sync that fails makes the log unusable. Jobs reject with
- * StorageIoError, or with LogClosedError if the log has ended meanwhile.
+ * The recovery point rises only when everything below it is durable, and a failed sync makes the
+ * log unusable. Jobs reject with StorageIoError, or with LogClosedError if the log was closed
+ * meanwhile.
  */
 export class LogFlusher {
   readonly #log: Owner
   readonly #options: BackgroundSyncOptions
   readonly #jobs = new SerialQueue()
-  /** Segments whose name and snapshot, and the indexes before which, may not be on the disk. */
+  /**
+   * The new segments for which the directory entry, the producer snapshot or the indexes of the
+   * preceding segments may not be durable yet.
+   */
   #added: readonly { readonly baseOffset: bigint; readonly snapshot: string | undefined }[] = []
-  /** A flush that has not begun: all who ask meanwhile share it. */
+  /**
+   * A flush that is queued but has not begun. All callers of {@link flush} share it until it
+   * begins.
+   */
   #nextFlush: Promise<void> | undefined
+  /** Whether a write of `leader-epoch-checkpoint` is queued and has not begun. */
   #isWritingEpochsNext = false
-  /** What `partition.metadata` is to hold, until that is durable. */
+  /** The content of a new log's `partition.metadata`. It is undefined once that file is durable. */
   #metadata: Buffer | undefined
 
   constructor(log: Owner, options: BackgroundSyncOptions) {
@@ -87,7 +111,10 @@ export class LogFlusher {
     })
   }
 
-  /** Writes `partition.metadata` at once if it is not durable yet. The log is unusable if that fails. */
+  /**
+   * Writes `partition.metadata` synchronously if it is not durable yet. The log is unusable if that
+   * fails.
+   */
   settleTopicId(): void {
     if (this.#metadata === undefined) return
     const { fs, dir } = this.#log.local.context
@@ -100,7 +127,10 @@ export class LogFlusher {
     this.#metadata = undefined
   }
 
-  /** Resolves when the jobs that there are now have ended, and never rejects; undefined if there are none. */
+  /**
+   * A promise that resolves when the jobs that are queued now have ended, and never rejects. It is
+   * undefined if there are no jobs.
+   */
   get done(): Promise<void> | undefined {
     return this.#jobs.drained
   }
@@ -114,7 +144,10 @@ export class LogFlusher {
     return this.#added.length === 0
   }
 
-  /** Syncs what a roll needs on the disk before it makes the next segment; see `LocalLog.roll`. */
+  /**
+   * Syncs the files that must be durable before a roll creates the next segment. See
+   * `LocalLog.roll`.
+   */
   prepareRoll(): Promise<void> {
     return this.#run(async () => {
       const { local } = this.#log
@@ -127,12 +160,16 @@ export class LogFlusher {
     })
   }
 
-  /** Syncs one file of the log. The recovery point stays. */
+  /** Syncs one file of the log, without changing the recovery point. */
   syncFile(file: OpenFile): Promise<void> {
     return this.#run(() => this.#sync([file]))
   }
 
-  /** Syncs the rest of a roll, a truncation or a compaction's swap, then raises the recovery point. @param snapshot the path of the one that it has written */
+  /**
+   * Starts a background job that syncs what a roll, a truncation or a compaction's swap has left
+   * unsynced, and then raises the recovery point.
+   * @param snapshot the path of the producer snapshot that was written for the new segment, if any
+   */
   segmentAdded(baseOffset: bigint, snapshot?: string): void {
     this.#added = [...this.#added, { baseOffset, snapshot }]
     this.#begin(async () => {
@@ -142,8 +179,9 @@ export class LogFlusher {
   }
 
   /**
-   * Finishes at once what {@link segmentAdded} has begun. The caller makes the log unusable if that fails.
-   * @param upTo segments that begin above it are no reason to
+   * Synchronously finishes the work that {@link segmentAdded} has begun. The caller must make the
+   * log unusable if that fails.
+   * @param upTo if all unsynced segments begin above this offset, nothing is done
    */
   settle(upTo?: bigint): void {
     if (!this.#added.some(({ baseOffset }) => baseOffset <= (upTo ?? baseOffset))) return
@@ -154,14 +192,18 @@ export class LogFlusher {
     this.#added = []
   }
 
-  /** A broker does not wait for the name of a new partition, so the first flush has to sync the log directory. */
+  /**
+   * The log directory, if the next flush must sync it, and otherwise undefined. A broker does not
+   * wait for the directory entry of a new partition to be durable, so the first flush has to sync
+   * it.
+   */
   get unsyncedParent(): string | undefined {
     const { recoveryPoint, context } = this.#log.local
     const isFirst = this.checkpoint !== undefined && recoveryPoint === 0n
     return isFirst ? dirname(context.dir) : undefined
   }
 
-  /** Resolves when what the log holds now is durable. */
+  /** Resolves when everything that the log holds now is durable. */
   flush(): Promise<void> {
     return (this.#nextFlush ??= this.#run(async () => {
       const parent = this.unsyncedParent
@@ -183,7 +225,7 @@ export class LogFlusher {
     }
     this.#log.ensureOpen()
     this.#added = this.#added.filter((each) => !added.includes(each))
-    // Other records may have these offsets by now.
+    // After a truncation, these offsets may belong to other records, which have not been synced.
     if (local.truncationCount !== truncationCount) return
     if (local.activeSegment !== activeSegment && offset > activeSegment.baseOffset) {
       // A roll has changed the indexes since they were synced.
@@ -193,7 +235,10 @@ export class LogFlusher {
     this.#log.advanceHighWatermark()
   }
 
-  /** Each is closed when the next is asked for. */
+  /**
+   * Opens the snapshots that are not durable yet, one at a time. Each file is closed when the next
+   * is requested.
+   */
   *#openSnapshots(): Generator<OpenFile, void, void> {
     const { fs } = this.#log.local.context
     for (const { snapshot } of this.#added) {
@@ -211,7 +256,7 @@ export class LogFlusher {
     if (segment.file.isClosed !== true) await this.#sync(segment.filesToFlush())
   }
 
-  /** Leaves out those whose segment was deleted meanwhile. */
+  /** Syncs files in the background, and skips those whose segment was deleted meanwhile. */
   async #sync(files: Iterable<OpenFile>): Promise<void> {
     for (const file of files) {
       if (file.isClosed !== true) await syncAside(file)
@@ -219,7 +264,10 @@ export class LogFlusher {
     }
   }
 
-  /** Makes `epoch` begin at the log end: first on the disk, then in memory. Does nothing if the log changes meanwhile. */
+  /**
+   * Makes `epoch` begin at the log end offset: first on the disk, then in memory. Does nothing if
+   * the log changes meanwhile.
+   */
   beginEpoch(epoch: number): Promise<void> {
     return this.#run(() => {
       const { local, leaderEpochs } = this.#log
@@ -229,7 +277,10 @@ export class LogFlusher {
     }, isOutOfSpace)
   }
 
-  /** Writes the epochs if their file lags. */
+  /**
+   * Starts a background write of `leader-epoch-checkpoint` if the file is behind the epochs in
+   * memory.
+   */
   writeEpochs(): void {
     const { leaderEpochs } = this.#log
     if (this.#isWritingEpochsNext || !leaderEpochs.isFileBehind) return
@@ -248,12 +299,18 @@ export class LogFlusher {
     return replaceFileAside(fs, join(dir, name), [bytes], () => this.#log.isOpen && isWanted())
   }
 
-  /** For a job that nobody waits for: `onFailure` tells what became of the log. */
+  /**
+   * Queues a job that no caller waits for. A failure that makes the log unusable is reported
+   * through `onFailure`.
+   */
   #begin(job: () => Promise<void>, isHarmless?: (error: unknown) => boolean): void {
     this.#run(job, isHarmless).catch(() => undefined)
   }
 
-  /** @param isHarmless failures that leave the log as it was */
+  /**
+   * Queues a job. If it fails, the log becomes unusable.
+   * @param isHarmless recognizes the errors that leave the log as it was, and so keep it usable
+   */
   #run(job: () => Promise<void>, isHarmless?: (error: unknown) => boolean): Promise<void> {
     const log = this.#log
     const guarded = async (): Promise<void> => {
@@ -265,7 +322,8 @@ export class LogFlusher {
         log.ensureOpen()
         if (isHarmless?.(error) === true) throw error
         log.fail()
-        // Only Linux reports a failure also to a sync that was made meanwhile.
+        // A sync that ran meanwhile may have raised the recovery point wrongly, because only Linux
+        // reports the failure to that sync too.
         log.local.lowerRecoveryPoint(recoveryPoint)
         this.#options.onFailure(error)
         throw error

@@ -11,41 +11,57 @@ import type { LogState } from './state.ts'
 /** Returns an append's plan for the current log end offset. */
 type Planner = () => AppendPlan | undefined
 
-/** What a client's append needs if it has to wait. */
+/** The options that a client's append needs if it has to wait. */
 interface AsyncAppendOptions {
   readonly leaderEpoch: number
-  /** It is set if the plan is too large to keep in memory while the append waits. */
+  /**
+   * Plans the append anew after a wait. It is set if the plan is too large to keep in memory while
+   * the append waits.
+   */
   readonly planAgain: Planner | undefined
-  /** It is called after each wait. If it throws, the append fails with that error and appends nothing. */
+  /**
+   * A check that is called after each wait. If it throws, the append fails with that error and
+   * appends nothing.
+   */
   readonly beforeAppend: (() => void) | undefined
 }
 
-/** An append that will follow. */
+/** Describes an upcoming synchronous append, so that its slow parts can be done in advance. */
 export interface ExpectedAppend {
-  /** The largest size that it can have. */
+  /** The largest size that the append can have. */
   readonly bytes: number
-  /** It is undefined if the batches carry their own epochs. */
+  /** The append's leader epoch, or undefined if its batches carry their own epochs. */
   readonly leaderEpoch?: number
-  /** The timestamp of its last record. The default is the current time. */
+  /** The timestamp of the append's last record. The default is the current time. */
   readonly timestamp?: bigint
-  /** It is called once the earlier appends have ended. */
+  /**
+   * Whether the append is still going to happen. This is asked once the earlier appends have ended.
+   */
   readonly isWanted: () => boolean
 }
 
-/** The promise is wrapped so that the queue does not wait for the flush, which later appends can then share. */
+/**
+ * The result of a queued append. The promise is wrapped so that the queue does not wait for the
+ * flush, which later appends can then share.
+ */
 interface Appended {
   readonly info: AppendInfo | Promise<AppendInfo>
 }
 
 /**
- * Runs a broker's appends to one log without blocking the event loop. Other threads do whatever waits for the disk, and then
- * the synchronous {@link append} changes the log.
+ * Runs a broker's appends to one log without blocking the event loop. Other threads do whatever
+ * waits for the disk, and then the synchronous {@link append} changes the log.
  *
- * - Appends enter the log in the order of their calls. While one is queued, every later one queues behind it.
- * - Bytes that the writer thread writes ahead count only once {@link append} accepts them. Otherwise {@link takeBack} truncates
- *   them. A crash can leave them in the log, so they must pass the producer checks first.
- * - The old segment's `.log` is durable before a roll, and a leader epoch is durable before its first record.
- * - If `flush.messages` requires a flush, the append's result waits for it, but the next append does not.
+ * - Appends enter the log in the order of their calls. While one is queued, every later one queues
+ *   behind it.
+ * - A writer thread (storage/files/writer.ts) may write a batch to the end of the segment in
+ *   advance. Those bytes count only once {@link append} accepts them, and otherwise
+ *   {@link rollBackWriteAhead} truncates them. A crash can leave them in the log, so they must pass
+ *   the producer checks first.
+ * - The old segment's `.log` is durable before a roll, and a leader epoch is durable before its
+ *   first record.
+ * - If `flush.messages` requires a flush, the append's result waits for it, but the next append
+ *   does not.
  */
 export class AsyncAppends {
   readonly #state: LogState
@@ -80,12 +96,17 @@ export class AsyncAppends {
     return this.#enqueue(options.planAgain ?? plannerOf(state, plan), writesAhead, options)
   }
 
-  /** See `Log.prepareAppend`. */
+  /**
+   * Does in the background what the expected append would otherwise block on: storing a new leader
+   * epoch, and preparing a roll. Returns undefined if nothing has to be waited for. See
+   * `Log.prepareAppend`.
+   */
   prepare(expected: ExpectedAppend): Promise<void> | undefined {
     const { bytes, leaderEpoch = -1, timestamp, isWanted } = expected
     const state = this.#state
     if (!state.isOpen) return undefined
-    // A flushed segment takes no more records once the flusher has prepared its roll, but this append may still fit.
+    // The roll of a flushed segment is prepared without the flusher, which would close the segment
+    // to further records although this append may still fit.
     const isFlushed = (): boolean => state.local.recoveryPoint >= state.logEndOffset
     const mayRoll = (): boolean =>
       (!isFlushed() ||
@@ -103,7 +124,7 @@ export class AsyncAppends {
       if (this.#isNewEpoch(leaderEpoch)) await this.#flusher.beginEpoch(leaderEpoch)
       if (mayRoll()) await (isFlushed() ? this.#prepareFlushedRoll() : this.#prepareRoll())
     })
-    // The append will meet the same failure and report it.
+    // The append itself will run into the same failure, and report it.
     return prepared.catch(() => undefined)
   }
 
@@ -137,7 +158,10 @@ export class AsyncAppends {
     return info
   }
 
-  /** Returns undefined if a roll must be prepared first. The plan is local to this call, so that it is freed during that wait. */
+  /**
+   * Plans and performs the append. Returns undefined if a roll must be prepared first. The plan is
+   * local to this call, so that it is freed during that wait.
+   */
   #tryAppend(
     planner: Planner,
     { writesAhead, mayRoll }: { readonly writesAhead: boolean; readonly mayRoll: boolean },
@@ -161,8 +185,10 @@ export class AsyncAppends {
   }
 
   /**
-   * Lets the writer thread write the bytes that {@link append} would write now. It throws if the producer state rejects them.
-   * @returns undefined if the append would write nothing, or a leader epoch first
+   * Lets the writer thread write the bytes that {@link append} would write now. Throws if the
+   * producer state rejects them.
+   * @returns undefined if nothing is written in advance: for a duplicate, or if a leader epoch must
+   * be stored first
    */
   #writeAhead(plan: AppendPlan): Promise<void> | undefined {
     const state = this.#state
@@ -175,7 +201,10 @@ export class AsyncAppends {
     return file.writeAhead?.(plan.bytes, size)
   }
 
-  /** A duplicate also waits for a flush that is due, because its original may not be durable yet. */
+  /**
+   * Appends, and waits for a flush if one is due. A duplicate waits too, because its original may
+   * not be durable yet.
+   */
   #appendAndFlush(plan: AppendPlan | undefined): AppendInfo | Promise<AppendInfo> {
     const info = append(this.#state, plan, true)
     return this.#state.isFlushDue ? this.#afterFlush(info) : info
@@ -212,7 +241,10 @@ function needsRoll({ local }: LogState, { bytes, maxTimestamp, lastOffset }: App
   return shouldRoll(local, { appendBytes: bytes.length, maxTimestamp, lastOffset })
 }
 
-/** Moves a plan to the log end offset on demand. It is a separate function so that no other closure retains the plan. */
+/**
+ * Returns a planner that moves `plan` to the current log end offset. It is a separate function so
+ * that no other closure retains the plan.
+ */
 function plannerOf(state: LogState, plan: AppendPlan): Planner {
   return () =>
     plan.firstOffset === state.logEndOffset ? plan : (plan = movePlan(plan, state.logEndOffset))

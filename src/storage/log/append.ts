@@ -1,3 +1,8 @@
+/**
+ * The last step of every append. It takes validated batches with their offsets (an `AppendPlan`,
+ * from storage/append/plan.ts), stores a new leader epoch, rolls the segment if necessary, checks
+ * the producer state, and writes the bytes.
+ */
 import { KafkatsError, RecordListTooLargeError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { nothingAppended, type AppendInfo } from '../append/info.ts'
@@ -9,7 +14,7 @@ import { SyncError } from '../files/io-errors.ts'
 import { checkProducers, type KnownProducers, type ProducerCheck } from '../producers/check.ts'
 import { firstOffsetOf } from '../producers/state-entry.ts'
 
-/** What became of one of several appends. */
+/** The result or the error of one append of {@link appendAll}. */
 export type AppendOutcome = { readonly info: AppendInfo } | { readonly error: KafkatsError }
 
 type AcceptedProducers = Exclude<ProducerCheck, { readonly duplicate: unknown }>
@@ -20,10 +25,11 @@ interface AcceptedAppend {
 }
 
 /**
- * Appends the batches of a plan. Without a plan there was no complete batch, and nothing happens.
+ * Appends the batches of a plan. An undefined plan means that the input had no complete batch, and
+ * nothing happens.
  *
  * Kafka: storage/internals/log/UnifiedLog.java, append
- * @param leavesFlush whether the caller performs the flush that `flush.messages` requires
+ * @param callerFlushes whether the caller performs the flush that `flush.messages` requires
  */
 export function append(
   state: LogState,
@@ -37,10 +43,13 @@ export function append(
 }
 
 /**
- * Performs several appends, each as if it came alone, but writes neighbours in a segment with one call and flushes at
- * most once for them. If a write fails, those that it held and all that follow have its error.
- * @param planOf receives the next append and the offset where it begins
- * @param options.stopBeforeRoll only the first may begin a segment
+ * Performs several appends, each with the outcome that it would have alone. Consecutive appends to
+ * the same segment are written with one call, and flushed at most once. If a write fails, its
+ * appends and all that follow get its error.
+ * @param planOf receives the next append and the offset at which it begins
+ * @param options.stopAtRefusal whether the first rejected append ends the call
+ * @param options.stopBeforeRoll whether the call ends before an append, other than the first, that
+ * needs a new segment
  */
 export function appendAll<T>(
   state: LogState,
@@ -50,7 +59,7 @@ export function appendAll<T>(
 ): AppendOutcome[] {
   const gathering = new GatheredAppends(state)
   const outcomes: AppendOutcome[] = []
-  /** Outcomes below it are final. */
+  /** The number of outcomes that are final, because their appends have been written. */
   let settled = 0
   gathering.onWritten = () => {
     settled = outcomes.length
@@ -97,10 +106,10 @@ class GatheredAppends {
   #bytes = 0
   #batchCount = 0
   #producers: PendingProducers | undefined
-  /** So many of the waiting appends are in those producers. */
+  /** The number of waiting appends whose producer updates have been added to `#producers`. */
   #copiedCount = 0
   #hasFailed = false
-  /** It is called once the gathered appends are in the log. */
+  /** A callback that runs each time that gathered appends have been written to the log. */
   onWritten: (() => void) | undefined
 
   constructor(state: LogState, leavesFlush = false) {
@@ -119,7 +128,10 @@ class GatheredAppends {
     return last === undefined ? this.#state.logEndOffset : last.plan.lastOffset + 1n
   }
 
-  /** Accepts an append or throws its refusal. Waiting appends are written first if this one cannot join them. */
+  /**
+   * Accepts an append, or throws the error that rejects it. Waiting appends are written first if
+   * this one cannot join them.
+   */
   add(plan: AppendPlan | undefined): AppendInfo {
     const state = this.#state
     if (plan === undefined) return nothingAppended(state.logStartOffset)
@@ -161,7 +173,10 @@ class GatheredAppends {
     return info
   }
 
-  /** The producers after the waiting appends. They are copied only when another append asks, which most are spared. */
+  /**
+   * Returns the producer state as it will be after the waiting appends. Their updates are copied
+   * only when a further append needs them, so a single append pays nothing.
+   */
   #knownProducers(): KnownProducers {
     const { producerState } = this.#state
     for (; this.#copiedCount < this.#waiting.length; this.#copiedCount++) {
@@ -176,7 +191,8 @@ class GatheredAppends {
   needsRoll(plan: AppendPlan): boolean {
     const segment = this.#state.local.activeSegment
     if (this.#waiting.length > 0) {
-      // How old the first batch of an empty segment is, and how many index entries come, is known after writing.
+      // The age of an empty segment's first batch, and the number of new index entries, are known
+      // only after writing.
       if (segment.size === 0 || !segment.hasIndexRoomFor(this.#batchCount)) this.write()
     }
     const { maxTimestamp, lastOffset } = plan
@@ -228,7 +244,8 @@ class GatheredAppends {
         }
       }
       producerState.updateMapEndOffset(end)
-      // An append that returns at once must not lie among those that wait, because a failure cuts them.
+      // A failed flush truncates the appends that wait for it, so an append that returns at once
+      // must not be left unflushed behind them.
       const isFlushDue =
         end - local.recoveryPoint >= state.config.flushMessages ||
         (state.isFlushDue && !this.#leavesFlush)
@@ -271,8 +288,9 @@ function assignEpochs({ leaderEpochs }: LogState, batches: readonly Batch[]): vo
 }
 
 /**
- * Truncates a batch that the writer thread wrote ahead but that was not appended. This must precede a new leader epoch, or the
- * batch would belong to that epoch after a crash. A failure leaves the log unusable.
+ * Truncates a batch that the writer thread (storage/files/writer.ts) wrote in advance but that was
+ * not appended. This must precede a new leader epoch, or the batch would belong to that epoch after
+ * a crash. A failure leaves the log unusable.
  */
 export function takeBack(state: LogState): void {
   try {

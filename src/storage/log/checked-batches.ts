@@ -1,3 +1,7 @@
+/**
+ * Reads one segment for `Log.batches`, and throws instead of silently returning damaged batches or
+ * skipping lost ones.
+ */
 import { CorruptBatchError } from '../../base/errors.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -8,19 +12,23 @@ import type { LogSegment } from '../segments/segment.ts'
 import { eventAfter, isTornTail } from '../segments/log-walk.ts'
 
 export interface CheckedRange {
-  /** Batches that end below it are left out. */
+  /** Batches that end below this offset are left out. */
   readonly startOffset: bigint
-  /** Batches that begin at or above it are left out; undefined: everything in the files. */
+  /**
+   * Batches that begin at or above this offset are left out. If it is undefined, the iteration
+   * reads to the end of the files.
+   */
   readonly endOffset: bigint | undefined
   readonly checkCrcs: boolean
+  /** Tells from the log's indexes, snapshots and checkpoints whether absent offsets are lost. */
   readonly proof: LossProof
 }
 
 /**
- * The batches of one segment, which are views as those of a `BatchScanner` are. It throws
- * CorruptBatchError before a batch that is damaged, and where offsets are provably missing. No
- * checksum covers the size, the base offset and the magic, so those are compared with the bytes
- * around them.
+ * Iterates over the batches of one segment, which are temporary views, like those of a
+ * `BatchScanner`. It throws CorruptBatchError at a damaged batch, and where offsets are provably
+ * lost. No checksum covers a batch's size, base offset and magic, so those are checked against the
+ * surrounding batches.
  */
 export class CheckedBatches {
   readonly #segment: LogSegment
@@ -40,7 +48,9 @@ export class CheckedBatches {
     this.#scanner = segment.scanner({ start: this.#start, read: 'whole' })
   }
 
-  /** The next batch of the range; undefined at its end, and at that of the segment. */
+  /**
+   * Returns the next batch of the range, or undefined at the end of the range or of the segment.
+   */
   next(): Batch | undefined {
     const scanner = this.#scanner
     const { startOffset, endOffset, checkCrcs } = this.#range
@@ -78,7 +88,11 @@ export class CheckedBatches {
       throw damageError(`a batch's offsets ${baseOffset} to ${lastOffset} ${problem}`, batch.place)
   }
 
-  /** Compaction leaves gaps too, so only what follows the batch can show that it has moved. */
+  /**
+   * Checks a batch that follows a gap in the offsets, and describes its problem if it has one.
+   * Compaction leaves gaps too, so only the next batch, or the snapshot at the log end, can show
+   * that the base offset is damaged.
+   */
   #problemAfterGap(batch: Batch, position: number): string | undefined {
     const following = this.#scanner.peekOffset()
     if (following !== undefined)
@@ -90,6 +104,10 @@ export class CheckedBatches {
       : undefined
   }
 
+  /**
+   * Throws if the segment's batches end early: at damage other than a torn last write of the log,
+   * or before offsets that are provably lost.
+   */
   #checkEnd(): void {
     const { file, baseOffset, logPath } = this.#segment
     const { position, end } = this.#scanner
@@ -115,8 +133,9 @@ export function lossError({ file, message }: ProvenLoss): CorruptBatchError {
 }
 
 /**
- * Damage before the batch that holds the offset does not concern the walk. If no batch holds it, a
- * damaged one may hide it, so the walk begins at the index entry before.
+ * Returns the position at which to start reading for `offset`. That is the batch that holds the
+ * offset, because earlier damage does not matter. If no batch holds it, a damaged one may hide it,
+ * so reading starts at the preceding index entry.
  */
 function startPosition(segment: LogSegment, offset: bigint): number {
   if (offset <= segment.baseOffset) return 0

@@ -1,3 +1,7 @@
+/**
+ * Decides which part of a log the next pass of the cleaner may compact, and whether that pass is
+ * worth running.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { sizeOfSegments } from '../segments/segments.ts'
 import type { Log } from './log.ts'
@@ -5,24 +9,28 @@ import type { Steps } from '../../base/concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { learnTimestamps } from '../segments/timestamp-lookup.ts'
 
-/** What a cleaner pass would work on. */
+/** The part of a log that a pass of the cleaner would work on. */
 export interface CleanableRange {
-  /** Everything below it was cleaned before. */
+  /** The offset below which the log has been cleaned before. */
   readonly firstDirtyOffset: bigint
-  /** Base of the first segment that is left alone. */
+  /** The base offset of the first segment that must not be cleaned. */
   readonly firstUncleanableOffset: bigint
-  /** Of the segments that were cleaned before. */
+  /** The size of the segments that have been cleaned before. */
   readonly cleanBytes: number
-  /** Of those that a pass would clean first. */
+  /** The size of the dirty segments that the pass may clean. */
   readonly cleanableBytes: number
-  /** How much of both is dirty, 0 to 1: what `min.cleanable.dirty.ratio` is checked against. */
+  /**
+   * The share of `cleanableBytes` in the sum of both sizes, from 0 to 1, which is compared with
+   * `min.cleanable.dirty.ratio`.
+   */
   readonly dirtyRatio: number
 }
 
 /**
- * Finds what of a log can be cleaned.
- * @param checkpoint where the last pass ended, from `cleaner-offset-checkpoint`; one outside the log is ignored
- * @param limit the range ends at this offset at the latest
+ * Finds the part of a log that can be cleaned.
+ * @param options.checkpoint the offset at which the last pass ended, from
+ * `cleaner-offset-checkpoint`; it is ignored if it is outside the log
+ * @param options.limit the range ends at this offset at the latest
  *
  * Kafka: storage/internals/log/LogCleanerManager.java, cleanableOffsets; LogToClean.java
  */
@@ -65,7 +73,10 @@ export function cleanableRange(
   }
 }
 
-/** Opens in steps the time indexes that {@link cleanableRange} looks at. The log may be closed meanwhile. */
+/**
+ * Opens, in short steps, the time indexes that {@link cleanableRange} reads, so that it does not
+ * block for long. The log may be closed between steps.
+ */
 export function* prepareCleanableRange(
   log: Log,
   { checkpoint, now }: Parameters<typeof cleanableRange>[1],
@@ -74,7 +85,9 @@ export function* prepareCleanableRange(
   if (lag > 0n) yield* learnTimestamps(dirtyPart(log, checkpoint).dirty, now - lag + 1n)
 }
 
-/** Whether a cleaner takes up a log, because enough of it is dirty or has been for too long. */
+/**
+ * Whether a log should be cleaned, because enough of it is dirty or it has been dirty for too long.
+ */
 export function* isWorthCleaning(
   log: Log,
   { cleanableBytes, dirtyRatio }: CleanableRange,
@@ -104,7 +117,7 @@ function* isOverdue(
   return false
 }
 
-/** Without the active segment. */
+/** Returns the first dirty offset and the dirty segments, excluding the active segment. */
 function dirtyPart(
   { logStartOffset, logEndOffset, segments }: Log,
   checkpoint = logStartOffset,

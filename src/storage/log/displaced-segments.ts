@@ -11,14 +11,18 @@ interface KnownFile {
 }
 
 /**
- * The `.log` files of a log that somebody else has moved, removed or cut. To open it before all are back, as during a copy, would give out
- * offsets a second time.
+ * Remembers the `.log` files of a broker's log that has failed because another process moved,
+ * removed or truncated them, and tells when they are all back. Reopening the log earlier, such as
+ * in the middle of a copy, would assign some offsets a second time.
  */
 export class DisplacedSegments {
   readonly #fs: FileSystem
   readonly #dir: string
   readonly #files: readonly KnownFile[]
-  /** Of the last look at a copy. */
+  /**
+   * The number of files plus their total size in the partition directory at the last check, which
+   * shows whether a copy is still running.
+   */
   #extent: number | undefined
 
   private constructor(fs: FileSystem, { dir, segments }: Log, cutBytes: number) {
@@ -32,9 +36,10 @@ export class DisplacedSegments {
   }
 
   /**
-   * @param log has failed
-   * @param cutBytes at its end, which need not come back
-   * @returns undefined if it is in place: then a failed sync, deletion or swap may have changed its files
+   * Records the segments of a failed log.
+   * @param cutBytes the number of bytes at the log's end that need not come back
+   * @returns undefined if the last segment is still in place; the log has then failed for another
+   * reason, and a failed sync, deletion or swap may have changed its files
    */
   static of(fs: FileSystem, log: Log, cutBytes = 0): DisplacedSegments | undefined {
     const last = log.segments.at(-1)
@@ -47,7 +52,11 @@ export class DisplacedSegments {
     return new DisplacedSegments(fs, log, cutBytes)
   }
 
-  /** @throws StorageIoError if one is missing or shorter than it was, or if they are copies and their directory has grown since the last call */
+  /**
+   * Checks, in short steps, that all files are back.
+   * @throws StorageIoError if a file is missing or shorter than it was, or if the files are copies
+   * (they have other inodes) and their directory has changed since the last call
+   */
   *ensureBack(): Steps<void> {
     let isCopy = false
     for (const { path, bytes, inode } of this.#files) {
@@ -67,7 +76,10 @@ export class DisplacedSegments {
       })
   }
 
-  /** Indexes and snapshots may come after the segments. */
+  /**
+   * Whether the number or size of the directory's files differs from the last call. All files
+   * count, because a copy may bring the indexes and snapshots after the segments.
+   */
   *#hasChanged(): Steps<boolean> {
     const before = this.#extent
     let extent = 0

@@ -4,8 +4,11 @@ import { type TransactionTrace, traceTransactions } from '../producers/transacti
 import type { LogState } from './state.ts'
 
 /**
- * Replays the producer state if it has a transaction open that has ended in the log. Kafka leaves such a state when it truncates a log
- * whose producers have expired, and when it starts from a snapshot whose open transaction the cleaner has removed since.
+ * Rebuilds the producer state from the log if it lists a transaction as open that has already ended
+ * in the log. Returns a finding for each rebuild.
+ *
+ * Kafka leaves such a state when it truncates a log whose producers have expired, and when it
+ * starts from a snapshot with an open transaction that the cleaner has removed since.
  */
 export function closeEndedTransactions(state: LogState): LoadFinding[] {
   const { producerState, local, logStartOffset, logEndOffset } = state
@@ -14,12 +17,14 @@ export function closeEndedTransactions(state: LogState): LoadFinding[] {
     markerOffset !== undefined ||
     (!hasBatch && firstOffset >= firstBase && firstOffset >= logStartOffset)
   const findings: LoadFinding[] = []
-  // The older snapshot from which a replay starts may be wrong about another transaction.
+  // This repeats, because the older snapshot from which a replay starts may be wrong about another
+  // transaction.
   for (let replayedFrom = logEndOffset; ;) {
     const open = producerState.ongoingTransactions()
     const ended = traceTransactions(local.segments.all, open, logEndOffset).find(hasEnded)
     if (ended === undefined) return findings
-    // Only the snapshot at the first segment knows the producers of remote segments.
+    // The replay never starts below the first local segment, because only the snapshot there has
+    // the producers of remote segments.
     const from = ended.firstOffset > firstBase ? ended.firstOffset : firstBase
     if (from >= replayedFrom) return findings
     replayedFrom = from
